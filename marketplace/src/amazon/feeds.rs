@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::{
     api::{AmazonReply, UsageBucket, Visit, over_quota, refusal},
-    sources::quantities,
+    sources::{PatchedItem, quantities},
 };
 use crate::{clock::Millis, shop::ShopOptions};
 
@@ -57,7 +57,7 @@ struct FeedMessage {
     id: u64,
     sku: String,
     /// The items and their new quantities, or the error code with its text.
-    judged: Result<Vec<(usize, i64)>, (&'static str, String)>,
+    judged: Result<Vec<PatchedItem>, (&'static str, String)>,
 }
 
 impl AmazonFeeds {
@@ -277,18 +277,18 @@ fn work(visit: &mut Visit<'_>, id: u64, document: &[u8]) -> AmazonFeed {
             if !fails {
                 return Ok(set);
             }
-            for (index, quantity) in set {
-                visit.book.refuse(index, quantity, now);
+            for item in set {
+                visit.book.refuse(item.index, item.quantity, now);
             }
             Err(failed())
         });
         match judged {
             Ok(set) => {
-                for (index, quantity) in set {
+                for item in set {
                     if lies || undone {
-                        visit.book.refuse(index, quantity, now);
+                        visit.book.refuse(item.index, item.quantity, now);
                     } else {
-                        visit.book.set_later(index, quantity, now, at);
+                        item.accept(visit.book, now, at);
                     }
                 }
             }
@@ -344,7 +344,7 @@ fn judge(
     visit: &Visit<'_>,
     message: &Value,
     sku: &str,
-) -> Result<Vec<(usize, i64)>, (&'static str, String)> {
+) -> Result<Vec<PatchedItem>, (&'static str, String)> {
     let wrong = |text: &str| ("90041", text.to_owned());
     if visit.book.item_of(sku).is_err() {
         return Err(("13013", format!("SKU '{sku}' does not exist.")));

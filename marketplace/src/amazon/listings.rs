@@ -102,15 +102,15 @@ fn patch(visit: &mut Visit<'_>, sku: &str) -> AmazonReply {
     let now = visit.now;
     let wrong = match quantities(visit.book, sku, patch) {
         Ok(set) if visit.random.chance(visit.faults.amazon.invalid) => {
-            for (index, quantity) in set {
-                visit.book.refuse(index, quantity, now);
+            for item in set {
+                visit.book.refuse(item.index, item.quantity, now);
             }
             vec![issue("90220", "'batteries_required' is required but not supplied.")]
         }
         Ok(set) => {
             let at = now.saturating_add(applied_after(visit.options));
-            for (index, quantity) in set {
-                visit.book.set_later(index, quantity, now, at);
+            for item in set {
+                item.accept(visit.book, now, at);
             }
             Vec::new()
         }

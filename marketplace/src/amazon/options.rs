@@ -74,6 +74,8 @@ pub struct AmazonOptions {
     pub product_type: String,
     /// The time from the acceptance of an update until it is shown. It is not scaled.
     pub applied_after: Duration,
+    /// The handling time of each listing at the start, in days.
+    pub handling_days: Option<i64>,
     /// The topic that some notifications pass before they reach the queue: see [`AmazonFaults::topic`].
     pub topic: Option<SnsTopic>,
 }
@@ -88,6 +90,7 @@ impl Default for AmazonOptions {
             whole_seconds: true,
             plans: UsagePlans::default(),
             product_type: "PRODUCT".to_owned(),
+            handling_days: None,
             applied_after: Duration::from_millis(50),
             topic: None,
         }

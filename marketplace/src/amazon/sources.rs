@@ -6,7 +6,10 @@
 use serde_json::{Value, json};
 
 use super::api::AmazonReply;
-use crate::shop::{book::OrderBook, places::split};
+use crate::{
+    clock::Millis,
+    shop::{book::OrderBook, places::split},
+};
 
 pub(super) const PATH: &str = "/supplySources/2020-07-01/supplySources";
 /// The code of the quantity without a place.
@@ -34,16 +37,37 @@ pub(super) fn availability(book: &OrderBook, sku: &str) -> Value {
     items.collect()
 }
 
-/// The items and quantities that a patch or an update of a listing sets.
+/// The new availability of a listing at one place.
+pub(super) struct PatchedItem {
+    pub(super) index: usize,
+    pub(super) quantity: i64,
+    handling_days: Option<i64>,
+}
+
+impl PatchedItem {
+    /// Accepts it. The quantity is shown from `at` on.
+    pub(super) fn accept(&self, book: &mut OrderBook, now: Millis, at: Millis) {
+        book.set_later(self.index, self.quantity, now, at);
+        if let Some(extra) = book.extras.get_mut(self.index) {
+            extra.handling_days = self.handling_days;
+        }
+    }
+}
+
+/// The items that a patch or an update of a listing sets. Only the operation `merge` keeps a handling time that the
+/// patch does not name.
+///
+/// Source: Amazon's changelog of 16 June 2025, and `listings-feed-message-schema-v2.json`.
 pub(super) fn quantities(
     book: &OrderBook,
     sku: &str,
     patch: &Value,
-) -> Result<Vec<(usize, i64)>, &'static str> {
+) -> Result<Vec<PatchedItem>, &'static str> {
     let values = patch.get("value").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
     if values.is_empty() {
         return Err("fulfillment_availability has no value.");
     }
+    let merges = patch.get("op").is_some_and(|op| op == "merge");
     let set = |value: &Value| {
         let code = value.get("fulfillment_channel_code").and_then(Value::as_str);
         let place = code.filter(|code| *code != DEFAULT);
@@ -51,7 +75,10 @@ pub(super) fn quantities(
         let item = item.ok_or("fulfillment_channel_code is missing, or no place of the seller.")?;
         let quantity = value.get("quantity").and_then(Value::as_i64);
         let quantity = quantity.filter(|quantity| *quantity >= 0);
-        Ok((item, quantity.ok_or("'quantity' must be a whole number that is not negative.")?))
+        let quantity = quantity.ok_or("'quantity' must be a whole number that is not negative.")?;
+        let kept = book.extras.get(item).filter(|_| merges).and_then(|extra| extra.handling_days);
+        let named = value.get("lead_time_to_ship_max_days").and_then(Value::as_i64);
+        Ok(PatchedItem { index: item, quantity, handling_days: named.or(kept) })
     };
     values.iter().map(set).collect()
 }

@@ -71,7 +71,7 @@ fn orders(seller: &EbaySeller, book: &OrderBook, call: &ShopCall, path: &str) ->
     };
     // The dashes have fixed positions, so a number without them can be parsed.
     let number = id.replace('-', "").parse().ok().and_then(|id: u64| book.orders.get(&id));
-    match number.filter(|order| seller.order_name(order) == id) {
+    match number.filter(|order| order.paid && seller.order_name(order) == id) {
         Some(order) => call::json(200, &image(seller, order, true)),
         None => error(404, 32100, "API_FULFILLMENT", "Invalid order ID."),
     }
@@ -99,7 +99,8 @@ fn select(seller: &EbaySeller, book: &OrderBook, call: &ShopCall) -> Result<Valu
         (None, Some(span)) => within(span, order.modified_ms),
         (None, None) => true,
     };
-    let found: Vec<&ShopOrder> = book.by_modified().filter(wanted).collect();
+    let found: Vec<&ShopOrder> =
+        book.by_modified().filter(|order| order.paid).filter(wanted).collect();
     let total = found.len();
     let page: Vec<Value> = found
         .into_iter()

@@ -103,7 +103,9 @@ fn set_one(seller: &mut EbaySeller, book: &mut OrderBook, row: &Value, now: Mill
     let total = row.pointer("/shipToLocationAvailability/quantity");
     let offers = row.get("offers").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
     let own = offer_id(listing).to_string();
-    if offers.iter().any(|offer| offer.get("offerId").and_then(Value::as_str) != Some(&own)) {
+    if seller.ended.contains(&item)
+        || offers.iter().any(|offer| offer.get("offerId").and_then(Value::as_str) != Some(&own))
+    {
         return refused(sku, 404, 25_713, "This Offer is not available.");
     }
     let of_offer = offers.first().and_then(|offer| offer.get("availableQuantity"));
@@ -114,6 +116,10 @@ fn set_one(seller: &mut EbaySeller, book: &mut OrderBook, row: &Value, now: Mill
     let total = total.and_then(Value::as_i64).unwrap_or(shown + hidden);
     // Without an offer in the row, the listing shows no more than before.
     let listed = of_offer.and_then(Value::as_i64).unwrap_or(shown).min(total);
+    if listed == 0 && !seller.options.ebay.out_of_stock_control {
+        book.refuse(item, listed, now);
+        return refused(sku, 400, 25_004, "The quantity must be a valid number greater than 0.");
+    }
     if book.push_log.row_fails() {
         book.refuse(item, listed, now);
         return refused(sku, 500, 25_001, "A system error has occurred.");

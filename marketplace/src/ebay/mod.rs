@@ -1,6 +1,6 @@
 //! eBay: a seller whose notifications name an order but not its content.
 //!
-//! The endpoint must answer a challenge before the first notification. Each line of a new order causes one
+//! The endpoint must answer a challenge before the first notification. Each line of a paid order causes one
 //! `ORDER_CONFIRMATION`. It is signed with ECDSA (P-256, SHA-1), and the API has the public key. A retry has another
 //! count and date, so its body differs. Later changes of an order are only visible in the API.
 //!
@@ -14,7 +14,10 @@ mod api;
 mod inventory;
 mod token;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
@@ -68,6 +71,26 @@ const MANNER: SendingRules = SendingRules {
     moves: &[],
 };
 
+/// The settings of a seller that concern stock. Both are on by default, as the guide for eBay asks.
+#[derive(Clone, Copy, Debug)]
+pub struct EbayOptions {
+    /// Listings stay alive without stock. If not, a quantity of 0 is refused, and a listing ends with its last unit.
+    ///
+    /// Source: `OUT_OF_STOCK_CONTROL` in the Account API, and article 1450 of eBay's knowledge base for developers.
+    pub out_of_stock_control: bool,
+    /// Buyers pay when they buy. If not, a purchase takes its units at once, and is neither notified nor listed until it
+    /// is paid.
+    ///
+    /// Source: the overview of the Fulfillment API, and the `AsyncAPI` document of `ORDER_CONFIRMATION`.
+    pub immediate_payment: bool,
+}
+
+impl Default for EbayOptions {
+    fn default() -> Self {
+        Self { out_of_stock_control: true, immediate_payment: true }
+    }
+}
+
 pub(crate) struct EbaySeller {
     options: ShopOptions,
     key: SigningKey,
@@ -75,6 +98,8 @@ pub(crate) struct EbaySeller {
     tokens: IssuedTokens<SellerGrant>,
     /// By item: units of the inventory item beyond the quantity of its offer.
     hidden: BTreeMap<usize, i64>,
+    /// Items whose listing ended with its last unit.
+    ended: BTreeSet<usize>,
 }
 
 impl EbaySeller {
@@ -89,6 +114,7 @@ impl EbaySeller {
                 seed.rotate_left(1),
             ),
             hidden: BTreeMap::new(),
+            ended: BTreeSet::new(),
         }
     }
 
@@ -117,10 +143,19 @@ impl Dialect for EbaySeller {
     }
 
     fn tell(&mut self, book: &OrderBook, change: ShopChange) -> Vec<WebhookDraft> {
-        let ShopChange::Placed { order } = change else { return Vec::new() };
+        let (ShopChange::Placed { order } | ShopChange::Paid { order }) = change else {
+            return Vec::new();
+        };
         let Some(order) = book.orders.get(&order) else { return Vec::new() };
+        if !self.options.ebay.out_of_stock_control {
+            let items = order.lines.iter().map(|line| line.item);
+            self.ended.extend(items.filter(|item| book.on_sale(*item) == 0));
+        }
+        if !order.paid {
+            return Vec::new();
+        }
         let notice = |(number, line): (u32, &ShopOrderLine)| {
-            let at = order.created_ms;
+            let at = order.modified_ms;
             let mut notice = WebhookDraft::new("ORDER_CONFIRMATION", order.id, number, at);
             notice.reference = self.order_name(order);
             notice.data = json!({"order": {

@@ -63,7 +63,7 @@ pub(super) fn execute(
         return (200, json!({"lang": "en_US", "tz": false, "uid": USER}));
     }
     let writes = model == "stock.quant" && inventory::WRITES.contains(&method);
-    let Some(mut all) = records::of(book, model) else {
+    let Some(mut all) = records::of(book, &warehouse.doubles, model) else {
         let message = format!("the model '{model}' does not exist");
         return error(404, "werkzeug.exceptions.NotFound", &message);
     };

@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 use super::{
     Counted, OdooWarehouse, USER,
     api::{Said, error, list},
-    records::{OdooRecord, lies_at, quant_id},
+    records::{OdooRecord, lies_at},
 };
 use crate::{
     clock::Millis,
@@ -39,7 +39,7 @@ pub(super) fn answer(
     now: Millis,
 ) -> Said {
     if method == "action_view_inventory" {
-        // Each item has one quant at a location, so there is nothing to merge.
+        warehouse.doubles.merge();
         return (200, json!({"type": "ir.actions.act_window", "res_model": "stock.quant"}));
     }
     let context = arguments.get("context").and_then(Value::as_object).cloned().unwrap_or_default();
@@ -57,7 +57,9 @@ pub(super) fn answer(
             rows.and_then(|rows| count(warehouse, book, rows))
         }
         "action_clear_inventory_quantity" => list(arguments, "ids").map(|ids| {
-            warehouse.counted.retain(|item, _| !ids.contains(&json!(quant_id(*item))));
+            warehouse
+                .counted
+                .retain(|item, _| !ids.contains(&json!(warehouse.doubles.counted_id(*item))));
             Value::Null
         }),
         _ => list(arguments, "ids").map(|ids| apply(warehouse, book, ids, (context, now))),
@@ -70,7 +72,8 @@ pub(super) fn answer(
 
 /// A quant with the count that a user entered and did not apply.
 pub(super) fn typed(warehouse: &OdooWarehouse, quant: OdooRecord) -> OdooRecord {
-    let counted = warehouse.counted.iter().find(|(item, _)| quant_id(**item) == quant.id);
+    let counted =
+        warehouse.counted.iter().find(|(item, _)| warehouse.doubles.counted_id(**item) == quant.id);
     match counted {
         Some((_, counted)) => quant.with_count(counted.units, counted.user),
         None => quant,
@@ -115,7 +118,7 @@ fn count(warehouse: &mut OdooWarehouse, book: &OrderBook, rows: &[Value]) -> Res
     let ids = counted.into_iter().map(|(item, units, user)| {
         let before = book.shelf(item).map_or(0, |(on_hand, _)| on_hand);
         warehouse.counted.insert(item, Counted { units, before, user });
-        json!(quant_id(item))
+        json!(warehouse.doubles.counted_id(item))
     });
     Ok(ids.collect())
 }
@@ -134,7 +137,8 @@ fn apply(
     ids: &[Value],
     (mut context, now): (Map<String, Value>, Millis),
 ) -> Value {
-    let items = (0..book.items.len()).filter(|item| ids.contains(&json!(quant_id(*item))));
+    let items = (0..book.items.len())
+        .filter(|item| ids.contains(&json!(warehouse.doubles.counted_id(*item))));
     let items: Vec<usize> = items.collect();
     let moved = book.push_log.moves_between();
     let outdated = items.iter().enumerate().filter(|(nth, item)| {
@@ -142,7 +146,8 @@ fn apply(
         let lies = book.shelf(**item).map(|(on_hand, _)| on_hand);
         counted.is_some_and(|counted| Some(counted.before) != lies) || (moved && *nth == 0)
     });
-    let outdated: Vec<Value> = outdated.map(|(_, item)| json!(quant_id(*item))).collect();
+    let outdated: Vec<Value> =
+        outdated.map(|(_, item)| json!(warehouse.doubles.counted_id(*item))).collect();
     if !outdated.is_empty() {
         for item in items {
             let Some(counted) = warehouse.counted.get(&item) else { continue };
@@ -165,7 +170,8 @@ fn apply(
     let name = context.get("inventory_name").and_then(Value::as_str).unwrap_or(UNNAMED);
     for item in items {
         if let Some(counted) = warehouse.counted.remove(&item) {
-            book.count(item, counted.units, name, now);
+            let on_hand = warehouse.doubles.count(item, counted.before, counted.units);
+            book.count(item, on_hand, name, now);
         }
     }
     Value::Null

@@ -119,7 +119,7 @@ fn execute(
             *field = json!(names.newer(field.as_str().unwrap_or_default())?);
         }
     }
-    if records::of(book, &model).is_none() {
+    if records::of(book, &warehouse.doubles, &model).is_none() {
         return Err(fault("odoo.exceptions.UserError", &format!("Object {model} doesn't exist")));
     }
     let (status, said) = api::execute(warehouse, book, (&model, &method, &arguments), now);

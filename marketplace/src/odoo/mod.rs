@@ -17,6 +17,7 @@
 
 mod api;
 mod domain;
+mod doubles;
 mod inventory;
 mod jsonrpc;
 mod records;
@@ -28,12 +29,13 @@ use serde_json::{Value, json};
 use crate::{
     clock::Millis,
     shop::{
-        MoveKind, ShopOptions,
+        MoveKind, ShopFaults, ShopOptions,
         book::{OrderBook, ShopChange},
         call::{Answer, ShopCall},
         dialect::{Dialect, Partial, SendingRules, Try, WebhookDraft, WireMessage},
     },
 };
+use doubles::DoubleQuants;
 use records::OdooRecord;
 
 /// The location that receipts come from: `usage` is `supplier`. All ids are those of a new database of Odoo 19.
@@ -74,6 +76,7 @@ pub(crate) struct OdooWarehouse {
     key: String,
     /// Counts that are not applied yet, by item.
     counted: BTreeMap<usize, Counted>,
+    doubles: DoubleQuants,
 }
 
 /// A count of the main location that is not applied yet.
@@ -93,6 +96,7 @@ impl OdooWarehouse {
             login: options.api_id.clone(),
             key: options.api_secret.clone(),
             counted: BTreeMap::new(),
+            doubles: DoubleQuants::new(options),
         }
     }
 }
@@ -103,6 +107,11 @@ impl Dialect for OdooWarehouse {
     }
 
     fn tell(&mut self, book: &OrderBook, change: ShopChange) -> Vec<WebhookDraft> {
+        if let ShopChange::Shipped { order } = change
+            && let Some(order) = book.orders.get(&order)
+        {
+            self.doubles.deliver(order);
+        }
         // Automation rules cannot post before Odoo 17.
         if self.version < 17 {
             return Vec::new();
@@ -149,6 +158,10 @@ impl Dialect for OdooWarehouse {
 
     fn compose(&mut self, _book: &OrderBook, notice: &WebhookDraft, _try: &Try<'_>) -> WireMessage {
         WireMessage::json(&[("user-agent", "python-requests/2.32.3")], notice.data.to_string())
+    }
+
+    fn set_faults(&mut self, faults: &ShopFaults) {
+        self.doubles.chance = faults.double_quant;
     }
 
     fn answer(&mut self, book: &mut OrderBook, call: &ShopCall, now: Millis) -> Answer {

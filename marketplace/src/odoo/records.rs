@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::{Timestamp, tz::Offset};
 use serde_json::{Value, json};
 
-use super::{CUSTOMERS, LOCATIONS, LOSS, SCRAP, SHELF, STOCK, SUPPLIERS};
+use super::{CUSTOMERS, LOCATIONS, LOSS, SCRAP, SHELF, STOCK, SUPPLIERS, doubles::DoubleQuants};
 use crate::{
     clock::Millis,
     shop::{
@@ -19,6 +19,7 @@ use crate::{
 const UNITS: u64 = 1;
 
 /// One record of a model.
+#[derive(Clone)]
 pub(super) struct OdooRecord {
     pub(super) id: u64,
     /// The fields in the form of `search_read`: a many2one is `[id, name]`.
@@ -70,7 +71,7 @@ impl OdooRecord {
 }
 
 /// All records of a model; `None` if there is no such model.
-pub(super) fn of(book: &OrderBook, model: &str) -> Option<Vec<OdooRecord>> {
+pub(super) fn of(book: &OrderBook, doubles: &DoubleQuants, model: &str) -> Option<Vec<OdooRecord>> {
     let orders = book.orders.values();
     Some(match model {
         "sale.order" => orders.map(sale_order).collect(),
@@ -84,8 +85,12 @@ pub(super) fn of(book: &OrderBook, model: &str) -> Option<Vec<OdooRecord>> {
             all.sort_by_key(|record| record.id);
             all
         }
-        "stock.move.line" => of(book, "stock.move")?.iter().filter_map(move_line).collect(),
-        "stock.quant" => (0..book.items.len()).flat_map(|item| quants(book, item)).collect(),
+        "stock.move.line" => {
+            of(book, doubles, "stock.move")?.iter().filter_map(move_line).collect()
+        }
+        "stock.quant" => {
+            (0..book.items.len()).flat_map(|item| doubles.quants(book, item)).collect()
+        }
         "product.product" => {
             book.items.iter().filter(|item| split(&item.sku).1.is_none()).map(product).collect()
         }
@@ -224,7 +229,7 @@ pub(super) fn quants(book: &OrderBook, item: usize) -> Vec<OdooRecord> {
         let record = OdooRecord::new(id, extra.changed_ms, fields);
         record.with_product(sold.listing, &sold.sku).with_location(location)
     };
-    // Units that are neither shown nor delivered are reserved for a customer.
+    // Units that are neither shown nor delivered are reserved, for a customer or for manufacturing.
     let (on_hand, reserved) = book.shelf(item).unwrap_or_default();
     let id = quant_id(item);
     let mut quants = vec![quant(id, lies_at(&sold.sku), on_hand, reserved)];
@@ -239,6 +244,17 @@ pub(super) fn quants(book: &OrderBook, item: usize) -> Vec<OdooRecord> {
 }
 
 impl OdooRecord {
+    /// A quant of the same product and location, with other numbers.
+    pub(super) fn quant_with(&self, id: u64, quantity: i64, reserved: i64) -> Self {
+        let mut quant = Self { id, ..self.clone() };
+        quant.fields.extend([
+            ("id", json!(id)),
+            ("quantity", float(quantity)),
+            ("reserved_quantity", float(reserved)),
+        ]);
+        quant
+    }
+
     /// Adds a count that was entered and not applied.
     pub(super) fn with_count(mut self, units: i64, user: u64) -> Self {
         self.fields.insert("inventory_quantity", float(units));

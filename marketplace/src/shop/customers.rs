@@ -100,7 +100,7 @@ fn visit(inner: &Arc<ShopInner>) {
     let line_max = inner.options.line_quantity_max;
     let bought = inner.transact(|state, now| {
         let mut random = Random::new(state.customers.next_u64());
-        let shown = state.book.items.iter().map(|item| item.units);
+        let shown = (0..state.book.items.len()).map(|item| state.book.on_sale(item));
         let mut basket = basket(shown, &mut random, line_max);
         if inner.options.kind == ShopKind::Walmart {
             state.book.keep_one_place(&mut basket);
@@ -165,6 +165,9 @@ fn steps(
             steps.push((wait(faults, random), OrderStep::Trash));
         }
         return steps;
+    }
+    if state.book.rules.paid_later {
+        steps.push((wait(faults, random), OrderStep::Pay));
     }
     let partial = state.dialect.manner().partial;
     let reduce = random.chance(faults.partial).then(|| reduce(state, partial, random, basket));

@@ -6,8 +6,8 @@
 //!
 //! | to read | open |
 //! | --- | --- |
-//! | orders, stock movements, and their totals | `book`, `totals` |
-//! | quantities that the API received | `told` |
+//! | the catalogue, orders, stock movements, and their totals | `book`, `totals` |
+//! | quantities that the API received | `push_log` |
 //! | several places of a shop, such as a warehouse and a counter | `places` |
 //! | what a kind must define | `dialect` |
 //! | how a webhook is sent and repeated, and the proof of its address before | `courier`, `handshake` |
@@ -251,7 +251,7 @@ impl SimulatedShop {
         })
     }
 
-    /// Marks an order as paid, for kinds with a later payment (Amazon).
+    /// Marks an order as paid, for kinds with a later payment (Amazon; eBay without immediate payment).
     pub fn pay(&self, order: u64) -> Result<(), ShopError> {
         self.inner.transact(|state, now| Ok(((), state.book.pay(order, now)?)))
     }
@@ -319,15 +319,14 @@ impl SimulatedShop {
     pub fn available(&self, sku: &str) -> Option<i64> {
         self.inner.settle();
         let state = self.inner.lock();
-        state.book.items.iter().find(|item| item.sku == sku).map(|item| item.units)
+        state.book.item_of(sku).ok().map(|item| state.book.on_sale(item))
     }
 
     /// All shown quantities by SKU.
     #[must_use]
     pub fn shown(&self) -> BTreeMap<String, i64> {
         self.inner.settle();
-        let state = self.inner.lock();
-        state.book.items.iter().map(|item| (item.sku.clone(), item.units)).collect()
+        self.inner.lock().book.shown()
     }
 
     /// Sets a quantity, as a person does on the channel's own pages.
@@ -337,6 +336,19 @@ impl SimulatedShop {
             state.book.set(item, units, now);
             Ok(((), ShopChange::QuantitiesSet))
         })
+    }
+
+    /// Sets how many units are set aside without an order: for a draft order (Shopify), or for manufacturing (Odoo).
+    pub fn hold(&self, sku: &str, units: u32) -> Result<(), ShopError> {
+        self.inner
+            .transact(|state, _| Ok((state.book.hold(sku, units)?, ShopChange::QuantitiesSet)))
+    }
+
+    /// The handling time that a listing names, in days (Amazon).
+    #[must_use]
+    pub fn handling_days(&self, sku: &str) -> Option<i64> {
+        let state = self.inner.lock();
+        state.book.extras.get(state.book.item_of(sku).ok()?)?.handling_days
     }
 
     /// All quantities that it received, in the order in which they were applied, with the arrival time of the call.

@@ -12,6 +12,7 @@ use super::book::BookRules;
 use crate::{
     ShopError, Warehouse,
     amazon::{self, AmazonFaults, AmazonOptions},
+    ebay::EbayOptions,
     options::{Costs, LIVELY_TIME_SCALE},
     shopify::{self, sign::WebhookTopic},
     sqs::SimulatedQueue,
@@ -51,28 +52,14 @@ impl ShopKind {
             Self::Generic => "generic",
         }
     }
-
-    /// The rules for its orders.
-    pub(super) const fn book_rules(self) -> BookRules {
-        match self {
-            Self::Shopify => shopify::BOOK_RULES,
-            Self::Amazon => amazon::BOOK_RULES,
-            _ => BookRules {
-                id_min: 0,
-                tick_ms: 1,
-                refund_ends_units: false,
-                paid_later: false,
-                relists: true,
-            },
-        }
-    }
 }
 
 /// One item that the channel sells.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShopItem {
     /// The seller's SKU, which is the same in every channel. `MUG@2` stands for the stock of `MUG` at the channel's
-    /// place `2`. An item `MUG` must exist too (Shopify, Amazon, Walmart, Odoo).
+    /// place `2`. An item `MUG` must exist too (Shopify, Amazon, Walmart, Odoo). Several listings may have the same SKU:
+    /// `MUG` then stands for the first, and `MUG#94` for the listing 94.
     pub sku: String,
     /// The channel's id of it in payloads.
     pub listing: u64,
@@ -114,14 +101,14 @@ pub struct ShopOptions {
     /// password or key (Walmart), or `whsec_` and base64 (generic). eBay signs with a key pair made from the seed. Odoo
     /// signs nothing; its secret is in the target's path.
     pub secret: String,
-    /// The user of its API: the consumer key (`WooCommerce`) or client id (Amazon, eBay, Walmart).
+    /// The user of its API: the consumer key (`WooCommerce`) or client id (Shopify, Amazon, eBay, Walmart).
     pub api_id: String,
     /// The access token (Shopify), consumer secret (`WooCommerce`), client secret (Amazon, eBay, Walmart) or API key (Odoo).
     pub api_secret: String,
     /// The refresh token for access tokens of the seller (Amazon, eBay).
     pub refresh_token: String,
-    /// The lifetime of an access token of Amazon, eBay or Walmart. `None` is that of the real ones: an hour, two hours,
-    /// and a quarter of an hour. It is not scaled.
+    /// The lifetime of an access token of Shopify, Amazon, eBay or Walmart. `None` is that of the real ones: a day, an hour,
+    /// two hours, and a quarter of an hour. It is not scaled.
     pub token_life: Option<Duration>,
     /// The token in the answer to eBay's challenge: 32 to 80 letters, digits, `_` and `-`.
     pub verification_token: String,
@@ -147,8 +134,17 @@ pub struct ShopOptions {
     pub amazon: AmazonOptions,
     /// The parent product of each variation (`WooCommerce`).
     pub parents: BTreeMap<u64, u64>,
-    /// Listings without stock management (`WooCommerce`). Their quantity cannot be set.
+    /// Listings without stock management (`WooCommerce`). Their quantity cannot be set. Such a variation sells the stock
+    /// of its parent, if that is an item too.
     pub unmanaged: BTreeSet<u64>,
+    /// Listings that sell other listings together, each with its units (`WooCommerce`). A bundle has no stock of its own.
+    pub bundles: BTreeMap<u64, Vec<(u64, u32)>>,
+    /// Listings that are sold by length or weight (`WooCommerce`). Their units here are tenths: 15 is 1.5 in payloads.
+    pub in_tenths: BTreeSet<u64>,
+    /// Access scopes that the app was not granted (Shopify).
+    pub missing_scopes: BTreeSet<String>,
+    /// The settings of an eBay seller.
+    pub ebay: EbayOptions,
     /// The shared stock of several channels, which detects an oversell. Without it, nothing checks for oversells.
     pub warehouse: Option<Warehouse>,
     /// The rate limit of its API. `None` is no limit.
@@ -188,7 +184,7 @@ impl ShopOptions {
         };
         let (api_id, api_secret, refresh_token) = match kind {
             ShopKind::Amazon => amazon::CREDENTIALS,
-            ShopKind::Shopify => ("", "shpat_simulated", ""),
+            ShopKind::Shopify => ("simulated-id", "shpat_simulated", ""),
             _ => ("simulated-id", "simulated-api-secret", "simulated-refresh-token"),
         };
         Self {
@@ -218,6 +214,10 @@ impl ShopOptions {
             amazon: AmazonOptions::default(),
             parents: BTreeMap::new(),
             unmanaged: BTreeSet::new(),
+            bundles: BTreeMap::new(),
+            in_tenths: BTreeSet::new(),
+            missing_scopes: BTreeSet::new(),
+            ebay: EbayOptions::default(),
             warehouse: None,
             rate: None,
             feed_after: Duration::from_millis(500),
@@ -248,6 +248,21 @@ impl ShopOptions {
         }
     }
 
+    /// The rules for its orders.
+    pub(super) const fn book_rules(&self) -> BookRules {
+        match self.kind {
+            ShopKind::Shopify => shopify::BOOK_RULES,
+            ShopKind::Amazon => amazon::BOOK_RULES,
+            _ => BookRules {
+                id_min: 0,
+                tick_ms: 1,
+                refund_ends_units: false,
+                paid_later: matches!(self.kind, ShopKind::Ebay) && !self.ebay.immediate_payment,
+                relists: true,
+            },
+        }
+    }
+
     pub(crate) fn check(&self) -> Result<(), ShopError> {
         let wrong =
             |field, reason: &str| Err(ShopError::Options { field, reason: reason.to_owned() });
@@ -273,6 +288,10 @@ impl ShopOptions {
         }
         if !(15..=21).contains(&self.odoo_version) {
             return wrong("odoo_version", "must be between 15 and 21");
+        }
+        let mut parts = self.bundles.values().flatten();
+        if parts.any(|(part, _)| self.items.iter().all(|item| item.listing != *part)) {
+            return wrong("bundles", "each part must be the listing of an item");
         }
         self.check_places()
     }
@@ -326,6 +345,8 @@ pub struct ShopFaults {
     pub feed_error: f64,
     /// Stock moves between a count and its application, so the count is not applied (Odoo).
     pub conflict: f64,
+    /// A delivery leaves a second quant at its location, as deliveries do that end at the same time (Odoo).
+    pub double_quant: f64,
     /// Faults that only Amazon accounts have.
     pub amazon: AmazonFaults,
 }
@@ -384,6 +405,7 @@ impl Default for ShopFaults {
             report_lies: 0.0,
             feed_error: 0.0,
             conflict: 0.0,
+            double_quant: 0.0,
             amazon: AmazonFaults::default(),
         }
     }

@@ -4,6 +4,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::{
+    access::AppAccess,
     bucket::CostBucket,
     graphql::{self, Field, Operation},
     inventory::{self, AnsweredKeys},
@@ -14,10 +15,15 @@ use super::{
     select::{Selected, select},
     stock::StoreStock,
 };
-use crate::{clock::Millis, options::Costs, shop::places::split};
+use crate::{
+    clock::Millis,
+    options::Costs,
+    shop::{ShopOptions, places::split},
+};
 
 /// The state of the API between calls.
 pub(crate) struct ShopifyDesk {
+    pub(super) access: AppAccess,
     costs: Costs,
     bucket: CostBucket,
     keys: AnsweredKeys,
@@ -31,9 +37,10 @@ struct GraphqlCall {
 }
 
 impl ShopifyDesk {
-    pub(crate) fn new(costs: Costs) -> Self {
+    pub(crate) fn new(options: &ShopOptions) -> Self {
+        let (access, costs) = (AppAccess::new(options), options.costs.clone());
         let bucket = CostBucket::full(&costs);
-        Self { costs, bucket, keys: AnsweredKeys::default() }
+        Self { access, costs, bucket, keys: AnsweredKeys::default() }
     }
 
     /// Answers one call. `None` if the body is not a call.
@@ -51,6 +58,9 @@ impl ShopifyDesk {
         };
         if let Err(error) = schema::validate(&operation) {
             return Some(json!({"errors": [error]}));
+        }
+        if let Some(error) = self.access.denied(&operation.fields) {
+            return Some(json!({"data": null, "errors": [error]}));
         }
         let cost = self.cost(&operation);
         if cost > self.costs.call_max {
@@ -192,7 +202,7 @@ fn item_by_id(id: &Value, field: &Field, stock: &StoreStock<'_>) -> Value {
 pub(super) fn item_document(place: usize, stock: &StoreStock<'_>) -> Value {
     let Some(item) = stock.book.items.get(place) else { return Value::Null };
     let location = stock.locations.of(&item.sku);
-    let quantities = ["available", "committed", "on_hand"]
+    let quantities = ["available", "committed", "reserved", "on_hand"]
         .map(|name| json!({"name": name, "quantity": stock.quantity(place, name)}));
     json!({
         "id": gid("InventoryItem", item.listing),

@@ -13,6 +13,7 @@
 pub mod payload;
 pub mod sign;
 
+mod access;
 mod admin;
 mod bucket;
 mod graphql;
@@ -108,7 +109,6 @@ pub fn domain(name: &str) -> String {
 pub(crate) struct ShopifyDialect {
     domain: String,
     secret: String,
-    access_token: String,
     locations: StoreLocations,
     topics: BTreeSet<WebhookTopic>,
     desk: ShopifyDesk,
@@ -126,10 +126,9 @@ impl ShopifyDialect {
         Ok(Self {
             domain,
             secret: options.secret.clone(),
-            access_token: options.api_secret.clone(),
             locations: StoreLocations::new(options),
             topics: options.topics.clone(),
-            desk: ShopifyDesk::new(options.costs.clone()),
+            desk: ShopifyDesk::new(options),
             levels: LevelsTold::new(&options.items),
             events: Random::new(seed),
             webhooks_sent: 0,
@@ -252,11 +251,14 @@ impl Dialect for ShopifyDialect {
     }
 
     fn answer(&mut self, book: &mut OrderBook, call: &ShopCall, now: Millis) -> Answer {
+        if call.method == Method::POST && call.path == access::TOKEN_PATH {
+            return self.desk.access.issue(call, now);
+        }
         let path = format!("/admin/api/{API_VERSION}/graphql.json");
         if call.method != Method::POST || call.path != path {
             return errors(404, "Not Found");
         }
-        if call.header("x-shopify-access-token") != Some(self.access_token.as_str()) {
+        if !self.desk.access.admits(call, now) {
             let message =
                 "[API] Invalid API key or access token (unrecognized login or wrong password)";
             return errors(401, message);
@@ -272,6 +274,10 @@ impl Dialect for ShopifyDialect {
             }
             None => errors(400, "Bad Request"),
         }
+    }
+
+    fn expire_tokens(&mut self) {
+        self.desk.access.tokens.expire();
     }
 
     fn refused(&self, refusal: CallRefusal) -> Answer {

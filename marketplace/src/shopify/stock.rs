@@ -10,12 +10,16 @@ pub(super) struct StoreStock<'a> {
 }
 
 impl StoreStock<'_> {
-    /// A quantity of an item by its name in the Admin API.
+    /// A quantity of an item by its name in the Admin API. Units for a draft order are `reserved`.
+    ///
+    /// Source: the object `InventoryQuantity` in the reference of the GraphQL Admin API.
     pub(super) fn quantity(&self, item: usize, name: &str) -> Option<i64> {
         let (on_hand, promised) = self.book.shelf(item)?;
+        let held = self.book.extras.get(item)?.held;
         match name {
             "available" => Some(on_hand - promised),
-            "committed" => Some(promised),
+            "committed" => Some(promised - held),
+            "reserved" => Some(held),
             "on_hand" => Some(on_hand),
             _ => None,
         }

@@ -21,7 +21,7 @@ const TOKEN: &str = "/v3/token";
 const ORDERS: &str = "/v3/orders";
 const LIMIT_MAX: usize = 200;
 const LIMIT: usize = 100;
-/// Most orders that one query can find.
+/// Most orders that one query can find. Source: "All orders" in Walmart's API reference.
 const FOUND_MAX: usize = 10_000;
 /// By default, only the orders of the last week are listed.
 const CREATED_SINCE: Millis = 7 * DAY_MS;

@@ -180,7 +180,8 @@ impl Dialect for WalmartSeller {
         (ORDER_BASE + order.id).to_string()
     }
 
-    /// Walmart keeps the received quantity and subtracts only open orders.
+    /// Walmart keeps the received quantity and subtracts only open orders. Source: "Calculating inventory" in Walmart
+    /// Canada's Marketplace Learn.
     fn resells_shipped(&self) -> bool {
         true
     }

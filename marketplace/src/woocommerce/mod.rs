@@ -73,7 +73,7 @@ impl WoocommerceShop {
             secret: unescaped(&options.secret),
             key: options.api_id.clone(),
             key_secret: options.api_secret.clone(),
-            unmanaged: options.unmanaged.clone(),
+            unmanaged: options.unmanaged.iter().chain(options.bundles.keys()).copied().collect(),
         }
     }
 }

@@ -52,7 +52,7 @@ pub(super) fn order(order: &ShopOrder) -> Value {
         "date_completed_gmt": completed,
         "total": money(units),
         "payment_url": format!("https://shop.example/checkout/order-pay/{}/", order.id),
-        "line_items": order.lines.iter().map(line).collect::<Vec<_>>(),
+        "line_items": order.lines.chunk_by(|a, b| a.bundle == b.bundle).flat_map(lines).collect::<Vec<_>>(),
         "refunds": order.refunds.iter().map(|refund| json!({
             "id": refund.id, "reason": "", "total": format!("-{}", money(refund.quantity)),
         })).collect::<Vec<_>>(),
@@ -60,18 +60,69 @@ pub(super) fn order(order: &ShopOrder) -> Value {
     })
 }
 
+/// Lines that are parts of the same bundle, or of none. A bundle has a line of its own before them.
+///
+/// Source: the REST API reference of the extension Product Bundles.
+fn lines(parts: &[ShopOrderLine]) -> Vec<Value> {
+    let mut lines: Vec<Value> = parts.iter().map(line).collect();
+    let Some(bundle) = parts.first().and_then(|part| part.bundle.as_ref()) else { return lines };
+    for fields in lines.iter_mut().filter_map(Value::as_object_mut) {
+        fields.insert("bundled_by".to_owned(), json!(bundle.id));
+        fields.insert("bundled_items".to_owned(), json!([]));
+    }
+    let container = json!({
+        "id": bundle.id,
+        "name": bundle.sku,
+        "product_id": bundle.listing,
+        "variation_id": 0,
+        "quantity": bundle.ordered,
+        "sku": bundle.sku,
+        "meta_data": [],
+        "bundled_by": "",
+        "bundled_items": parts.iter().map(|part| part.id).collect::<Vec<_>>(),
+    });
+    lines.insert(0, container);
+    lines
+}
+
+/// A quantity in a payload. A shop that filters `woocommerce_stock_amount` has fractions, and PHP writes a whole float
+/// without one.
+///
+/// Source: a recorded order of `WooCommerce` 11.0.1 with 1.5 m of rope.
+pub(super) fn quantity(units: i64, in_tenths: bool) -> Value {
+    match i32::try_from(units) {
+        Ok(tenths) if in_tenths && tenths % 10 != 0 => json!(f64::from(tenths) / 10.0),
+        _ if in_tenths => json!(units / 10),
+        _ => json!(units),
+    }
+}
+
+/// The units of a quantity in a call; `None` if the product cannot have that quantity.
+pub(super) fn units(quantity: &Value, in_tenths: bool) -> Option<i64> {
+    if in_tenths {
+        format!("{:.0}", quantity.as_f64()? * 10.0).parse().ok()
+    } else {
+        quantity.as_i64()
+    }
+}
+
 fn line(line: &ShopOrderLine) -> Value {
+    let quantity = |units| quantity(units, line.in_tenths);
     let reduced = line.ordered - line.cancelled - line.returned;
-    let mut meta = vec![meta(line.id * 10, "_reduced_stock", reduced)];
+    let mut meta = vec![meta(line.id * 10, "_reduced_stock", &quantity(reduced))];
     if line.restocked > 0 {
-        meta.push(self::meta(line.id * 10 + 1, "_restock_refunded_items", line.restocked));
+        meta.push(self::meta(
+            line.id * 10 + 1,
+            "_restock_refunded_items",
+            &quantity(line.restocked),
+        ));
     }
     json!({
         "id": line.id,
         "name": format!("{} – schön", line.sku),
         "product_id": line.parent.unwrap_or(line.listing),
         "variation_id": if line.parent.is_some() { line.listing } else { 0 },
-        "quantity": line.ordered,
+        "quantity": quantity(line.ordered),
         "tax_class": "",
         "subtotal": money(line.ordered),
         "total": money(line.ordered),
@@ -82,7 +133,7 @@ fn line(line: &ShopOrderLine) -> Value {
     })
 }
 
-fn meta(id: u64, key: &str, value: i64) -> Value {
+fn meta(id: u64, key: &str, value: &Value) -> Value {
     let value = value.to_string();
     json!({"id": id, "key": key, "value": value, "display_key": key, "display_value": value})
 }
@@ -94,7 +145,7 @@ pub(super) fn refund(order: &ShopOrder, refund: &ShopRefund) -> Value {
         "name": format!("{} – schön", line.sku),
         "product_id": line.parent.unwrap_or(line.listing),
         "variation_id": if line.parent.is_some() { line.listing } else { 0 },
-        "quantity": -refund.quantity,
+        "quantity": quantity(-refund.quantity, line.in_tenths),
         "sku": line.sku,
         "meta_data": [{"id": refund.id * 10, "key": "_refunded_item_id", "value": line.id.to_string()}],
     })).collect();

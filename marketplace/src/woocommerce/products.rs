@@ -3,7 +3,7 @@
 use hyper::Method;
 use serde_json::{Value, json};
 
-use super::{WoocommerceShop, api::error};
+use super::{WoocommerceShop, api::error, payload};
 use crate::{
     clock::Millis,
     shop::{
@@ -44,7 +44,9 @@ pub(super) fn answer(
         let message = "Sorry, you are not allowed to do that.";
         return error(401, &format!("woocommerce_rest_{code}"), message);
     }
-    if is_child && !parent.is_some_and(|id| book.parents.values().any(|known| *known == id)) {
+    if is_child
+        && !parent.is_some_and(|id| book.catalogue.parents.values().any(|known| *known == id))
+    {
         return error(404, "woocommerce_rest_product_invalid_id", "Invalid parent ID.");
     }
     match (&call.method, batch) {
@@ -74,7 +76,7 @@ fn list(
         let item = book.items.get(*item);
         item.is_some_and(|item| {
             let named = wanted.is_empty() || wanted.contains(&item.listing);
-            named && book.parents.get(&item.listing).copied() == parent
+            named && book.catalogue.parents.get(&item.listing).copied() == parent
         })
     });
     let page: Vec<Value> = found.take(per_page).map(|item| shown(shop, book, item)).collect();
@@ -116,7 +118,8 @@ fn set_one(
         let error = json!({"code": code, "message": message, "data": {"status": status}});
         json!({"id": id, "error": error})
     };
-    let of_parent = |listing: u64, book: &OrderBook| book.parents.get(&listing).copied() == parent;
+    let of_parent =
+        |listing: u64, book: &OrderBook| book.catalogue.parents.get(&listing).copied() == parent;
     let item = book.items.iter().position(|item| item.listing == id && of_parent(id, book));
     let Some(item) = item else {
         let kind = if parent.is_some() { "product_variation" } else { "product" };
@@ -124,7 +127,7 @@ fn set_one(
     };
     let quantity = row.get("stock_quantity").filter(|quantity| !quantity.is_null());
     let units = quantity.map(|quantity| {
-        let whole = quantity.as_i64();
+        let whole = payload::units(quantity, book.catalogue.in_tenths.contains(&id));
         whole.ok_or_else(|| {
             refused("rest_invalid_param", "stock_quantity is not of type integer.", 400)
         })
@@ -144,21 +147,31 @@ fn set_one(
 }
 
 /// The fields of a product that concern its stock.
-fn shown(shop: &WoocommerceShop, book: &OrderBook, item: usize) -> Value {
-    let Some(item) = book.items.get(item) else { return Value::Null };
-    let parent = book.parents.get(&item.listing).copied();
+fn shown(shop: &WoocommerceShop, book: &OrderBook, index: usize) -> Value {
+    let Some(item) = book.items.get(index) else { return Value::Null };
+    let parent = book.catalogue.parents.get(&item.listing).copied();
     let managed = !shop.unmanaged.contains(&item.listing);
+    // Source: `WC_Product_Variation::get_manage_stock` and `get_stock_quantity`, which fall back on the parent.
+    let by_parent = book.catalogue.stock_of(index) != index;
+    let units = book.on_sale(index);
+    let quantity = payload::quantity(units, book.catalogue.in_tenths.contains(&item.listing));
+    let kind = match parent {
+        Some(_) => "variation",
+        None if book.catalogue.is_bundle(index) => "bundle",
+        None if book.catalogue.parents.values().any(|parent| *parent == item.listing) => "variable",
+        None => "simple",
+    };
     json!({
         "id": item.listing,
         "name": item.sku,
         "slug": item.sku.to_lowercase(),
-        "type": if parent.is_some() { "variation" } else { "simple" },
+        "type": kind,
         "status": "publish",
         "sku": item.sku,
-        "manage_stock": managed,
-        "stock_quantity": managed.then_some(item.units),
+        "manage_stock": if by_parent { json!("parent") } else { json!(managed) },
+        "stock_quantity": (managed || by_parent).then_some(quantity),
         "backorders": "no",
-        "stock_status": if item.units > 0 { "instock" } else { "outofstock" },
+        "stock_status": if units > 0 { "instock" } else { "outofstock" },
         "parent_id": parent.unwrap_or(0),
         "meta_data": [],
     })

@@ -6,7 +6,7 @@ use marketplace::Outage;
 
 /// All instructions, for the answer to `help`.
 pub(super) const ALL: &str = "outage none|slow MS|error STATUS|limit SECONDS|timeout|drop|down; fault NAME CHANCE; \
-    rate ORDERS_PER_SECOND; sell SKU UNITS; set SKU UNITS; expire; show";
+    rate ORDERS_PER_SECOND; sell SKU UNITS; set SKU UNITS; hold SKU UNITS; expire; show";
 
 /// One instruction.
 #[derive(Clone, Debug, PartialEq)]
@@ -21,6 +21,8 @@ pub(super) enum ShopInstruction {
     Sell(String, u32),
     /// Sets a quantity by hand.
     Set(String, i64),
+    /// Sets units aside without an order.
+    Hold(String, u32),
     /// Makes all access tokens invalid.
     Expire,
     /// Prints the shown quantities.
@@ -47,6 +49,9 @@ impl ShopInstruction {
             }
             ["set", sku, units] => {
                 Self::Set((*sku).to_owned(), units.parse().map_err(|_| wrong())?)
+            }
+            ["hold", sku, units] => {
+                Self::Hold((*sku).to_owned(), units.parse().map_err(|_| wrong())?)
             }
             ["expire"] => Self::Expire,
             ["show"] => Self::Show,

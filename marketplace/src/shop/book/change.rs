@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::{
     OrderBook, OrderEdit, SaleWay, ShippedLine, ShopChange, ShopOrder, ShopOrderLine,
-    ShopOrderStatus, ShopRefund,
+    ShopOrderStatus, ShopRefund, SoldBundle,
 };
 use crate::{ShopError, clock::Millis, warehouse::Sale};
 
@@ -51,10 +51,14 @@ impl OrderBook {
         let id = self.next_id();
         let mut lines = Vec::with_capacity(basket.len());
         for (item, units) in basket {
-            if !by_marketplace {
-                self.take(id, *item, *units, now);
+            let bundle = self.sold_bundle(*item, *units);
+            for (item, units) in self.catalogue.lines_of(*item, *units) {
+                if !by_marketplace {
+                    self.take(id, item, units, now);
+                }
+                let line = self.line(item, units);
+                lines.extend(line.map(|line| ShopOrderLine { bundle: bundle.clone(), ..line }));
             }
-            lines.extend(self.line(*item, *units));
         }
         let at = self.whole_ticks(now);
         let order = ShopOrder {
@@ -81,10 +85,13 @@ impl OrderBook {
     }
 
     fn check_shown(&self, basket: &[(usize, u32)]) -> Result<(), ShopError> {
-        for (index, asked) in basket {
+        let lines = basket.iter().flat_map(|(item, units)| self.catalogue.lines_of(*item, *units));
+        let taken: Vec<_> =
+            lines.map(|(item, units)| (self.catalogue.stock_of(item), units)).collect();
+        for (index, asked) in &taken {
             let item =
                 self.items.get(*index).ok_or_else(|| ShopError::UnknownSku(index.to_string()))?;
-            let wanted: i64 = basket.iter().filter(|b| b.0 == *index).map(|b| i64::from(b.1)).sum();
+            let wanted: i64 = taken.iter().filter(|b| b.0 == *index).map(|b| i64::from(b.1)).sum();
             if item.units < wanted || *asked == 0 {
                 let (sku, asked, shown) = (item.sku.clone(), *asked, item.units);
                 return Err(ShopError::OutOfStock { sku, asked, shown });
@@ -95,7 +102,7 @@ impl OrderBook {
 
     /// Subtracts the units of a new line from the shown quantity.
     fn take(&mut self, order: u64, index: usize, quantity: u32, now: Millis) {
-        let Some(item) = self.items.get_mut(index) else { return };
+        let Some(item) = self.items.get_mut(self.catalogue.stock_of(index)) else { return };
         if let Some(warehouse) = &self.warehouse {
             warehouse.sell(&Sale {
                 at_ms: now,
@@ -109,16 +116,30 @@ impl OrderBook {
         item.units -= i64::from(quantity);
     }
 
+    /// The entry of a bundle in a new order; `None` if the item is no bundle.
+    fn sold_bundle(&mut self, index: usize, quantity: u32) -> Option<SoldBundle> {
+        let id = self.catalogue.is_bundle(index).then(|| self.next_id())?;
+        let item = self.items.get(index)?;
+        Some(SoldBundle {
+            id,
+            sku: item.sku.clone(),
+            listing: item.listing,
+            ordered: quantity.into(),
+        })
+    }
+
     /// A new line.
     fn line(&mut self, index: usize, quantity: u32) -> Option<ShopOrderLine> {
         let id = self.next_id();
         let item = self.items.get(index)?;
         Some(ShopOrderLine {
             id,
-            item: index,
+            item: self.catalogue.stock_of(index),
             sku: item.sku.clone(),
             listing: item.listing,
-            parent: self.parents.get(&item.listing).copied(),
+            parent: self.catalogue.parents.get(&item.listing).copied(),
+            bundle: None,
+            in_tenths: self.catalogue.in_tenths.contains(&item.listing),
             ordered: i64::from(quantity),
             cancelled: 0,
             returned: 0,

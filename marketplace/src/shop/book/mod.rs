@@ -1,6 +1,7 @@
 //! The orders, shown quantities and stock movements of one channel. It reads no clock and sends nothing. It returns
 //! each event as a [`ShopChange`].
 
+mod catalogue;
 mod change;
 mod shelf;
 
@@ -8,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use catalogue::Catalogue;
 pub use change::Restock;
 
 use super::{
@@ -109,12 +111,16 @@ pub(crate) struct ShopOrder {
 #[derive(Clone, Debug)]
 pub(crate) struct ShopOrderLine {
     pub(crate) id: u64,
-    /// The item's index in the channel's items.
+    /// The index of the item whose stock it took.
     pub(crate) item: usize,
     pub(crate) sku: String,
     pub(crate) listing: u64,
     /// The product that the listing is a variation of.
     pub(crate) parent: Option<u64>,
+    /// The bundle that it was sold in.
+    pub(crate) bundle: Option<SoldBundle>,
+    /// True if its units are tenths.
+    pub(crate) in_tenths: bool,
     pub(crate) ordered: i64,
     /// Units that were never shipped and are for sale again, by a cancellation, a refund or an edit.
     pub(crate) cancelled: i64,
@@ -128,6 +134,16 @@ pub(crate) struct ShopOrderLine {
     pub(crate) lost: i64,
     /// Units that an edit took out. They are also in `cancelled`.
     pub(crate) taken_out: i64,
+}
+
+/// A bundle in an order. It takes no stock: the lines of its parts do.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct SoldBundle {
+    /// The id of its own line in payloads.
+    pub(crate) id: u64,
+    pub(crate) sku: String,
+    pub(crate) listing: u64,
+    pub(crate) ordered: i64,
 }
 
 impl ShopOrderLine {
@@ -230,6 +246,10 @@ pub(crate) struct Extra {
     pub(crate) transferred: i64,
     /// Received units that a count has put on sale.
     pub(crate) on_sale: i64,
+    /// Units that are set aside without an order.
+    pub(crate) held: i64,
+    /// The days within which the seller promises to ship, if the listing names them.
+    pub(crate) handling_days: Option<i64>,
 }
 
 impl Extra {
@@ -246,7 +266,7 @@ pub(crate) struct OrderBook {
     pub(crate) moves: BTreeMap<u64, Move>,
     /// More counts of each item.
     pub(crate) extras: Vec<Extra>,
-    pub(crate) parents: BTreeMap<u64, u64>,
+    pub(crate) catalogue: Catalogue,
     pub(crate) push_log: PushLog,
     /// Changes through the API that are not reported yet.
     pub(crate) happened: Vec<ShopChange>,
@@ -264,16 +284,20 @@ impl OrderBook {
     /// Creates the book of a shop. Its ids depend on the shop's name and seed.
     pub(super) fn new(options: &ShopOptions) -> Self {
         let seed = options.seed ^ name_hash(&options.name);
-        let (items, rules) = (&options.items, options.kind.book_rules());
+        let (items, rules) = (&options.items, options.book_rules());
         Self {
             items: items.clone(),
             orders: BTreeMap::new(),
             moves: BTreeMap::new(),
             extras: items
                 .iter()
-                .map(|item| Extra { allotted: item.units, ..Extra::default() })
+                .map(|item| Extra {
+                    allotted: item.units,
+                    handling_days: options.amazon.handling_days,
+                    ..Extra::default()
+                })
                 .collect(),
-            parents: options.parents.clone(),
+            catalogue: Catalogue::new(options),
             push_log: PushLog::new(seed ^ name_hash("told"), &options.faults),
             happened: Vec::new(),
             rules,
@@ -284,11 +308,6 @@ impl OrderBook {
             // All later ids are greater.
             id_last: rules.id_min + 1000 * (1 + Random::new(seed ^ name_hash("ids")).below(9000)),
         }
-    }
-
-    pub(crate) fn item_of(&self, sku: &str) -> Result<usize, ShopError> {
-        let found = self.items.iter().position(|item| item.sku == sku);
-        found.ok_or_else(|| ShopError::UnknownSku(sku.to_owned()))
     }
 
     /// Orders whose last change is between `after` (a time and an id) and `before`.
@@ -373,7 +392,8 @@ impl OrderBook {
             entry.adjusted -= extra.scrapped;
         }
         for line in self.own_orders().flat_map(|order| &order.lines) {
-            totals.entry(line.sku.clone()).or_default().add(line);
+            let sku = self.items.get(line.item).map_or(&line.sku, |stock| &stock.sku);
+            totals.entry(sku.clone()).or_default().add(line);
         }
         totals
     }

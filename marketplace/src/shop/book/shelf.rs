@@ -1,7 +1,7 @@
 //! Quantities and counts that somebody sets.
 
 use super::{MoveKind, OrderBook};
-use crate::clock::Millis;
+use crate::{ShopError, clock::Millis};
 
 impl OrderBook {
     /// Sets the shown quantity of an item.
@@ -19,6 +19,24 @@ impl OrderBook {
         let Some(item) = self.items.get(index) else { return };
         self.push_log.note(now, &item.sku, (item.units, units), true);
         self.wake(at, Some((index, units)));
+    }
+
+    /// Sets how many units of an item are set aside without an order. They stay on hand, and are not on sale.
+    pub(crate) fn hold(&mut self, name: &str, units: u32) -> Result<(), ShopError> {
+        let index = self.item_of(name)?;
+        let found = self.items.get_mut(index).zip(self.extras.get_mut(index));
+        let (item, extra) = found.ok_or_else(|| ShopError::UnknownSku(name.to_owned()))?;
+        let more = i64::from(units) - extra.held;
+        if more > item.units.max(0) {
+            return Err(ShopError::OutOfStock {
+                sku: name.to_owned(),
+                asked: units,
+                shown: item.units,
+            });
+        }
+        item.units -= more;
+        extra.held += more;
+        Ok(())
     }
 
     /// Has the dialect check its state at this time.

@@ -137,9 +137,7 @@ impl Running {
                 shop.sell_one(&sku, units).map_err(failed)?;
             }
             ShopInstruction::Set(sku, units) => shop.set_available(&sku, units).map_err(failed)?,
-            ShopInstruction::Expire if kind == marketplace::ShopKind::Shopify => {
-                return Err("the access tokens of a Shopify store do not expire".into());
-            }
+            ShopInstruction::Hold(sku, units) => shop.hold(&sku, units).map_err(failed)?,
             ShopInstruction::Expire => shop.expire_tokens(),
             ShopInstruction::Fault(name, chance) => {
                 let mut faults = shop.faults();
@@ -263,6 +261,7 @@ fn chances(kind: marketplace::ShopKind, of: &mut marketplace::ShopFaults) -> Cha
             ("report-lies", &mut of.report_lies),
             ("feed-error", &mut of.feed_error),
             ("conflict", &mut of.conflict),
+            ("double-quant", &mut of.double_quant),
         ]),
     }
     chances

@@ -1,0 +1,93 @@
+//! The tokens and the access scopes of the app that calls a store.
+//!
+//! Source: shopify.dev, "Get API access tokens for Dev Dashboard apps", and the scopes that the reference of the GraphQL
+//! Admin API names for each object.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use serde_json::{Value, json};
+
+use super::{graphql::Field, schema};
+use crate::{
+    clock::Millis,
+    shop::{
+        ShopOptions,
+        call::{self, Answer, ShopCall},
+        tokens::IssuedTokens,
+    },
+};
+
+pub(super) const TOKEN_PATH: &str = "/admin/oauth/access_token";
+/// Shopify states a day less a second.
+const TOKEN_LIFE: Duration = Duration::from_secs(86_399);
+/// Each scope, with the fields that need it.
+const SCOPES: [(&str, &[&str]); 6] = [
+    ("read_orders", &["order", "orders"]),
+    ("read_products", &["variant"]),
+    ("read_inventory", &["inventoryLevel"]),
+    ("write_inventory", &["inventorySetQuantities"]),
+    ("read_locations", &["locations"]),
+    ("read_merchant_managed_fulfillment_orders", &["fulfillmentOrders"]),
+];
+
+/// The credentials and rights of the app.
+pub(super) struct AppAccess {
+    client_id: String,
+    client_secret: String,
+    /// The token of an app from before 2026, which never expires.
+    permanent_token: String,
+    pub(super) tokens: IssuedTokens<()>,
+    missing_scopes: BTreeSet<String>,
+}
+
+impl AppAccess {
+    pub(super) fn new(options: &ShopOptions) -> Self {
+        Self {
+            client_id: options.api_id.clone(),
+            client_secret: options.secret.clone(),
+            permanent_token: options.api_secret.clone(),
+            tokens: IssuedTokens::new(options.token_life.unwrap_or(TOKEN_LIFE), options.seed),
+            missing_scopes: options.missing_scopes.clone(),
+        }
+    }
+
+    /// Exchanges the app's id and secret for a token.
+    pub(super) fn issue(&mut self, call: &ShopCall, now: Millis) -> Answer {
+        let is = |name, value: &str| call.form(name).as_deref() == Some(value);
+        if !is("grant_type", "client_credentials") {
+            return call::json(400, &json!({"error": "unsupported_grant_type"}));
+        }
+        if !is("client_id", &self.client_id) || !is("client_secret", &self.client_secret) {
+            return call::json(400, &json!({"error": "invalid_client"}));
+        }
+        let (token, seconds) = self.tokens.issue((), now);
+        let scopes = SCOPES.iter().map(|(scope, _)| *scope);
+        let granted: Vec<&str> =
+            scopes.filter(|scope| !self.missing_scopes.contains(*scope)).collect();
+        let body =
+            json!({"access_token": token, "scope": granted.join(","), "expires_in": seconds});
+        call::json(200, &body)
+    }
+
+    /// Returns true if a call carries a valid token.
+    pub(super) fn admits(&self, call: &ShopCall, now: Millis) -> bool {
+        call.header("x-shopify-access-token").is_some_and(|token| {
+            token == self.permanent_token || self.tokens.grant(token, now).is_some()
+        })
+    }
+
+    /// The error for the first field, at any depth, whose scope the app lacks.
+    pub(super) fn denied(&self, fields: &[Field]) -> Option<Value> {
+        fields.iter().find_map(|field| {
+            let name = field.name.as_str();
+            let mut missing =
+                SCOPES.iter().filter(|(scope, _)| self.missing_scopes.contains(*scope));
+            let Some((scope, _)) = missing.find(|(_, fields)| fields.contains(&name)) else {
+                return self.denied(&field.fields);
+            };
+            let message =
+                format!("Access denied for {name} field. Required access: `{scope}` access scope.");
+            Some(schema::refusal("ACCESS_DENIED", &message, field))
+        })
+    }
+}
