@@ -1,4 +1,4 @@
-//! Simulated marketplaces over real HTTP, for the demo and for tests.
+//! Simulated marketplaces for the demo, the tests and the simulator: over real HTTP, or in virtual time.
 //!
 //! They behave as the real ones do in what matters for the sync of stock:
 //!
@@ -11,6 +11,7 @@
 //! | to read | open |
 //! | --- | --- |
 //! | one shop of any kind, and its handle | `shop`, [`SimulatedShop`] |
+//! | its catalogue and orders; with a dialect, in virtual time | [`OrderBook`]; [`VirtualShop`] |
 //! | what is special about a kind | [`shopify`], [`woocommerce`], [`ebay`], [`walmart`], [`odoo`], [`generic`] |
 //! | an Amazon account, and the queue that it notifies | [`amazon`], [`sqs`] |
 //! | the units on the shelf, which several shops sell | `warehouse`: [`Warehouse`] |
@@ -73,7 +74,9 @@ mod wire;
 pub use error::ShopError;
 pub use options::{Costs, Outage};
 pub use shop::{
-    AnswerRate, MoveKind, Restock, SentWebhook, ShopFaults, ShopItem, ShopKind, ShopOptions,
-    SimulatedShop, Stats, Subscription, Totals, WalmartAuth,
+    AnswerRate, ComparedRow, MoveKind, OrderBook, Restock, SaleWay, SentWebhook, SetResult,
+    SettingManner, ShopChange, ShopFaults, ShopItem, ShopKind, ShopOptions, ShopOrder,
+    ShopOrderLine, SimulatedShop, Stats, Subscription, Totals, VirtualShop, WalmartAuth,
+    WebhookDraft,
 };
 pub use warehouse::{Bin, Oversell, Warehouse};

@@ -2,15 +2,19 @@
 //! without changing the others.
 
 use marketplace::random::Random;
-use marketplace::shopify::sign::WebhookTopic;
+use marketplace::{SaleWay, ShopChange};
 
 use super::clients;
 use super::faults::FaultKind;
 use super::senders::{self, WebhookContent};
-use super::shop::{self, How, SimOrder, SimRemoval};
 use super::truth::{LineId, TrueLine};
 use super::world::{Sim, World};
 use super::{LISTED, SKUS, TILLS, parts};
+
+/// The newest orders of a marketplace, which may still change.
+const RECENT: usize = 40;
+/// Most refunds and shipments of one order. With more, it would not fit into an answer of the API.
+const REMOVALS_MAX: usize = 4;
 
 /// Runs one event.
 pub(super) fn act(sim: &Sim, seed: u64, event: u64) {
@@ -50,41 +54,38 @@ fn place(channel: &str, order: u64, line: u64, part: &str) -> LineId {
 
 /// A customer buys units that a marketplace shows.
 fn buy(sim: &Sim, world: &mut World, m: usize, dice: &mut Random) {
-    let (id, now) = (world.book.serial(), world.now);
-    let channel = world.market(m).name.clone();
-    let mut order = SimOrder { id, created: now, ..SimOrder::default() };
-    for n in 0..=u64::from(dice.below(4) == 0) {
-        let sku = LISTED.get(below(dice, LISTED.len())).copied().unwrap_or_default();
-        let wanted = 1 + i64::try_from(dice.below(3)).unwrap_or(0);
-        let shown = world.market(m).shows(sku);
-        let quantity = wanted.min(shown);
-        if quantity < 1 || order.lines.iter().any(|known| known.sku == sku) {
-            continue;
+    let (now, market) = (world.now, world.market(m));
+    let (channel, book) = (market.name.clone(), &mut market.shop.book);
+    let mut basket: Vec<(usize, u32)> = Vec::new();
+    for _ in 0..=u64::from(dice.below(4) == 0) {
+        let (item, wanted) = (below(dice, LISTED.len()), 1 + dice.below(3).cast_signed());
+        let units = u32::try_from(wanted.min(book.on_sale(item))).unwrap_or(0);
+        if units > 0 && basket.iter().all(|(known, _)| *known != item) {
+            basket.push((item, units));
         }
-        let line = 10 * id + n;
-        world.market(m).show(sku, shown - quantity);
+    }
+    let placed =
+        (!basket.is_empty()).then(|| book.place(&basket, SaleWay::Online, now.cast_signed()));
+    let Some(Ok((id, change))) = placed else { return world.tally.reach("nothing to sell") };
+    for line in book.orders.get(&id).map(|order| order.lines.clone()).unwrap_or_default() {
+        let (sku, quantity) = (&line.sku, line.ordered);
+        let shown = world.market(m).shows(sku) + quantity;
         world.tell(|| format!("{channel} sells {quantity} {sku} of {shown} in {id}"));
         let changed = world.agreed_now();
         for (part, each) in parts(sku) {
             let units = quantity * each;
             world.sold(part, units);
             let known = TrueLine::placed(units, changed);
-            world.log.truth.lines.insert(place(&channel, id, line, part), known);
+            world.log.truth.lines.insert(place(&channel, id, line.id, part), known);
         }
-        order.lines.push(shop::SimOrderLine { id: line, sku, ordered: quantity, edited: 0 });
-    }
-    if order.lines.is_empty() {
-        world.tally.reach("nothing to sell");
-        return;
     }
     world.tally.reach("order placed");
-    order.changed = world.market(m).tick(now);
-    let body = order.image(m, WebhookTopic::OrdersCreate);
-    world.market(m).put(order);
-    tell(sim, world, m, body);
+    tell(sim, world, m, change, true);
 }
 
-fn tell(sim: &Sim, world: &mut World, m: usize, body: shop::Body) {
+fn tell(sim: &Sim, world: &mut World, m: usize, change: ShopChange, is_alone: bool) {
+    let now = world.now;
+    let Some(body) = world.market(m).order_webhook(change, is_alone, now) else { return };
     let webhook = WebhookContent::of_market(world, m, body);
     // The marketplace does not send the webhook. Only a poll finds the order.
     if !world.happens(FaultKind::WebhookNeverSent) {
@@ -93,89 +94,83 @@ fn tell(sim: &Sim, world: &mut World, m: usize, body: shop::Body) {
 }
 
 /// A change of the units in a sold line.
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum UnitsChange {
-    Removed(How),
+    Cancelled,
+    Shipped,
+    Returned,
     Edited,
 }
 
 /// A part of an order is cancelled, shipped, returned or edited.
 fn change(sim: &Sim, world: &mut World, m: usize, dice: &mut Random) {
-    let recent = &world.market(m).recent;
-    let Some(id) = recent.get(below(dice, recent.len())).copied() else { return };
-    let Some(mut order) = world.market(m).orders.get(&id).cloned() else { return };
-    let n = below(dice, order.lines.len());
-    let (kind, units) = (dice.below(4), 1 + i64::try_from(dice.below(2)).unwrap_or(0));
-    let (open, away) = (order.open(n), order.away(n));
-    let (change, units) = match kind {
-        0 if open > 0 => (UnitsChange::Removed(How::Cancelled), units.min(open)),
-        1 if open > 0 => (UnitsChange::Removed(How::Shipped), units.min(open)),
-        2 if away > 0 => (UnitsChange::Removed(How::Returned), units.min(away)),
+    let (now, market) = (world.now, world.market(m));
+    let orders = &market.shop.book.orders;
+    let Some(order) = orders.values().nth_back(below(dice, orders.len().min(RECENT))) else {
+        return;
+    };
+    let Some(line) = order.lines.get(below(dice, order.lines.len())).cloned() else { return };
+    let (kind, wanted) = (dice.below(4), 1 + dice.below(2).cast_signed());
+    let (open, away) = (line.unshipped(), line.fulfilled - line.returned);
+    let (how, units) = match kind {
         3 if open > 0 => (UnitsChange::Edited, 1),
+        _ if order.removals() >= REMOVALS_MAX => return,
+        // A refund takes shipped units if there are enough of them.
+        0 if wanted.min(open) > away => (UnitsChange::Cancelled, wanted.min(open)),
+        0 | 2 if away > 0 => (UnitsChange::Returned, wanted.min(away)),
+        1 if open > 0 => (UnitsChange::Shipped, wanted.min(open)),
         _ => return,
     };
-    if matches!(change, UnitsChange::Removed(_)) && !order.has_room() {
-        return;
-    }
-    let Some(line) = order.lines.get_mut(n) else { return };
-    let (line_id, sku) = (line.id, line.sku);
-    let now = world.now;
-    order.changed = world.market(m).tick(now);
-    let alone = dice.below(2) == 0;
-    let body = match change {
-        UnitsChange::Edited => {
-            line.edited += 1;
-            if alone { order.edit(n) } else { order.image(m, WebhookTopic::OrdersUpdated) }
-        }
-        UnitsChange::Removed(how) => {
-            let id = world.book.serial();
-            order.removals.push(SimRemoval { id, line: n, quantity: units, how, at: now });
-            let body = order.removals.last().filter(|_| alone);
-            let body = body.and_then(|removed| order.removal(m, removed));
-            body.unwrap_or_else(|| order.image(m, WebhookTopic::OrdersUpdated))
-        }
+    let (id, sku, shown) = (order.id, line.sku.as_str(), market.shows(&line.sku));
+    let (book, count, at) =
+        (&mut market.shop.book, u32::try_from(units).unwrap_or(0), now.cast_signed());
+    let changed = match how {
+        UnitsChange::Cancelled | UnitsChange::Returned => book.reduce(id, sku, count, true, at),
+        UnitsChange::Shipped => book.ship(id, Some(&[(sku, count)]), at),
+        UnitsChange::Edited => book.take_out(id, sku, count, at),
     };
-    happened(world, m, (id, line_id, sku), &change, units);
-    world.market(m).put(order);
-    tell(sim, world, m, body);
+    let Ok(change) = changed else { return };
+    let is_alone = dice.below(2) == 0;
+    // A marketplace that overwrites does not say whether it puts refunded units back on sale.
+    if market.plain && how != UnitsChange::Edited && dice.below(2) == 0 {
+        market.show(sku, shown, now);
+    }
+    happened(world, m, (id, line.id, sku), how, units);
+    tell(sim, world, m, change, is_alone);
 }
 
-/// Records a change of a line. Units that were not sold after all are shown again.
+/// Records a change of a line.
 fn happened(
     world: &mut World,
     m: usize,
     (order, line, sku): (u64, u64, &str),
-    change: &UnitsChange,
+    how: UnitsChange,
     units: i64,
 ) {
     let (channel, now) = (world.market(m).name.clone(), world.agreed_now());
-    let restocked = if matches!(change, UnitsChange::Removed(How::Shipped)) { 0 } else { units };
+    let restocked = if how == UnitsChange::Shipped { 0 } else { units };
     for (part, each) in parts(sku) {
         let units = units * each;
         let Some(known) = world.log.truth.lines.get_mut(&place(&channel, order, line, part)) else {
             continue;
         };
-        known.change(now, |real| match change {
-            UnitsChange::Removed(How::Cancelled) => real.cancelled += units,
-            UnitsChange::Removed(How::Shipped) => real.fulfilled += units,
-            UnitsChange::Removed(How::Returned) => real.returned += units,
+        known.change(now, |real| match how {
+            UnitsChange::Cancelled => real.cancelled += units,
+            UnitsChange::Shipped => real.fulfilled += units,
+            UnitsChange::Returned => real.returned += units,
             UnitsChange::Edited => real.sold -= units,
         });
         world.log.truth.sku(part).out -= restocked * each;
     }
-    let shown = world.market(m).shows(sku);
-    // A marketplace that overwrites does not say whether it puts cancelled units back on sale. Here it does for every
-    // other order.
-    let is_relisted =
-        !world.market(m).plain || matches!(change, UnitsChange::Edited) || order % 2 == 0;
-    world.market(m).show(sku, shown + if is_relisted { restocked } else { 0 });
-    let what = match change {
-        UnitsChange::Removed(How::Cancelled) => "line cancelled",
-        UnitsChange::Removed(How::Shipped) => "line shipped",
-        UnitsChange::Removed(How::Returned) => "line returned",
+    let what = match how {
+        UnitsChange::Cancelled => "line cancelled",
+        UnitsChange::Shipped => "line shipped",
+        UnitsChange::Returned => "line returned",
         UnitsChange::Edited => "line edited",
     };
     world.tally.reach(what);
-    world.tell(|| format!("{channel}/{order}/{line}: {what}, {units} {sku}, of {shown} shown"));
+    let shown = world.market(m).shows(sku);
+    world.tell(|| format!("{channel}/{order}/{line}: {what}, {units} {sku}; {shown} are shown"));
 }
 
 /// A sale at a till, which shows no quantities. It sends the sale once, to `first` if that is given.
@@ -197,14 +192,15 @@ pub(super) fn edit(sim: &Sim, world: &mut World, m: usize) {
     let sku = LISTED.get(n).copied().unwrap_or_default();
     let quantity = i64::try_from(world.dice.below(8)).unwrap_or(0);
     let (now, agreed) = (world.now, world.agreed_now());
-    world.market(m).show(sku, quantity);
+    world.market(m).show(sku, quantity, now);
     world.tell(|| format!("market {m} is edited by hand: {sku} {quantity}"));
     world.market(m).edit(sku);
     world.log.truth.late(sku, agreed);
     for (part, _) in parts(sku) {
         world.log.truth.late(part, agreed);
     }
-    let changed = world.market(m).tick(now);
-    let webhook = WebhookContent::of_market(world, m, shop::shown(m, sku, quantity, changed));
-    senders::send(sim, world, webhook);
+    for body in world.market(m).level_webhooks(now) {
+        let webhook = WebhookContent::of_market(world, m, body);
+        senders::send(sim, world, webhook);
+    }
 }

@@ -6,7 +6,7 @@
 //! | --- | --- |
 //! | `world` | everything that is simulated, with its time and random numbers |
 //! | `node`, `replica`, `disk`, `consensus`, `follow` | nodes: the product's own code on a simulated disk and log |
-//! | `market`, `shop`, `feeds`, `senders` | marketplaces: their API, orders, feeds and webhooks |
+//! | `shop`, `market`, `call`, `feeds`, `senders` | shops of the crate `marketplace`, and calls, feeds and webhooks on their way |
 //! | `customers`, `clients`, `workers`, `operators`, `heaps`, `escrow` | everybody who uses the shops and the cluster |
 //! | `nemesis`, `faults`, `backlog` | what fails |
 //! | `truth`, `book`, `jobs` | what really happened: sales, answers to clients, messages |
@@ -19,6 +19,7 @@
 
 mod backlog;
 mod book;
+mod call;
 mod check;
 mod clients;
 mod consensus;
@@ -60,7 +61,7 @@ use tokio::time::{sleep, sleep_until};
 use crate::config::Config;
 use crate::task;
 use faults::{Kinds, RunCounts};
-use market::Market;
+use shop::Market;
 use world::{BrokenInvariant, NODES, Sim};
 
 pub use report::{SimOptions, run};
@@ -175,7 +176,8 @@ fn simulate(plan: &SimPlan) -> Result<RunResult, String> {
     for channel in &mut config.channels {
         channel.scheme = Some(Arc::new(senders::scheme(&channel.name)?));
     }
-    let (mut outcome, real_time) = in_virtual_time(async || whole(plan, config).await)?;
+    let markets = MARKETS.into_iter().map(Market::new).collect::<Result<_, _>>()?;
+    let (mut outcome, real_time) = in_virtual_time(async || whole(plan, config, markets).await)?;
     outcome.real_time = real_time;
     Ok(outcome)
 }
@@ -200,8 +202,7 @@ fn processor_time() -> Duration {
     nanoseconds.map_or_else(of_day, Duration::from_nanos)
 }
 
-async fn whole(plan: &SimPlan, config: Config) -> RunResult {
-    let markets = MARKETS.iter().map(|name| Market::new(name)).collect();
+async fn whole(plan: &SimPlan, config: Config, markets: Vec<Market>) -> RunResult {
     let sim = Sim::new(plan.seed, plan.kinds.clone(), config, markets);
     sim.with(|world| {
         world.story = plan.telling.then(Vec::new);

@@ -11,11 +11,11 @@ use super::consensus::SimLog;
 use super::escrow::GrantedAlone;
 use super::faults::{FaultKind, Kinds, RunCounts};
 use super::jobs::Jobs;
-use super::market::Market;
 use super::node::SimNode;
 use super::offers::Storefronts;
 use super::operators::OperatorsView;
 use super::prompt::Clear;
+use super::shop::Market;
 use crate::config::Config;
 use crate::task;
 

@@ -34,7 +34,7 @@ pub use self::{
     options::{AmazonFaults, AmazonOptions, UsagePlan, UsagePlans},
 };
 use crate::{
-    clock::{self, Millis},
+    clock::Millis,
     door::CallRefusal,
     random::{Random, name_hash},
     shop::{
@@ -151,8 +151,7 @@ impl Dialect for AmazonDialect {
         &MANNER
     }
 
-    fn tell(&mut self, book: &OrderBook, change: ShopChange) -> Vec<WebhookDraft> {
-        let now = clock::now_ms();
+    fn tell(&mut self, book: &OrderBook, change: ShopChange, now: Millis) -> Vec<WebhookDraft> {
         let order = match change {
             ShopChange::Placed { order }
             | ShopChange::Paid { order }

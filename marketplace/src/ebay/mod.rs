@@ -142,7 +142,7 @@ impl Dialect for EbaySeller {
         &MANNER
     }
 
-    fn tell(&mut self, book: &OrderBook, change: ShopChange) -> Vec<WebhookDraft> {
+    fn tell(&mut self, book: &OrderBook, change: ShopChange, _now: Millis) -> Vec<WebhookDraft> {
         let (ShopChange::Placed { order } | ShopChange::Paid { order }) = change else {
             return Vec::new();
         };

@@ -99,7 +99,7 @@ impl Dialect for GenericShop {
         &MANNER
     }
 
-    fn tell(&mut self, book: &OrderBook, change: ShopChange) -> Vec<WebhookDraft> {
+    fn tell(&mut self, book: &OrderBook, change: ShopChange, _now: Millis) -> Vec<WebhookDraft> {
         let (topic, id) = match change {
             ShopChange::Placed { order } => ("order.created", order),
             ShopChange::Cancelled { order } => ("order.cancelled", order),

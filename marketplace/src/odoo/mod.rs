@@ -106,7 +106,7 @@ impl Dialect for OdooWarehouse {
         &MANNER
     }
 
-    fn tell(&mut self, book: &OrderBook, change: ShopChange) -> Vec<WebhookDraft> {
+    fn tell(&mut self, book: &OrderBook, change: ShopChange, _now: Millis) -> Vec<WebhookDraft> {
         if let ShopChange::Shipped { order } = change
             && let Some(order) = book.orders.get(&order)
         {

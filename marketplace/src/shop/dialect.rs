@@ -24,7 +24,22 @@ pub(crate) trait Dialect: Send {
     fn manner(&self) -> &SendingRules;
 
     /// The webhooks of a change; none if only the API shows it.
-    fn tell(&mut self, book: &OrderBook, change: ShopChange) -> Vec<WebhookDraft>;
+    fn tell(&mut self, book: &OrderBook, change: ShopChange, now: Millis) -> Vec<WebhookDraft>;
+
+    /// Applies what a change causes at a channel of this kind, and returns its webhooks.
+    fn follow(
+        &mut self,
+        book: &mut OrderBook,
+        change: ShopChange,
+        now: Millis,
+    ) -> Vec<WebhookDraft> {
+        if let ShopChange::Shipped { order } = change
+            && self.resells_shipped()
+        {
+            book.resell(order);
+        }
+        self.tell(book, change, now)
+    }
 
     /// The request of one try, with the current state.
     fn compose(&mut self, book: &OrderBook, notice: &WebhookDraft, try_: &Try<'_>) -> WireMessage;
@@ -145,12 +160,13 @@ impl LevelsTold {
 
 /// One webhook that will be sent.
 #[derive(Clone, Debug)]
-pub(crate) struct WebhookDraft {
+pub struct WebhookDraft {
     /// Identifies the webhook within this shop, and is the same in each run. Its id and its faults depend on it.
     pub(crate) key: String,
     /// A UUID that it gets when it is queued.
     pub(crate) id: String,
-    pub(crate) topic: &'static str,
+    /// The channel's name for the kind of event.
+    pub topic: &'static str,
     /// The number of the order or movement.
     pub(crate) subject: u64,
     /// The id of the subject in payloads.

@@ -13,6 +13,8 @@
 //! | how a webhook is sent and repeated, and the proof of its address before | `courier`, `handshake` |
 //! | customers, and what follows a sale | `customers` |
 //! | the server of the API: a call, its tokens, and how many calls are allowed | `server`, `call`, `tokens`, `allowance` |
+//! | answers to repeated calls | `keys` |
+//! | the same shop in virtual time | `virtual_shop` |
 //! | options, state, and the record of what was sent | `options`, `state`, `log` |
 //!
 //! A new kind needs a variant of [`ShopKind`], an arm in `dialect::of`, and a module with its dialect.
@@ -20,6 +22,7 @@
 pub(crate) mod book;
 pub(crate) mod call;
 pub(crate) mod dialect;
+pub(crate) mod keys;
 pub(crate) mod tokens;
 
 mod allowance;
@@ -33,6 +36,7 @@ mod push_log;
 mod server;
 mod state;
 mod totals;
+mod virtual_shop;
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
@@ -43,10 +47,17 @@ use tokio::{
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-pub use book::{MoveKind, Restock};
+pub use book::{
+    ComparedRow, MoveKind, OrderBook, Restock, SaleWay, SetResult, ShopChange, ShopOrder,
+    ShopOrderLine,
+};
+pub use dialect::WebhookDraft;
 pub use log::{SentWebhook, Stats};
-pub use options::{AnswerRate, ShopFaults, ShopItem, ShopKind, ShopOptions, WalmartAuth};
+pub use options::{
+    AnswerRate, SettingManner, ShopFaults, ShopItem, ShopKind, ShopOptions, WalmartAuth,
+};
 pub use totals::Totals;
+pub use virtual_shop::VirtualShop;
 
 use crate::{
     ShopError,
@@ -57,7 +68,6 @@ use crate::{
     sqs::{self, SimulatedQueue},
     wire::client,
 };
-use book::{SaleWay, ShopChange};
 use state::{ShopInner, ShopState};
 
 /// A handle on one running shop. Cheap to clone; all clones are one shop.

@@ -38,7 +38,28 @@ pub enum ShopKind {
     Generic,
 }
 
+/// How a channel sets a quantity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SettingManner {
+    /// Only if it shows the quantity that the caller expects.
+    Compares,
+    /// It overwrites the shown quantity.
+    Plain,
+    /// It overwrites the shown quantity some time after its answer.
+    AppliesLater,
+}
+
 impl ShopKind {
+    /// How its API sets a quantity.
+    #[must_use]
+    pub const fn setting_manner(self) -> SettingManner {
+        match self {
+            Self::Shopify | Self::Generic => SettingManner::Compares,
+            Self::WooCommerce | Self::Ebay | Self::Walmart | Self::Odoo => SettingManner::Plain,
+            Self::Amazon => SettingManner::AppliesLater,
+        }
+    }
+
     /// The name of the kind in lower case, as in configs.
     #[must_use]
     pub const fn as_str(self) -> &'static str {

@@ -124,12 +124,7 @@ impl ShopState {
     /// The webhooks of a change.
     pub(super) fn tell(&mut self, change: ShopChange) -> Vec<WebhookJob> {
         self.tally(change);
-        if let ShopChange::Shipped { order } = change
-            && self.dialect.resells_shipped()
-        {
-            self.book.resell(order);
-        }
-        let notices = self.dialect.tell(&self.book, change);
+        let notices = self.dialect.follow(&mut self.book, change, clock::now_ms());
         courier::book(self, notices)
     }
 

@@ -7,7 +7,7 @@ use super::{
     access::AppAccess,
     bucket::CostBucket,
     graphql::{self, Field, Operation},
-    inventory::{self, AnsweredKeys},
+    inventory::{self, AnsweredMutations},
     locations::fulfillment_orders,
     orders,
     payload::{gid, level_gid, parse_gid},
@@ -26,7 +26,7 @@ pub(crate) struct ShopifyDesk {
     pub(super) access: AppAccess,
     costs: Costs,
     bucket: CostBucket,
-    keys: AnsweredKeys,
+    keys: AnsweredMutations,
 }
 
 #[derive(Deserialize)]
@@ -40,7 +40,7 @@ impl ShopifyDesk {
     pub(crate) fn new(options: &ShopOptions) -> Self {
         let (access, costs) = (AppAccess::new(options), options.costs.clone());
         let bucket = CostBucket::full(&costs);
-        Self { access, costs, bucket, keys: AnsweredKeys::default() }
+        Self { access, costs, bucket, keys: AnsweredMutations::default() }
     }
 
     /// Answers one call. `None` if the body is not a call.

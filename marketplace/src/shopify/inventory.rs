@@ -1,7 +1,7 @@
 //! The mutation `inventorySetQuantities` of API version 2026-04 and later: every row has a comparison, all rows are
 //! applied or none, and an idempotency key is required.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
@@ -13,15 +13,13 @@ use super::{
 };
 use crate::{
     clock::{self, Millis},
-    shop::book::ShopChange,
+    shop::{book::ShopChange, keys::AnsweredKeys},
 };
 
 /// Most rows of one call.
 const ROWS_MAX: usize = 250;
 /// The highest quantity that a store accepts.
 const QUANTITY_MAX: i64 = 1_000_000_000;
-/// Most idempotency keys that are kept. The oldest are dropped first.
-const KEYS_MAX: usize = 100_000;
 const NAMES: [&str; 2] = ["available", "on_hand"];
 const REASONS: [&str; 17] = [
     "correction",
@@ -43,24 +41,8 @@ const REASONS: [&str; 17] = [
     "shrinkage",
 ];
 
-/// The answers to calls, by idempotency key.
-#[derive(Default)]
-pub(crate) struct AnsweredKeys {
-    seen: BTreeMap<String, ([u8; 32], Value)>,
-    age: VecDeque<String>,
-}
-
-impl AnsweredKeys {
-    fn remember(&mut self, key: String, variables: [u8; 32], answer: Value) {
-        if self.age.len() >= KEYS_MAX
-            && let Some(oldest) = self.age.pop_front()
-        {
-            self.seen.remove(&oldest);
-        }
-        self.age.push_back(key.clone());
-        self.seen.insert(key, (variables, answer));
-    }
-}
+/// The digest of the variables of each mutation, and its answer.
+pub(crate) type AnsweredMutations = AnsweredKeys<([u8; 32], Value)>;
 
 struct Input {
     name: String,
@@ -87,14 +69,14 @@ struct KnownRow<'a> {
 pub(crate) fn set_quantities(
     field: &Field,
     stock: &mut StoreStock<'_>,
-    keys: &mut AnsweredKeys,
+    keys: &mut AnsweredMutations,
     now: Millis,
 ) -> Result<Value, Value> {
     let key = idempotency_key(field)?;
     let given = field.arguments.get("input").cloned().unwrap_or(Value::Null);
     let input = Input::read(&given)?;
     let variables: [u8; 32] = Sha256::digest(given.to_string()).into();
-    if let Some((first, answer)) = keys.seen.get(&key) {
+    if let Some((first, answer)) = keys.get(&key) {
         if *first == variables {
             stock.book.push_log.counts.replayed += 1;
             return Ok(answer.clone());
@@ -118,7 +100,7 @@ pub(crate) fn set_quantities(
             }
         }
     };
-    keys.remember(key, variables, answer.clone());
+    keys.remember(key, (variables, answer.clone()));
     Ok(answer)
 }
 

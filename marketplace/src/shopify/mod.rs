@@ -205,8 +205,7 @@ impl Dialect for ShopifyDialect {
         &MANNER
     }
 
-    fn tell(&mut self, book: &OrderBook, change: ShopChange) -> Vec<WebhookDraft> {
-        let at = clock::now_ms();
+    fn tell(&mut self, book: &OrderBook, change: ShopChange, at: Millis) -> Vec<WebhookDraft> {
         let mut bodies = match change {
             ShopChange::Placed { order }
             | ShopChange::Cancelled { order }

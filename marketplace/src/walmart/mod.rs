@@ -112,7 +112,7 @@ impl Dialect for WalmartSeller {
         &MANNER
     }
 
-    fn tell(&mut self, book: &OrderBook, change: ShopChange) -> Vec<WebhookDraft> {
+    fn tell(&mut self, book: &OrderBook, change: ShopChange, _now: Millis) -> Vec<WebhookDraft> {
         let (event, id, line) = match change {
             ShopChange::Placed { order } => ("PO_CREATED", order, None),
             ShopChange::Cancelled { order } => ("PO_LINE_AUTOCANCELLED", order, None),

@@ -83,7 +83,7 @@ impl Dialect for WoocommerceShop {
         &MANNER
     }
 
-    fn tell(&mut self, book: &OrderBook, change: ShopChange) -> Vec<WebhookDraft> {
+    fn tell(&mut self, book: &OrderBook, change: ShopChange, _now: Millis) -> Vec<WebhookDraft> {
         let (topic, id) = match change {
             ShopChange::Placed { order } => ("order.created", order),
             ShopChange::Cancelled { order }

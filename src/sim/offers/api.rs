@@ -5,16 +5,18 @@ use std::time::Duration;
 
 use channels::Understood;
 use channels::poll::{PolledRecord, RecordsPage};
-use tokio::sync::oneshot;
+use marketplace::SettingManner;
 use tokio::time::sleep;
 
-use super::kinds::{KINDS, SettingManner, offer_at};
-use super::storefront::{StorefrontOrder, Storefronts};
+use super::kinds::{KINDS, offer_at};
+use super::order::StorefrontOrder;
+use super::storefront::Storefronts;
 use crate::channel::api::{ApiError, gate};
 use crate::channel::compared::{self, Compared, NotShown, ReadFirst, Shown, UNKNOWN};
 use crate::channel::{
     Calls, OfferAddress, OrderSource, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
 };
+use crate::sim::call::{CallFate, CallPlan, api_error};
 use crate::sim::world::{Sim, World};
 use crate::task;
 
@@ -25,7 +27,7 @@ const PAGE: usize = 100;
 /// How long a caller waits for an answer.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// Time from the answer until the quantity is shown, at marketplaces that answer first.
-const APPLIES_AFTER_MS: u64 = 500;
+const APPLIES_AFTER: Duration = Duration::from_millis(500);
 /// How many of a thousand pushes get no answer, if calls fail.
 const UNANSWERED: u64 = 20;
 
@@ -37,67 +39,32 @@ pub(in crate::sim) struct StorefrontApi {
     compared: Arc<Compared>,
 }
 
-/// The fate of a call.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum CallFate {
-    Answered,
-    Refused,
-    /// It is carried out, and the answer is lost.
-    Unanswered,
-    /// It is never carried out.
-    Dropped,
-    /// It is carried out after the caller's timeout.
-    Late(Duration),
-}
-
 impl StorefrontApi {
     pub(in crate::sim) fn new(sim: &Sim, shop: usize) -> Self {
         Self { sim: sim.clone(), shop, compared: Arc::default() }
     }
 
     fn manner(&self) -> SettingManner {
-        KINDS.get(self.shop).map_or(SettingManner::Plain, |kind| kind.manner)
+        KINDS.get(self.shop).map_or(SettingManner::Plain, |kind| kind.shop.setting_manner())
     }
 
-    /// Makes a call. It is carried out even if the caller is gone by then.
+    /// Makes a call once the node's rate allows it.
     async fn call<T: Send + 'static>(
         &self,
         is_setting: bool,
-        carry_out: impl FnOnce(&mut Storefronts, u64) -> T + Send + 'static,
+        mut carry_out: impl FnMut(&mut Storefronts, u64) -> T + Send + 'static,
     ) -> Result<T, PushError> {
         gate::pass().await?;
-        let shop = self.shop;
-        let (outcome, there, back) = self.sim.with(|world| {
+        let plan = self.sim.with(|world| {
             let (there, back) = (world.between(40, 200), world.between(30, 100));
-            (outcome(world, shop, is_setting), there, back)
+            let fate = fate(world, self.shop, is_setting);
+            CallPlan { fate, there, back, timeout: TIMEOUT, repeated_after: None }
         });
-        if outcome == CallFate::Refused {
-            sleep(there + back).await;
-            return Err(PushError::Refused("no connection".into()));
-        }
-        let (sim, (done, answer)) = (self.sim.clone(), oneshot::channel());
-        task::spawn(async move {
-            if let CallFate::Late(wait) = outcome {
-                sleep(wait).await;
-            }
-            sleep(there).await;
-            if outcome == CallFate::Dropped {
-                return;
-            }
-            let result = sim.with(|world| {
-                let now = world.now;
-                carry_out(world.fronts(), now)
-            });
-            sleep(back).await;
-            let _ = done.send(result);
-        });
-        if outcome == CallFate::Answered
-            && let Ok(result) = answer.await
-        {
-            return Ok(result);
-        }
-        sleep(TIMEOUT).await;
-        Err(PushError::Unknown("no answer".into()))
+        let at_shop = move |world: &mut World| {
+            let now = world.now;
+            carry_out(world.fronts(), now)
+        };
+        plan.run(&self.sim, at_shop).await
     }
 
     /// Sets quantities without comparing.
@@ -106,11 +73,11 @@ impl StorefrontApi {
         let later = self.manner() == SettingManner::AppliesLater;
         let offers: Vec<String> = rows.iter().map(|(offer, _)| offer.clone()).collect();
         let set = move |fronts: &mut Storefronts, now: u64| {
-            for (offer, quantity) in rows {
+            for (offer, quantity) in &rows {
                 if later {
-                    apply_later(&sim, (fronts, now), shop, (offer, quantity));
+                    apply_later(sim.clone(), shop, offer.clone(), *quantity);
                 } else {
-                    fronts.set(now, shop, &offer, quantity);
+                    fronts.set(now, shop, offer, *quantity);
                 }
             }
         };
@@ -129,28 +96,8 @@ impl StorefrontApi {
     ) -> Result<Vec<RowOutcome>, PushError> {
         let (shop, rows, key) = (self.shop, rows.to_vec(), key.to_string());
         let offers: Vec<String> = rows.iter().map(|row| offer_at(&row.place)).collect();
-        let set = move |fronts: &mut Storefronts, now: u64| {
-            let storefront = fronts.shop(shop);
-            if let Some(answer) = storefront.answer(&key) {
-                return answer.clone();
-            }
-            let is_stale =
-                |row: &QuantityRow| storefront.shows(&offer_at(&row.place)) != Some(row.from);
-            let outcomes: Vec<RowOutcome> = if rows.iter().any(is_stale) {
-                let of =
-                    |row| if is_stale(row) { RowOutcome::Stale } else { RowOutcome::Untouched };
-                rows.iter().map(of).collect()
-            } else {
-                vec![RowOutcome::Confirmed; rows.len()]
-            };
-            storefront.answered(&key, outcomes.clone());
-            if outcomes.iter().all(|outcome| *outcome == RowOutcome::Confirmed) {
-                for row in &rows {
-                    fronts.set(now, shop, &offer_at(&row.place), row.quantity);
-                }
-            }
-            outcomes
-        };
+        let set =
+            move |fronts: &mut Storefronts, now| fronts.compare_and_set(now, shop, &rows, &key);
         let answered = self.call(true, set).await;
         if matches!(answered, Err(PushError::Unknown(_))) {
             self.sim.with(|world| unanswered(world, shop, &offers));
@@ -159,20 +106,20 @@ impl StorefrontApi {
     }
 }
 
-fn outcome(world: &mut World, shop: usize, is_setting: bool) -> CallFate {
+fn fate(world: &mut World, shop: usize, is_setting: bool) -> CallFate {
     let (now, dice) = (world.now, world.dice.below(1_000));
     let kind = world.dice.below(100);
     let late = world.between(1_000, 15_000);
     let fronts = world.fronts();
     if fronts.shop(shop).down_until > now {
-        return CallFate::Refused;
+        return CallFate::down();
     }
     if !fronts.is_faulty || !is_setting || dice >= UNANSWERED {
         return CallFate::Answered;
     }
     match kind {
         0..60 => CallFate::Unanswered,
-        60..95 => CallFate::Dropped,
+        60..95 => CallFate::Lost,
         _ => CallFate::Late(TIMEOUT + late),
     }
 }
@@ -184,18 +131,10 @@ fn unanswered(world: &mut World, shop: usize, offers: &[String]) {
     }
 }
 
-/// Shows a quantity some time after the answer. Pushes to one offer keep their order.
-fn apply_later(
-    sim: &Sim,
-    (fronts, now): (&mut Storefronts, u64),
-    shop: usize,
-    (offer, quantity): (String, i64),
-) {
-    let lands_at = fronts.shop(shop).lands_at.entry(offer.clone()).or_default();
-    *lands_at = (now + APPLIES_AFTER_MS).max(*lands_at + 1);
-    let (sim, wait) = (sim.clone(), Duration::from_millis(*lands_at - now));
+/// Shows a quantity some time after the answer.
+fn apply_later(sim: Sim, shop: usize, offer: String, quantity: i64) {
     task::spawn(async move {
-        sleep(wait).await;
+        sleep(APPLIES_AFTER).await;
         sim.with(|world| {
             let now = world.now;
             world.fronts().set(now, shop, &offer, quantity);
@@ -266,8 +205,9 @@ impl QuantityApi for StorefrontApi {
 impl OrderSource for StorefrontApi {
     async fn order(&self, id: &str) -> Result<Option<PolledRecord>, ApiError> {
         let (shop, id) = (self.shop, id.parse().unwrap_or(0));
-        let order = move |fronts: &mut Storefronts, _| fronts.shop(shop).order(id).map(polled);
-        self.call(false, order).await.map_err(|error| ApiError::Unreachable(error.to_string()))
+        let order =
+            move |fronts: &mut Storefronts, _| fronts.shop(shop).order(id).as_ref().map(polled);
+        self.call(false, order).await.map_err(api_error)
     }
 
     async fn changes(&self, since_ms: u64, page: Option<&str>) -> Result<RecordsPage, ApiError> {
@@ -278,16 +218,16 @@ impl OrderSource for StorefrontApi {
         let shop = self.shop;
         let changes = move |fronts: &mut Storefronts, now| {
             let changes = fronts.shop(shop).changes(now, since_ms, after);
-            let orders: Vec<&StorefrontOrder> = changes.take(PAGE).collect();
-            let last = orders.last().map(|order| order.place());
+            let orders: Vec<StorefrontOrder> = changes.take(PAGE).collect();
+            let last = orders.last().map(StorefrontOrder::place);
             let next = last.filter(|_| orders.len() == PAGE);
             RecordsPage {
-                records: orders.into_iter().map(polled).collect(),
+                records: orders.iter().map(polled).collect(),
                 next: next.map(|(changed, id)| format!("{changed}/{id}")),
                 newest_ms: last.map(|(changed, _)| changed),
             }
         };
-        self.call(false, changes).await.map_err(|error| ApiError::Unreachable(error.to_string()))
+        self.call(false, changes).await.map_err(api_error)
     }
 }
 

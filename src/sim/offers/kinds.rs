@@ -1,26 +1,16 @@
 //! The kinds of simulated marketplaces, and the offers of each: one for each listing at each place.
 
+use marketplace::ShopKind;
 use oracle::JudgedItem;
 use state::command::ListingSpec;
 
 use crate::channel::OfferAddress;
 use crate::sim::LOCATION;
 
-/// How a marketplace sets quantities.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SettingManner {
-    /// Only if it shows the quantity that the caller expects.
-    Compares,
-    /// It overwrites the shown quantity.
-    Plain,
-    /// It overwrites the shown quantity some time after its answer.
-    AppliesLater,
-}
-
 /// One kind of marketplace.
 pub(super) struct StorefrontKind {
     pub(super) name: &'static str,
-    pub(super) manner: SettingManner,
+    pub(super) shop: ShopKind,
     /// Its part of all sales, and its weight with split stock. A marketplace without sales shows the stock on hand.
     pub(super) weight: u32,
     /// True if it always puts cancelled units back on sale. The others sometimes do, and do not report it.
@@ -39,42 +29,42 @@ impl StorefrontKind {
 pub(super) const KINDS: [StorefrontKind; 6] = [
     StorefrontKind {
         name: "shopify",
-        manner: SettingManner::Compares,
+        shop: ShopKind::Shopify,
         weight: 30,
         restocks: true,
         has_counter: true,
     },
     StorefrontKind {
         name: "woocommerce",
-        manner: SettingManner::Plain,
+        shop: ShopKind::WooCommerce,
         weight: 22,
         restocks: true,
         has_counter: false,
     },
     StorefrontKind {
         name: "ebay",
-        manner: SettingManner::Plain,
+        shop: ShopKind::Ebay,
         weight: 16,
         restocks: false,
         has_counter: false,
     },
     StorefrontKind {
         name: "amazon",
-        manner: SettingManner::AppliesLater,
+        shop: ShopKind::Amazon,
         weight: 14,
         restocks: false,
         has_counter: false,
     },
     StorefrontKind {
         name: "walmart",
-        manner: SettingManner::Plain,
+        shop: ShopKind::Walmart,
         weight: 10,
         restocks: false,
         has_counter: true,
     },
     StorefrontKind {
         name: "odoo",
-        manner: SettingManner::Plain,
+        shop: ShopKind::Odoo,
         weight: 0,
         restocks: true,
         has_counter: false,

@@ -8,6 +8,7 @@
 //! | --- | --- |
 //! | `kinds` | the kinds of marketplaces, and their offers |
 //! | `storefront` | the marketplaces, and the events that the judges get |
+//! | `order` | their orders as a hub learns of them |
 //! | `judges` | the judge of the units on sale, and the one of the stock on hand |
 //! | `api` | their APIs as the nodes reach them |
 //! | `telling` | webhooks on their way |
@@ -17,6 +18,7 @@
 mod api;
 mod judges;
 mod kinds;
+mod order;
 mod plain;
 mod storefront;
 mod table;

@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 
 use super::api::StorefrontApi;
 use super::kinds::{KINDS, StorefrontKind, offers};
-use super::storefront::StorefrontOrder;
+use super::order::StorefrontOrder;
 use crate::channel::PushError;
 use crate::sim::world::Sim;
 use crate::task;
@@ -146,8 +146,7 @@ async fn poll(sim: Sim, shop: usize) {
             if fronts.shop(shop).down_until > now {
                 return;
             }
-            let orders: Vec<StorefrontOrder> =
-                fronts.shop(shop).changes(now, 0, None).cloned().collect();
+            let orders: Vec<StorefrontOrder> = fronts.shop(shop).changes(now, 0, None).collect();
             if let Some(plain) = &mut fronts.plain {
                 for order in &orders {
                     plain.hear(shop, order);

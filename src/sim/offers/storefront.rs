@@ -1,25 +1,20 @@
-//! Simulated marketplaces that sell what they show, and keep their own orders. The judge gets all their events.
+//! The marketplaces of a run for the judge, which gets all their events.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-
+use marketplace::{ComparedRow, OrderBook, SaleWay, ShopItem, ShopOptions};
 use oracle::{JudgedItem, StockEvent};
-use serde_json::{Value, json};
-use state::command::{AssignedUnits, Fact};
-use state::order::LineImage;
 
 use super::judges::Judges;
-use super::kinds::{COUNTER, KINDS, StorefrontKind, judged_as, listing_of, offers, place_of};
+use super::kinds::{COUNTER, KINDS, StorefrontKind, judged_as, offer_at, offers};
+use super::order::StorefrontOrder;
 use super::plain::PlainHub;
-use crate::channel::RowOutcome;
-use crate::sim::LOCATION;
+use crate::channel::{QuantityRow, RowOutcome};
 use crate::sim::world::World;
+use crate::sim::{LOCATION, call};
 
-/// Answers that are stored for repetitions with the same key.
-const ANSWERS_MAX: usize = 256;
 /// Marketplaces with a counter sell one order in so many there.
 const COUNTER_ONE_IN: usize = 4;
 /// Time until a new order appears in lists.
-const LISTED_AFTER_MS: u64 = 2_000;
+const LISTED_AFTER_MS: i64 = 2_000;
 
 /// All marketplaces of a run, and their judges.
 pub(in crate::sim) struct Storefronts {
@@ -41,127 +36,45 @@ pub(in crate::sim) struct Storefronts {
 /// One marketplace.
 pub(super) struct Storefront {
     pub(super) kind: &'static StorefrontKind,
-    shown: BTreeMap<String, i64>,
-    orders: BTreeMap<u64, StorefrontOrder>,
-    /// By the reported time of change.
-    by_change: BTreeSet<(u64, u64)>,
-    answers: VecDeque<(String, Vec<RowOutcome>)>,
-    /// When the newest push of a SKU takes effect, if that is later than the answer.
-    pub(super) lands_at: BTreeMap<String, u64>,
+    /// Its orders and quantities. It has an item for each offer.
+    book: OrderBook,
     /// How far its clock is ahead.
     pub(super) clock_ahead: i64,
     pub(super) down_until: u64,
 }
 
-/// An order with one line.
-#[derive(Clone, Debug)]
-pub(super) struct StorefrontOrder {
-    pub(super) id: u64,
-    /// The sold item.
-    pub(super) item: JudgedItem,
-    /// The offer that sold it.
-    offer: String,
-    /// The place that ships it, if the marketplace has several.
-    ships_from: Option<&'static str>,
-    pub(super) units: i64,
-    is_cancelled: bool,
-    /// Time of the last change by the marketplace's clock, in whole seconds.
-    changed: u64,
-    /// True time of the last change.
-    changed_at: u64,
-}
-
-impl StorefrontOrder {
-    /// The body of its webhook. It does not name the place that ships the order.
-    pub(super) fn body(&self) -> Vec<u8> {
-        self.json().to_string().into_bytes()
-    }
-
-    /// The body of an answer of the API.
-    pub(super) fn body_with_place(&self) -> Vec<u8> {
-        let mut order = self.json();
-        if let (Some(place), Some(order)) = (self.ships_from, order.as_object_mut()) {
-            order.insert("ships_from".into(), place.into());
-        }
-        order.to_string().into_bytes()
-    }
-
-    fn json(&self) -> Value {
-        let Self { id, item, units, is_cancelled, changed, .. } = self;
-        json!({
-            "id": id, "sku": item.sku, "quantity": units, "cancelled": is_cancelled, "changed": changed,
-        })
-    }
-
-    /// The facts in the body of its webhook. If it leaves out from which of several places the order is shipped, a node
-    /// must ask the API.
-    pub(super) fn facts(&self) -> Vec<Fact> {
-        let order = self.id.to_string();
-        let unplaced = self.ships_from.map(|_| Fact::Unplaced { order });
-        [self.image()].into_iter().chain(unplaced).collect()
-    }
-
-    /// The facts in the body of an answer of the API.
-    pub(super) fn facts_with_place(&self) -> Vec<Fact> {
-        let (order, version, units) = (self.id.to_string(), self.changed, self.owed());
-        let assigned = self.ships_from.map(|place| {
-            let units = vec![AssignedUnits { line: "1".into(), place: place.into(), units }];
-            Fact::Assigned { order, version, units }
-        });
-        [self.image()].into_iter().chain(assigned).collect()
-    }
-
-    fn image(&self) -> Fact {
-        let line = LineImage {
-            id: "1".into(),
-            listing: Some(listing_of(&self.offer).into()),
-            sku: Some(self.item.sku.clone()),
-            quantity: self.owed(),
-            ..LineImage::default()
-        };
-        Fact::Image {
-            order: self.id.to_string(),
-            version: self.changed,
-            whole: true,
-            lines: vec![line],
-        }
-    }
-
-    /// Units that are still ordered.
-    pub(super) const fn owed(&self) -> i64 {
-        if self.is_cancelled { 0 } else { self.units }
-    }
-}
-
 impl Storefront {
     fn new<'a>(kind: &'static StorefrontKind, items: impl Iterator<Item = &'a JudgedItem>) -> Self {
-        Self {
-            kind,
-            shown: items.flat_map(|item| offers(kind, item)).map(|offer| (offer, 0)).collect(),
-            orders: BTreeMap::new(),
-            by_change: BTreeSet::new(),
-            answers: VecDeque::new(),
-            lands_at: BTreeMap::new(),
-            clock_ahead: 0,
-            down_until: 0,
-        }
+        let offers = items.flat_map(|item| offers(kind, item)).zip(1..);
+        let items = offers.map(|(sku, listing)| ShopItem { sku, listing, units: 0 }).collect();
+        let book = OrderBook::new(&ShopOptions { items, ..ShopOptions::new(kind.name, kind.shop) });
+        Self { kind, book, clock_ahead: 0, down_until: 0 }
+    }
+
+    /// The time that its clock shows.
+    const fn clock(&self, now: u64) -> i64 {
+        now.cast_signed() + self.clock_ahead
     }
 
     pub(super) fn shows(&self, offer: &str) -> Option<i64> {
-        self.shown.get(offer).copied()
+        self.book.item_of(offer).ok().map(|item| self.book.on_sale(item))
     }
 
-    fn put(&mut self, order: StorefrontOrder) {
-        if let Some(before) = self.orders.get(&order.id) {
-            self.by_change.remove(&(before.changed, order.id));
-        }
-        self.by_change.insert((order.changed, order.id));
-        self.orders.insert(order.id, order);
+    /// Sets the quantity of an offer. Returns false if there is no such offer.
+    fn show(&mut self, offer: &str, quantity: i64, now: u64) -> bool {
+        self.book.item_of(offer).map(|item| self.book.set(item, quantity, self.clock(now))).is_ok()
+    }
+
+    /// Sells units of an offer, if it shows enough.
+    fn sell(&mut self, offer: &str, units: i64, now: u64) -> Option<StorefrontOrder> {
+        let basket = [(self.book.item_of(offer).ok()?, u32::try_from(units).ok()?)];
+        let (id, _) = self.book.place(&basket, SaleWay::Online, self.clock(now)).ok()?;
+        self.order(id)
     }
 
     /// An order by its id.
-    pub(super) fn order(&self, id: u64) -> Option<&StorefrontOrder> {
-        self.orders.get(&id)
+    pub(super) fn order(&self, id: u64) -> Option<StorefrontOrder> {
+        StorefrontOrder::of(self.kind, self.book.orders.get(&id)?)
     }
 
     /// Orders that changed since a time, by time of change, from after one of them.
@@ -170,29 +83,12 @@ impl Storefront {
         now: u64,
         since: u64,
         after: Option<(u64, u64)>,
-    ) -> impl Iterator<Item = &StorefrontOrder> {
-        let from = after.unwrap_or((since, 0));
-        let changed = self.by_change.range(from..).filter(move |at| Some(**at) != after);
-        let orders = changed.filter_map(|(_, id)| self.orders.get(id));
-        orders.filter(move |order| order.changed_at + LISTED_AFTER_MS <= now)
-    }
-
-    pub(super) fn answer(&self, key: &str) -> Option<&Vec<RowOutcome>> {
-        self.answers.iter().find(|(known, _)| known == key).map(|(_, answer)| answer)
-    }
-
-    pub(super) fn answered(&mut self, key: &str, answer: Vec<RowOutcome>) {
-        self.answers.push_back((key.into(), answer));
-        if self.answers.len() > ANSWERS_MAX {
-            self.answers.pop_front();
-        }
-    }
-}
-
-impl StorefrontOrder {
-    /// The position after which the next page begins.
-    pub(super) const fn place(&self) -> (u64, u64) {
-        (self.changed, self.id)
+    ) -> impl Iterator<Item = StorefrontOrder> {
+        let (changed, id) = after.map_or((since, 0), |(changed, id)| (changed, id + 1));
+        let listed = self
+            .book
+            .modified_between((changed.cast_signed(), id), self.clock(now) - LISTED_AFTER_MS);
+        listed.filter_map(|order| StorefrontOrder::of(self.kind, order))
     }
 }
 
@@ -251,27 +147,11 @@ impl Storefronts {
         let mut found = offers(kind, &JudgedItem::new(sku, location));
         let offer = found.swap_remove(turn % found.len());
         let (item, channel) = judged_as(kind, &offer);
-        let shown = self.shop(shop).shows(&offer).unwrap_or(0);
-        if shown < units {
+        let Some(order) = self.shop(shop).sell(&offer, units, now) else {
             self.judge(now, &item, &StockEvent::TurnedAway { channel, units });
             return None;
-        }
-        self.orders += 1;
-        let id = self.orders;
-        let storefront = self.shop(shop);
-        storefront.shown.insert(offer.clone(), shown - units);
-        let changed = seconds(now.saturating_add_signed(storefront.clock_ahead));
-        let order = StorefrontOrder {
-            id,
-            item,
-            ships_from: place_of(kind, &offer),
-            offer,
-            units,
-            is_cancelled: false,
-            changed,
-            changed_at: now,
         };
-        storefront.put(order.clone());
+        self.orders += 1;
         self.judge(now, &order.item, &StockEvent::Sold { channel, units, is_told });
         Some(order)
     }
@@ -285,16 +165,9 @@ impl Storefronts {
         is_restocked: bool,
     ) -> Option<StorefrontOrder> {
         let storefront = self.shop(shop);
-        let before = storefront.orders.get(&id)?.clone();
-        let (_, channel) = judged_as(storefront.kind, &before.offer);
-        let changed = seconds(now.saturating_add_signed(storefront.clock_ahead));
-        let changed = changed.max(before.changed + 1_000);
-        let order = StorefrontOrder { is_cancelled: true, changed, changed_at: now, ..before };
-        storefront.put(order.clone());
-        let units = order.units;
-        if is_restocked && let Some(shown) = storefront.shown.get_mut(&order.offer) {
-            *shown += units;
-        }
+        storefront.book.cancel(id, is_restocked, storefront.clock(now)).ok()?;
+        let order = storefront.order(id)?;
+        let ((_, channel), units) = (judged_as(storefront.kind, &order.offer), order.units);
         let event = StockEvent::Cancelled { channel, units, is_restocked, is_told };
         self.judge(now, &order.item, &event);
         Some(order)
@@ -302,12 +175,37 @@ impl Storefronts {
 
     /// A client of the API sets a quantity.
     pub(super) fn set(&mut self, now: u64, shop: usize, offer: &str, quantity: i64) {
-        let storefront = self.shop(shop);
-        let (item, channel) = judged_as(storefront.kind, offer);
-        if let Some(shown) = storefront.shown.get_mut(offer) {
-            *shown = quantity;
-            self.judge(now, &item, &StockEvent::Set { channel, quantity });
+        if self.shop(shop).show(offer, quantity, now) {
+            self.was_set(now, shop, offer, quantity);
         }
+    }
+
+    /// A client of the API compares and sets quantities.
+    pub(super) fn compare_and_set(
+        &mut self,
+        now: u64,
+        shop: usize,
+        rows: &[QuantityRow],
+        key: &str,
+    ) -> Vec<RowOutcome> {
+        let storefront = self.shop(shop);
+        let compared = |row: &QuantityRow| {
+            let item = storefront.book.item_of(&offer_at(&row.place)).ok()?;
+            Some(ComparedRow { item, from: Some(row.from), quantity: row.quantity })
+        };
+        let Some(compared) = rows.iter().map(compared).collect::<Option<Vec<_>>>() else {
+            return vec![RowOutcome::Refused; rows.len()];
+        };
+        let result = storefront.book.compare_and_set(&compared, key, storefront.clock(now));
+        for row in rows.iter().filter(|_| result.is_applied) {
+            self.was_set(now, shop, &offer_at(&row.place), row.quantity);
+        }
+        call::outcomes(&result)
+    }
+
+    fn was_set(&mut self, now: u64, shop: usize, offer: &str, quantity: i64) {
+        let (item, channel) = judged_as(self.shop(shop).kind, offer);
+        self.judge(now, &item, &StockEvent::Set { channel, quantity });
     }
 
     /// Records that a push to an offer got no answer.
@@ -320,16 +218,11 @@ impl Storefronts {
     pub(super) fn edit(&mut self, now: u64, shop: usize, sku: &str, by: i64) {
         let storefront = self.shop(shop);
         let (item, channel) = judged_as(storefront.kind, sku);
-        if let Some(shown) = storefront.shown.get_mut(sku) {
-            *shown = (*shown + by).max(0);
-            let quantity = *shown;
+        let quantity = (storefront.shows(sku).unwrap_or(0) + by).max(0);
+        if storefront.show(sku, quantity, now) {
             self.judge(now, &item, &StockEvent::Edited { channel, quantity });
         }
     }
-}
-
-const fn seconds(ms: u64) -> u64 {
-    ms / 1_000 * 1_000
 }
 
 impl World {

@@ -5,7 +5,8 @@ use std::time::Duration;
 use channels::{Parsed, Understood};
 use tokio::time::sleep;
 
-use super::storefront::{StorefrontOrder, Storefronts};
+use super::order::StorefrontOrder;
+use super::storefront::Storefronts;
 use crate::inbox::delivery::{WebhookAction, deliver};
 use crate::sim::world::{NODES, Sim, World};
 use crate::task;

@@ -56,7 +56,7 @@ impl Catalogue {
 
 impl OrderBook {
     /// The index of the item with this name.
-    pub(crate) fn item_of(&self, name: &str) -> Result<usize, ShopError> {
+    pub fn item_of(&self, name: &str) -> Result<usize, ShopError> {
         let further = || {
             let (sku, listing) = name.rsplit_once(LISTING)?;
             let listing: u64 = listing.parse().ok()?;
@@ -67,7 +67,8 @@ impl OrderBook {
     }
 
     /// The units of an item that a customer can buy.
-    pub(crate) fn on_sale(&self, item: usize) -> i64 {
+    #[must_use]
+    pub fn on_sale(&self, item: usize) -> i64 {
         let stock = |item| self.items.get(self.catalogue.stock_of(item)).map_or(0, |of| of.units);
         let Some(parts) = self.catalogue.bundles.get(&item) else { return stock(item) };
         parts.iter().map(|(part, each)| stock(*part) / i64::from(*each).max(1)).min().unwrap_or(0)

@@ -38,7 +38,7 @@ struct Pick {
 impl OrderBook {
     /// Sells these items in one order. A customer cannot buy more than the shop shows, unless the marketplace ships the
     /// order itself.
-    pub(crate) fn place(
+    pub fn place(
         &mut self,
         basket: &[(usize, u32)],
         way: SaleWay,
@@ -180,12 +180,7 @@ impl OrderBook {
     }
 
     /// Cancels an order of which nothing was shipped. If it `relists`, its units are for sale again.
-    pub(crate) fn cancel(
-        &mut self,
-        id: u64,
-        relists: bool,
-        now: Millis,
-    ) -> Result<ShopChange, ShopError> {
+    pub fn cancel(&mut self, id: u64, relists: bool, now: Millis) -> Result<ShopChange, ShopError> {
         let order = self.orders.get(&id).ok_or(ShopError::UnknownOrder(id))?;
         if order.status == ShopOrderStatus::Cancelled {
             return Err(ShopError::Cancelled(id));
@@ -226,7 +221,7 @@ impl OrderBook {
 
     /// Refunds units of one line. With `restock`, they go back on the shelf: shipped units as returned, others as
     /// cancelled.
-    pub(crate) fn reduce(
+    pub fn reduce(
         &mut self,
         id: u64,
         sku: &str,
@@ -305,7 +300,7 @@ impl OrderBook {
     }
 
     /// Takes unshipped units of one SKU out of an order. They are for sale again, without a refund.
-    pub(crate) fn take_out(
+    pub fn take_out(
         &mut self,
         id: u64,
         sku: &str,
@@ -343,7 +338,7 @@ impl OrderBook {
     }
 
     /// Ships these units of an order, or all that are not shipped yet.
-    pub(crate) fn ship(
+    pub fn ship(
         &mut self,
         id: u64,
         parts: Option<&[(&str, u32)]>,
@@ -433,6 +428,12 @@ impl ShopOrderLine {
 }
 
 impl ShopOrder {
+    /// The number of its refunded and shipped parts.
+    #[must_use]
+    pub const fn removals(&self) -> usize {
+        self.refunds.len() + self.shipments.len()
+    }
+
     /// All units that are not shipped yet.
     fn unshipped(&self) -> Vec<Pick> {
         let lines = self.lines.iter().enumerate();

@@ -11,8 +11,10 @@ use serde::Serialize;
 
 use catalogue::Catalogue;
 pub use change::Restock;
+pub use shelf::{ComparedRow, SetResult};
 
 use super::{
+    keys::AnsweredKeys,
     options::{ShopItem, ShopOptions},
     push_log::PushLog,
     totals::Totals,
@@ -25,40 +27,29 @@ use crate::{
 
 /// A change that a channel may report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ShopChange {
-    Placed {
-        order: u64,
-    },
+#[expect(
+    missing_docs,
+    reason = "`order` and `id` are ids in the book, and `line` is an index in the order"
+)]
+pub enum ShopChange {
+    /// A customer bought something.
+    Placed { order: u64 },
     /// An order was paid, for kinds with a later payment.
-    Paid {
-        order: u64,
-    },
+    Paid { order: u64 },
     /// The customer requests a cancellation. Nothing else changes yet.
-    CancelRequested {
-        order: u64,
-    },
-    Cancelled {
-        order: u64,
-    },
+    CancelRequested { order: u64 },
+    /// An order was cancelled.
+    Cancelled { order: u64 },
     /// Units of one line were cancelled or refunded.
-    Reduced {
-        order: u64,
-        line: usize,
-    },
+    Reduced { order: u64, line: usize },
     /// Units of one line were added or taken out after the sale.
-    Edited {
-        order: u64,
-    },
+    Edited { order: u64 },
     /// Some or all units were shipped.
-    Shipped {
-        order: u64,
-    },
-    Trashed {
-        order: u64,
-    },
-    Moved {
-        id: u64,
-    },
+    Shipped { order: u64 },
+    /// A cancelled order was moved to the trash.
+    Trashed { order: u64 },
+    /// Stock moved without a customer.
+    Moved { id: u64 },
     /// Quantities were set by hand or by a call, or an earlier setting took effect.
     QuantitiesSet,
 }
@@ -72,7 +63,7 @@ pub(crate) enum ShopOrderStatus {
 
 /// The way in which an order was sold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SaleWay {
+pub enum SaleWay {
     /// In the web shop.
     Online,
     /// At the counter of the place that has the items.
@@ -81,15 +72,17 @@ pub(crate) enum SaleWay {
     Marketplace,
 }
 
+/// An order as its shop keeps it.
 #[derive(Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a question of its own")]
-pub(crate) struct ShopOrder {
-    pub(crate) id: u64,
+pub struct ShopOrder {
+    /// Its id in the book.
+    pub id: u64,
     /// The order's number. The first order has 1001.
     pub(crate) number: u64,
     pub(crate) created_ms: Millis,
-    /// Grows with each change.
-    pub(crate) modified_ms: Millis,
+    /// The time of the last change. It grows with each one.
+    pub modified_ms: Millis,
     /// The number of changes; 1 for a new order.
     pub(crate) version: u32,
     pub(crate) status: ShopOrderStatus,
@@ -100,7 +93,8 @@ pub(crate) struct ShopOrder {
     /// It was sold over a counter.
     pub(crate) over_counter: bool,
     pub(crate) trashed: bool,
-    pub(crate) lines: Vec<ShopOrderLine>,
+    /// Its lines.
+    pub lines: Vec<ShopOrderLine>,
     /// Refunds with the same id are one refund.
     pub(crate) refunds: Vec<ShopRefund>,
     /// Shipments with the same id are one shipment.
@@ -108,12 +102,15 @@ pub(crate) struct ShopOrder {
     pub(crate) edits: Vec<OrderEdit>,
 }
 
+/// The units of one item in an order.
 #[derive(Clone, Debug)]
-pub(crate) struct ShopOrderLine {
-    pub(crate) id: u64,
+pub struct ShopOrderLine {
+    /// Its id in the book.
+    pub id: u64,
     /// The index of the item whose stock it took.
     pub(crate) item: usize,
-    pub(crate) sku: String,
+    /// The SKU of the sold item, with its place.
+    pub sku: String,
     pub(crate) listing: u64,
     /// The product that the listing is a variation of.
     pub(crate) parent: Option<u64>,
@@ -121,11 +118,14 @@ pub(crate) struct ShopOrderLine {
     pub(crate) bundle: Option<SoldBundle>,
     /// True if its units are tenths.
     pub(crate) in_tenths: bool,
-    pub(crate) ordered: i64,
+    /// The units at the time of the sale.
+    pub ordered: i64,
     /// Units that were never shipped and are for sale again, by a cancellation, a refund or an edit.
     pub(crate) cancelled: i64,
-    pub(crate) returned: i64,
-    pub(crate) fulfilled: i64,
+    /// Shipped units that are back on the shelf.
+    pub returned: i64,
+    /// Shipped units.
+    pub fulfilled: i64,
     /// Refunded units, with or without a restock.
     pub(crate) refunded: i64,
     /// Refunded units that went back on the shelf.
@@ -148,7 +148,8 @@ pub(crate) struct SoldBundle {
 
 impl ShopOrderLine {
     /// The units that the customer still wants.
-    pub(crate) fn wanted(&self) -> i64 {
+    #[must_use]
+    pub fn wanted(&self) -> i64 {
         self.ordered - self.cancelled
     }
 
@@ -158,7 +159,8 @@ impl ShopOrderLine {
     }
 
     /// The units that are not shipped yet.
-    pub(crate) fn unshipped(&self) -> i64 {
+    #[must_use]
+    pub fn unshipped(&self) -> i64 {
         self.wanted() - self.lost - self.fulfilled
     }
 }
@@ -259,10 +261,12 @@ impl Extra {
     }
 }
 
-pub(crate) struct OrderBook {
+/// The catalogue, quantities and orders of one shop of any kind.
+pub struct OrderBook {
     /// The items. Their `units` are the shown quantities.
     pub(crate) items: Vec<ShopItem>,
-    pub(crate) orders: BTreeMap<u64, ShopOrder>,
+    /// Its orders by id. A later order has a greater id.
+    pub orders: BTreeMap<u64, ShopOrder>,
     pub(crate) moves: BTreeMap<u64, Move>,
     /// More counts of each item.
     pub(crate) extras: Vec<Extra>,
@@ -278,11 +282,14 @@ pub(crate) struct OrderBook {
     warehouse: Option<Warehouse>,
     by_modified: BTreeSet<(Millis, u64)>,
     id_last: u64,
+    /// For each key of a comparing call, which of its rows were stale.
+    answers: AnsweredKeys<Vec<bool>>,
 }
 
 impl OrderBook {
     /// Creates the book of a shop. Its ids depend on the shop's name and seed.
-    pub(super) fn new(options: &ShopOptions) -> Self {
+    #[must_use]
+    pub fn new(options: &ShopOptions) -> Self {
         let seed = options.seed ^ name_hash(&options.name);
         let (items, rules) = (&options.items, options.book_rules());
         Self {
@@ -302,6 +309,7 @@ impl OrderBook {
             happened: Vec::new(),
             rules,
             due: BTreeMap::new(),
+            answers: AnsweredKeys::default(),
             name: options.name.clone(),
             warehouse: options.warehouse.clone(),
             by_modified: BTreeSet::new(),
@@ -311,7 +319,7 @@ impl OrderBook {
     }
 
     /// Orders whose last change is between `after` (a time and an id) and `before`.
-    pub(crate) fn modified_between(
+    pub fn modified_between(
         &self,
         after: (Millis, u64),
         before: Millis,
@@ -323,7 +331,8 @@ impl OrderBook {
     }
 
     /// Orders, sorted by the time of their last change.
-    pub(crate) fn by_modified(&self) -> impl DoubleEndedIterator<Item = &ShopOrder> {
+    #[must_use]
+    pub fn by_modified(&self) -> impl DoubleEndedIterator<Item = &ShopOrder> {
         self.by_modified.iter().filter_map(|(_, id)| self.orders.get(id))
     }
 

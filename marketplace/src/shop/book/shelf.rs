@@ -3,9 +3,49 @@
 use super::{MoveKind, OrderBook};
 use crate::{ShopError, clock::Millis};
 
+/// A quantity to set.
+#[derive(Clone, Copy, Debug)]
+pub struct ComparedRow {
+    /// The index of the item.
+    pub item: usize,
+    /// The quantity that the item must show; `None` for any.
+    pub from: Option<i64>,
+    /// The new quantity.
+    pub quantity: i64,
+}
+
+/// The result of [`OrderBook::compare_and_set`].
+#[derive(Clone, Debug)]
+pub struct SetResult {
+    /// For each row, true if its item showed another quantity. A repeated call gets those of the first.
+    pub stale: Vec<bool>,
+    /// True if this call has set the rows.
+    pub is_applied: bool,
+}
+
 impl OrderBook {
+    /// Sets all rows or none, once for each idempotency key.
+    pub fn compare_and_set(&mut self, rows: &[ComparedRow], key: &str, now: Millis) -> SetResult {
+        if let Some(stale) = self.answers.get(key) {
+            return SetResult { stale: stale.clone(), is_applied: false };
+        }
+        let is_stale =
+            |row: &ComparedRow| row.from.is_some_and(|from| from != self.on_sale(row.item));
+        let stale: Vec<bool> = rows.iter().map(is_stale).collect();
+        let is_applied = !stale.contains(&true);
+        for row in rows {
+            if is_applied {
+                self.set(row.item, row.quantity, now);
+            } else {
+                self.refuse(row.item, row.quantity, now);
+            }
+        }
+        self.answers.remember(key.to_owned(), stale.clone());
+        SetResult { stale, is_applied }
+    }
+
     /// Sets the shown quantity of an item.
-    pub(crate) fn set(&mut self, index: usize, units: i64, now: Millis) {
+    pub fn set(&mut self, index: usize, units: i64, now: Millis) {
         let Some(item) = self.items.get_mut(index) else { return };
         let from = std::mem::replace(&mut item.units, units);
         self.push_log.note(now, &item.sku, (from, units), true);

@@ -1,0 +1,106 @@
+//! An order of a simulated marketplace as a hub learns of it.
+
+use marketplace::ShopOrder;
+use oracle::JudgedItem;
+use serde_json::{Value, json};
+use state::command::{AssignedUnits, Fact};
+use state::order::LineImage;
+
+use super::kinds::{StorefrontKind, judged_as, listing_of, place_of};
+
+/// One version of an order with one line.
+#[derive(Clone, Debug)]
+pub(super) struct StorefrontOrder {
+    pub(super) id: u64,
+    /// The sold item.
+    pub(super) item: JudgedItem,
+    /// The offer that sold it.
+    pub(super) offer: String,
+    /// The place that ships it, if the marketplace has several.
+    ships_from: Option<&'static str>,
+    pub(super) units: i64,
+    is_cancelled: bool,
+    /// Time of the last change by the marketplace's clock.
+    changed: u64,
+}
+
+impl StorefrontOrder {
+    /// The current version of an order in a marketplace's book.
+    pub(super) fn of(kind: &StorefrontKind, order: &ShopOrder) -> Option<Self> {
+        let line = order.lines.first()?;
+        Some(Self {
+            id: order.id,
+            item: judged_as(kind, &line.sku).0,
+            offer: line.sku.clone(),
+            ships_from: place_of(kind, &line.sku),
+            units: line.ordered,
+            is_cancelled: line.wanted() == 0,
+            changed: order.modified_ms.cast_unsigned(),
+        })
+    }
+
+    /// The position after which the next page begins.
+    pub(super) const fn place(&self) -> (u64, u64) {
+        (self.changed, self.id)
+    }
+
+    /// The body of its webhook. It does not name the place that ships the order.
+    pub(super) fn body(&self) -> Vec<u8> {
+        self.json().to_string().into_bytes()
+    }
+
+    /// The body of an answer of the API.
+    pub(super) fn body_with_place(&self) -> Vec<u8> {
+        let mut order = self.json();
+        if let (Some(place), Some(order)) = (self.ships_from, order.as_object_mut()) {
+            order.insert("ships_from".into(), place.into());
+        }
+        order.to_string().into_bytes()
+    }
+
+    fn json(&self) -> Value {
+        let Self { id, item, units, is_cancelled, changed, .. } = self;
+        json!({
+            "id": id, "sku": item.sku, "quantity": units, "cancelled": is_cancelled, "changed": changed,
+        })
+    }
+
+    /// The facts in the body of its webhook. If it leaves out from which of several places the order is shipped, a node
+    /// must ask the API.
+    pub(super) fn facts(&self) -> Vec<Fact> {
+        let order = self.id.to_string();
+        let unplaced = self.ships_from.map(|_| Fact::Unplaced { order });
+        [self.image()].into_iter().chain(unplaced).collect()
+    }
+
+    /// The facts in the body of an answer of the API.
+    pub(super) fn facts_with_place(&self) -> Vec<Fact> {
+        let (order, version, units) = (self.id.to_string(), self.changed, self.owed());
+        let assigned = self.ships_from.map(|place| {
+            let units = vec![AssignedUnits { line: "1".into(), place: place.into(), units }];
+            Fact::Assigned { order, version, units }
+        });
+        [self.image()].into_iter().chain(assigned).collect()
+    }
+
+    fn image(&self) -> Fact {
+        let line = LineImage {
+            id: "1".into(),
+            listing: Some(listing_of(&self.offer).into()),
+            sku: Some(self.item.sku.clone()),
+            quantity: self.owed(),
+            ..LineImage::default()
+        };
+        Fact::Image {
+            order: self.id.to_string(),
+            version: self.changed,
+            whole: true,
+            lines: vec![line],
+        }
+    }
+
+    /// Units that are still ordered.
+    pub(super) const fn owed(&self) -> i64 {
+        if self.is_cancelled { 0 } else { self.units }
+    }
+}
