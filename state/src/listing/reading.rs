@@ -47,10 +47,10 @@ impl Listing {
     }
 
     /// Takes back units that were recorded as sold here, and were sold elsewhere. If the listing was read or pushed since,
-    /// nothing is left to take back.
+    /// its open sales are those of other orders. So they stay, and a reading may find these units gone or not.
     pub(crate) fn was_not_sold(&mut self, units: i64) {
-        self.open.sold = (self.open.sold - units).max(0);
-        self.since_request.sold = (self.since_request.sold - units).max(0);
+        self.open.add(units.min(self.open.sold));
+        self.since_request.add(units.min(self.since_request.sold));
     }
 
     /// Records a reading of `quantity` that was requested at log index `intent`. Unexplained units have `patience`
