@@ -110,8 +110,7 @@ pub trait ReadFirst: Send + Sync {
     ) -> impl Future<Output = Result<TimedAnswer<Vec<RowOutcome>>, PushError>> + Send;
 }
 
-/// Sets rows whose listings show the expected quantity. If a listing shows less, units were sold that are not reported
-/// yet, and the new quantity is lowered by as many. Otherwise a SKU that sells every second could never be set.
+/// Reads the listings of rows, and sets each row as [`followed`] adapts it to its reading.
 pub async fn set(
     channel: &impl ReadFirst,
     rows: &[QuantityRow],
@@ -121,34 +120,29 @@ pub async fn set(
     let followed: Vec<QuantityRow> = if channel.compared().is_repeated(key) {
         rows.to_vec()
     } else {
-        rows.iter().zip(&shown).map(|(row, shown)| followed(row, shown)).collect()
+        rows.iter()
+            .zip(&shown)
+            .map(|(row, shown)| followed(row, *shown.as_ref().unwrap_or(&row.from)))
+            .collect()
     };
     let judged = channel.compared().judge(&followed, &shown, key);
     let sent = channel.send(&left(&followed, &judged)).await;
     let mut outcomes = channel.compared().complete(judged, sent, key)?;
     for (outcome, (row, followed)) in outcomes.value.iter_mut().zip(rows.iter().zip(&followed)) {
-        let QuantityRow { from: read, quantity, .. } = *followed;
-        *outcome = match std::mem::replace(outcome, RowOutcome::Unknown) {
-            RowOutcome::Confirmed if row != followed => RowOutcome::Followed { read, quantity },
-            RowOutcome::Accepted if row != followed => {
-                RowOutcome::AcceptedInstead { read, quantity }
-            }
-            other => other,
-        };
+        *outcome = outcome.clone().instead_of(row, followed);
     }
     Ok(outcomes)
 }
 
-/// A row whose quantity is lowered by units that were sold.
+/// Adapts a row to the quantity that its listing shows. Otherwise a SKU that sells every second could never be set.
+///
+/// If the listing shows less than expected, units were sold that are not reported yet, and the new quantity is lowered by as
+/// many. If it shows more, the new quantity stays: it is never above the committed one.
 #[must_use]
-pub fn followed(row: &QuantityRow, shown: &Shown) -> QuantityRow {
-    match shown {
-        Ok(shown) if *shown < row.from => {
-            let quantity = (row.quantity + shown - row.from).max(0);
-            QuantityRow { quantity, from: *shown, place: row.place.clone() }
-        }
-        _ => row.clone(),
-    }
+pub fn followed(row: &QuantityRow, shown: i64) -> QuantityRow {
+    let sold = row.from.saturating_sub(shown);
+    let quantity = if sold > 0 { row.quantity.saturating_sub(sold).max(0) } else { row.quantity };
+    QuantityRow { quantity, from: shown, place: row.place.clone() }
 }
 
 /// Reads the quantities that are shown.
@@ -241,10 +235,10 @@ mod tests {
     #[test]
     fn a_quantity_follows_what_was_sold_meanwhile() {
         let of = |shown: i64| {
-            let QuantityRow { from, quantity, .. } = followed(&row(5, 3), &Ok(shown));
+            let QuantityRow { from, quantity, .. } = followed(&row(5, 3), shown);
             (from, quantity)
         };
-        assert_eq!([5, 4, 1, 7].map(of), [(5, 3), (4, 2), (1, 0), (5, 3)]);
+        assert_eq!([5, 4, 1, 7].map(of), [(5, 3), (4, 2), (1, 0), (7, 3)]);
     }
 
     /// The result of a call without an answer must not count as an external change.

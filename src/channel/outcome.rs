@@ -94,7 +94,7 @@ pub struct QuantityRow {
 pub enum RowOutcome {
     /// The channel shows the quantity.
     Confirmed,
-    /// It showed less than expected, so the new quantity was lowered by as many units.
+    /// It showed another quantity than expected. If that was less, the new quantity was lowered by as many units.
     Followed {
         /// The quantity that it showed right before.
         read: i64,
@@ -103,7 +103,7 @@ pub enum RowOutcome {
     },
     /// It accepted the row, but does not show it yet. Read it, and do not send it again.
     Accepted,
-    /// It accepted a row that was lowered as in [`Followed`](Self::Followed), but does not show it yet.
+    /// It accepted a row that was adapted as in [`Followed`](Self::Followed), but does not show it yet.
     AcceptedInstead {
         /// The quantity that it showed right before.
         read: i64,
@@ -124,6 +124,19 @@ pub enum RowOutcome {
     Held(String),
     /// It refused the row because of another one.
     Untouched,
+}
+
+impl RowOutcome {
+    /// The result of the row `intended`, if this is the result of the row `sent` in its place.
+    #[must_use]
+    pub fn instead_of(self, intended: &QuantityRow, sent: &QuantityRow) -> Self {
+        let QuantityRow { from: read, quantity, .. } = *sent;
+        match self {
+            Self::Confirmed if sent != intended => Self::Followed { read, quantity },
+            Self::Accepted if sent != intended => Self::AcceptedInstead { read, quantity },
+            other => other,
+        }
+    }
 }
 
 /// Why a whole call failed.

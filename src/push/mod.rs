@@ -23,10 +23,12 @@
 //! | `schedule` | chooses what is pushed next |
 //! | `rate_limit`, `permit` | limit the rate of calls; permit the calls of one push |
 //! | `send` | makes the calls, and judges their answers |
+//! | `follow` | adapts rows that a channel found stale, and sends them again |
 //! | `accepted` | reads pushes that were accepted and are not shown yet |
 //! | `retry` | schedules retries |
 
 mod accepted;
+mod follow;
 pub mod home;
 mod lease;
 mod permit;
@@ -43,6 +45,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cluster::{ProposeError, codec};
+use futures::future::join;
 use state::command::Outcome;
 use state::origin::Lane;
 use state::reply::{Intended, PushStep};
@@ -203,11 +206,17 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
         };
         let unknown = intended.iter().filter(|next| next.step == PushStep::Observe);
         let unknown = unknown.map(|next| self.ask(&next.sku, 0));
-        let mut outcomes = self.read_back(unknown.collect(), urgency).await;
         let rows = self.rows(&intended);
-        for rows in rows.chunks(self.client.calls().rows_max.max(1)) {
-            outcomes.extend(self.push(own, rows.to_vec(), urgency).await?);
-        }
+        let pushes = async {
+            let mut outcomes = Vec::new();
+            for rows in rows.chunks(self.client.calls().rows_max.max(1)) {
+                outcomes.extend(self.push(own, rows.to_vec(), urgency).await?);
+            }
+            Ok(outcomes)
+        };
+        // The readings are of other listings, so no push waits for them.
+        let (mut outcomes, pushed) = join(self.read_back(unknown.collect(), urgency), pushes).await;
+        outcomes.extend(pushed?);
         let left =
             |(row, revision): &(QuantityRow, u64)| !self.is_accepted(*revision, &row.place.sku);
         let rows: Rows = rows.into_iter().filter(left).collect();

@@ -98,6 +98,11 @@ impl RetrySchedule {
         is_down
     }
 
+    /// Returns true if the last try of a SKU failed or was refused.
+    pub(super) fn has_failed(&self, sku: &str) -> bool {
+        self.inner().rests.contains_key(sku)
+    }
+
     /// Returns true while a SKU pauses before its retry.
     pub(super) fn rests(&self, sku: &str) -> bool {
         self.inner().rests.get(sku).is_some_and(|rest| Instant::now() < rest.until)

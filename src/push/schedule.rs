@@ -8,7 +8,7 @@ use std::sync::{Mutex, PoisonError};
 use state::State;
 use state::allocation::Exposures;
 use state::limits::{INTENT_SKUS_MAX, WINDOW_SALE_MS};
-use state::listing::{Class, ListingKey};
+use state::listing::{Class, Listing, ListingKey};
 use state::origin::Lane;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -20,8 +20,10 @@ use crate::replica::agreed::ClusterView;
 
 /// One in this many of a day's calls is reserved for sales.
 const RESERVE: u64 = 5;
-/// After this many rounds for sales, one round is for other changes. Sales may never end, and one of them may be stuck.
+/// After this many rounds for sales, other changes go first once. Sales may never end, and one of them may be stuck.
 const SALES_IN_A_ROW: usize = 4;
+/// Most other changes in a batch of sales. A large batch takes a shop longer.
+const BESIDE_SALES_MAX: usize = 10;
 /// Most sets in one intent, if a call sets few rows at once.
 const SETS_MAX: usize = 4;
 /// SKUs with fewer units left than this go first: the next sale may be one too many.
@@ -64,6 +66,13 @@ impl Tiers {
         let mut sorted: Vec<u64> = counts.sales.values().copied().collect();
         sorted.sort_unstable();
         counts.fast = sorted.get(sorted.len() * 4 / 5).copied().unwrap_or(0).max(2);
+    }
+
+    /// Up to `most` of the fastest-selling SKUs that are `wanted`.
+    fn fast(&self, most: usize, wanted: impl Fn(&str) -> bool) -> Vec<String> {
+        let counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let fast = counts.sales.iter().filter(|(_, count)| **count >= counts.fast);
+        fast.map(|(sku, _)| sku).filter(|sku| wanted(sku)).take(most).cloned().collect()
     }
 
     fn is_fast(&self, sku: &str) -> bool {
@@ -147,15 +156,27 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
         let calls = self.client.calls();
         let (rows, each) = (calls.rows_max.max(1), calls.calls_a_set.max(1));
         let sales = self.sales_in_a_row.fetch_add(1, Ordering::Relaxed);
-        if urgency == Urgency::Slow || sales == SALES_IN_A_ROW {
+        let is_their_turn = urgency == Urgency::Slow || sales == SALES_IN_A_ROW;
+        if is_their_turn {
             self.sales_in_a_row.store(0, Ordering::Relaxed);
-            let others = self.cluster.look(|state| {
-                let slow = self.left_today(state) == Some(Urgency::Slow);
-                if slow { self.slow_due(state, rows.min(INTENT_SKUS_MAX)) } else { Vec::new() }
-            });
-            if urgency == Urgency::Slow || !others.is_empty() {
-                return others;
-            }
+        }
+        let others = self.cluster.look(|state| {
+            let room = if is_their_turn {
+                rows.min(INTENT_SKUS_MAX)
+            } else if each < rows {
+                // A further row of a batch costs no call.
+                rows.saturating_sub(state.urgent().count(&self.channel.name)).min(BESIDE_SALES_MAX)
+            } else {
+                0
+            };
+            let may = room > 0 && self.left_today(state) == Some(Urgency::Slow);
+            let mut others = if may { self.slow_due(state, room) } else { Vec::new() };
+            // A row that has failed might make the sales in its call fail too.
+            others.retain(|sku| is_their_turn || !self.again.has_failed(sku));
+            others
+        });
+        if urgency == Urgency::Slow || others.len() == rows {
+            return others;
         }
         let most = (rows * (self.pace.at_once() / each).clamp(1, SETS_MAX)).min(INTENT_SKUS_MAX);
         let mut found = self.cluster.look(|state| {
@@ -174,22 +195,35 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
             ranked.collect::<Vec<_>>()
         });
         found.sort_unstable();
-        found.truncate(most);
-        let skus = self.again.together(found.into_iter().map(|(.., sku)| sku).collect());
-        self.tiers.sold(skus.iter());
+        found.truncate(most.saturating_sub(others.len()));
+        let other_count = others.len();
+        let skus = self
+            .again
+            .together(others.into_iter().chain(found.into_iter().map(|(.., sku)| sku)).collect());
+        self.tiers.sold(skus.iter().skip(other_count));
         skus
     }
 
-    /// Changes other than sales, by their deadline. If a feed takes them, the urgent lane only takes those that must be
-    /// read first.
+    /// Changes other than sales: those of the fastest-selling SKUs, then the others by their deadline. If a feed takes
+    /// the others, the urgent lane only takes those that must be read first.
     fn slow_due(&self, state: &State, most: usize) -> Vec<String> {
+        let name = self.channel.name.as_str();
+        if state.due().count(name) == state.urgent().count(name) {
+            return Vec::new();
+        }
+        let fast = self.tiers.fast(most, |sku| {
+            let due = state.data().listing(name, sku).filter(Listing::is_due);
+            due.and_then(|listing| listing.stale).is_some_and(|stale| stale.class != Class::Sale)
+                && !self.again.rests(sku)
+        });
         let by_feed = self.many_are_due(state);
-        let due = state.due().of(&self.channel.name).map(|(_, sku)| sku);
+        let due = state.due().of(name).map(|(_, sku)| sku).filter(|sku| !self.tiers.is_fast(sku));
         let due = due.filter(|sku| !self.again.rests(sku)).take(LOOKED_AT_MAX);
         let slow = due.filter(|sku| {
             self.stale_class(state, sku).is_some_and(|(sale, known)| !(sale || by_feed && known))
         });
-        let mut slow: Vec<&str> = slow.take(most + self.again.count()).collect();
+        let mut slow: Vec<&str> =
+            fast.iter().map(String::as_str).chain(slow.take(most + self.again.count())).collect();
         slow.sort_by_key(|sku| self.again.behind(sku));
         self.again.together(slow.into_iter().take(most).map(ToString::to_string).collect())
     }
@@ -211,7 +245,11 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
         }
         // Do not count listings whose quantity is unknown. They are read first, and rarely need a push afterwards.
         let slow = || {
-            let due = state.due().of(name).take(LOOKED_AT_MAX);
+            let due = state
+                .due()
+                .of(name)
+                .filter(|(_, sku)| !self.tiers.is_fast(sku))
+                .take(LOOKED_AT_MAX);
             let due = due.filter_map(|(_, sku)| state.data().listing(name, sku));
             let sure = due.filter(|listing| listing.shown.is_some() && !listing.must_read);
             let slow = sure.filter(|listing| listing.stale.is_some_and(|s| s.class != Class::Sale));
@@ -233,19 +271,22 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
         (rows / calls.calls_a_set.max(1)).max(calls.feed_rows_min)
     }
 
-    /// The SKUs of the next feed: changes other than sales, and those slow-selling SKUs whose sales cannot be pushed in
-    /// time by single calls.
+    /// The SKUs of the next feed: changes other than sales, and sales that cannot be pushed in time by single calls. The
+    /// fastest-selling SKUs are left to single calls.
     pub(super) fn bulk_due(&self, most: usize) -> Vec<String> {
         let most = most.min(INTENT_SKUS_MAX);
         self.cluster.look(|state| {
             let name = self.channel.name.as_str();
             let tail = state.urgent().of(name).skip(self.in_a_window(state)).map(|(_, sku)| sku);
-            let tail = tail.filter(|sku| !self.tiers.is_fast(sku));
             let slow = state.due().of(name).map(|(_, sku)| sku);
             let slow = slow.filter(|sku| {
                 self.stale_class(state, sku).is_some_and(|(sale, known)| !sale && known)
             });
-            tail.chain(slow).take(most).map(ToString::to_string).collect()
+            tail.chain(slow)
+                .filter(|sku| !self.tiers.is_fast(sku))
+                .take(most)
+                .map(ToString::to_string)
+                .collect()
         })
     }
 }

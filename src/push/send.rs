@@ -118,7 +118,7 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
                 continue;
             }
             let (before, mut untouched) = (part.len(), Vec::new());
-            let results = self.set(own, &part, urgency).await?;
+            let results = self.set_following(own, &part, urgency).await?;
             for ((row, revision), result) in part.into_iter().zip(results) {
                 let asked = ListingTask::of(&row, revision);
                 match result {
@@ -340,7 +340,7 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
     }
 
     /// Returns true if the channel refuses a push when it shows another quantity than expected.
-    fn compares(&self) -> bool {
+    pub(super) fn compares(&self) -> bool {
         self.cluster.look(|state| {
             let known = state.data().channels.get(&self.channel.name);
             known.is_some_and(|known| known.definition.compares)

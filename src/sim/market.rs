@@ -148,6 +148,10 @@ impl OrderSource for SimShopApi {
 pub(super) fn sent(world: &mut World, m: usize, rows: &[QuantityRow]) {
     let name = world.market(m).name.clone();
     for row in rows {
+        let market = world.market(m);
+        if let Some(last) = market.sent.get(&row.place.sku).copied().filter(|_| !market.plain) {
+            world.log.truth.follow(&name, row, last);
+        }
         let intent = world.log.truth.intent(&name, &row.place.sku, (row.quantity, row.from));
         let Some(revision) = intent.map(|intent| intent.revision) else {
             world.breaks("I8", format!("{name} is sent {row:?}, which was not agreed on"));

@@ -13,6 +13,7 @@ use state::{Command, Reply};
 use super::prompt::{Told, is_untold};
 use super::world::World;
 use super::{LISTED, parts};
+use crate::channel::QuantityRow;
 
 /// For this long after a late event, an oversell may be caused by it, because committed pushes are still carried out.
 const FAULT_MS: u64 = UNEXPLAINED_KEEP_MS;
@@ -201,6 +202,20 @@ impl Truth {
         intents.iter().rev().find(same)
     }
 
+    /// Counts a row as the push `revision`, if it is that push less the units that the listing has sold since.
+    pub(super) fn follow(&mut self, channel: &str, row: &QuantityRow, revision: u64) {
+        let sku = &row.place.sku;
+        let known = self.intent(channel, sku, (row.quantity, row.from));
+        if known.is_some_and(|known| known.revision >= revision) {
+            return;
+        }
+        let intents = self.intents.entry((channel.into(), sku.clone())).or_default();
+        let Some(first) = intents.iter().find(|intent| intent.revision == revision) else { return };
+        if row.quantity == (first.quantity - (first.from - row.from).max(0)).max(0) {
+            intents.push_back(Intent { quantity: row.quantity, from: row.from, ..first.clone() });
+        }
+    }
+
     /// Returns true if a late or missing report explains an oversell.
     fn came_late(&self, name: &str, now: u64) -> bool {
         let sku = self.skus.get(name);
@@ -242,7 +257,7 @@ impl World {
                     let place = (channel.clone(), next.sku.clone());
                     let intents = self.log.truth.intents.entry(place).or_default();
                     intents.push_back(Intent { revision, quantity, from, lowered, late_after });
-                    if intents.len() > INTENTS_MAX {
+                    while intents.len() > INTENTS_MAX {
                         intents.pop_front();
                     }
                 }

@@ -100,7 +100,15 @@ impl AmazonClient {
             });
             return Ok(TimedAnswer { value: value.collect(), wait: answered.wait });
         }
-        let mut types = self.look_up(rows).await?;
+        let types = rows.iter().zip(self.look_up(rows).await?).map(|(row, found)| {
+            let listing = found?;
+            if listing.shown == row.from {
+                Ok(listing.product_type)
+            } else {
+                Err(RowOutcome::Stale)
+            }
+        });
+        let mut types: Vec<Result<String, RowOutcome>> = types.collect();
         let asked = json!({ "contentType": CONTENT_TYPE });
         // A document changes nothing until a feed is created from it.
         let document = self.ask(|| ApiCall::post(DOCUMENTS).json(&asked)).await;

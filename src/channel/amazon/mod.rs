@@ -17,7 +17,7 @@ use crate::config::{self, Millis};
 /// The user agent, in Amazon's format. Calls without one are refused.
 const USER_AGENT: &str = concat!("stockraft/", env!("CARGO_PKG_VERSION"), " (Language=Rust)");
 /// How long Amazon may take to show an accepted quantity, if the config does not say.
-const APPLIED_WITHIN: Duration = Duration::from_secs(5);
+pub const APPLIED_WITHIN: Duration = Duration::from_secs(5);
 
 /// The address and credentials of a seller at Amazon.
 #[derive(Clone, Debug)]

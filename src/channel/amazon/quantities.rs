@@ -5,6 +5,7 @@
 //! push, and a push without an answer is read back and not sent again.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use serde::Deserialize;
@@ -14,11 +15,13 @@ use tokio::time::{Instant, sleep};
 use super::{AmazonSettings, account};
 use crate::channel::account::Account;
 use crate::channel::api::{ApiAnswer, ApiCall};
-use crate::channel::compared::unset;
+use crate::channel::compared::{followed, unset};
 use crate::channel::outcome::{
     Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
 };
-use crate::channel::pushed::{FEED_ROWS_MIN, FeedPatience, NO_ID, OneByOne, is_id, read, wait_of};
+use crate::channel::pushed::{
+    FEED_ROWS_MIN, FeedPatience, NO_ID, OneByOne, await_shown, is_id, read,
+};
 
 const ITEMS: &str = "/listings/2021-08-01/items";
 const AVAILABILITY: &str = "/attributes/fulfillment_availability";
@@ -66,6 +69,14 @@ pub struct AmazonClient {
     pub(super) applied: FeedPatience,
     /// How long to wait for a feed.
     pub(super) feeds: FeedPatience,
+    /// The pause between patches, by the rate that Amazon last stated for this account.
+    patch_gap: Mutex<Duration>,
+}
+
+/// A listing as it was read right before it is set.
+pub(super) struct SettableListing {
+    pub(super) shown: i64,
+    pub(super) product_type: String,
 }
 
 #[derive(Deserialize)]
@@ -132,11 +143,8 @@ impl AmazonClient {
             base_url: settings.base_url.clone(),
             seller_id: settings.seller_id.clone(),
             marketplace: settings.marketplaces.first().cloned().unwrap_or_default(),
-            applied: FeedPatience {
-                first: settings.applied_within / 20,
-                most: Duration::from_secs(2),
-                total: settings.applied_within,
-            },
+            applied: FeedPatience::applied_within(settings.applied_within),
+            patch_gap: Mutex::new(gap()),
             feeds: FeedPatience::FEED,
         })
     }
@@ -144,6 +152,10 @@ impl AmazonClient {
     /// The marketplace of a listing.
     pub(super) fn marketplace<'a>(&'a self, place: &'a OfferAddress) -> &'a str {
         place.settings.get("marketplace").unwrap_or(&self.marketplace)
+    }
+
+    fn patch_gap(&self) -> Duration {
+        *self.patch_gap.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Sets one quantity; `None` if it is accepted.
@@ -160,6 +172,9 @@ impl AmazonClient {
             call.query("marketplaceIds", self.marketplace(&row.place)).json(&body)
         };
         let answer = self.account.change(call).await?;
+        if let Some(gap) = stated_gap(&answer) {
+            *self.patch_gap.lock().unwrap_or_else(PoisonError::into_inner) = gap;
+        }
         match (answer.status.as_u16(), complaint(&answer)) {
             (404, Some(_)) => return Ok(Some(RowOutcome::Failed(NOT_LISTED.into()))),
             (400 | 413 | 415, Some(why)) => return Ok(Some(RowOutcome::Failed(why))),
@@ -174,34 +189,11 @@ impl AmazonClient {
         }
     }
 
-    /// Reads the accepted rows until Amazon shows them, or until the time is over.
-    async fn look(&self, rows: &[QuantityRow], sent: &mut OneByOne) {
-        let rows = rows.iter().zip(&mut sent.outcomes);
-        let mut open: Vec<_> = rows.filter(|(_, outcome)| outcome.is_none()).collect();
-        let (mut pauses, mut wait) = (self.applied.begin(), Duration::ZERO);
-        while !open.is_empty() && pauses.pause(wait).await {
-            let places: Vec<OfferAddress> = open.iter().map(|(row, _)| row.place.clone()).collect();
-            match self.read(&places).await {
-                Ok(answered) => {
-                    for ((row, outcome), shown) in open.iter_mut().zip(answered.value) {
-                        if shown == Some(row.quantity) {
-                            **outcome = Some(RowOutcome::Confirmed);
-                        }
-                    }
-                    wait = answered.wait;
-                }
-                Err(error) => wait = wait_of(&error),
-            }
-            open.retain(|(_, outcome)| outcome.is_none());
-        }
-    }
-
-    /// The product type of each row that can be set. The other rows have their result: Amazon shows an unexpected
-    /// quantity, or would never accept the row.
+    /// The listing of each row that can be set. Rows that Amazon would never accept have their result.
     pub(super) async fn look_up(
         &self,
         rows: &[QuantityRow],
-    ) -> Result<Vec<Result<String, RowOutcome>>, PushError> {
+    ) -> Result<Vec<Result<SettableListing, RowOutcome>>, PushError> {
         let mut wanted: Vec<&OfferAddress> = rows.iter().map(|row| &row.place).collect();
         // A search covers one marketplace.
         wanted.sort_by_key(|place| self.marketplace(place));
@@ -306,24 +298,33 @@ impl QuantityApi for AmazonClient {
         _key: &str,
     ) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
         let began = Instant::now();
-        let types = self.look_up(rows).await?;
+        let found = self.look_up(rows).await?;
+        let adapted = rows.iter().zip(&found).map(|(row, found)| {
+            followed(row, found.as_ref().map_or(row.from, |listing| listing.shown))
+        });
+        let adapted: Vec<QuantityRow> = adapted.collect();
         let mut sent = OneByOne::default();
-        for (n, (row, product_type)) in rows.iter().zip(types).enumerate() {
+        for (n, (row, found)) in adapted.iter().zip(found).enumerate() {
             if n >= BURST {
-                sleep(gap()).await;
+                sleep(self.patch_gap()).await;
             }
-            let result = match product_type {
-                Ok(product_type) => self.patch(row, &product_type).await,
+            let result = match found {
+                Ok(listing) => self.patch(row, &listing.product_type).await,
                 Err(outcome) => Ok(Some(outcome)),
             };
             if !sent.note(result)? {
                 break;
             }
         }
-        self.look(rows, &mut sent).await;
+        let TimedAnswer { mut value, wait } = sent.answered(rows.len());
+        await_shown(self, &adapted.iter().collect::<Vec<_>>(), &mut value, self.applied).await;
+        let value = value.into_iter().zip(rows.iter().zip(&adapted));
+        let value = value.map(|(outcome, (row, sent))| outcome.instead_of(row, sent)).collect();
         let calls = u32::try_from(rows.len()).unwrap_or(u32::MAX);
-        sent.wait = sent.wait.max((gap() * calls).saturating_sub(began.elapsed()));
-        Ok(sent.answered(rows.len()))
+        Ok(TimedAnswer {
+            value,
+            wait: wait.max((self.patch_gap() * calls).saturating_sub(began.elapsed())),
+        })
     }
 
     async fn read(
@@ -390,17 +391,15 @@ impl Submission {
     }
 }
 
-/// Returns the product type if a row can be set, else its result.
-fn judge(row: &QuantityRow, item: Option<&Item>) -> Result<String, RowOutcome> {
+/// Returns the listing of a row that can be set, else its result.
+fn judge(row: &QuantityRow, item: Option<&Item>) -> Result<SettableListing, RowOutcome> {
     let failed = |why: &str| RowOutcome::Failed(why.into());
     let item = item.ok_or_else(|| failed(NOT_LISTED))?;
     let shown = item.shown(&row.place.location).map_err(failed)?;
-    if shown != row.from {
-        return Err(RowOutcome::Stale);
-    }
     let set_type = row.place.settings.get("product_type").cloned();
     let own = || item.product_types.first().map(|own| own.product_type.clone());
-    set_type.or_else(own).ok_or_else(|| failed(NO_TYPE))
+    let product_type = set_type.or_else(own).ok_or_else(|| failed(NO_TYPE))?;
+    Ok(SettableListing { shown, product_type })
 }
 
 /// The new value of the attribute, to be merged with the old one: what it does not name stays. Beside the quantity of a
@@ -439,6 +438,12 @@ pub(super) fn complaint(answer: &ApiAnswer) -> Option<String> {
 /// The pause between calls of one operation, once its burst is used up.
 fn gap() -> Duration {
     Duration::from_secs_f64(1.0 / PER_SECOND)
+}
+
+/// The pause between calls by the rate in an answer, a second at most. Some accounts have another rate than the usual one.
+fn stated_gap(answer: &ApiAnswer) -> Option<Duration> {
+    let rate: f64 = answer.headers.get("x-amzn-ratelimit-limit")?.to_str().ok()?.parse().ok()?;
+    Duration::try_from_secs_f64(1.0 / rate.max(1.0)).ok()
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::{FeedType, WalmartSettings, seller};
 use crate::channel::account::Account;
 use crate::channel::api::{ApiAnswer, ApiCall};
-use crate::channel::compared::unset;
+use crate::channel::compared::{followed, unset};
 use crate::channel::outcome::{
     Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
 };
@@ -93,14 +93,12 @@ impl WalmartClient {
     async fn put(&self, row: &QuantityRow) -> Result<(RowOutcome, Duration), PushError> {
         let failed = |why: &str| Ok((RowOutcome::Failed(why.into()), Duration::ZERO));
         let place = &row.place;
-        let reserved = match self.before(place).await.map_err(unset)?.value {
+        let before = match self.before(place).await.map_err(unset)?.value {
             Err(why) => return failed(why),
-            Ok(StockBefore { shown, .. }) if shown != row.from => {
-                return Ok((RowOutcome::Stale, Duration::ZERO));
-            }
-            Ok(StockBefore { reserved, .. }) => reserved,
+            Ok(before) => before,
         };
-        let amount = row.quantity.max(0).saturating_add(reserved);
+        let sent = followed(row, before.shown);
+        let amount = sent.quantity.max(0).saturating_add(before.reserved);
         let body = json!({ "sku": place.listing, "quantity": each(amount) });
         let answer = self.seller.change(|| inventory(ApiCall::put, place).json(&body)).await?;
         match (answer.status.as_u16(), complaint(&answer)) {
@@ -111,7 +109,7 @@ impl WalmartClient {
         let wait = wait(&answer);
         let set_stock: SetStock = read(&taken(answer)?)?;
         if set_stock.quantity.amount == amount {
-            Ok((RowOutcome::Confirmed, wait))
+            Ok((RowOutcome::Confirmed.instead_of(row, &sent), wait))
         } else {
             Ok((RowOutcome::Unknown, wait))
         }

@@ -65,8 +65,9 @@ async fn what_is_reserved_is_not_deducted_twice() {
     assert_eq!(put.json(), told);
     assert_eq!(client.read(&[row("TEE M", 0).place]).await.unwrap().value, [Some(17)]);
     let sold = QuantityRow { from: 18, ..row("TEE M", 9) };
-    let stale = client.set(&[sold], "").await.unwrap();
-    assert_eq!(stale.value, [RowOutcome::Stale]);
+    let followed = client.set(&[sold], "").await.unwrap();
+    assert_eq!(followed.value, [RowOutcome::Followed { read: 17, quantity: 8 }]);
+    assert_eq!(fake.asked().pop().unwrap().json()["quantity"]["amount"], 10);
     client.adds_reserved = false;
     client.set(&[QuantityRow { from: 19, ..row("TEE M", 17) }], "").await.unwrap();
     assert_eq!(fake.asked().pop().unwrap().json()["quantity"]["amount"], 17);

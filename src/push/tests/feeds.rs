@@ -41,6 +41,35 @@ async fn the_many_go_by_feed_and_sales_beside_it() {
     assert!((0..400).all(|n| shop.shows(n) == 9));
 }
 
+// After a large receipt, the SKUs that customers ask for most would be sold out for as long as a feed or all batches take.
+#[tokio::test(start_paused = true)]
+async fn fast_sellers_go_first_after_a_receipt_of_five_thousand() {
+    // The limits of Walmart and of eBay.
+    for (rows_max, feed_rows_max, rate_milli) in [(1, 5_000, 3_300), (25, 0, 2_000)] {
+        let node = world(Definition { compares: false, rate_milli, ..definition() }, 1, 5_000);
+        let shop = Shop::with(rows_max, feed_rows_max);
+        start(&node, 1, &shop);
+        at_rest(&node).await;
+        let fast = || 4_990..4_995;
+        node.moved(MovementKind::Receipt, fast(), 3);
+        for _ in 0..3 {
+            at_rest(&node).await;
+            node.moved(MovementKind::Sale, fast(), 1);
+        }
+        at_rest(&node).await;
+        node.moved(MovementKind::Receipt, 0..5_000, 9);
+        sleep(Duration::from_secs(5)).await;
+        assert!(fast().all(|n| shop.shows(n) == 9), "{rows_max} rows a call");
+        assert_eq!(shop.shows(4_000), 0);
+        node.moved(MovementKind::Sale, 4_000..4_001, 1);
+        sleep(Duration::from_secs(5)).await;
+        assert_eq!(shop.shows(4_000), 8, "{rows_max} rows a call");
+        at_rest(&node).await;
+        assert_eq!((0..5_000).filter(|n| shop.shows(*n) == 9).count(), 4_999);
+        assert!(shop.sent().len() < 250, "{} calls", shop.sent().len());
+    }
+}
+
 // A sale of a listing in a feed would wait minutes for the end of the feed. If it were pushed first, the feed would set
 // the older quantity over it, and nobody would notice.
 #[tokio::test(start_paused = true)]

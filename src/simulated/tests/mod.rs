@@ -143,13 +143,7 @@ async fn a_sale_that_was_not_heard_of_is_not_set_over() {
         let client = connect(&sender);
         sender.sell(&[("MUG", 2)]).unwrap();
         let outcomes = set(&client, &rows(&sender, 5, 9), "a").await.unwrap();
-        // Some are lowered by the sold units at once, the others with the next push.
-        let (middle, left) = match kind {
-            ShopKind::WooCommerce | ShopKind::Ebay | ShopKind::Generic => {
-                (RowOutcome::Followed { read: 3, quantity: 7 }, 7)
-            }
-            _ => (RowOutcome::Stale, 3),
-        };
+        let (middle, left) = (RowOutcome::Followed { read: 3, quantity: 7 }, 7);
         let expected = [RowOutcome::Confirmed, middle, RowOutcome::Confirmed];
         assert_eq!((outcomes, sender.available("MUG")), (expected.into(), Some(left)), "{kind:?}");
         // Shipped units are no longer in stock, and no additional ones are on sale. But Walmart sells shipped units

@@ -525,7 +525,7 @@ pub enum Settled {
     Refused,
     /// The channel certainly did not take the push, and never will until the mapping changes.
     Failed(String),
-    /// The channel showed fewer units than expected, so the new quantity was lowered by as many.
+    /// The channel showed another quantity than expected. If that was less, the new quantity was lowered by as many units.
     Followed {
         /// The quantity right before the push.
         read: i64,

@@ -118,7 +118,8 @@ async fn accepted_is_not_shown() {
         async move { client.set(&rows, "").await.unwrap().value }
     };
     assert_eq!(set(17).await, [RowOutcome::Confirmed]);
-    assert_eq!(set(18).await, [RowOutcome::Accepted]);
+    assert_eq!(set(18).await, [RowOutcome::Confirmed], "one of them was sold at once");
+    assert_eq!(set(16).await, [RowOutcome::Accepted]);
     let asked = fake.asked();
     let asked = asked.iter().find(|asked| asked.method == "PATCH").unwrap();
     let path = "/listings/2021-08-01/items/A0SELLER/TEE%20M%2F1?marketplaceIds=ATVPDKIKX0DER";
@@ -214,6 +215,10 @@ async fn what_is_shown_is_looked_at_before() {
             assert_eq!(asked.json()["productType"], "LUGGAGE");
             reply_with(200, r#"{"status":"ACCEPTED"}"#)
         }
+        "PATCH /listings/2021-08-01/items/A0SELLER/B" => {
+            assert_eq!(asked.json()["patches"][0]["value"][0]["quantity"], 2);
+            reply_with(200, r#"{"status":"ACCEPTED"}"#)
+        }
         what => {
             assert!(what.starts_with("GET"), "{what}");
             shows(asked, 4)
@@ -225,7 +230,28 @@ async fn what_is_shown_is_looked_at_before() {
     rows[0].place.settings.clear();
     (rows[0].from, rows[1].from) = (4, 5);
     let outcomes = client.set(&rows, "").await.unwrap().value;
-    assert_eq!(outcomes, [RowOutcome::Confirmed, RowOutcome::Stale]);
+    assert_eq!(
+        outcomes,
+        [RowOutcome::Confirmed, RowOutcome::AcceptedInstead { read: 4, quantity: 2 }]
+    );
+}
+
+/// An account with a higher rate would be held to five patches a second. A wrong header must not stop its pushes.
+#[test]
+fn the_stated_rate_sets_the_pause() {
+    let gap = |rate: &str| {
+        let mut answer = ApiAnswer {
+            status: hyper::StatusCode::OK,
+            headers: hyper::HeaderMap::new(),
+            body: bytes::Bytes::new(),
+        };
+        answer.headers.insert("x-amzn-ratelimit-limit", rate.parse().unwrap());
+        stated_gap(&answer).map(|gap| gap.as_millis())
+    };
+    assert_eq!(
+        ["5.0", "20", "0", "NaN", "many"].map(gap),
+        [Some(200), Some(50), Some(1_000), Some(1_000), None]
+    );
 }
 
 /// Runs a feed of three rows with this status and report.

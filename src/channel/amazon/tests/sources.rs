@@ -27,8 +27,7 @@ async fn each_supply_source_has_its_own_quantity() {
     let places = ["source-1", "source-2", "source-3"].map(|source| at(source, 0).place);
     assert_eq!(client.read(&places).await.unwrap().value, [Some(4), Some(6), Some(0)]);
     let set = client.set(&[at("source-2", 5)], "").await.unwrap().value;
-    assert_eq!(set, [RowOutcome::Stale], "it shows 6");
-    client.set(&[at("source-2", 6)], "").await.unwrap();
+    assert_eq!(set, [RowOutcome::AcceptedInstead { read: 6, quantity: 9 }]);
     let asked = fake.asked();
     let patches: Vec<Value> =
         asked.iter().filter(|asked| asked.method == "PATCH").map(FakeRequest::json).collect();

@@ -122,7 +122,7 @@ impl QuantityApi for AdapterClient {
                 RowResult::Differs(_) if is_repeated => RowOutcome::Unknown,
                 RowResult::Differs(shown) => {
                     if shown < row.from {
-                        sold.push((n, compared::followed(row, &Ok(shown))));
+                        sold.push((n, compared::followed(row, shown)));
                     }
                     RowOutcome::Stale
                 }
