@@ -14,7 +14,7 @@ const OVERSOLD_SHARED_PPM: u64 = 1_500;
 const TURNED_AWAY_SHARED_PPM: u64 = 1_000;
 /// The most changes that may be late in a run without faults. A SKU that sells several times a second may change
 /// again before a channel has answered.
-const LATE_PPM: u64 = 10_000;
+const LATE_PPM: u64 = 5_000;
 /// After this time without events, polls and readings have found everything but purchases that are not paid yet.
 const ALL_FOUND_MS: Millis = FOUND_MS;
 /// After this time without events, only offers may be wrong about which the hub was never told.

@@ -317,7 +317,9 @@ impl Judge {
             offer.changes.iter_mut().for_each(|change| change.then(now - before));
             self.note(name, |figures| figures.changes += 1);
             let is_excused = is_unknown || self.down.contains(name) || offer.is_unanswered(at);
-            if !is_own && offer.shown != now {
+            if offer.shown == now {
+                offer.changes.clear();
+            } else if !is_own {
                 offer.changes.push(PendingChange::new(due, now, is_excused));
             }
         }

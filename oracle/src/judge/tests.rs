@@ -121,6 +121,17 @@ fn a_setting_may_lack_what_is_on_its_way() {
     assert_eq!(run.is_set(20 * SECOND, "b", 80).ends(MINUTE).1, "");
 }
 
+// An offer that shows exactly its target lacks no change, and gives no hub a reason to set it.
+#[test]
+fn an_offer_that_meets_its_target_in_time_is_not_late() {
+    for (met_at, late) in [(2 * SECOND, 0), (6 * SECOND, 1)] {
+        let mut run = Run::shared(10);
+        run.sells(0, "a", 1).is_set(SECOND, "b", 8).sells(met_at, "a", 1);
+        run.sells(met_at + 2 * SECOND, "a", 1).is_set(met_at + 4 * SECOND, "b", 7);
+        assert_eq!(run.ends(MINUTE).0.late, late, "{met_at}");
+    }
+}
+
 #[test]
 fn who_could_not_be_told_is_not_late() {
     let mut run = Run::shared(10);
