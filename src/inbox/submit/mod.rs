@@ -54,7 +54,7 @@ pub async fn run<S: RecordStore>(
             let Some((place, proposed)) = submitter.next(&inbox, now) else { break };
             let proposal = propose(inbox.clone(), cluster.clone(), place);
             outstanding.push(async move { (place, proposed, proposal.await) });
-            gather_until = now + submitter.window.pause();
+            gather_until = submitter.window.gathers_until(now);
         }
         tokio::select! {
             biased;
@@ -135,7 +135,7 @@ impl Submitter {
         inbox: &Inbox<S>,
         now: Instant,
     ) -> Option<(InboxPosition, Proposed)> {
-        if !self.window.has_room() {
+        if !self.window.has_room(now) {
             return None;
         }
         let place = self.first(inbox)?;

@@ -1,23 +1,22 @@
-//! Limits the bytes of segments that wait for a commit: a little more than the cluster commits in one round trip.
+//! Limits the bytes of segments that wait for a commit, and spreads their proposals over a round trip.
 //!
-//! A smaller window would leave a distant cluster idle for most of the time. A larger one would only fill queues, and
-//! delay the commands and the sales of other regions in them. The window follows from measurements, as BBR's does for
-//! packets (draft-ietf-ccwg-bbr): the highest rate of the last rounds times the shortest round trip.
+//! A small window leaves a distant cluster idle for most of the time. A large one only fills queues, and delays the commands
+//! and the sales of other regions in them. The time by which a commit exceeds the shortest one shows which part of the window
+//! stands in queues. As in TCP Vegas, the window keeps that part at a fixed number of bytes. So a backlog delays others by the
+//! same time at any distance, and regions with backlogs get equal rates.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The smallest window, which is also the first.
-const BYTES_MIN: u64 = 64 << 10;
+/// The bytes that one region may have in the cluster's queues. This is also the smallest window, and the first.
+const QUEUED_BYTES: u64 = 64 << 10;
 /// The largest window. The leader keeps this many bytes of each region in memory.
 const BYTES_MAX: u64 = 16 << 20;
-/// The rate is the highest of this many rounds.
-const ROUNDS: usize = 3;
-/// The window doubles until this many rounds in a row have not raised the rate by a quarter.
-const LEVEL_ROUNDS: u32 = 2;
 /// The round trip is measured again when none was as short for this long.
 const TRIP_AGE_MAX: Duration = Duration::from_secs(10);
+/// After full queues, the window grows slowly for this many round trips. A busy cluster has empty ones for moments too.
+const CALM_TRIPS: u64 = 8;
 /// Proposals are gathered into this many groups for each round trip.
 const GROUPS: u32 = 32;
 
@@ -26,11 +25,12 @@ pub(super) struct ProposalWindow {
     /// Bytes that wait for a commit.
     outstanding: u64,
     trip: Option<Trip>,
-    round: Option<WindowRound>,
-    /// Bytes a second in the last rounds that used the whole window.
-    rates: [u64; ROUNDS],
-    /// The rate that the next one is compared with, and for how many rounds it has stayed about the same.
-    level: (u64, u32),
+    /// The size of the window: `QUEUED_BYTES <= bytes <= BYTES_MAX`.
+    bytes: u64,
+    /// The time of the next proposal, if proposals are spread evenly.
+    paced_until: Option<Instant>,
+    /// When a commit last showed too many bytes in queues.
+    queued_at: Option<Instant>,
 }
 
 /// The shortest time from a proposal to its commit.
@@ -42,36 +42,32 @@ struct Trip {
     clear_from: Option<Instant>,
 }
 
-/// A round. It lasts until a proposal that was made in it is committed.
-#[derive(Clone, Copy)]
-struct WindowRound {
-    began: Instant,
-    /// Bytes committed in it so far.
-    committed: u64,
-    /// True if the window was full at any time.
-    was_full: bool,
-}
-
 /// The window's record of a proposal.
 #[derive(Clone, Copy)]
 pub(super) struct Proposed {
     bytes: u64,
+    /// Bytes that waited for a commit then, with its own.
+    outstanding: u64,
     at: Instant,
 }
 
 impl ProposalWindow {
     pub(super) const fn new() -> Self {
-        Self { outstanding: 0, trip: None, round: None, rates: [0; ROUNDS], level: (0, 0) }
+        Self { outstanding: 0, trip: None, bytes: QUEUED_BYTES, paced_until: None, queued_at: None }
     }
 
     /// Returns true if another segment may be proposed.
-    pub(super) fn has_room(&self) -> bool {
-        self.outstanding < self.bytes_max()
+    pub(super) fn has_room(&self, now: Instant) -> bool {
+        self.outstanding < self.bytes_max() && self.paced_until.is_none_or(|until| until <= now)
     }
 
-    /// How long to gather segments before they are proposed together: a small part of the time of a commit. Zero if the
-    /// trip itself is short.
-    pub(super) fn pause(&self) -> Duration {
+    /// Until when to gather segments after a proposal, so that they are proposed together.
+    pub(super) fn gathers_until(&self, now: Instant) -> Instant {
+        (now + self.pause()).max(self.paced_until.unwrap_or(now))
+    }
+
+    /// The time between two groups of proposals: a small part of the time of a commit. Zero if the trip itself is short.
+    fn pause(&self) -> Duration {
         let pause = self.trip.map_or(Duration::ZERO, |trip| trip.time / GROUPS);
         // Timers have a resolution of one millisecond.
         if pause < Duration::from_millis(1) { Duration::ZERO } else { pause }
@@ -79,30 +75,38 @@ impl ProposalWindow {
 
     /// Records a proposal of `bytes` bytes.
     pub(super) fn propose(&mut self, bytes: u64, now: Instant) -> Proposed {
-        if self.outstanding == 0 {
-            self.round = Some(WindowRound { began: now, committed: 0, was_full: false });
-        }
         self.outstanding += bytes;
-        let is_full = !self.has_room();
-        if let Some(round) = &mut self.round {
-            round.was_full |= is_full;
-        }
-        Proposed { bytes, at: now }
+        let is_paced = self.outstanding > QUEUED_BYTES && !self.pause().is_zero();
+        self.paced_until = self.trip.filter(|_| is_paced).map(|trip| {
+            // A late timer may catch up by two groups.
+            let earliest = now.checked_sub(2 * self.pause()).unwrap_or(now);
+            let share = Duration::from_micros(micros(trip.time).saturating_mul(bytes) / self.bytes);
+            self.paced_until.unwrap_or(earliest).max(earliest) + share.min(trip.time)
+        });
+        Proposed { bytes, outstanding: self.outstanding, at: now }
     }
 
     /// Records the commit of a proposal.
     pub(super) fn committed(&mut self, proposed: Proposed, now: Instant) {
         self.outstanding -= proposed.bytes;
-        self.measure_trip(proposed.at, now);
-        let Some(round) = &mut self.round else { return };
-        round.committed += proposed.bytes;
-        if proposed.at >= round.began {
-            let ended = *round;
-            *round = WindowRound { began: now, committed: 0, was_full: false };
-            if ended.was_full {
-                let took = now.saturating_duration_since(ended.began);
-                self.measure_rate(ended.committed.saturating_mul(1_000_000) / micros(took));
-            }
+        let trip = micros(self.measure_trip(proposed.at, now));
+        let took = micros(now.saturating_duration_since(proposed.at));
+        let queued = proposed.outstanding.saturating_mul(took.saturating_sub(trip)) / took;
+        let allowed = QUEUED_BYTES + proposed.bytes;
+        // The commits of one round trip together correct half of the difference.
+        let step = queued.abs_diff(allowed) * proposed.bytes / (2 * proposed.outstanding).max(1);
+        if queued > allowed {
+            self.bytes = self.bytes.saturating_sub(step).max(QUEUED_BYTES);
+            self.queued_at = Some(now);
+        } else if proposed.outstanding >= self.bytes / 2 {
+            // While the queues stay empty, the window grows by half in a round trip.
+            let is_calm = self.queued_at.is_none_or(|at| micros(now - at) > CALM_TRIPS * trip);
+            let leap = if is_calm {
+                proposed.bytes * (allowed / 2).saturating_sub(queued) / allowed
+            } else {
+                0
+            };
+            self.bytes = (self.bytes + step + leap).min(BYTES_MAX);
         }
     }
 
@@ -117,22 +121,15 @@ impl ProposalWindow {
     }
 
     fn bytes_max(&self) -> u64 {
-        let Some(trip) = self.trip else { return BYTES_MIN };
-        let rate = self.rates.into_iter().max().unwrap_or(0);
-        let in_a_trip = rate.saturating_mul(micros(trip.time)) / 1_000_000;
-        let is_level = self.level.1 >= LEVEL_ROUNDS;
-        let wanted = if is_level { in_a_trip / 4 * 5 } else { in_a_trip * 2 };
-        let window = wanted.clamp(BYTES_MIN, BYTES_MAX);
-        if trip.clear_from.is_some() { window / 2 } else { window }
+        let is_measuring = self.trip.is_some_and(|trip| trip.clear_from.is_some());
+        if is_measuring { self.bytes / 2 } else { self.bytes }
     }
 
-    fn measure_trip(&mut self, began: Instant, now: Instant) {
+    /// Records the time of a commit, and returns the shortest one.
+    fn measure_trip(&mut self, began: Instant, now: Instant) -> Duration {
         let time = now.saturating_duration_since(began);
         let measured = Trip { time, measured: now, clear_from: None };
-        let Some(trip) = &mut self.trip else {
-            self.trip = Some(measured);
-            return;
-        };
+        let trip = self.trip.get_or_insert(measured);
         let is_clear = trip.clear_from.is_some_and(|from| began >= from);
         if time <= trip.time || is_clear {
             *trip = measured;
@@ -141,13 +138,7 @@ impl ProposalWindow {
         {
             trip.clear_from = Some(now + time);
         }
-    }
-
-    fn measure_rate(&mut self, rate: u64) {
-        self.rates.rotate_right(1);
-        self.rates[0] = rate;
-        let (level, rounds) = self.level;
-        self.level = if rate > level / 4 * 5 { (rate, 0) } else { (level, rounds + 1) };
+        trip.time
     }
 }
 
@@ -160,48 +151,65 @@ fn micros(time: Duration) -> u64 {
 mod tests {
     use std::collections::VecDeque;
 
+    use marketplace::random::Random;
+
     use super::*;
 
-    const SEGMENT: u64 = 2_000;
+    const SEGMENT: u64 = 4_000;
+    const STEP: Duration = Duration::from_millis(1);
 
-    /// A cluster that commits `rate` bytes a second, one segment after the other, at a distance.
+    /// A cluster that commits `rate` bytes a second on average, one segment after the other, at a distance.
     struct Cluster {
         now: Instant,
         rate: u64,
+        /// By how many percent its rate varies from one tenth of a second to the next.
+        varies: u64,
         distance: Duration,
         /// When the earlier segments have been committed.
         free_at: Instant,
-        waiting: VecDeque<(Instant, Proposed)>,
-        committed: u64,
-        /// Time that the last segment waited behind others.
-        queued: Duration,
+        /// The windows of regions that always have more to propose.
+        windows: Vec<ProposalWindow>,
+        waiting: VecDeque<(Instant, usize, Proposed)>,
     }
 
     impl Cluster {
-        fn new(rate: u64, distance_ms: u64) -> Self {
-            let now = Instant::now();
-            let distance = Duration::from_millis(distance_ms);
-            let (waiting, queued) = (VecDeque::new(), Duration::ZERO);
-            Self { now, rate, distance, free_at: now, waiting, committed: 0, queued }
+        fn new(rate: u64, distance_ms: u64, regions: usize) -> Self {
+            let (now, distance) = (Instant::now(), Duration::from_millis(distance_ms));
+            let windows = (0..regions).map(|_| ProposalWindow::new()).collect();
+            Self { now, rate, varies: 0, distance, free_at: now, windows, waiting: VecDeque::new() }
         }
 
-        /// Returns the bytes a second that are committed while there is always more to propose.
-        fn run(&mut self, window: &mut ProposalWindow, seconds: u64) -> u64 {
-            let (before, until) = (self.committed, self.now + Duration::from_secs(seconds));
-            while self.now < until {
-                while window.has_room() {
-                    let proposed = window.propose(SEGMENT, self.now);
-                    self.queued = self.free_at.saturating_duration_since(self.now);
-                    let service = Duration::from_micros(SEGMENT * 1_000_000 / self.rate);
-                    self.free_at = self.free_at.max(self.now) + service;
-                    self.waiting.push_back((self.free_at + self.distance, proposed));
+        /// Returns the bytes a second that each region commits, and the median time that a sale would wait behind them.
+        fn run(&mut self, seconds: u64) -> (Vec<u64>, Duration) {
+            let (mut committed, mut waits) = (vec![0; self.windows.len()], Vec::new());
+            for ms in 0..seconds * 1_000 {
+                self.now += STEP;
+                while let Some((_, region, proposed)) =
+                    self.waiting.front().copied().filter(|of| of.0 <= self.now)
+                {
+                    self.waiting.pop_front();
+                    self.windows[region].committed(proposed, self.now);
+                    committed[region] += SEGMENT;
                 }
-                let (at, proposed) = self.waiting.pop_front().unwrap();
-                self.now = at;
-                self.committed += SEGMENT;
-                window.committed(proposed, at);
+                let percent = 100 - self.varies + Random::new(ms / 100).below(2 * self.varies + 1);
+                let service = Duration::from_micros(SEGMENT * 10_000 * percent / self.rate);
+                for (region, window) in self.windows.iter_mut().enumerate() {
+                    while window.has_room(self.now) {
+                        self.free_at = self.free_at.max(self.now) + service;
+                        let proposed = window.propose(SEGMENT, self.now);
+                        self.waiting.push_back((self.free_at + self.distance, region, proposed));
+                    }
+                }
+                waits.push(self.free_at.saturating_duration_since(self.now));
             }
-            (self.committed - before) / seconds
+            waits.sort_unstable();
+            (committed.iter().map(|bytes| bytes / seconds).collect(), waits[waits.len() / 2])
+        }
+
+        /// The time in which it commits the bytes that its regions may have in queues.
+        fn allowed_wait(&self) -> Duration {
+            Duration::from_micros(QUEUED_BYTES * 1_000_000 / self.rate)
+                * u32::try_from(self.windows.len()).unwrap()
         }
     }
 
@@ -211,39 +219,52 @@ mod tests {
     fn a_backlog_uses_the_whole_rate_and_leaves_short_queues() {
         for (rate, distance_ms) in [(1 << 20, 200), (8 << 20, 400), (20 << 20, 200), (8 << 20, 20)]
         {
-            let (mut cluster, mut window) =
-                (Cluster::new(rate, distance_ms), ProposalWindow::new());
-            cluster.run(&mut window, 5);
+            let mut cluster = Cluster::new(rate, distance_ms, 1);
+            cluster.run(5);
             for _ in 0..6 {
-                let reached = cluster.run(&mut window, 10);
-                assert!(reached > rate / 10 * 9, "{reached} of {rate} at {distance_ms} ms");
-                let smallest = Duration::from_micros(BYTES_MIN * 1_000_000 / rate);
-                let queue_max = (cluster.distance / 2).max(smallest);
-                assert!(cluster.queued <= queue_max, "{:?} at {distance_ms} ms", cluster.queued);
+                let (reached, wait) = cluster.run(10);
+                assert!(reached[0] > rate / 10 * 9, "{reached:?} of {rate} at {distance_ms} ms");
+                let wait_max = (cluster.distance / 10).max(cluster.allowed_wait() * 3 / 2);
+                assert!(wait <= wait_max, "{wait:?} at {distance_ms} ms");
             }
+        }
+    }
+
+    // A window that follows the highest rate fills queues whenever the rate is lower, and more so with several regions.
+    #[test]
+    fn regions_share_a_rate_that_varies() {
+        for regions in [1, 3] {
+            let mut cluster = Cluster { varies: 40, ..Cluster::new(4 << 20, 400, regions) };
+            cluster.run(10);
+            let (reached, wait) = cluster.run(60);
+            let all: u64 = reached.iter().sum();
+            assert!(all > cluster.rate / 10 * 8, "{reached:?}");
+            assert!(reached.iter().all(|one| *one > all / 5), "{reached:?}");
+            assert!(wait <= cluster.allowed_wait() * 2, "{wait:?} with {regions} regions");
         }
     }
 
     // The round trip may grow while nothing fails. With the old, shorter trip the window would stay too small forever.
     #[test]
     fn a_longer_way_is_noticed() {
-        let (mut cluster, mut window) = (Cluster::new(8 << 20, 50), ProposalWindow::new());
-        cluster.run(&mut window, 20);
+        let mut cluster = Cluster::new(8 << 20, 50, 1);
+        cluster.run(20);
         cluster.distance = Duration::from_millis(400);
-        cluster.run(&mut window, 20);
-        let reached = cluster.run(&mut window, 20);
-        assert!(reached > (8 << 20) / 10 * 9, "{reached}");
+        cluster.run(20);
+        let (reached, _) = cluster.run(20);
+        assert!(reached[0] > (8 << 20) / 10 * 9, "{reached:?}");
     }
 
     // Measurements from before a failure may be those of another leader.
     #[test]
     fn a_failure_begins_anew_and_forgets_no_proposal() {
-        let (mut cluster, mut window) = (Cluster::new(8 << 20, 200), ProposalWindow::new());
-        cluster.run(&mut window, 10);
-        assert!(window.bytes_max() > BYTES_MIN);
-        for (_, proposed) in cluster.waiting.drain(..) {
+        let mut cluster = Cluster::new(8 << 20, 200, 1);
+        cluster.run(10);
+        let window = &mut cluster.windows[0];
+        assert!(window.bytes_max() > QUEUED_BYTES);
+        for (.., proposed) in cluster.waiting.drain(..) {
             window.failed(proposed);
         }
-        assert_eq!((window.bytes_max(), window.outstanding), (BYTES_MIN, 0));
+        assert_eq!((window.bytes_max(), window.outstanding), (QUEUED_BYTES, 0));
     }
 }
