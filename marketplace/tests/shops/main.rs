@@ -7,6 +7,8 @@
 )]
 
 mod ebay;
+mod examples;
+mod forms;
 mod generic;
 mod odoo;
 mod odoo_rpc;

@@ -5,59 +5,14 @@
 //! same job. Then each field must be there, and have a form that the real one has too: a time, a float, an id with its
 //! name, or `false` for nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use marketplace::{MoveKind, ShopItem, ShopKind, ShopOptions, SimulatedShop, odoo};
 use serde_json::{Value, json};
 
+use crate::forms::{forms, strange};
 use crate::support::{Receiver, call, open, options, soon};
-
-/// The forms that each field has, by its path.
-type Forms = BTreeMap<String, BTreeSet<String>>;
-
-fn collect(value: &Value, path: &str, into: &mut Forms) {
-    let form = match value {
-        Value::Object(fields) => {
-            for (name, field) in fields {
-                collect(field, &format!("{path}.{name}"), into);
-            }
-            return;
-        }
-        Value::Array(items) if !items.is_empty() => {
-            for item in items {
-                collect(item, &format!("{path}[]"), into);
-            }
-            return;
-        }
-        Value::Array(_) => "an empty list".to_owned(),
-        Value::Number(number) if number.is_f64() => "a float".to_owned(),
-        Value::Number(_) => "a whole number".to_owned(),
-        Value::String(text) if is_time(text) => {
-            text.chars().map(|c| if c.is_ascii_digit() { '0' } else { c }).collect()
-        }
-        Value::String(_) => "a text".to_owned(),
-        other => other.to_string(),
-    };
-    into.entry(path.to_owned()).or_default().insert(form);
-}
-
-fn is_time(text: &str) -> bool {
-    text.contains(':') && text.chars().all(|c| c.is_ascii_digit() || "-: T.".contains(c))
-}
-
-fn forms<'a>(values: impl IntoIterator<Item = &'a Value>) -> Forms {
-    let mut forms = Forms::new();
-    values.into_iter().for_each(|value| collect(value, "", &mut forms));
-    forms
-}
-
-/// The fields of an answer whose form the recorded answers never have.
-fn strange(simulated: &Forms, recorded: &Forms) -> Vec<String> {
-    let known = |path: &str| recorded.get(path).cloned().unwrap_or_default();
-    let differs = simulated.iter().filter(|(path, forms)| !forms.is_subset(&known(path)));
-    differs.map(|(path, forms)| format!("{path} is {forms:?}, not {:?}", known(path))).collect()
-}
 
 /// A database with the products, the stock and the order of the recorded one.
 struct Replayed {
