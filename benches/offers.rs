@@ -3,9 +3,9 @@
 //! marketplaces' own orders. A plain hub serves the same customers for comparison: it sets the newest target at each
 //! event and never reads.
 //!
-//! `cargo bench --bench offers -- [MINUTES] [SALES A SECOND ...]`. Each row takes that many minutes plus two. In the
-//! second half of the rows, the marketplaces have the call limits of the real services, and no figure must be
-//! reached.
+//! `cargo bench --bench offers -- [MINUTES] [SALES A SECOND ...]`. The rows without call limits run side by side, each
+//! with nodes of its own, for that many minutes plus two. Then they run with the call limits of the real services, and no
+//! figure must be reached.
 
 #![expect(clippy::indexing_slicing, reason = "a bench may end when something is not there")]
 
@@ -18,6 +18,7 @@ mod shops;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
+use futures::future::try_join_all;
 use hyper::Method;
 use market::Market;
 use marketplace::season::{Happening, SKUS, Season, sku_name};
@@ -25,6 +26,7 @@ use nodes::{Fallible, Nodes};
 use oracle::{Conditions, SharingPolicy, Verdict, misses};
 use serde_json::{Map, Value, json};
 use shops::SERVICES;
+use tokio::sync::Mutex;
 
 const LOOK: Duration = Duration::from_millis(100);
 /// How long it may take until every shop shows the opening stock.
@@ -49,17 +51,20 @@ fn main() -> Fallible<()> {
     let runtime = tokio::runtime::Runtime::new()?;
     let mut missed = Vec::new();
     for is_limited in [false, true] {
-        for policy in [SharingPolicy::Shared, SharingPolicy::Split { low_share_ppm: 250_000 }] {
-            for sales in sales {
-                let row = Row { policy, sales: *sales, seconds, is_limited };
-                let [product, plain] = runtime.block_on(row.run())?;
-                let name = row.name();
-                println!("{}", product.row(&name, "product", &kinds));
-                println!("{}", plain.row(&name, "plain", &kinds));
-                if !is_limited {
-                    let of_row = misses(&product, Conditions { policy, has_faults: false });
-                    missed.extend(of_row.into_iter().map(|what| format!("{name}: {what}")));
-                }
+        let policies = [SharingPolicy::Shared, SharingPolicy::Split { low_share_ppm: 250_000 }];
+        let of_policy = |policy| {
+            sales.iter().map(move |sales| Row { policy, sales: *sales, seconds, is_limited })
+        };
+        let rows: Vec<Row> = policies.into_iter().flat_map(of_policy).collect();
+        let starting = Mutex::new(());
+        let verdicts = runtime.block_on(try_join_all(rows.iter().map(|row| row.run(&starting))))?;
+        for (row, [product, plain]) in rows.iter().zip(verdicts) {
+            let name = row.name();
+            println!("{}", product.row(&name, "product", &kinds));
+            println!("{}", plain.row(&name, "plain", &kinds));
+            if !is_limited {
+                let of_row = misses(&product, Conditions { policy: row.policy, has_faults: false });
+                missed.extend(of_row.into_iter().map(|what| format!("{name}: {what}")));
             }
         }
     }
@@ -77,10 +82,12 @@ impl Row {
         format!("{mode}, {}/s, {limits}", self.sales)
     }
 
-    async fn run(&self) -> Fallible<[Verdict; 2]> {
+    /// Runs the row. Rows take `starting` in turn, so that no two of them choose the same free port.
+    async fn run(&self, starting: &Mutex<()>) -> Fallible<[Verdict; 2]> {
         let weights = SERVICES.map(|service| service.weight);
         let season = Season::new(SEED, (self.sales.into(), self.seconds), &weights, false);
         let dir = tempfile::tempdir()?;
+        let turn = starting.lock().await;
         let mut markets = Vec::new();
         for is_plain in [false, true] {
             let shops = shops::open(SKUS, self.is_limited).await?;
@@ -89,6 +96,7 @@ impl Row {
         }
         let nodes = Nodes::start(dir.path(), "offers", 3, &self.config(&markets[0])).await?;
         open(&nodes, &markets[0], &season.opening).await?;
+        drop(turn);
         let began = Instant::now();
         while !markets.iter().all(Market::is_right) && began.elapsed() < OPENING {
             look(&mut markets).await?;

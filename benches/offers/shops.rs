@@ -70,6 +70,7 @@ pub(crate) async fn open(skus: usize, is_limited: bool) -> Fallible<Vec<Shop>> {
             (options.costs.maximum_available, options.costs.restore_rate) = (1_000_000, 1_000_000);
             if kind == ShopKind::Amazon {
                 options.time_scale = 1_000.0;
+                options.amazon.plans.patch.per_second = 1_000.0;
             }
         }
         shops.push(Shop(SimulatedShop::start(options).await?));
