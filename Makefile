@@ -24,7 +24,7 @@ package: ## an optimised binary for servers, in target/package, with its symbols
 	objcopy --strip-all --add-gnu-debuglink=target/package/stockraft.debug target/release/stockraft target/package/stockraft
 
 test: ## everything that is promised; root, mount and ip are needed where disks and networks fail
-	$(CARGO) test --workspace --locked --no-fail-fast
+	CARGO="$(CARGO)" tests/run
 
 MINUTES ?= 5
 chaos: ## three regions, everything that fails, all promises: `make chaos MINUTES=60`; SEED=7 repeats a plan
@@ -52,7 +52,7 @@ bench: ## the figures of docs/benchmarks.md, from this machine; next to redis-se
 	$(CARGO) bench --locked --bench queue
 	$(CARGO) bench --locked --bench window
 
-bench-offers: ## how full the shops are on real nodes: `make bench-offers MINUTES=10`, for each of eight rows
+bench-offers: ## how full the shops are on real nodes: `make bench-offers MINUTES=10`, once without call limits and once with them
 	$(CARGO) bench --locked --bench offers -- $(MINUTES) $(SALES)
 
 WEBHOOKS ?= 100000

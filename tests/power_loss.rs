@@ -183,3 +183,29 @@ async fn a_cluster_that_loses_power_everywhere_at_once_agrees_again() {
     }
     drop(nodes);
 }
+
+// A checker that has never failed is itself untested. Without the sync, either an answered delivery is lost or the
+// database does not open.
+#[cfg(debug_assertions)]
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_does_not_sync_is_caught() {
+    /// The number of power cuts within which a lie about durability must be found.
+    const CUTS_MAX: usize = 10;
+    let Some(mut disk) = disk(256) else { return };
+    let home = tempfile::tempdir().unwrap();
+    let mut node = Node::new(1, home.path().join("node"));
+    move_to(&mut node, &disk);
+    node.env.push(("STOCKRAFT_PLANTED_BUG".into(), "skip-fdatasync".into()));
+    node.start().await;
+    found(&[&node]).await;
+    let mut nodes = [node];
+    let book = Book::default();
+    for cut in 1..=CUTS_MAX {
+        if let Err(how) = lose_power(&mut disk, &mut nodes, &book, 60).await {
+            println!("caught at cut {cut}: {how}");
+            drop(nodes);
+            return;
+        }
+    }
+    panic!("{CUTS_MAX} power losses without a loss: this test would not notice one");
+}

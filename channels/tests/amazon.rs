@@ -1,14 +1,9 @@
 //! Promise: notifications of Amazon are understood in every envelope, and mean the same as API answers.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-mod common;
-#[path = "common/payloads.rs"]
-mod payloads;
-
+use crate::common::{golden, parsed};
+use crate::payloads::{assert_dead, assert_sound, facts, sample, sample_json};
 use channels::amazon::{self, poll};
 use channels::{Parsed, Understood};
-use common::{golden, parsed};
-use payloads::{assert_dead, assert_sound, facts, sample, sample_json};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use state::command::{AssignedUnits, Fact};
@@ -103,7 +98,7 @@ fn samples_mean_what_they_meant() {
     let message = answer["Messages"][0]["Body"].as_str().unwrap();
     golden("amazon", RECEIVED, &shown(amazon::notification(message.as_bytes())));
     let parsed: Vec<&str> = NOTIFICATIONS.into_iter().chain([RECEIVED]).collect();
-    payloads::assert_all_named("amazon", &parsed, &NOT_PARSED);
+    crate::payloads::assert_all_named("amazon", &parsed, &NOT_PARSED);
 }
 
 // A notification may arrive through a queue or a topic, alone or in an event. With two ids it would count twice, and
@@ -332,11 +327,11 @@ fn any_body() -> impl Strategy<Value = Value> {
         "cancellation": {"cancellationExecution": {}}});
     let page = json!({"orders": [api_order("SHIPPED", &[item])], "pagination": {"nextToken": "t"}});
     let bodies: Vec<Value> = bodies.chain(wrapped).chain([page]).collect();
-    prop::sample::select(bodies).prop_flat_map(payloads::spoilt)
+    prop::sample::select(bodies).prop_flat_map(crate::payloads::spoilt)
 }
 
 proptest! {
-    #![proptest_config(payloads::cases())]
+    #![proptest_config(crate::payloads::cases())]
 
     // A poll makes up for a lost notification. If the two differed about the same moment, the second would move stock
     // again.

@@ -1,14 +1,9 @@
 //! Promise: eBay's notifications are understood, and details that they lack are requested from its API.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-mod common;
-#[path = "common/payloads.rs"]
-mod payloads;
-
+use crate::common::{golden, parsed};
+use crate::payloads::{assert_dead, assert_sound, facts, sample, sample_json};
 use channels::ebay::{parse, poll};
 use channels::{Parsed, Understood};
-use common::{golden, parsed};
-use payloads::{assert_dead, assert_sound, facts, sample, sample_json};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use state::command::Fact;
@@ -56,9 +51,9 @@ fn samples_mean_what_they_meant() {
         let rest = Parsed { essence: None, ..parsed };
         golden("ebay", file, &format!("{rest:#?}\nessence: {essence}"));
     }
-    golden("ebay", PAGE, &payloads::shown(&poll::orders(&sample("ebay", PAGE)).unwrap()));
+    golden("ebay", PAGE, &crate::payloads::shown(&poll::orders(&sample("ebay", PAGE)).unwrap()));
     let all = [WEBHOOKS.as_slice(), &[PAGE]].concat();
-    payloads::assert_all_named("ebay", &all, &NOT_PARSED);
+    crate::payloads::assert_all_named("ebay", &all, &NOT_PARSED);
 }
 
 // eBay counts its attempts in the body. If a retry were taken for another delivery or for a conflict, every retry
@@ -256,7 +251,7 @@ fn rendered(state: &([usize; 3], usize, usize), second: usize, alone: bool) -> V
 }
 
 proptest! {
-    #![proptest_config(payloads::cases())]
+    #![proptest_config(crate::payloads::cases())]
 
     // An order that was fetched after a notification and the same order found by a poll must give the same facts, or
     // stock would move twice.
@@ -300,8 +295,8 @@ proptest! {
     #[test]
     fn nothing_panics_over_json(
         message in (0..WEBHOOKS.len())
-            .prop_flat_map(|n| payloads::spoilt(sample_json("ebay", WEBHOOKS[n]))),
-        page in payloads::spoilt(sample_json("ebay", PAGE)),
+            .prop_flat_map(|n| crate::payloads::spoilt(sample_json("ebay", WEBHOOKS[n]))),
+        page in crate::payloads::spoilt(sample_json("ebay", PAGE)),
     ) {
         assert_sound(&of(&message).understood);
         if let Ok(page) = poll::orders(page.to_string().as_bytes()) {

@@ -1,8 +1,6 @@
 //! Promise: each type of the generic format gives the right fact, and nothing else gives one.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-mod support;
-
+use crate::support::Sent;
 use channels::generic::{self, SenderSettings};
 use channels::signature::{Scheme, SignatureVerdict};
 use channels::{Parsed, Understood};
@@ -10,7 +8,6 @@ use serde_json::{Value, json};
 use state::command::{Fact, StockMove};
 use state::ledger::MovementKind;
 use state::order::{LineImage, Removal, RemovalLine};
-use support::Sent;
 
 /// 2026-11-20 15:00:00 UTC.
 const THREE: u64 = 1_795_186_800_000;

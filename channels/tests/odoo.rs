@@ -1,18 +1,13 @@
 //! Promise: Odoo's orders, moves and quants give the right facts, once each.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-#[path = "common/database.rs"]
-mod database;
-mod support;
-
+use crate::database::{settings, shared};
+use crate::support::Sent;
 use channels::odoo::{self, MoveSettings, poll};
 use channels::signature::{Scheme, SignatureVerdict};
 use channels::{Parsed, Understood};
-use database::{settings, shared};
 use serde_json::{Value, json};
 use state::command::{Fact, StockMove};
 use state::ledger::MovementKind;
-use support::Sent;
 
 /// 2026-11-20 15:00:00 UTC.
 const THREE: u64 = 1_795_186_800_000;
@@ -282,7 +277,7 @@ fn quants_of_one_place_are_added_up() {
 // and be missing from what it has.
 #[test]
 fn what_lies_within_a_location_belongs_to_it() {
-    let shelves = MoveSettings { tree: database::tree(&[(18, 8), (21, 8)]), ..settings() };
+    let shelves = MoveSettings { tree: crate::database::tree(&[(18, 8), (21, 8)]), ..settings() };
     let moved_between = |from: u64, to: u64, settings: &MoveSettings| {
         let body = changed(sample!("webhook_stock.move"), "location_id", json!(from));
         parse_with(&changed(&body, "location_dest_id", json!(to)), settings).understood

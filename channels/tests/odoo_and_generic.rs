@@ -1,17 +1,10 @@
 //! Promise: samples of Odoo and of the generic format keep their meaning, Odoo's webhooks and polls give the same
 //! facts, and no payload of either stops the node.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-mod common;
-#[path = "common/database.rs"]
-mod database;
-#[path = "common/payloads.rs"]
-mod payloads;
-
+use crate::common::{golden, parsed};
+use crate::database::settings;
+use crate::payloads::{facts, sample, sample_json, shown};
 use channels::{Parsed, Understood, generic, odoo};
-use common::{golden, parsed};
-use database::settings;
-use payloads::{facts, sample, sample_json, shown};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use state::command::Fact;
@@ -51,11 +44,11 @@ fn samples_mean_what_they_meant() {
     let quants = odoo::poll::quants(&sample("odoo", QUANTS), &settings()).unwrap();
     golden("odoo", QUANTS, &shown(&quants));
     let parsed = [&WEBHOOKS[..], &[MOVES, QUANTS]].concat();
-    payloads::assert_all_named("odoo", &parsed, &NOT_PARSED);
+    crate::payloads::assert_all_named("odoo", &parsed, &NOT_PARSED);
 
     let file = "standard_webhook.json";
     golden("generic", file, &format!("{:#?}", of_generic(&sample("generic", file))));
-    payloads::assert_all_named("generic", &[file], &[]);
+    crate::payloads::assert_all_named("generic", &[file], &[]);
 }
 
 /// One message of each type of the generic format.
@@ -76,18 +69,18 @@ fn any_generic() -> impl Strategy<Value = Value> {
         ("order.fulfilled", &order),
     ]
     .map(|(kind, data)| json!({"type": kind, "timestamp": "2026-11-20T15:00:00Z", "data": data}));
-    prop::sample::select(bodies.to_vec()).prop_flat_map(payloads::spoilt)
+    prop::sample::select(bodies.to_vec()).prop_flat_map(crate::payloads::spoilt)
 }
 
 fn any_odoo() -> impl Strategy<Value = Value> {
     let bodies = WEBHOOKS.iter().map(|file| sample_json("odoo", file));
     let answers = [MOVES, QUANTS].map(|file| sample_json("odoo", file));
     let bodies: Vec<Value> = bodies.chain(answers).collect();
-    prop::sample::select(bodies).prop_flat_map(payloads::spoilt)
+    prop::sample::select(bodies).prop_flat_map(crate::payloads::spoilt)
 }
 
 proptest! {
-    #![proptest_config(payloads::cases())]
+    #![proptest_config(crate::payloads::cases())]
 
     // Odoo sends each webhook only once, so every move is polled as well. If the two differed, stock would move
     // twice.

@@ -1,15 +1,11 @@
 //! Promise: a sale in Odoo holds the units that still have to leave the ledger's locations for it, whatever happened
 //! to it before.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-#[path = "common/database.rs"]
-mod database;
-
+use crate::database::{settings, shared};
 use channels::Understood;
 use channels::odoo::MoveSettings;
 use channels::odoo::sales::{SaleLists, read};
 use channels::poll::PolledRecord;
-use database::{settings, shared};
 use serde_json::{Value, json};
 use state::command::Fact;
 use state::order::LineImage;

@@ -2,16 +2,12 @@
 //!
 //! The records have the shape in which Odoo 16.0, 18.0 and 19.0 answered `search_read`. The shape of Odoo 20 follows
 //! the list of changed fields in `OpenUpgrade` (stock 20.0.1.1).
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-#[path = "common/database.rs"]
-mod database;
-
+use crate::database::settings;
 use channels::odoo::sales::{SaleLists, read};
 use channels::odoo::{MoveSettings, parse, poll};
 use channels::poll::PolledRecord;
 use channels::{Understood, Verified};
-use database::settings;
 use http::HeaderMap;
 use serde_json::{Value, json};
 use state::command::Fact;

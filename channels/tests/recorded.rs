@@ -2,17 +2,12 @@
 //!
 //! `recorded/` holds webhooks that `WooCommerce` 11.0.1 sent, without addresses and prices, and those of automation rules
 //! of Odoo 19. With each line `WooCommerce` says how many units it has taken off for it: `_reduced_stock`.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-mod common;
-#[path = "common/payloads.rs"]
-mod payloads;
-
+use crate::common::parsed;
+use crate::payloads::facts;
 use channels::odoo::{self, LocationTree, MoveSettings};
 use channels::{Understood, Verified, woocommerce};
-use common::parsed;
 use http::HeaderMap;
-use payloads::facts;
 use serde_json::Value;
 use state::command::{Fact, StockMove};
 use state::ledger::MovementKind;

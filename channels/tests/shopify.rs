@@ -1,14 +1,9 @@
 //! Promise: Shopify's webhooks are understood, and nothing is read into them.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-mod common;
-#[path = "common/payloads.rs"]
-mod payloads;
-
+use crate::common::{golden, parsed};
+use crate::payloads::{assert_dead, assert_sound, facts, sample, sample_json};
 use channels::shopify::parse;
 use channels::{Parsed, Understood};
-use common::{golden, parsed};
-use payloads::{assert_dead, assert_sound, facts, sample, sample_json};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use state::command::Fact;
@@ -113,7 +108,7 @@ fn samples_mean_what_they_meant() {
     for (file, topic) in SAMPLES {
         golden("shopify", file, &format!("{:#?}", delivered(topic, &sample("shopify", file))));
     }
-    payloads::assert_all_named("shopify", &SAMPLES.map(|(file, _)| file), &[]);
+    crate::payloads::assert_all_named("shopify", &SAMPLES.map(|(file, _)| file), &[]);
 }
 
 // `quantity` counts the ordered units, and `current_quantity` those that remain after refunds and edits. A mistake
@@ -148,7 +143,7 @@ fn an_order_says_where_it_was_sold_and_shipped() {
     let facts = facts(said("orders/updated", &order));
     assert_eq!(facts[0], Fact::Places(vec![place("11001", 2), left.clone()]));
     assert!(matches!(facts[1], Fact::Image { .. }), "the places stand before what they are about");
-    let facts = payloads::facts(said("fulfillments/create", &shipped));
+    let facts = crate::payloads::facts(said("fulfillments/create", &shipped));
     assert_eq!(facts[0], Fact::Places(vec![left]));
     assert!(matches!(facts[1], Fact::Removals { .. }));
 }
@@ -453,11 +448,11 @@ fn a_delivery_is_known_by_its_webhook_id() {
 fn any_sample() -> impl Strategy<Value = Value> {
     let bodies = SAMPLES.iter().map(|(file, _)| sample_json("shopify", file));
     let bodies: Vec<Value> = bodies.chain([shipment("success")]).collect();
-    prop::sample::select(bodies).prop_flat_map(payloads::spoilt)
+    prop::sample::select(bodies).prop_flat_map(crate::payloads::spoilt)
 }
 
 proptest! {
-    #![proptest_config(payloads::cases())]
+    #![proptest_config(crate::payloads::cases())]
 
     // Bytes from a stranger must neither stop the node nor give facts that the state refuses.
     #[test]

@@ -1,17 +1,12 @@
 //! Promise: Shopify's API answers and its webhooks give the same facts about an order.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
-
-mod common;
-#[path = "common/payloads.rs"]
-mod payloads;
 
 use std::collections::BTreeMap;
 
+use crate::common::parsed;
+use crate::payloads::{assert_dead, assert_sound, facts};
 use channels::Understood;
 use channels::poll::RecordsPage;
 use channels::shopify::{parse, poll};
-use common::parsed;
-use payloads::{assert_dead, assert_sound, facts};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use state::command::Fact;
@@ -212,7 +207,7 @@ fn two_lines() -> Order {
 }
 
 proptest! {
-    #![proptest_config(payloads::cases())]
+    #![proptest_config(crate::payloads::cases())]
 
     // A poll makes up for a lost webhook. If the two differed about the same moment, the second would move stock
     // again.
@@ -270,7 +265,7 @@ proptest! {
     // The API is trusted, but still no answer may stop the node.
     #[test]
     fn any_answer_is_survived(
-        body in any_order().prop_flat_map(|order| payloads::spoilt(page(&[order.answer()], Some("c")))),
+        body in any_order().prop_flat_map(|order| crate::payloads::spoilt(page(&[order.answer()], Some("c")))),
         bytes: Vec<u8>,
     ) {
         if let Ok(page) = poll::orders(body.to_string().as_bytes()) {

@@ -1,8 +1,6 @@
 //! Promise: no bytes from a stranger are accepted or cause a panic, and no changed bit is accepted.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-mod support;
-
+use crate::support::{Case, Sent, TOLERANCE_MS, hex, own_cases};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use channels::signature::described::{Encoding, KeyForm, Timestamp, Unit};
@@ -12,7 +10,6 @@ use http::HeaderValue;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use std::sync::LazyLock;
-use support::{Case, Sent, TOLERANCE_MS, hex, own_cases};
 
 /// A valid request for each scheme.
 static GOOD: LazyLock<Vec<Case>> = LazyLock::new(|| {

@@ -1,8 +1,6 @@
 //! Promise: rules for signatures that no published vector covers.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-mod support;
-
+use crate::support::{Case, Sent, TOLERANCE_MS, hex, own_cases};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use channels::BadSignature;
@@ -11,7 +9,6 @@ use channels::signature::{Description, Scheme, SignatureVerdict, ebay};
 use hmac::{Hmac, KeyInit, Mac};
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use sha2::Sha256;
-use support::{Case, Sent, TOLERANCE_MS, hex, own_cases};
 
 const NOW_MS: u64 = 1_763_650_000_000;
 
@@ -450,7 +447,7 @@ fn ebay_takes_the_digest_from_the_key() {
 // The answer of `getPublicKey` is untrusted text as well.
 #[test]
 fn records_of_ebay_keys_are_read_with_care() {
-    let file = support::file(support::VECTORS);
+    let file = crate::support::file(crate::support::VECTORS);
     let keys = &file["schemes"]["ebay"]["public_keys_as_returned_by_getPublicKey"];
     let record = keys["9936261a-7d7b-4621-a0f1-96ccb428af49"].to_string();
     let parse = |record: &str| ebay::EbayKey::parse(record.as_bytes()).map(|_| ());

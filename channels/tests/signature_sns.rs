@@ -1,9 +1,7 @@
 //! Promise: an SNS message is accepted only if it is recent, comes from one of the merchant's topics, and is signed
 //! with a key that a root certificate vouches for. No stranger can choose what this node fetches.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-mod support;
-
+use crate::support::{Case, own_cases};
 use channels::signature::sns::{envelope, subscribe_url};
 use channels::signature::{MissingKey, Scheme, SnsCertificates};
 use rcgen::{
@@ -11,7 +9,6 @@ use rcgen::{
     date_time_ymd,
 };
 use serde_json::Value;
-use support::{Case, own_cases};
 use webpki::anchor_from_trusted_cert;
 
 const TOPIC: &str = "arn:aws:sns:us-east-1:123456789012:spapi-bridge";

@@ -2,13 +2,10 @@
 //!
 //! `SIGNATURE_VECTORS` may name another file with the shape of `tests/vectors/vectors.json`. Unknown schemes in it
 //! are counted and printed.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-mod support;
-
+use crate::support::{Sent, VECTORS, cases, file};
 use channels::signature::{MissingKey, Scheme, ebay};
 use serde_json::{Value, json};
-use support::{Sent, VECTORS, cases, file};
 
 fn vectors() -> (String, Value) {
     let path = std::env::var("SIGNATURE_VECTORS").unwrap_or_else(|_| VECTORS.into());

@@ -1,16 +1,11 @@
 //! Promise: Walmart's orders are understood, and webhooks and API answers give the same facts.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
-
-mod common;
-#[path = "common/payloads.rs"]
-mod payloads;
 
 use std::collections::BTreeMap;
 
+use crate::common::{golden, parsed};
+use crate::payloads::{assert_dead, assert_sound, facts, sample, sample_json};
 use channels::walmart::{parse, poll};
 use channels::{Parsed, Understood};
-use common::{golden, parsed};
-use payloads::{assert_dead, assert_sound, facts, sample, sample_json};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use state::command::{AssignedUnits, Fact};
@@ -106,7 +101,7 @@ fn samples_mean_what_they_meant() {
         let parsed = parsed(parse, &[], &sample("walmart", file));
         golden("walmart", file, &format!("{parsed:#?}"));
     }
-    payloads::assert_all_named("walmart", &WEBHOOKS, &NOT_PARSED);
+    crate::payloads::assert_all_named("walmart", &WEBHOOKS, &NOT_PARSED);
 }
 
 // The kind of an update may stand in one of two places, and so may the order. If only one place were read, half of
@@ -412,7 +407,7 @@ fn message(state: &Lines) -> Value {
 }
 
 proptest! {
-    #![proptest_config(payloads::cases())]
+    #![proptest_config(crate::payloads::cases())]
 
     // A change that is reported by a webhook and by a poll must give the same facts, or stock would move twice. The
     // facts must match the remaining units of each line.
@@ -460,8 +455,8 @@ proptest! {
     #[test]
     fn nothing_panics_over_json(
         message in (0..WEBHOOKS.len())
-            .prop_flat_map(|n| payloads::spoilt(sample_json("walmart", WEBHOOKS[n]))),
-        order in payloads::spoilt(api_order(&[
+            .prop_flat_map(|n| crate::payloads::spoilt(sample_json("walmart", WEBHOOKS[n]))),
+        order in crate::payloads::spoilt(api_order(&[
             ("1", 5, &[("Created", 1), ("Cancelled", 2)]),
             ("2", 7, &[("Shipped", 1)]),
         ])),

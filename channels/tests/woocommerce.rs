@@ -1,16 +1,11 @@
 //! Promise: orders and products of `WooCommerce` are understood, and webhooks and API answers give the same facts.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
-
-mod common;
-#[path = "common/payloads.rs"]
-mod payloads;
 
 use std::collections::BTreeMap;
 
+use crate::common::{golden, parsed};
+use crate::payloads::{assert_dead, assert_sound, facts, sample, sample_json};
 use channels::Understood;
 use channels::woocommerce::{parse, poll};
-use common::{golden, parsed};
-use payloads::{assert_dead, assert_sound, facts, sample, sample_json};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use state::command::Fact;
@@ -73,7 +68,7 @@ fn samples_mean_what_they_meant() {
         let parsed = parsed(parse, &[("x-wc-webhook-topic", topic)], &body);
         golden("woocommerce", file, &format!("{parsed:#?}"));
     }
-    payloads::assert_all_named("woocommerce", &TOPICS.map(|(file, _)| file), &NOT_PARSED);
+    crate::payloads::assert_all_named("woocommerce", &TOPICS.map(|(file, _)| file), &NOT_PARSED);
 }
 
 // The topic is not signed, so someone who has a signed body could send it under another topic.
@@ -435,7 +430,7 @@ impl Shop {
 }
 
 proptest! {
-    #![proptest_config(payloads::cases())]
+    #![proptest_config(crate::payloads::cases())]
 
     // A change that is reported by a webhook and by a poll must give the same fact, or stock would move twice. Its
     // units must be those that the shop took from its own stock, whatever happened to the order before.
@@ -477,7 +472,7 @@ proptest! {
     #[test]
     fn nothing_panics_over_json(
         (topic, body) in (0..TOPICS.len()).prop_flat_map(|n| {
-            (Just(TOPICS[n].1), payloads::spoilt(sample_json("woocommerce", TOPICS[n].0)))
+            (Just(TOPICS[n].1), crate::payloads::spoilt(sample_json("woocommerce", TOPICS[n].0)))
         })
     ) {
         assert_sound(&said(topic, &body));

@@ -1,15 +1,10 @@
 //! Promise: an order of `WooCommerce` counts even if an extension or an older version of the API writes its lines
 //! differently.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-mod common;
-#[path = "common/payloads.rs"]
-mod payloads;
-
+use crate::common::parsed;
+use crate::payloads::{assert_dead, facts, sample_json};
 use channels::Understood;
 use channels::woocommerce::parse;
-use common::parsed;
-use payloads::{assert_dead, facts, sample_json};
 use serde_json::{Value, json};
 use state::command::Fact;
 use state::order::LineImage;

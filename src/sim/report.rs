@@ -38,7 +38,7 @@ pub struct SimOptions {
     /// Do not search for a shorter history after a failure.
     #[arg(long)]
     as_is: bool,
-    /// Seconds for which a shorter history is searched.
+    /// Seconds of processor time for which a shorter history is searched.
     #[arg(long, default_value_t = 120)]
     patience: u64,
     #[command(flatten)]

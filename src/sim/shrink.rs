@@ -1,12 +1,12 @@
 //! Finds a shorter history that breaks the same invariant: fewer events, fewer kinds of fault.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::{RunResult, SimPlan, simulate};
 
 /// Searches for a shorter history that breaks the same invariant, for a limited time.
 pub(super) fn shrink(found: RunResult, patience: Duration) -> SimPlan {
-    let until = Instant::now() + patience;
+    let until = super::processor_time() + patience;
     let mut shortest = found;
     if let Some(broken) = &shortest.broken {
         // Events after the failure are not needed.
@@ -22,7 +22,7 @@ pub(super) fn shrink(found: RunResult, patience: Duration) -> SimPlan {
         }
     }
     let mut pieces = 2;
-    while pieces <= 128 && Instant::now() < until {
+    while pieces <= 128 && super::processor_time() < until {
         shortest = without_pieces(shortest, pieces, until);
         pieces *= 2;
     }
@@ -38,7 +38,7 @@ fn half(plan: &SimPlan) -> Option<SimPlan> {
 }
 
 /// Leaves out one piece after another, first of the kinds of fault, then of the events.
-fn without_pieces(mut shortest: RunResult, pieces: usize, until: Instant) -> RunResult {
+fn without_pieces(mut shortest: RunResult, pieces: usize, until: Duration) -> RunResult {
     let kinds: Vec<_> = shortest.plan.kinds.iter().collect();
     for piece in kinds.chunks(kinds.len().div_ceil(pieces).max(1)) {
         let mut plan = shortest.plan.clone();
@@ -61,8 +61,8 @@ fn left(plan: &SimPlan) -> impl Iterator<Item = u64> + '_ {
 }
 
 /// The result of a plan if it breaks the same invariant, else the earlier result.
-fn better(plan: &SimPlan, than: RunResult, until: Instant) -> RunResult {
-    if *plan == than.plan || Instant::now() >= until {
+fn better(plan: &SimPlan, than: RunResult, until: Duration) -> RunResult {
+    if *plan == than.plan || super::processor_time() >= until {
         return than;
     }
     let invariant = |outcome: &RunResult| outcome.broken.as_ref().map(|broken| broken.invariant);

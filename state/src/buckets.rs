@@ -157,9 +157,10 @@ impl<K: Ord + Hash + Clone, V: Clone> Buckets<K, V> {
 
     /// All entries, bucket by bucket.
     pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
-        self.buckets
-            .iter()
+        let filled = self.buckets.iter().filter(|bucket| !bucket.entries.is_empty());
+        filled
             .flat_map(|bucket| bucket.entries.iter())
+            .take(self.len)
             .map(|(key, value)| (key, value))
     }
 

@@ -34,7 +34,6 @@ mod listings;
 mod monitoring;
 mod mugs;
 mod odd_bodies;
-mod offers;
 mod places;
 mod queue;
 mod reading;

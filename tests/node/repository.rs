@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use stockraft::config::Config;
 
@@ -82,6 +83,22 @@ fn what_is_fuzzed_is_what_ships() {
         fuzzed.difference(&shipped).filter(|(name, _)| names.contains(name.as_str())).collect();
     assert!(differ.is_empty(), "fuzz/Cargo.lock has other versions: {differ:?}");
     assert!(fuzzed.intersection(&shipped).count() > 50, "the locks were not read");
+}
+
+/// If a library for tests switches on another feature of a dependency, `make test` builds the whole node a second time.
+#[test]
+fn tests_use_the_dependencies_of_the_binary() {
+    let packages = |selection: &[&str]| -> BTreeSet<String> {
+        let mut cargo = Command::new(env!("CARGO"));
+        cargo.args(["tree", "--frozen", "--prefix=none", "--format={p} {f}"]).args(selection);
+        let tree = cargo.current_dir(ROOT).output().unwrap();
+        assert!(tree.status.success(), "{}", String::from_utf8_lossy(&tree.stderr));
+        let lines = String::from_utf8(tree.stdout).unwrap();
+        lines.lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
+    };
+    let (built, tested) = (packages(&["--edges=no-dev"]), packages(&["--workspace"]));
+    let differ: Vec<_> = built.difference(&tested).collect();
+    assert!(differ.is_empty(), "tests need more features of {differ:?}: name them in Cargo.toml");
 }
 
 /// The text of a page without its code blocks.

@@ -24,7 +24,7 @@ const RULES: Test = Test("state/tests", "rules", "");
 const EXPOSURE: Test = Test("state/tests", "exposure", "");
 const OVERSELLS: Test = Test("state/tests", "oversells", "");
 const RESTART: Test = Test("cluster", "nodes", "counter::a_restart_of_all_nodes_forgets_nothing");
-const SIGNATURES: Test = Test("channels", "signatures", "");
+const SIGNATURES: Test = Test("channels", "verifying", "signatures::");
 
 pub(crate) static BUGS: &[Bug] = &[
     Bug {

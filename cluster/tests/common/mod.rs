@@ -173,8 +173,9 @@ pub(crate) fn free_address() -> SocketAddr {
     static NEXT: AtomicU64 = AtomicU64::new(0);
     loop {
         let next = u64::from(std::process::id()) * 97 + NEXT.fetch_add(1, Ordering::SeqCst);
-        let address =
-            SocketAddr::from(([127, 0, 0, 1], u16::try_from(10_000 + next % 20_000).unwrap()));
+        // Tests of whole nodes may run at the same time. Their ports end in 0, 1 and 2.
+        let port = 10_000 + next / 7 % 2_000 * 10 + 3 + next % 7;
+        let address = SocketAddr::from(([127, 0, 0, 1], u16::try_from(port).unwrap()));
         if TcpListener::bind(address).is_ok() {
             return address;
         }

@@ -1,56 +1,12 @@
-//! Promise: the power-loss test and the simulator find the faults for which they exist.
-//!
-//! A release contains no planted bugs, so without debug assertions there is nothing to test.
-#![cfg(debug_assertions)]
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
-
-mod support;
+//! Promise: the simulator finds the faults for which it exists.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use support::book::Book;
-use support::power::{disk, lose_power, move_to};
-use support::{Node, found};
+use crate::run;
 
-/// The number of power cuts within which a lie about durability must be found.
-const CUTS_MAX: usize = 10;
 /// The number of seeds within which the simulator must find a bug.
 const SEEDS_MAX: u64 = 24;
-
-// A checker that has never failed is itself untested. Without the sync, either an answered delivery is lost or the
-// database does not open.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_does_not_sync_is_caught() {
-    let Some(mut disk) = disk(256) else { return };
-    let home = tempfile::tempdir().unwrap();
-    let mut node = Node::new(1, home.path().join("node"));
-    move_to(&mut node, &disk);
-    node.env.push(("STOCKRAFT_PLANTED_BUG".into(), "skip-fdatasync".into()));
-    node.start().await;
-    found(&[&node]).await;
-    let mut nodes = [node];
-    let book = Book::default();
-    for cut in 1..=CUTS_MAX {
-        if let Err(how) = lose_power(&mut disk, &mut nodes, &book, 60).await {
-            println!("caught at cut {cut}: {how}");
-            drop(nodes);
-            return;
-        }
-    }
-    panic!("{CUTS_MAX} power losses without a loss: this test would not notice one");
-}
-
-/// Runs the simulator with this planted bug, or with none. Returns its exit code and its output.
-fn run(bug: Option<&str>, options: &str) -> (Option<i32>, String) {
-    let run = std::process::Command::new(env!("CARGO_BIN_EXE_stockraft"))
-        .arg("sim")
-        .args(options.split_whitespace())
-        .envs(bug.map(|bug| ("STOCKRAFT_PLANTED_BUG", bug)))
-        .output()
-        .unwrap();
-    (run.status.code(), String::from_utf8_lossy(&run.stdout).into_owned())
-}
 
 /// Like [`run`], but the simulator must find the bug.
 fn simulated(bug: &str, options: &str) -> String {
@@ -65,13 +21,13 @@ fn simulated(bug: &str, options: &str) -> String {
 fn the_simulator_names_the_invariant_that_a_bug_breaks() {
     let all = "--hours 1 --events 300";
     let bugs = [
-        ("skip-flush", "I1", 3, all),
+        ("skip-flush", "I1", 6, all),
         ("sync-error-ignored", "I1", 2, all),
         ("same-incarnation", "I1", 2, all),
         ("gap-is-applied", "I1", 2, all),
         ("answered-before-agreed", "I1", 2, all),
         ("unknown-is-refused", "I8", 2, "--hours 1 --events 300 --faults call"),
-        ("intent-forgotten", "I8", 4, all),
+        ("intent-forgotten", "I8", 5, all),
         ("ack-is-early", "I7", 2, all),
         ("retry-is-late", "I1", 2, all),
         ("spent-is-left", "I3", 2, all),

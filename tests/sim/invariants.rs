@@ -1,18 +1,7 @@
 //! Promise: every invariant holds, whatever fails above the consensus library and whenever, and a run can be repeated
 //! exactly.
-#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
-use std::process::Command;
-
-fn sim(options: &str) -> (bool, String) {
-    let run = Command::new(env!("CARGO_BIN_EXE_stockraft"))
-        .arg("sim")
-        .args(options.split_whitespace())
-        .output()
-        .unwrap();
-    let said = String::from_utf8_lossy(&run.stdout).into_owned();
-    (run.status.success(), format!("{said}{}", String::from_utf8_lossy(&run.stderr)))
-}
+use crate::sim;
 
 fn count(said: &str, name: &str) -> u64 {
     let found = said.split(['·', '\n']).find_map(|cell| cell.trim().strip_prefix(name));

@@ -1,23 +1,13 @@
 //! Promise: shops show the stock that is there. The judge knows the stock that was put in and the marketplaces' own
 //! orders, but nothing of the product's state.
 
-use std::process::Command;
-
-fn sim(options: &str) -> (bool, String) {
-    let run = Command::new(env!("CARGO_BIN_EXE_stockraft"))
-        .args(["sim", "--offers"])
-        .args(options.split_whitespace())
-        .output()
-        .unwrap();
-    let said = String::from_utf8_lossy(&run.stdout).into_owned();
-    (run.status.success(), format!("{said}{}", String::from_utf8_lossy(&run.stderr)))
-}
+use crate::sim;
 
 // A shop that shows too little loses sales; one that shows too much loses trust. If the product were judged by its
 // own targets, neither would be noticed.
 #[test]
 fn shops_show_what_there_is() {
-    let (is_reached, said) = sim("--seed 1 --minutes 3 --no-yardstick");
+    let (is_reached, said) = sim("--offers --seed 1 --minutes 3 --no-yardstick");
     assert!(is_reached, "{said}");
 }
 
@@ -25,7 +15,7 @@ fn shops_show_what_there_is() {
 #[test]
 fn the_same_seed_is_the_same_run() {
     let figures = |seed: u64| {
-        let (_, said) = sim(&format!("--seed {seed} --minutes 1 --sales 2"));
+        let (_, said) = sim(&format!("--offers --seed {seed} --minutes 1 --sales 2"));
         let rows = said.lines().filter(|line| line.contains("/s, ")).map(ToString::to_string);
         rows.collect::<Vec<_>>()
     };

@@ -1,0 +1,23 @@
+//! The tests of payloads, one file for each kind of channel. They form one program, which is built and linked once.
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
+
+mod common;
+#[path = "common/database.rs"]
+mod database;
+#[path = "common/payloads.rs"]
+mod payloads;
+mod support;
+
+mod amazon;
+mod ebay;
+mod generic;
+mod odoo;
+mod odoo_and_generic;
+mod odoo_sales;
+mod odoo_versions;
+mod recorded;
+mod shopify;
+mod shopify_poll;
+mod walmart;
+mod woocommerce;
+mod woocommerce_lines;

@@ -1,0 +1,27 @@
+//! Tests that run the simulator. They use virtual time only, so a busy machine changes none of their results.
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
+
+mod invariants;
+mod offers;
+// A release contains no planted bugs.
+#[cfg(debug_assertions)]
+mod planted;
+
+use std::process::Command;
+
+/// Runs the simulator with this planted bug, or with none. Returns its exit code and its output.
+fn run(bug: Option<&str>, options: &str) -> (Option<i32>, String) {
+    let run = Command::new(env!("CARGO_BIN_EXE_stockraft"))
+        .arg("sim")
+        .args(options.split_whitespace())
+        .envs(bug.map(|bug| ("STOCKRAFT_PLANTED_BUG", bug)))
+        .output()
+        .unwrap();
+    (run.status.code(), String::from_utf8_lossy(&[run.stderr, run.stdout].concat()).into_owned())
+}
+
+/// Runs the simulator. Returns true if it found no fault, and its output.
+fn sim(options: &str) -> (bool, String) {
+    let (code, output) = run(None, options);
+    (code == Some(0), output)
+}
