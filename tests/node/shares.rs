@@ -1,0 +1,54 @@
+//! Promise: each kind of shop shows its share of the stock, and a sale comes off once.
+
+use marketplace::ShopKind::{self, Amazon, Ebay, Generic, Shopify, Walmart, WooCommerce};
+
+use crate::seller::{Seller, shop, shows};
+use crate::support::until_true;
+
+const KINDS: [ShopKind; 6] = [Shopify, WooCommerce, Amazon, Ebay, Walmart, Generic];
+
+// A shop takes its own sale off. A node that took it off again would show 21 after the first sale.
+#[tokio::test]
+async fn six_sales_after_a_push_come_off_once() {
+    let seller = Seller::open(KINDS.map(|kind| shop(kind, &[kind.as_str()])).into(), "").await;
+    seller.book("receipt", &KINDS.map(ShopKind::as_str), 25).await;
+    let sell = async |shop: &marketplace::SimulatedShop| {
+        let sku = shop.options().name.as_str();
+        shows(shop, &[(sku, 25)]).await;
+        for left in [23, 21, 19, 17, 15, 13] {
+            let reads = shop.stats().reads;
+            shop.sell_one(sku, 2).unwrap();
+            seller.has(sku, "available", left).await;
+            until_true("the shop is read", async || shop.stats().reads > reads).await;
+            shows(shop, &[(sku, left)]).await;
+        }
+        seller.book("receipt", &[sku], 1).await;
+        shows(shop, &[(sku, 14)]).await;
+    };
+    futures::future::join_all(seller.shops.iter().map(sell)).await;
+}
+
+// 100 units at 40/30/20/10 % with buffers of 2/2/2/1. Each kind takes each of the four parts, with one SKU for each turn.
+#[tokio::test]
+async fn weights_and_buffers_give_the_same_shares_on_every_kind() {
+    let skus = ["A", "B", "C", "D", "E", "F"];
+    let sellers = |turn: usize| [0, 1, 2, 3].map(|n| (turn + n) % KINDS.len());
+    let policies = skus.iter().enumerate().map(|(turn, sku)| {
+        let [a, b, c, d] = sellers(turn).map(|n| KINDS[n].as_str());
+        format!(
+            "[[policy]]\nsku = {sku:?}\nmode = \"split\"\nweights = {{ {a} = 40, {b} = 30, {c} = 20, {d} = 10 }}\n\
+             buffers = {{ {a} = 2, {b} = 2, {c} = 2, {d} = 1 }}\n"
+        )
+    });
+    let shops = KINDS.iter().enumerate().map(|(n, kind)| {
+        let sold = (0..skus.len()).filter(|turn| sellers(*turn).contains(&n));
+        shop(*kind, &sold.map(|turn| skus[turn]).collect::<Vec<_>>())
+    });
+    let seller = Seller::open(shops.collect(), &policies.collect::<Vec<_>>().concat()).await;
+    seller.book("receipt", &skus, 100).await;
+    for (turn, sku) in skus.into_iter().enumerate() {
+        for (n, units) in sellers(turn).into_iter().zip([38, 28, 18, 9]) {
+            shows(&seller.shops[n], &[(sku, units)]).await;
+        }
+    }
+}
