@@ -1,7 +1,7 @@
 //! Chooses what is pushed next, and how urgently. Sales come first, and among them SKUs with few units left and those
 //! that sell fastest. Other changes get the rest of the rate and of the day's calls.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::sync::{Mutex, PoisonError};
 
@@ -204,8 +204,8 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
         skus
     }
 
-    /// Changes other than sales: those of the fastest-selling SKUs, then the others by their deadline. If a feed takes
-    /// the others, the urgent lane only takes those that must be read first.
+    /// Changes other than sales: overdue ones, those of the fastest-selling SKUs, then the others by their deadline. If a
+    /// feed takes the slower SKUs, the urgent lane only takes those of them that must be read first.
     fn slow_due(&self, state: &State, most: usize) -> Vec<String> {
         let name = self.channel.name.as_str();
         if state.due().count(name) == state.urgent().count(name) {
@@ -217,13 +217,18 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
                 && !self.again.rests(sku)
         });
         let by_feed = self.many_are_due(state);
-        let due = state.due().of(name).map(|(_, sku)| sku).filter(|sku| !self.tiers.is_fast(sku));
-        let due = due.filter(|sku| !self.again.rests(sku)).take(LOOKED_AT_MAX);
-        let slow = due.filter(|sku| {
+        let due =
+            state.due().of(name).filter(|(_, sku)| !self.again.rests(sku)).take(LOOKED_AT_MAX);
+        let due = due.filter(|(_, sku)| {
+            let by_feed = by_feed && !self.tiers.is_fast(sku);
             self.stale_class(state, sku).is_some_and(|(sale, known)| !(sale || by_feed && known))
         });
-        let mut slow: Vec<&str> =
-            fast.iter().map(String::as_str).chain(slow.take(most + self.again.count())).collect();
+        let (deadlines, mut slow): (Vec<u64>, Vec<&str>) =
+            due.take(most + self.again.count()).unzip();
+        let overdue = deadlines.partition_point(|deadline| *deadline < state.data().now);
+        slow.splice(overdue..overdue, fast.iter().map(String::as_str));
+        let mut taken = BTreeSet::new();
+        slow.retain(|sku| taken.insert(*sku));
         slow.sort_by_key(|sku| self.again.behind(sku));
         self.again.together(slow.into_iter().take(most).map(ToString::to_string).collect())
     }
