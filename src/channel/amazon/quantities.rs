@@ -304,11 +304,15 @@ impl QuantityApi for AmazonClient {
         });
         let adapted: Vec<QuantityRow> = adapted.collect();
         let mut sent = OneByOne::default();
-        for (n, (row, found)) in adapted.iter().zip(found).enumerate() {
+        for (n, ((row, intended), found)) in adapted.iter().zip(rows).zip(found).enumerate() {
             if n >= BURST {
                 sleep(self.patch_gap()).await;
             }
             let result = match found {
+                // The listing shows the quantity already. No reading could tell when Amazon applies the same one over a sale.
+                Ok(_) if row != intended && row.quantity == row.from => {
+                    Ok(Some(RowOutcome::Confirmed))
+                }
                 Ok(listing) => self.patch(row, &listing.product_type).await,
                 Err(outcome) => Ok(Some(outcome)),
             };

@@ -236,6 +236,15 @@ async fn what_is_shown_is_looked_at_before() {
     );
 }
 
+/// A patch that changes nothing would be confirmed at once, and applied later over a sale.
+#[tokio::test]
+async fn a_quantity_that_is_shown_already_is_not_patched() {
+    let fake = amazon(|_, asked| shows(asked, 4)).await;
+    let set = client(&fake).set(&[QuantityRow { from: 3, ..row("A", 4) }], "").await.unwrap();
+    assert_eq!(set.value, [RowOutcome::Followed { read: 4, quantity: 4 }]);
+    assert!(fake.asked().iter().all(|asked| asked.method != "PATCH"));
+}
+
 /// An account with a higher rate would be held to five patches a second. A wrong header must not stop its pushes.
 #[test]
 fn the_stated_rate_sets_the_pause() {
