@@ -215,8 +215,8 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
             Ok(outcomes)
         };
         // The readings are of other listings, so no push waits for them.
-        let (mut outcomes, pushed) = join(self.read_back(unknown.collect(), urgency), pushes).await;
-        outcomes.extend(pushed?);
+        let (mut outcomes, sent) = join(self.read_back(unknown.collect(), urgency), pushes).await;
+        outcomes.extend(sent?);
         let left =
             |(row, revision): &(QuantityRow, u64)| !self.is_accepted(*revision, &row.place.sku);
         let rows: Rows = rows.into_iter().filter(left).collect();

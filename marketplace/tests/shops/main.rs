@@ -1,4 +1,5 @@
-//! The simulated shops of all kinds but Shopify and Amazon from outside, over real sockets.
+//! The simulated shops of all kinds but Shopify and Amazon from outside, over real sockets, and all kinds against
+//! recorded answers or examples.
 
 #![expect(
     clippy::indexing_slicing,
