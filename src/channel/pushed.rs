@@ -1,4 +1,4 @@
-//! Shared parts of clients that send rows one by one, or wait for a channel to apply them.
+//! Shared parts of clients that send rows one by one, or wait for a feed.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 use state::limits::{FEED_KEEP_MS, SECOND_MS};
 use tokio::time::{Instant, sleep};
 
-use super::outcome::{OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer};
+use super::outcome::{PushError, RowOutcome, TimedAnswer};
 
 /// Returns true if an id can be part of a path. Any other would lead to another resource, and no channel has such ids.
 #[must_use]
@@ -93,12 +93,6 @@ impl FeedPatience {
         total: Duration::from_secs(1_200),
     };
 
-    /// The wait for single quantities that a channel applies within `total` after it has accepted them.
-    #[must_use]
-    pub fn applied_within(total: Duration) -> Self {
-        Self { first: total / 20, most: Duration::from_secs(2), total }
-    }
-
     /// Starts to wait.
     #[must_use]
     pub fn begin(self) -> Pauses {
@@ -120,37 +114,6 @@ impl Pauses {
         sleep(self.next.max(least).min(left)).await;
         self.next = (self.next * 3 / 2).min(self.most);
         !left.is_zero()
-    }
-}
-
-/// Reads accepted rows until the channel shows them, and confirms those. All other pushes to the channel wait meanwhile, and
-/// after a sale the pushed quantity itself may never be seen. So a quantity also counts as shown if sales explain the rest.
-/// Their orders will have the listing read again.
-pub async fn await_shown(
-    channel: &impl QuantityApi,
-    rows: &[&QuantityRow],
-    outcomes: &mut [RowOutcome],
-    patience: FeedPatience,
-) {
-    let rows = rows.iter().zip(outcomes);
-    let mut open: Vec<_> = rows.filter(|(_, outcome)| **outcome == RowOutcome::Accepted).collect();
-    let (mut pauses, mut wait) = (patience.begin(), Duration::ZERO);
-    let raises_until = Instant::now() + patience.total / 5;
-    while !open.is_empty() && pauses.pause(wait).await {
-        let places: Vec<OfferAddress> = open.iter().map(|(row, _)| row.place.clone()).collect();
-        let answered = channel.read(&places).await;
-        wait = answered.as_ref().map_or_else(wait_of, |answered| answered.wait);
-        let mut readings = answered.map(|answered| answered.value).unwrap_or_default().into_iter();
-        open.retain_mut(|(row, outcome)| match readings.next().flatten() {
-            Some(shown)
-                if shown <= row.quantity && (row.quantity <= row.from || row.from < shown) =>
-            {
-                **outcome = RowOutcome::Confirmed;
-                false
-            }
-            // A raise whose units were sold at once looks as if it was not applied. Only their orders can tell.
-            _ => row.quantity <= row.from || Instant::now() < raises_until,
-        });
     }
 }
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Listing, Unanswered};
+use super::{Late, Listing, Unanswered};
 use crate::limits::{self, SETTING_KEEP_MS};
 use crate::{Millis, Stamp};
 
@@ -39,11 +39,27 @@ impl Listing {
         // the units of this order off after the last push, so the listing is read.
         let is_late =
             self.unexplained.missing_since().is_some_and(|at| at + SETTING_KEEP_MS <= now);
-        let rest = self.unexplained.explain(units);
+        let mut rest = self.unexplained.explain(units);
+        rest += self.sold_instead_of_late_push((-rest).max(0), now);
         self.since_request.add(units);
         self.open.add(rest);
         self.must_read |= rest != 0 || is_late && units < 0;
         rest
+    }
+
+    /// Explains missing units by an order, although a late push may have taken them off sale. Otherwise a sale would come
+    /// off twice. Returns the units that it explained.
+    ///
+    /// If it was the push after all, the next reading finds the order's units missing. They are then put down to the push.
+    fn sold_instead_of_late_push(&mut self, sold: i64, now: Millis) -> i64 {
+        let explained = self.unexplained.explain_late(sold);
+        if let Some(shown) = self.expected().filter(|_| explained > 0) {
+            let until = now + limits::LATE_SETTING_KEEP_MS;
+            let late = self.late.get_or_insert(Late { least: shown, most: shown, until });
+            (late.least, late.most) = (late.least.min(shown) - explained, late.most.max(shown));
+            self.must_read = true;
+        }
+        explained
     }
 
     /// Takes back units that were recorded as sold here, and were sold elsewhere. If the listing was read or pushed since,

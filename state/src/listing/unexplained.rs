@@ -131,6 +131,11 @@ impl Unexplained {
         sign * self.take(units.abs(), |found| found.units.signum() == sign && !found.is_late)
     }
 
+    /// Explains missing units that a late push may have caused by sold ones. Returns the units that it explained.
+    pub(super) fn explain_late(&mut self, sold: i64) -> i64 {
+        sold - self.take(sold, |found| found.units < 0 && found.is_late)
+    }
+
     /// Takes units off the matching differences, the newest first. So a difference that no order will ever explain
     /// keeps its age and ends in time. Returns the units that are left.
     fn take(&mut self, mut units: i64, is_meant: impl Fn(&Difference) -> bool) -> i64 {
