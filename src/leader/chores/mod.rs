@@ -78,8 +78,8 @@ async fn work(config: &Config, cluster: &impl ClusterView, clock: &Clock) {
         } else if !fired.is_empty() {
             Command::Queue(fired)
         } else if let Some(channel) = reconciled {
-            // Halved, so that listings read by the previous check are read again, although that one took a while.
-            Command::Reconcile { channel, unknown_for: unread_for / 2 }
+            // A listing that is left out waits for the next check, so only those are left out that were just read.
+            Command::Reconcile { channel, unknown_for: unread_for / 20 }
         } else if rest.is_zero() {
             Command::Tick
         } else {
