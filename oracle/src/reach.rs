@@ -15,7 +15,7 @@ const TURNED_AWAY_SHARED_PPM: u64 = 1_000;
 /// The most changes that may be late in a run without faults. A SKU that sells several times a second may change
 /// again before a channel has answered.
 const LATE_PPM: u64 = 5_000;
-/// After this time without events, polls and readings have found everything but purchases that are not paid yet.
+/// After this time without events, polls and readings have found everything but what a channel may still list.
 const ALL_FOUND_MS: Millis = FOUND_MS;
 /// After this time without events, only offers may be wrong about which the hub was never told.
 const ALL_TOLD_MS: Millis = 60_000;

@@ -25,7 +25,7 @@ pub(crate) struct TrueStock {
     on_the_way: VecDeque<(Millis, String, Units)>,
     /// The last event without a webhook.
     pub(crate) untold: Option<(Millis, Excuse)>,
-    /// The time until which units that a person took off may be a purchase that is not paid yet.
+    /// The time until which an edit by hand may be an order or a receipt that is not listed yet.
     pub(crate) perhaps_sold_until: Millis,
     /// The time at which stock was last received, if nothing was sold since.
     pub(crate) received: Option<Millis>,

@@ -6,7 +6,7 @@ use crate::{Verdict, WrongAtRest, percent};
 #[must_use]
 pub fn heading(kinds: &[&str]) -> String {
     format!(
-        "{:<24} {:<7} {:>6} {:<18} {:>12} {:>9} {:>6} | {}",
+        "{:<24} {:<7} {:>6} {:<26} {:>16} {:>9} {:>6} | {}",
         "run",
         "hub",
         "fill %",
@@ -32,7 +32,7 @@ impl Verdict {
         let causes = whole.oversold.iter().map(|(cause, units)| format!("  {units} {cause}"));
         let causes: Vec<String> = causes.collect();
         format!(
-            "{run:<24} {hub:<7} {:>6} {:<18} {:>12} {:>9} {:>6} | {}{}",
+            "{run:<24} {hub:<7} {:>6} {:<26} {:>16} {:>9} {:>6} | {}{}",
             percent(whole.fill_ppm()),
             rests.join(" "),
             format!("{}+{}/{}", whole.late, whole.late_excused, whole.changes),

@@ -53,7 +53,7 @@ pub enum Excuse {
     WebhookLost,
     /// A person changed an offer of the SKU at the marketplace.
     Edited,
-    /// A person took units off at a marketplace that lists a purchase only once it is paid.
+    /// A person edited an offer, and the marketplace may still list an order or a receipt that explains it.
     PerhapsSold,
 }
 

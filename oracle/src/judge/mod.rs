@@ -16,8 +16,10 @@ pub struct Judge {
     channels: BTreeMap<String, SellingChannel>,
     /// Channels whose API does not answer at the moment.
     down: BTreeSet<String>,
-    /// Channels that list a purchase only once it is paid, and the time that buyers have for that.
-    paid_within: BTreeMap<String, Millis>,
+    /// The time that each channel may take to list an order.
+    listed_within: BTreeMap<String, Millis>,
+    /// Channels that also list receipts.
+    with_receipts: BTreeSet<String>,
     stocks: BTreeMap<JudgedItem, TrueStock>,
     /// True while time counts for the fill.
     is_measuring: bool,
@@ -43,7 +45,8 @@ impl Judge {
             policy,
             channels: channels.collect(),
             down: BTreeSet::new(),
-            paid_within: BTreeMap::new(),
+            listed_within: BTreeMap::new(),
+            with_receipts: BTreeSet::new(),
             stocks: BTreeMap::new(),
             is_measuring: false,
             verdict: Verdict::default(),
@@ -61,10 +64,14 @@ impl Judge {
         self.stocks.entry(item.clone()).or_default().offers.insert(channel.into(), offer);
     }
 
-    /// Says that a channel lists a purchase only once it is paid. Until buyers have had this time, units that are missing
-    /// there may be sold.
-    pub fn lists_once_paid(&mut self, channel: &str, within: Millis) {
-        self.paid_within.insert(channel.into(), within);
+    /// Says how long a channel may take to list an order. For this time, units that are missing there may be sold.
+    pub fn lists_within(&mut self, channel: &str, within: Millis) {
+        self.listed_within.insert(channel.into(), within);
+    }
+
+    /// Says that a channel also lists receipts, as an ERP does. Until it can have, additional units there may be real.
+    pub fn lists_receipts(&mut self, channel: &str) {
+        self.with_receipts.insert(channel.into());
     }
 
     /// Starts to count time.
@@ -362,8 +369,10 @@ impl Judge {
         offer.shown = quantity;
         if is_raised {
             offer.above_cause = Some(OversellCause::Edited);
-        } else if let Some(within) = self.paid_within.get(channel) {
-            stock.perhaps_sold_until = at + within + FOUND_MS;
+        }
+        let may_be_listed = !is_raised || self.with_receipts.contains(channel);
+        if let Some(within) = self.listed_within.get(channel).filter(|_| may_be_listed) {
+            stock.perhaps_sold_until = stock.perhaps_sold_until.max(at + within + FOUND_MS);
         }
     }
 }

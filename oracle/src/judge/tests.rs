@@ -168,7 +168,7 @@ fn an_oversell_has_a_cause() {
 fn units_taken_off_may_be_sold_where_purchases_are_listed_once_paid() {
     let misses_after = |quantity: Units, minutes: Millis| {
         let mut run = Run::shared(5);
-        run.judge.lists_once_paid("a", 60 * MINUTE);
+        run.judge.lists_within("a", 60 * MINUTE);
         run.take(0, &StockEvent::Edited { channel: "a".into(), quantity });
         run.judge.rest(minutes * MINUTE, minutes * MINUTE);
         let verdict = run.judge.verdict(minutes * MINUTE);

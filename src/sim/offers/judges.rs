@@ -4,6 +4,8 @@ use oracle::{Judge, JudgedItem, SellingChannel, SharingPolicy, StockEvent, Verdi
 
 use super::kinds::{KINDS, StorefrontKind, judged_as, judged_channels, offers};
 
+/// The three minutes that a marketplace has to list an order, and the minute until the next poll.
+const LISTED_WITHIN_MS: u64 = 240_000;
 /// The marketplace that lists a purchase only once it is paid, and the time in milliseconds that buyers have.
 const LISTS_ONCE_PAID: (&str, u64) = ("ebay", 3_600_000);
 
@@ -30,8 +32,16 @@ fn judge(
         names.into_iter().map(channel)
     });
     let mut judge = Judge::new(policy, channels.collect());
+    for kind in kinds() {
+        for name in judged_channels(kind) {
+            judge.lists_within(&name, LISTED_WITHIN_MS);
+            if kind.shows_on_hand() {
+                judge.lists_receipts(&name);
+            }
+        }
+    }
     let (name, within) = LISTS_ONCE_PAID;
-    judge.lists_once_paid(name, within);
+    judge.lists_within(name, within);
     for (item, units) in opening {
         judge.stock(item, *units);
         for kind in kinds() {

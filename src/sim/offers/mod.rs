@@ -168,8 +168,8 @@ async fn whole(
     sleep_until(end).await;
     judged(&sim, Judge::end);
     sim.with(|world| world.fronts().is_selling = false);
-    // The last look is after the time in which buyers can pay.
-    let looks: &[u64] = if has_faults { &[60, 660, 4_320] } else { &[30, 60] };
+    // The last two looks are after the times in which marketplaces list orders, and in which buyers can pay.
+    let looks: &[u64] = if has_faults { &[60, 660, 900, 4_320] } else { &[30, 60] };
     look(&sim, end, looks).await;
     if !has_faults {
         // Nobody buys after these receipts, so shares are judged to the unit.
