@@ -39,7 +39,7 @@ pub struct ApiConfig {
     pub marketplaces: Vec<String>,
     /// Amazon: the merchant token, which identifies the seller's listings.
     pub seller_id: Option<String>,
-    /// Amazon: how long a push waits until Amazon shows an accepted quantity.
+    /// Amazon: how long the next sale of a listing waits until Amazon shows an accepted quantity.
     pub applied_within: Option<Millis>,
     /// Walmart: the type of feed that sets many quantities, `inventory` or `MP_INVENTORY`.
     pub feed_type: Option<String>,
@@ -115,6 +115,12 @@ const fn keys(kind: ChannelKind) -> (&'static [&'static str], &'static [&'static
 }
 
 impl ApiConfig {
+    /// The time within which the channel usually shows a quantity that it has accepted.
+    #[must_use]
+    pub fn applied_within(&self) -> std::time::Duration {
+        self.applied_within.unwrap_or(Millis(5_000)).duration()
+    }
+
     /// Resolves the secrets, and returns an error for each key that does not fit the kind.
     pub(super) fn check(&mut self, kind: ChannelKind, path: &Path, private: bool) -> Vec<String> {
         let mut faults = Vec::new();

@@ -1,27 +1,28 @@
 //! Pushes that a channel accepted but does not show yet. The node reads them and does not send them again, because each
-//! repetition would overwrite sales made since. A sale waits up to a second for such a push. Pushed at once, it would
-//! find another quantity than it expects as soon as the channel shows the accepted one.
+//! repetition would overwrite sales made since. A sale of the same listing waits a while for such a push. Pushed at once, it
+//! would find another quantity than it expects as soon as the channel shows the accepted one.
 
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
 use state::State;
-use state::command::Settled;
+use state::command::{Outcome, Settled};
 use state::limits::UNEXPLAINED_KEEP_MS;
 use state::listing::{Class, Listing};
-use state::origin::Lane;
 use tokio::time::Instant;
 
-use super::lease::ChannelLease;
+use super::Pusher;
 use super::rate_limit::Urgency;
 use super::send::ListingTask;
-use super::{Lost, Pusher};
 use crate::channel::{QuantityApi, QuantityRow};
+use crate::config::ApiConfig;
 use crate::replica::agreed::ClusterView;
 
 /// The first reading comes soon, and each further one later.
-const LOOK_MIN: Duration = Duration::from_secs(1);
+const LOOK_MIN: Duration = Duration::from_millis(500);
 const LOOK_MAX: Duration = Duration::from_secs(60);
+/// The shortest time for which a sale waits for an accepted push.
+const SALE_WAITS_MIN: Duration = Duration::from_secs(1);
 /// If a sale was not reported by then, it was also cancelled, and will never be reported.
 const HEARD_WITHIN: Duration = Duration::from_secs(30);
 /// A push that is not shown by then never will be.
@@ -82,6 +83,15 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
         self.accepted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// How long a sale waits for an accepted push of its listing.
+    fn sale_waits(&self) -> Duration {
+        self.channel
+            .api
+            .as_ref()
+            .map_or(Duration::ZERO, ApiConfig::applied_within)
+            .max(SALE_WAITS_MIN)
+    }
+
     /// Records a push that the channel accepted.
     pub(super) fn accept(&self, row: QuantityRow, revision: u64, follows: bool) {
         let since = Instant::now();
@@ -114,21 +124,18 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
             let listing = state.data().listing(&self.channel.name, &one.row.place.sku);
             let listing = listing.filter(|listing| one.is_in_flight(listing));
             listing.is_some_and(|listing| is_sold(&listing))
-                && one.since.elapsed() >= LOOK_MIN
+                && one.since.elapsed() >= self.sale_waits()
                 && !self.again.rests(&one.row.place.sku)
         })
     }
 
-    /// Reads the accepted pushes that are due or that a sale waits for.
-    pub(super) async fn look_for_accepted(&self, own: &ChannelLease) -> Result<(), Lost> {
-        let looked_for = self.to_look_for();
-        if looked_for.is_empty() {
-            return Ok(());
-        }
-        let Some((intent, _)) = self.intend(own, Lane::Urgent, Vec::new()).await? else {
-            self.accepted().extend(looked_for.into_iter().map(|(one, _)| one));
-            return Ok(());
-        };
+    /// Keeps pushes for a later reading.
+    pub(super) fn put_back(&self, looked_for: Vec<(AcceptedPush, bool)>) {
+        self.accepted().extend(looked_for.into_iter().map(|(one, _)| one));
+    }
+
+    /// Reads accepted pushes. Returns the outcomes of those that have ended, and keeps the others.
+    pub(super) async fn look_for(&self, looked_for: Vec<(AcceptedPush, bool)>) -> Vec<Outcome> {
         let asked = looked_for.iter().map(|(one, _)| ListingTask::of(&one.row, one.revision));
         let read = self.read_back(asked.collect(), Urgency::Quick).await;
         let (now, mut outcomes) = (Instant::now(), Vec::new());
@@ -153,11 +160,11 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
                 self.accepted().push(one);
             }
         }
-        self.settle(own, Lane::Urgent, intent, outcomes).await
+        outcomes
     }
 
     /// Takes as many accepted pushes as one call can read. The flag is true for the last reading of a push.
-    fn to_look_for(&self) -> Vec<(AcceptedPush, bool)> {
+    pub(super) fn to_look_for(&self) -> Vec<(AcceptedPush, bool)> {
         let (now, most) = (Instant::now(), self.client.calls().reads_max.max(1));
         let (mut known, mut found) = (Vec::new(), Vec::new());
         self.cluster.look(|state| {
@@ -178,7 +185,7 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
             known.sort_by_key(|(sold, _)| !sold);
             for (sold, one) in known {
                 let is_last =
-                    sold && now >= one.since + LOOK_MIN || now >= one.since + LANDS_WITHIN;
+                    sold && now >= one.since + self.sale_waits() || now >= one.since + LANDS_WITHIN;
                 let is_due = (is_last || now >= one.next) && !self.again.rests(&one.row.place.sku);
                 if is_due && found.len() < most {
                     found.push((one, is_last));

@@ -45,7 +45,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cluster::{ProposeError, codec};
-use futures::future::join;
+use futures::future::join3;
 use state::command::Outcome;
 use state::origin::Lane;
 use state::reply::{Intended, PushStep};
@@ -187,21 +187,19 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
     async fn round(&self, own: &Arc<ChannelLease>) -> Result<(), Lost> {
         // Subscribe before looking, so that a sale right after the look is noticed.
         let changed = self.cluster.watch();
-        self.look_for_accepted(own).await?;
-        let Some(urgency) = self.something_is_due(Lane::Urgent, changed).await else {
-            return Ok(());
+        let looked_for = self.to_look_for();
+        let due = if looked_for.is_empty() {
+            self.wait_for_a_call(changed).await
+        } else {
+            self.due_now()
         };
-        // The quantities are computed once a call is allowed, so that they do not grow old while waiting.
-        tokio::select! {
-            biased;
-            () = self.sale_is_due(), if urgency == Urgency::Slow => return Ok(()),
-            () = self.pace.ready(urgency) => {}
-        }
-        let skus = self.due(urgency);
-        if skus.is_empty() {
+        let (urgency, skus) =
+            due.map_or((Urgency::Quick, Vec::new()), |urgency| (urgency, self.due(urgency)));
+        if skus.is_empty() && looked_for.is_empty() {
             return Ok(());
         }
         let Some((intent, intended)) = self.intend(own, Lane::Urgent, skus).await? else {
+            self.put_back(looked_for);
             return Ok(());
         };
         let unknown = intended.iter().filter(|next| next.step == PushStep::Observe);
@@ -215,8 +213,10 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
             Ok(outcomes)
         };
         // The readings are of other listings, so no push waits for them.
-        let (mut outcomes, sent) = join(self.read_back(unknown.collect(), urgency), pushes).await;
-        outcomes.extend(sent?);
+        let (seen, read, sent) =
+            join3(self.look_for(looked_for), self.read_back(unknown.collect(), urgency), pushes)
+                .await;
+        let outcomes = [seen, read, sent?].concat();
         let left =
             |(row, revision): &(QuantityRow, u64)| !self.is_accepted(*revision, &row.place.sku);
         let rows: Rows = rows.into_iter().filter(left).collect();

@@ -132,7 +132,8 @@ impl RateLimiter {
         }
     }
 
-    fn closed_until(&self, urgency: Urgency) -> Option<Instant> {
+    /// The time until which no call is allowed; `None` if one is allowed now.
+    pub(super) fn closed_until(&self, urgency: Urgency) -> Option<Instant> {
         self.inner().closed_until(urgency, Nth::First)
     }
 

@@ -100,8 +100,25 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
         self.cluster.look(|state| self.next(state, lane))
     }
 
+    /// Waits until the urgent lane has something due and a call is allowed. Quantities are computed only then, so that they
+    /// do not grow old while waiting. `None` if the caller should look again.
+    pub(super) async fn wait_for_a_call(&self, changed: watch::Receiver<u64>) -> Option<Urgency> {
+        let urgency = self.something_is_due(Lane::Urgent, changed).await?;
+        tokio::select! {
+            biased;
+            () = self.sale_is_due(), if urgency == Urgency::Slow => None,
+            () = self.pace.ready(urgency) => Some(urgency),
+        }
+    }
+
+    /// Like [`wait_for_a_call`](Self::wait_for_a_call), without waiting. A sale is due even if its call has to wait.
+    pub(super) fn due_now(&self) -> Option<Urgency> {
+        let urgency = self.cluster.look(|state| self.next(state, Lane::Urgent))?;
+        (urgency == Urgency::Quick || self.pace.closed_until(urgency).is_none()).then_some(urgency)
+    }
+
     /// Returns when a sale must be pushed to the channel.
-    pub(super) async fn sale_is_due(&self) {
+    async fn sale_is_due(&self) {
         let mut changed = self.cluster.watch();
         loop {
             changed.borrow_and_update();

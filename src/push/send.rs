@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
+use futures::future::join_all;
 use state::Command;
 use state::command::{Outcome, Settled};
 use state::limits::MINUTE_MS;
@@ -44,15 +45,20 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
         for asked in asked {
             by_location.entry(asked.place.location.clone()).or_default().push(asked);
         }
-        let calls = self.client.calls();
-        if calls.located {
+        if self.client.calls().located {
             let nowhere = by_location.remove("").unwrap_or_default().into_iter();
             outcomes.extend(nowhere.map(|asked| asked.became(Settled::Failed(NO_LOCATION.into()))));
         }
-        let chunks = |asked: Vec<ListingTask>| {
-            asked.chunks(calls.reads_max.max(1)).map(<[ListingTask]>::to_vec).collect::<Vec<_>>()
-        };
-        let mut parts: Vec<Vec<ListingTask>> = by_location.into_values().flat_map(chunks).collect();
+        let locations = by_location.into_values().map(|asked| self.read_location(asked, urgency));
+        outcomes.extend(join_all(locations).await.into_iter().flatten());
+        outcomes
+    }
+
+    /// Like [`read_back`](Self::read_back), for listings at one location.
+    async fn read_location(&self, asked: Vec<ListingTask>, urgency: Urgency) -> Vec<Outcome> {
+        let mut outcomes = Vec::new();
+        let parts = asked.chunks(self.client.calls().reads_max.max(1));
+        let mut parts: Vec<Vec<ListingTask>> = parts.map(<[ListingTask]>::to_vec).collect();
         while let Some(mut part) = parts.pop() {
             if part.is_empty() {
                 continue;
@@ -118,7 +124,12 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
                 continue;
             }
             let (before, mut untouched) = (part.len(), Vec::new());
-            let results = self.set_following(own, &part, urgency).await?;
+            // Only the first call is followed up, so that sales of other listings do not wait for many.
+            let results = if before == sent.len() {
+                self.set_following(own, &part, urgency).await?
+            } else {
+                self.set(own, &part, urgency).await?
+            };
             for ((row, revision), result) in part.into_iter().zip(results) {
                 let asked = ListingTask::of(&row, revision);
                 match result {

@@ -7,17 +7,13 @@ pub mod quantities;
 mod feed;
 mod places;
 
-use std::time::Duration;
-
 use super::account::Account;
 use super::api::{ApiCall, Credential};
 use super::token::{self, ClientIn, TokenGrant};
-use crate::config::{self, Millis};
+use crate::config;
 
 /// The user agent, in Amazon's format. Calls without one are refused.
 const USER_AGENT: &str = concat!("stockraft/", env!("CARGO_PKG_VERSION"), " (Language=Rust)");
-/// How long Amazon may take to show an accepted quantity, if the config does not say.
-pub const APPLIED_WITHIN: Duration = Duration::from_secs(5);
 
 /// The address and credentials of a seller at Amazon.
 #[derive(Clone, Debug)]
@@ -36,8 +32,6 @@ pub struct AmazonSettings {
     pub marketplaces: Vec<String>,
     /// The merchant token.
     pub seller_id: String,
-    /// How long a push waits until Amazon shows an accepted quantity.
-    pub applied_within: Duration,
 }
 
 impl AmazonSettings {
@@ -52,7 +46,6 @@ impl AmazonSettings {
             refresh_token: api.refresh_token.as_ref()?.into(),
             marketplaces: api.marketplaces.clone(),
             seller_id: api.seller_id.clone()?,
-            applied_within: api.applied_within.map_or(APPLIED_WITHIN, Millis::duration),
         })
     }
 }

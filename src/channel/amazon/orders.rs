@@ -74,7 +74,6 @@ mod tests {
             refresh_token: "Atzr|1".into(),
             marketplaces: vec!["ATVPDKIKX0DER".into(), "A2EUQ1WTGCTBG2".into()],
             seller_id: "A0SELLER".into(),
-            applied_within: std::time::Duration::ZERO,
         })
         .unwrap();
         orders.order("114-1234567-1234567").await.unwrap();

@@ -1,6 +1,6 @@
 //! Sets and reads Amazon's quantities with the Listings Items API, version 2021-08-01.
 //!
-//! `ACCEPTED` means that Amazon will make a change, not that it did: a row is confirmed once Amazon shows it. `INVALID`
+//! `ACCEPTED` means that Amazon will make a change, not that it did: the caller reads the row until Amazon shows it. `INVALID`
 //! comes with HTTP 200. No call compares or has an idempotency key. So the shown quantity is read right before each
 //! push, and a push without an answer is read back and not sent again.
 
@@ -19,16 +19,14 @@ use crate::channel::compared::{followed, unset};
 use crate::channel::outcome::{
     Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
 };
-use crate::channel::pushed::{
-    FEED_ROWS_MIN, FeedPatience, NO_ID, OneByOne, await_shown, is_id, read,
-};
+use crate::channel::pushed::{FEED_ROWS_MIN, FeedPatience, NO_ID, OneByOne, is_id, read};
 
 const ITEMS: &str = "/listings/2021-08-01/items";
 const AVAILABILITY: &str = "/attributes/fulfillment_availability";
 /// Most listings in one search, as the API allows.
 const READS_MAX: usize = 20;
-/// Most rows of one push. They wait together until Amazon shows them, and no row may wait longer than the deadline of a
-/// sale allows.
+/// Most rows of one push. They are set one after the other, and no row may wait longer than the deadline of a sale
+/// allows.
 const ROWS_MAX: usize = 10;
 /// Searches for one push: one before the rows are set, and some until all of them are shown.
 const SEARCHES: usize = 3;
@@ -65,8 +63,6 @@ pub struct AmazonClient {
     pub(super) base_url: String,
     pub(super) seller_id: String,
     marketplace: String,
-    /// How long a push waits until Amazon shows the accepted rows.
-    pub(super) applied: FeedPatience,
     /// How long to wait for a feed.
     pub(super) feeds: FeedPatience,
     /// The pause between patches, by the rate that Amazon last stated for this account.
@@ -143,7 +139,7 @@ impl AmazonClient {
             base_url: settings.base_url.clone(),
             seller_id: settings.seller_id.clone(),
             marketplace: settings.marketplaces.first().cloned().unwrap_or_default(),
-            applied: FeedPatience::applied_within(settings.applied_within),
+
             patch_gap: Mutex::new(gap()),
             feeds: FeedPatience::FEED,
         })
@@ -320,8 +316,7 @@ impl QuantityApi for AmazonClient {
                 break;
             }
         }
-        let TimedAnswer { mut value, wait } = sent.answered(rows.len());
-        await_shown(self, &adapted.iter().collect::<Vec<_>>(), &mut value, self.applied).await;
+        let TimedAnswer { value, wait } = sent.answered(rows.len());
         let value = value.into_iter().zip(rows.iter().zip(&adapted));
         let value = value.map(|(outcome, (row, sent))| outcome.instead_of(row, sent)).collect();
         let calls = u32::try_from(rows.len()).unwrap_or(u32::MAX);

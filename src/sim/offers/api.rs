@@ -11,10 +11,8 @@ use tokio::time::sleep;
 use super::kinds::{KINDS, offer_at};
 use super::order::StorefrontOrder;
 use super::storefront::Storefronts;
-use crate::channel::amazon::APPLIED_WITHIN;
 use crate::channel::api::{ApiError, gate};
 use crate::channel::compared::{self, Compared, NotShown, ReadFirst, Shown, UNKNOWN};
-use crate::channel::pushed::{FeedPatience, await_shown};
 use crate::channel::{
     Calls, OfferAddress, OrderSource, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
 };
@@ -168,9 +166,7 @@ impl ReadFirst for StorefrontApi {
         self.set_plainly(quantities.collect()).await?;
         let later = self.manner() == SettingManner::AppliesLater;
         let outcome = if later { RowOutcome::Accepted } else { RowOutcome::Confirmed };
-        let mut outcomes = vec![outcome; rows.len()];
-        await_shown(self, rows, &mut outcomes, FeedPatience::applied_within(APPLIED_WITHIN)).await;
-        Ok(TimedAnswer::now(outcomes))
+        Ok(TimedAnswer::now(vec![outcome; rows.len()]))
     }
 }
 

@@ -1,6 +1,4 @@
 use std::collections::BTreeMap as Map;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use http_body_util::Full;
@@ -25,11 +23,10 @@ fn client(fake: &Fake) -> AmazonClient {
         refresh_token: "Atzr|1".into(),
         marketplaces: vec!["ATVPDKIKX0DER".into(), "A2EUQ1WTGCTBG2".into()],
         seller_id: "A0SELLER".into(),
-        applied_within: Duration::ZERO,
     };
     let ms = Duration::from_millis;
     let quick = FeedPatience { first: ms(1), most: ms(1), total: ms(100) };
-    AmazonClient { applied: quick, feeds: quick, ..AmazonClient::new(&settings).unwrap() }
+    AmazonClient { feeds: quick, ..AmazonClient::new(&settings).unwrap() }
 }
 
 /// A row whose product type is known.
@@ -100,26 +97,16 @@ fn failed(outcome: RowOutcome) -> String {
 /// would never be set.
 #[tokio::test]
 async fn accepted_is_not_shown() {
-    // After an accepted push, Amazon shows the quantity, or a different one because of a sale.
     let accepted = r#"{"sku":"TEE M/1","status":"ACCEPTED","submissionId":"f1","issues":[]}"#;
-    let patched = Arc::new(AtomicBool::new(false));
     let fake = amazon(move |what, asked| {
         if what.starts_with("PATCH") {
-            patched.store(true, Ordering::SeqCst);
             return reply_with(200, accepted);
         }
-        shows(asked, if patched.swap(false, Ordering::SeqCst) { 17 } else { 0 })
+        shows(asked, 0)
     })
     .await;
-    let client = client(&fake);
-    let set = |quantity| {
-        let rows = [row("TEE M/1", quantity)];
-        let client = &client;
-        async move { client.set(&rows, "").await.unwrap().value }
-    };
-    assert_eq!(set(17).await, [RowOutcome::Confirmed]);
-    assert_eq!(set(18).await, [RowOutcome::Confirmed], "one of them was sold at once");
-    assert_eq!(set(16).await, [RowOutcome::Accepted]);
+    let set = client(&fake).set(&[row("TEE M/1", 17)], "").await.unwrap();
+    assert_eq!(set.value, [RowOutcome::Accepted]);
     let asked = fake.asked();
     let asked = asked.iter().find(|asked| asked.method == "PATCH").unwrap();
     let path = "/listings/2021-08-01/items/A0SELLER/TEE%20M%2F1?marketplaceIds=ATVPDKIKX0DER";
@@ -232,7 +219,7 @@ async fn what_is_shown_is_looked_at_before() {
     let outcomes = client.set(&rows, "").await.unwrap().value;
     assert_eq!(
         outcomes,
-        [RowOutcome::Confirmed, RowOutcome::AcceptedInstead { read: 4, quantity: 2 }]
+        [RowOutcome::Accepted, RowOutcome::AcceptedInstead { read: 4, quantity: 2 }]
     );
 }
 
@@ -413,12 +400,10 @@ async fn simulated(faults: ShopFaults) -> (SimulatedShop, AmazonClient) {
         refresh_token: of.refresh_token.as_str().into(),
         marketplaces: vec![of.amazon.marketplace_id.clone()],
         seller_id: of.amazon.seller_id.clone(),
-        applied_within: Duration::ZERO,
     };
     let ms = Duration::from_millis;
-    let applied = FeedPatience { first: ms(10), most: ms(20), total: ms(300) };
     let feeds = FeedPatience { first: ms(10), most: ms(20), total: ms(400) };
-    let client = AmazonClient { applied, feeds, ..AmazonClient::new(&settings).unwrap() };
+    let client = AmazonClient { feeds, ..AmazonClient::new(&settings).unwrap() };
     (account, client)
 }
 
@@ -486,7 +471,9 @@ async fn outcomes_are_true_and_in_order() {
                     assert!(!taken(sku), "{sku} {quantity}");
                     failed += 1;
                 }
-                RowOutcome::Accepted => assert!(taken(sku), "{sku} {quantity}"),
+                RowOutcome::Accepted | RowOutcome::AcceptedInstead { .. } => {
+                    assert!(taken(sku), "{sku} {quantity}")
+                }
                 RowOutcome::Unknown => unknown += 1,
                 outcome => assert!(!taken(sku), "{sku} {quantity} {outcome:?}"),
             }
