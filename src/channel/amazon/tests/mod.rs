@@ -472,7 +472,7 @@ async fn outcomes_are_true_and_in_order() {
                     failed += 1;
                 }
                 RowOutcome::Accepted | RowOutcome::AcceptedInstead { .. } => {
-                    assert!(taken(sku), "{sku} {quantity}")
+                    assert!(taken(sku), "{sku} {quantity}");
                 }
                 RowOutcome::Unknown => unknown += 1,
                 outcome => assert!(!taken(sku), "{sku} {quantity} {outcome:?}"),
