@@ -9,7 +9,8 @@ use state::State;
 use state::command::{Outcome, Settled};
 use state::limits::UNEXPLAINED_KEEP_MS;
 use state::listing::{Class, Listing};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
+use tokio_util::sync::CancellationToken;
 
 use super::Pusher;
 use super::rate_limit::Urgency;
@@ -38,6 +39,10 @@ pub(super) struct AcceptedPush {
     next: Instant,
     /// The quantity that the channel would show without this push, by the sales reported up to the last reading.
     without: i64,
+    /// The units of the listing's own orders that arrived since the push was decided.
+    moved: i64,
+    /// True if a sale waits for the end of this push.
+    is_awaited: bool,
     /// True if the pushed quantity differs from the intended one, because units were sold in between.
     follows: bool,
 }
@@ -65,6 +70,13 @@ impl AcceptedPush {
     fn explains(&self, shown: i64) -> bool {
         let sold = self.row.quantity - shown;
         sold > 0 && sold < (self.without - shown).abs()
+    }
+
+    /// Returns true if a sale waits, and the listing has moved by as many units as the push changes. Further readings will
+    /// hardly tell whether it was carried out.
+    fn is_hidden_in(&self, shown: i64) -> bool {
+        let moved = self.moved + (shown - self.without).abs();
+        self.is_awaited && (self.row.quantity - self.row.from).abs() <= moved
     }
 
     /// Returns true if the channel shows neither the old nor the accepted quantity, and no sale explains that.
@@ -95,9 +107,16 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
     /// Records a push that the channel accepted.
     pub(super) fn accept(&self, row: QuantityRow, revision: u64, follows: bool) {
         let since = Instant::now();
-        let without = row.from;
-        let next = since + LOOK_MIN;
-        self.accepted().push(AcceptedPush { row, revision, since, next, without, follows });
+        self.accepted().push(AcceptedPush {
+            without: row.from,
+            row,
+            revision,
+            since,
+            next: since + LOOK_MIN,
+            moved: 0,
+            is_awaited: false,
+            follows,
+        });
     }
 
     /// Returns true if this push was accepted and is not seen on the channel yet.
@@ -134,8 +153,29 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
         self.accepted().extend(looked_for.into_iter().map(|(one, _)| one));
     }
 
+    /// Reads the accepted pushes that are due. If the rate has room, it then reads those that become due before the other
+    /// calls of the round have `ended`, so that their listings do not wait for a further round.
+    pub(super) async fn look_beside(
+        &self,
+        due: Vec<(AcceptedPush, bool)>,
+        ended: &CancellationToken,
+    ) -> Vec<Outcome> {
+        let mut outcomes = self.look_for(due).await;
+        let Some(next) = self.accepted().iter().map(|one| one.next).min() else { return outcomes };
+        tokio::select! {
+            biased;
+            () = ended.cancelled() => {}
+            () = sleep_until(next) => {
+                if self.pace.has_spare_calls() {
+                    outcomes.extend(self.look_for(self.to_look_for()).await);
+                }
+            }
+        }
+        outcomes
+    }
+
     /// Reads accepted pushes. Returns the outcomes of those that have ended, and keeps the others.
-    pub(super) async fn look_for(&self, looked_for: Vec<(AcceptedPush, bool)>) -> Vec<Outcome> {
+    async fn look_for(&self, looked_for: Vec<(AcceptedPush, bool)>) -> Vec<Outcome> {
         let asked = looked_for.iter().map(|(one, _)| ListingTask::of(&one.row, one.revision));
         let read = self.read_back(asked.collect(), Urgency::Quick).await;
         let (now, mut outcomes) = (Instant::now(), Vec::new());
@@ -150,13 +190,18 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
                     outcomes.push(ListingTask::of(&one.row, 0).became(Settled::Observed(shown)));
                     continue;
                 }
-                Some(Settled::Observed(shown)) if !is_last && !one.is_overtaken_by(shown) => None,
+                Some(Settled::Observed(shown))
+                    if !(is_last || one.is_hidden_in(shown) || one.is_overtaken_by(shown)) =>
+                {
+                    None
+                }
                 result => result,
             };
             if let Some(result) = became {
                 outcomes.push(ListingTask::of(&one.row, one.revision).became(result));
             } else {
-                one.next = now + ((now - one.since) / 2).clamp(LOOK_MIN, LOOK_MAX);
+                let pause = if one.is_awaited { LOOK_MIN } else { (now - one.since) / 2 };
+                one.next = now + pause.clamp(LOOK_MIN, LOOK_MAX);
                 self.accepted().push(one);
             }
         }
@@ -179,13 +224,15 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
                 };
                 // The last reading before the push may already include sales that were reported after the intent.
                 one.without = listing.least().unwrap_or(one.row.from).min(one.row.from);
-                known.push((is_sold(&listing), one));
+                one.moved = listing.since_request.sold + listing.since_request.restocked;
+                one.is_awaited = is_sold(&listing);
+                known.push(one);
             }
             // Listings with a sale go first: other channels may still offer units that are gone.
-            known.sort_by_key(|(sold, _)| !sold);
-            for (sold, one) in known {
-                let is_last =
-                    sold && now >= one.since + self.sale_waits() || now >= one.since + LANDS_WITHIN;
+            known.sort_by_key(|one| !one.is_awaited);
+            for one in known {
+                let waits = if one.is_awaited { self.sale_waits() } else { LANDS_WITHIN };
+                let is_last = now >= one.since + waits.min(LANDS_WITHIN);
                 let is_due = (is_last || now >= one.next) && !self.again.rests(&one.row.place.sku);
                 if is_due && found.len() < most {
                     found.push((one, is_last));

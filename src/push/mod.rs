@@ -45,7 +45,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cluster::{ProposeError, codec};
-use futures::future::join3;
+use futures::FutureExt as _;
+use futures::future::join;
 use state::command::Outcome;
 use state::origin::Lane;
 use state::reply::{Intended, PushStep};
@@ -213,9 +214,10 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
             Ok(outcomes)
         };
         // The readings are of other listings, so no push waits for them.
-        let (seen, read, sent) =
-            join3(self.look_for(looked_for), self.read_back(unknown.collect(), urgency), pushes)
-                .await;
+        let ended = CancellationToken::new();
+        let calls = join(self.read_back(unknown.collect(), urgency), pushes);
+        let calls = calls.inspect(|_| ended.cancel());
+        let (seen, (read, sent)) = join(self.look_beside(looked_for, &ended), calls).await;
         let outcomes = [seen, read, sent?].concat();
         let left =
             |(row, revision): &(QuantityRow, u64)| !self.is_accepted(*revision, &row.place.sku);

@@ -19,6 +19,8 @@ const FAILURES_MAX: u32 = 3;
 const PROBE_MAX: Duration = Duration::from_secs(60);
 /// How often a call that waits for another's probe checks again.
 const LOOK: Duration = Duration::from_millis(100);
+/// Calls that must be allowed at once before one is made only to save time. A reading and a push still find theirs then.
+const SPARE_FROM: usize = 4;
 
 /// The urgency of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,6 +114,11 @@ impl RateLimiter {
         inner.fill();
         let whole = (1..16_u32).take_while(|n| f64::from(*n) <= inner.tokens).last();
         usize::try_from(whole.unwrap_or(0)).unwrap_or(0)
+    }
+
+    /// Returns true if a call that only saves time would delay no other.
+    pub(super) fn has_spare_calls(&self) -> bool {
+        self.at_once() >= SPARE_FROM
     }
 
     /// Calls that are allowed now, with fractions. Zero while the channel has asked for a pause.

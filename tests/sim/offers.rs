@@ -24,3 +24,12 @@ fn the_same_seed_is_the_same_run() {
     assert_eq!(first, figures(3));
     assert_ne!(first, figures(4));
 }
+
+// Shopify refuses a whole batch for one stale row, and Amazon's own sales hide whether it has applied a push. If either
+// held up the next push, a SKU that sells every second would miss its window again and again.
+#[test]
+fn busy_skus_are_pushed_in_time() {
+    let options = "--sales 8 --modes shared --faults none --no-yardstick";
+    let (is_reached, said) = sim(&format!("--offers --seed 2 --minutes 3 {options}"));
+    assert!(is_reached, "{said}");
+}
