@@ -227,10 +227,12 @@ impl Listing {
         self.must_read = true;
         self.stale.get_or_insert(lost.stale);
         let keep = if lost.fed { limits::FEED_KEEP_MS } else { limits::SETTING_KEEP_MS };
-        let new = Unanswered { least: lost.quantity, ..Unanswered::default() };
+        // The push expected the open restocks. Those that its owner did not find were taken off the quantity, like sales.
+        let least_set = lost.quantity - self.open.restocked.min(lost.quantity.max(0));
+        let new = Unanswered { least: least_set, ..Unanswered::default() };
         let before = self.unanswered.unwrap_or(new);
         self.unanswered = Some(Unanswered {
-            least: lost.quantity.min(lost.from).min(before.least),
+            least: least_set.min(lost.from).min(before.least),
             most: lost.quantity.max(lost.from).max(before.most),
             until: before.until.max(now + keep),
             feed: if lost.fed { lost.revision } else { before.feed },
