@@ -63,6 +63,7 @@ fn main() -> Fallible<()> {
             println!("{}", product.row(&name, "product", &kinds));
             println!("{}", plain.row(&name, "plain", &kinds));
             if !is_limited {
+                product.late.iter().for_each(|late| println!("  late: {late}"));
                 let of_row = misses(&product, Conditions { policy: row.policy, has_faults: false });
                 missed.extend(of_row.into_iter().map(|what| format!("{name}: {what}")));
             }

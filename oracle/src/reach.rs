@@ -12,9 +12,9 @@ const FILL_SPLIT_PPM: u64 = 990_000;
 const OVERSOLD_SHARED_PPM: u64 = 1_500;
 /// The most units that may be turned away in `shared`.
 const TURNED_AWAY_SHARED_PPM: u64 = 1_000;
-/// The most changes that may be late in a run without faults. A SKU that sells several times a second may change
-/// again before a channel has answered.
-const LATE_PPM: u64 = 5_000;
+/// The most changes that may be late in a run without faults. Amazon applies a push after it has answered, and its own
+/// sales of a busy SKU can hide that.
+const LATE_PPM: u64 = 200;
 /// After this time without events, polls and readings have found everything but what a channel may still list.
 const ALL_FOUND_MS: Millis = FOUND_MS;
 /// After this time without events, only offers may be wrong about which the hub was never told.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::change::{ADJUSTMENT_MS, PendingChange, SALE_MS};
+use crate::change::{ADJUSTMENT_MS, PendingChange, RETURN_MS, SALE_MS};
 use crate::policy::{SellingChannel, WHOLE_PPM};
 use crate::{Excuse, Millis, OversellCause, SharingPolicy, Units};
 
@@ -23,11 +23,13 @@ pub(crate) struct TrueStock {
     pub(crate) changes: Vec<PendingChange>,
     /// Sales that may not have reached the hub yet.
     on_the_way: VecDeque<(Millis, String, Units)>,
+    /// Cancellations that offers need not show yet, with their times.
+    cancellations: VecDeque<(Millis, Units)>,
     /// The last event without a webhook.
     pub(crate) untold: Option<(Millis, Excuse)>,
     /// The time until which an edit by hand may be an order or a receipt that is not listed yet.
     pub(crate) perhaps_sold_until: Millis,
-    /// The time at which stock was last received, if nothing was sold since.
+    /// The time at which stock was last received, if the hub can have heard of no sale since.
     pub(crate) received: Option<Millis>,
 }
 
@@ -74,6 +76,16 @@ impl TrueStock {
         while self.on_the_way.front().is_some_and(|(sold, ..)| sold + SALE_MS < at) {
             self.on_the_way.pop_front();
         }
+    }
+
+    pub(crate) fn cancelled(&mut self, at: Millis, units: Units) {
+        self.cancellations.push_back((at, units));
+    }
+
+    /// The cancelled units that offers need not show yet.
+    pub(crate) fn cancelled_lately(&mut self, at: Millis) -> Units {
+        self.cancellations.retain(|(cancelled, _)| cancelled + RETURN_MS >= at);
+        self.cancellations.iter().map(|(_, units)| units).sum()
     }
 
     /// The units sold within the last seconds: on other channels, and on this one.
@@ -127,16 +139,18 @@ impl TrueStock {
     pub(crate) fn cause_of_oversell(
         &self,
         at: Millis,
+        policy: SharingPolicy,
         channel: &str,
         is_down: bool,
     ) -> OversellCause {
         let offer = self.offers.get(channel);
         let since = offer.and_then(|offer| offer.above_since).unwrap_or(at);
         let own = offer.and_then(|offer| offer.above_cause);
+        // The offer of a busy SKU is above the stock for long, and yet no sale is older than its time window.
+        let is_recent =
+            at <= since + SALE_MS || self.above(policy, channel) <= self.sold_lately(at, channel).0;
         match own {
-            None | Some(OversellCause::SaleOverwritten) if at <= since + SALE_MS => {
-                OversellCause::SameSeconds
-            }
+            None | Some(OversellCause::SaleOverwritten) if is_recent => OversellCause::SameSeconds,
             Some(cause) => cause,
             None if is_down => OversellCause::ChannelDown,
             None if self.excuse(at) == Some(Excuse::WebhookLost) => OversellCause::WebhookLost,

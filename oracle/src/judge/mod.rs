@@ -110,7 +110,9 @@ impl Judge {
         match event {
             StockEvent::Received { units } => {
                 self.change(at, item, *units, &adjusted);
-                self.stocks.entry(item.clone()).or_default().received = Some(at);
+                let stock = self.stocks.entry(item.clone()).or_default();
+                // The hub hears of a sale with a lost webhook after the receipt, and takes it off one share.
+                stock.received = (stock.excuse(at) != Some(Excuse::WebhookLost)).then_some(at);
             }
             StockEvent::Adjusted { units } => self.change(at, item, *units, &adjusted),
             StockEvent::Sold { channel, units, is_told } => {
@@ -121,6 +123,7 @@ impl Judge {
             StockEvent::Cancelled { channel, units, is_restocked, is_told } => {
                 let by = is_restocked.then_some(channel.as_str());
                 self.change(at, item, *units, &Cut { by, window: RETURN_MS, is_untold: !is_told });
+                self.stocks.entry(item.clone()).or_default().cancelled(at, *units);
             }
             StockEvent::Set { channel, quantity } => self.set(at, item, channel, *quantity),
             StockEvent::Edited { channel, quantity } => self.edited(at, item, channel, *quantity),
@@ -286,7 +289,7 @@ impl Judge {
         let is_down = self.down.contains(channel);
         let stock = self.stocks.entry(item.clone()).or_default();
         let beyond = (units - stock.available.max(0)).clamp(0, units);
-        let cause = stock.cause_of_oversell(at, channel, is_down);
+        let cause = stock.cause_of_oversell(at, self.policy, channel, is_down);
         stock.sold(at, channel, units);
         stock.received = None;
         self.note(channel, |figures| {
@@ -311,7 +314,13 @@ impl Judge {
         let (targets_now, total_now) =
             (self.policy.targets(stock.available, &channels), self.total(&stock));
         let names: Vec<String> = channels.iter().map(|channel| channel.name.clone()).collect();
-        let due = at + cut.window;
+        // A sale has a shorter window than a cancellation before it, so an offer may show the sale alone.
+        let not_due = if units < 0 { stock.cancelled_lately(at) } else { 0 };
+        let pending = |target, is_excused| {
+            let mut change = PendingChange::new(at + cut.window, target, is_excused);
+            change.then(-not_due);
+            change
+        };
         for (name, (before, now)) in names.iter().zip(targets.into_iter().zip(targets_now)) {
             let Some(offer) = stock.offers.get_mut(name) else { continue };
             let is_own = cut.by == Some(name.as_str());
@@ -327,7 +336,7 @@ impl Judge {
             if offer.shown == now {
                 offer.changes.clear();
             } else if !is_own {
-                offer.changes.push(PendingChange::new(due, now, is_excused));
+                offer.changes.push(pending(now, is_excused));
             }
         }
         if self.policy.is_split() && total_now != total {
@@ -337,7 +346,7 @@ impl Judge {
                 || !self.down.is_empty()
                 || stock.offers.values().any(|offer| offer.is_unanswered(at));
             if cut.by.is_none() && stock.shown() != total_now {
-                stock.changes.push(PendingChange::new(due, total_now, is_excused));
+                stock.changes.push(pending(total_now, is_excused));
             }
         }
         self.stocks.insert(item.clone(), stock);

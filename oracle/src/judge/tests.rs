@@ -62,6 +62,25 @@ impl Run {
     }
 }
 
+// eBay reports no cancellation, so a poll finds it up to a minute later. A sale in between is pushed without it.
+#[test]
+fn a_sale_need_not_show_an_earlier_cancellation_before_that_is_due() {
+    let late = |sold_at: Millis| {
+        let mut run = Run::shared(10);
+        let cancelled = StockEvent::Cancelled {
+            channel: "a".into(),
+            units: 1,
+            is_restocked: true,
+            is_told: true,
+        };
+        run.take(0, &cancelled).sells(sold_at, "a", 3).is_set(sold_at + SECOND, "b", 7);
+        run.is_set(sold_at + 20 * SECOND, "b", 8).ends(5 * MINUTE).0.late
+    };
+    assert_eq!(late(10 * SECOND), 0);
+    // Both the cancellation and the sale are late.
+    assert_eq!(late(2 * MINUTE), 2);
+}
+
 // If the judge reported faults where there are none, people would stop using it.
 #[test]
 fn a_sale_that_is_pushed_in_time_is_no_fault() {
@@ -151,6 +170,14 @@ fn an_oversell_has_a_cause() {
     assert_eq!(run.oversold(MINUTE), [(OversellCause::SameSeconds, 1)]);
     let mut run = Run::shared(1);
     run.sells(0, "a", 1).sells(9 * SECOND, "b", 1);
+    assert_eq!(run.oversold(MINUTE), [(OversellCause::Late, 1)]);
+    // An offer that follows each sale in time may always be one sale behind.
+    let mut run = Run::shared(2);
+    run.sells(0, "a", 1).sells(3 * SECOND, "a", 1).is_set(4 * SECOND, "b", 1);
+    run.sells(6 * SECOND, "b", 1);
+    assert_eq!(run.oversold(MINUTE), [(OversellCause::SameSeconds, 1)]);
+    let mut run = Run::shared(2);
+    run.sells(0, "a", 1).sells(3 * SECOND, "a", 1).sells(6 * SECOND, "b", 1);
     assert_eq!(run.oversold(MINUTE), [(OversellCause::Late, 1)]);
     let mut run = Run::shared(3);
     run.is_set(MINUTE, "b", 7).sells(2 * MINUTE, "b", 5);
