@@ -2,21 +2,26 @@
 //!
 //! A small window leaves a distant cluster idle for most of the time. A large one only fills queues, and delays the commands
 //! and the sales of other regions in them. The time by which a commit exceeds the shortest one shows which part of the window
-//! stands in queues. As in TCP Vegas, the window keeps that part at a fixed number of bytes. So a backlog delays others by the
-//! same time at any distance, and regions with backlogs get equal rates.
+//! stands in queues. As in TCP Vegas, the window keeps that part at a fixed number of bytes, so that regions with backlogs get
+//! equal rates. An eighth of the window is allowed on top, because disks and processors delay commits at any load. So a backlog
+//! delays others by about a fifth of a round trip.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The bytes that one region may have in the cluster's queues. This is also the smallest window, and the first.
+/// The bytes that one region may have in the cluster's queues. This is also the smallest window.
 const QUEUED_BYTES: u64 = 64 << 10;
+/// This part (1/n) of the outstanding bytes may be in queues too.
+const QUEUED_PART: u64 = 8;
+/// The first window.
+const BYTES_FIRST: u64 = 256 << 10;
 /// The largest window. The leader keeps this many bytes of each region in memory.
 const BYTES_MAX: u64 = 16 << 20;
 /// The round trip is measured again when none was as short for this long.
 const TRIP_AGE_MAX: Duration = Duration::from_secs(10);
 /// After full queues, the window grows slowly for this many round trips. A busy cluster has empty ones for moments too.
-const CALM_TRIPS: u64 = 8;
+const CALM_TRIPS: u64 = 4;
 /// Proposals are gathered into this many groups for each round trip.
 const GROUPS: u32 = 32;
 
@@ -53,7 +58,7 @@ pub(super) struct Proposed {
 
 impl ProposalWindow {
     pub(super) const fn new() -> Self {
-        Self { outstanding: 0, trip: None, bytes: QUEUED_BYTES, paced_until: None, queued_at: None }
+        Self { outstanding: 0, trip: None, bytes: BYTES_FIRST, paced_until: None, queued_at: None }
     }
 
     /// Returns true if another segment may be proposed.
@@ -80,7 +85,9 @@ impl ProposalWindow {
         self.paced_until = self.trip.filter(|_| is_paced).map(|trip| {
             // A late timer may catch up by two groups.
             let earliest = now.checked_sub(2 * self.pause()).unwrap_or(now);
-            let share = Duration::from_micros(micros(trip.time).saturating_mul(bytes) / self.bytes);
+            // The window is spread over two thirds of the trip, so that a short burst does not wait for its turn.
+            let spread = micros(trip.time) * 2 / 3;
+            let share = Duration::from_micros(spread.saturating_mul(bytes) / self.bytes);
             self.paced_until.unwrap_or(earliest).max(earliest) + share.min(trip.time)
         });
         Proposed { bytes, outstanding: self.outstanding, at: now }
@@ -92,20 +99,16 @@ impl ProposalWindow {
         let trip = micros(self.measure_trip(proposed.at, now));
         let took = micros(now.saturating_duration_since(proposed.at));
         let queued = proposed.outstanding.saturating_mul(took.saturating_sub(trip)) / took;
-        let allowed = QUEUED_BYTES + proposed.bytes;
+        let allowed = QUEUED_BYTES + proposed.outstanding / QUEUED_PART + proposed.bytes;
         // The commits of one round trip together correct half of the difference.
         let step = queued.abs_diff(allowed) * proposed.bytes / (2 * proposed.outstanding).max(1);
         if queued > allowed {
             self.bytes = self.bytes.saturating_sub(step).max(QUEUED_BYTES);
             self.queued_at = Some(now);
         } else if proposed.outstanding >= self.bytes / 2 {
-            // While the queues stay empty, the window grows by half in a round trip.
+            // While the queues stay empty, the window doubles in a round trip.
             let is_calm = self.queued_at.is_none_or(|at| micros(now - at) > CALM_TRIPS * trip);
-            let leap = if is_calm {
-                proposed.bytes * (allowed / 2).saturating_sub(queued) / allowed
-            } else {
-                0
-            };
+            let leap = if is_calm { proposed.bytes * (allowed - queued) / allowed } else { 0 };
             self.bytes = (self.bytes + step + leap).min(BYTES_MAX);
         }
     }
@@ -165,6 +168,8 @@ mod tests {
         /// By how many percent its rate varies from one tenth of a second to the next.
         varies: u64,
         distance: Duration,
+        /// The most milliseconds that disks and processors add to a commit, at any load.
+        jitter_ms: u64,
         /// When the earlier segments have been committed.
         free_at: Instant,
         /// The windows of regions that always have more to propose.
@@ -176,7 +181,8 @@ mod tests {
         fn new(rate: u64, distance_ms: u64, regions: usize) -> Self {
             let (now, distance) = (Instant::now(), Duration::from_millis(distance_ms));
             let windows = (0..regions).map(|_| ProposalWindow::new()).collect();
-            Self { now, rate, varies: 0, distance, free_at: now, windows, waiting: VecDeque::new() }
+            let waiting = VecDeque::new();
+            Self { now, rate, varies: 0, distance, jitter_ms: 0, free_at: now, windows, waiting }
         }
 
         /// Returns the bytes a second that each region commits, and the median time that a sale would wait behind them.
@@ -193,11 +199,13 @@ mod tests {
                 }
                 let percent = 100 - self.varies + Random::new(ms / 100).below(2 * self.varies + 1);
                 let service = Duration::from_micros(SEGMENT * 10_000 * percent / self.rate);
+                let jitter = Duration::from_millis(Random::new(ms / 10).below(self.jitter_ms + 1));
+                let trip = self.distance + jitter;
                 for (region, window) in self.windows.iter_mut().enumerate() {
                     while window.has_room(self.now) {
                         self.free_at = self.free_at.max(self.now) + service;
                         let proposed = window.propose(SEGMENT, self.now);
-                        self.waiting.push_back((self.free_at + self.distance, region, proposed));
+                        self.waiting.push_back((self.free_at + trip, region, proposed));
                     }
                 }
                 waits.push(self.free_at.saturating_duration_since(self.now));
@@ -208,8 +216,8 @@ mod tests {
 
         /// The time in which it commits the bytes that its regions may have in queues.
         fn allowed_wait(&self) -> Duration {
-            Duration::from_micros(QUEUED_BYTES * 1_000_000 / self.rate)
-                * u32::try_from(self.windows.len()).unwrap()
+            let fixed = Duration::from_micros(QUEUED_BYTES * 1_000_000 / self.rate);
+            fixed * u32::try_from(self.windows.len()).unwrap() + self.distance / 8
         }
     }
 
@@ -224,10 +232,20 @@ mod tests {
             for _ in 0..6 {
                 let (reached, wait) = cluster.run(10);
                 assert!(reached[0] > rate / 10 * 9, "{reached:?} of {rate} at {distance_ms} ms");
-                let wait_max = (cluster.distance / 10).max(cluster.allowed_wait() * 3 / 2);
+                let wait_max = cluster.allowed_wait() * 3 / 2;
                 assert!(wait <= wait_max, "{wait:?} at {distance_ms} ms");
             }
         }
+    }
+
+    // Commits take different times even where nothing is queued. A window that takes this for queues stays small: a burst
+    // then needs many seconds, and steady traffic waits in the inbox.
+    #[test]
+    fn commits_that_vary_do_not_keep_the_window_small() {
+        let mut cluster = Cluster { jitter_ms: 25, ..Cluster::new(12 << 20, 200, 1) };
+        cluster.run(2);
+        let (reached, _) = cluster.run(2);
+        assert!(reached[0] > cluster.rate / 10 * 9, "{reached:?}");
     }
 
     // A window that follows the highest rate fills queues whenever the rate is lower, and more so with several regions.
@@ -261,10 +279,10 @@ mod tests {
         let mut cluster = Cluster::new(8 << 20, 200, 1);
         cluster.run(10);
         let window = &mut cluster.windows[0];
-        assert!(window.bytes_max() > QUEUED_BYTES);
+        assert!(window.bytes_max() > BYTES_FIRST);
         for (.., proposed) in cluster.waiting.drain(..) {
             window.failed(proposed);
         }
-        assert_eq!((window.bytes_max(), window.outstanding), (QUEUED_BYTES, 0));
+        assert_eq!((window.bytes_max(), window.outstanding), (BYTES_FIRST, 0));
     }
 }
