@@ -390,10 +390,13 @@ impl ExplainPath<'_> {
     fn missing(&self, others: &[Other]) -> Option<String> {
         let own = (self.listing.missing() > 0).then(|| (self.listing.missing(), self.channel));
         let others = others.iter().filter(|other| other.missing > 0);
+        let since = others.clone().filter_map(|Other { key, sku, .. }| {
+            self.data.listing(key.channel(), &key.name(sku))?.unexplained.missing_since()
+        });
+        let since = since.chain(self.listing.unexplained.missing_since()).min().map(rfc3339);
         let others = others.map(|other| (other.missing, other.key.channel()));
         let found = own.into_iter().chain(others).map(|(units, at)| format!("{units} at {at}"));
         let found: Vec<String> = found.collect();
-        let since = self.listing.unexplained.missing_since().map(rfc3339);
         let since = since.map(|since| format!(" since {since}")).unwrap_or_default();
         (!found.is_empty()).then(|| {
             format!(
@@ -415,9 +418,9 @@ impl ExplainPath<'_> {
         }
     }
 
-    /// The reason why the channel shows less than its target.
+    /// The reason why the channel shows less than its target, and since when.
     fn not_raised(&self, others: &[Other]) -> Option<String> {
-        let Self { data, channel, listing, allocation, .. } = self;
+        let Self { listing, allocation, .. } = self;
         let shown = listing.shown.unwrap_or(0).max(0);
         if listing.uncounted {
             return Some(format!(
@@ -428,6 +431,19 @@ impl ExplainPath<'_> {
         if allocation.wanted <= shown {
             return self.missing(others).filter(|_| allocation.available_to_sell > shown);
         }
+        let why = self.not_pushed(others)?;
+        let waits = listing.in_flight.map(|push| push.stale).or(listing.stale);
+        let failed_at = listing.fault.as_ref().map(|_| listing.failed_at);
+        Some(match failed_at.or(waits.map(|stale| stale.since)) {
+            Some(since) => format!("{why} (since {})", rfc3339(since)),
+            None => why,
+        })
+    }
+
+    /// The reason why a raise is not on the channel yet.
+    fn not_pushed(&self, others: &[Other]) -> Option<String> {
+        let Self { data, channel, listing, allocation, .. } = self;
+        let shown = listing.shown.unwrap_or(0).max(0);
         let known = data.channels.get(*channel)?;
         if let Some(fault) = &listing.fault {
             return Some(format!(

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use hyper::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::nodes::Nodes;
@@ -70,9 +70,7 @@ async fn tell_why_not(nodes: &Nodes, shops: &DemoShops, story: &mut Story, sku: 
     let (seconds, count, all) = (PATIENCE.as_secs(), offering.len(), offered.len());
     story.tell(&format!("{sku} has one unit. After {seconds} s {count} of {all} shops offer it."));
     for (shop, _) in offered.iter().filter(|(shop, _)| !offering.contains(shop)) {
-        let path = format!("/v1/explain/{shop}/{sku}");
-        let explained = nodes.api(0).call(Method::GET, &path, None).await.unwrap_or_default();
-        if let Some(why) = explained.get("not_raised").and_then(Value::as_str) {
+        if let Some(why) = nodes.why_not_raised(shop, sku).await {
             story.tell(&format!("{shop} does not: {why}."));
         }
     }

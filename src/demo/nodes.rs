@@ -208,6 +208,13 @@ impl Nodes {
         self.api(n).call(Method::GET, "/cluster/status", None).await.ok()
     }
 
+    /// The nodes' reason why a shop shows less of a SKU than it should.
+    pub(super) async fn why_not_raised(&self, shop: &str, sku: &str) -> Option<String> {
+        let path = format!("/v1/explain/{shop}/{sku}");
+        let explained = self.api(0).call(Method::GET, &path, None).await.ok()?;
+        explained.get("not_raised")?.as_str().map(String::from)
+    }
+
     /// The current leader.
     pub(super) async fn leader(&self) -> Option<usize> {
         for n in 0..self.count() {

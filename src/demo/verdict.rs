@@ -53,10 +53,13 @@ pub(super) async fn find(
         oversold: shops.warehouse.oversold_units(),
         fill: offers.fill(),
         kinds: offers.by_kind(&wrong),
-        wrong: wrong.iter().map(ToString::to_string).collect(),
         books: books::compare(&api, shops).await?,
         ..Findings::default()
     };
+    for offer in &wrong {
+        let why = nodes.why_not_raised(&offer.channel, &offer.item.sku).await;
+        findings.wrong.push(why.map_or_else(|| offer.to_string(), |why| format!("{offer}: {why}")));
+    }
     for tally in shops.tallies() {
         findings.pushed.push(format!("{} {}", tally.name, tally.pushed));
         findings.sent += tally.sent;

@@ -2,14 +2,24 @@
 
 use std::sync::atomic::AtomicI64;
 
+use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
-use state::State;
+use state::channel::Channel;
+use state::limits::SECOND_MS;
 use state::notices::shortfalls;
+use state::{Millis, State};
 
 use super::topics::TopicMetrics;
 use super::{OfChannel, of};
+
+/// A channel and the reason why its listings wait, as labels.
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct OfWait {
+    channel: String,
+    reason: &'static str,
+}
 
 /// Gauges of the ledger for operators. Counted when somebody asks.
 #[derive(Default)]
@@ -38,6 +48,8 @@ pub struct LedgerMetrics {
     missing: Family<OfChannel, Gauge>,
     /// Calls made today to each channel with a daily limit.
     spent: Family<OfChannel, Gauge>,
+    /// When the oldest wait of each reason began, in seconds since 1970. There is no gauge where nothing waits.
+    waits: Family<OfWait, Gauge>,
     topics: TopicMetrics,
 }
 
@@ -55,7 +67,12 @@ impl LedgerMetrics {
         self.keys_evicted.set(i64::try_from(state.data().answers.evicted()).unwrap_or(i64::MAX));
         self.topics.count(state);
         let now = state.data().now;
+        self.waits.clear();
         for (name, channel) in &state.data().channels {
+            for (reason, since) in waits(state, name, channel) {
+                let seconds = i64::try_from(since / SECOND_MS).unwrap_or(i64::MAX);
+                self.waits.get_or_create(&OfWait { channel: name.clone(), reason }).set(seconds);
+            }
             let set = |family: &Family<OfChannel, Gauge>, n: usize| {
                 family.get_or_create(&of(name)).set(length(n));
             };
@@ -73,6 +90,8 @@ impl LedgerMetrics {
 
     pub(super) fn register(&self, to: &mut Registry) {
         self.topics.register(to);
+        let help = "Since when listings of a channel wait to show their target, by reason";
+        to.register("listings_waiting_timestamp_seconds", help, self.waits.clone());
         for (name, help, gauge) in [
             ("skus_short", "SKUs of which more was sold than is there", &self.skus_short),
             ("units_short", "Units that were sold and are not there", &self.units_short),
@@ -106,4 +125,31 @@ impl LedgerMetrics {
             to.register(name, help, family.clone());
         }
     }
+}
+
+/// The reasons why listings of a channel do not show their targets, each with the time at which it began.
+fn waits(
+    state: &State,
+    name: &str,
+    channel: &Channel,
+) -> impl Iterator<Item = (&'static str, Millis)> {
+    let (now, per_day) = (state.data().now, channel.definition.per_day);
+    let listing = |(_, sku): (Millis, &str)| state.data().listing(name, sku);
+    let due = state.due().of(name).next().and_then(listing).and_then(|listing| listing.stale);
+    let not_pushed = if channel.is_paused(now) {
+        "paused"
+    } else if per_day > 0 && channel.spent(now) >= per_day {
+        "calls_used_up"
+    } else if channel.owner.is_none() {
+        "no_owner"
+    } else {
+        "due"
+    };
+    let refused = state.failures().of(name).next().and_then(listing);
+    let waits = [
+        (not_pushed, due.map(|stale| stale.since)),
+        ("refused", refused.map(|listing| listing.failed_at)),
+        ("units_missing", state.missing_since(name)),
+    ];
+    waits.into_iter().filter_map(|(reason, since)| Some((reason, since?)))
 }

@@ -170,6 +170,14 @@ impl State {
         times.filter(|time| asked < *time).min()
     }
 
+    /// Since when units are missing on a channel, by the listings whose wait ends first.
+    #[must_use]
+    pub fn missing_since(&self, channel: &str) -> Option<Millis> {
+        let listings = self.dues.wakes.of(channel).take(limits::LOOKED_AT_ONCE_MAX);
+        let listings = listings.filter_map(|(_, name)| self.data.listing(channel, name));
+        listings.filter_map(|listing| listing.unexplained.missing_since()).min()
+    }
+
     /// Listings by the time of their next check ([`Listing::wakes_at`]).
     pub(crate) const fn wakes(&self) -> &DueListings {
         &self.dues.wakes

@@ -1,6 +1,5 @@
 //! Promise: the peculiarities of each kind of channel end in the right quantity, or in a message that names the cure.
 
-use std::convert::identity;
 use std::time::Duration;
 
 use marketplace::ShopKind;
@@ -50,7 +49,7 @@ async fn an_unpaid_purchase_on_ebay_is_sold_nowhere_else() {
 async fn a_bundle_of_woocommerce_takes_its_parts_once() {
     let mut options = shop(ShopKind::WooCommerce, &["MUG", "TEA", "SET"]);
     options.bundles = [(3, vec![(1, 2), (2, 1)])].into();
-    let seller = Seller::start(vec![options], identity).await;
+    let seller = Seller::start(vec![options], |_| ()).await;
     seller.list(&seller.listings()[..2]).await;
     seller.book("receipt", &["MUG", "TEA"], 10).await;
     let kit =
@@ -87,7 +86,7 @@ async fn a_fraction_in_woocommerce_takes_a_whole_unit() {
 async fn variations_of_woocommerce_sell_the_stock_of_their_parent() {
     let mut options = shop(ShopKind::WooCommerce, &["CAP", "CAP-RED", "CAP-BLUE"]);
     (options.parents, options.unmanaged) = ([(2, 1), (3, 1)].into(), [2, 3].into());
-    let seller = Seller::start(vec![options], identity).await;
+    let seller = Seller::start(vec![options], |_| ()).await;
     seller
         .list(&[json!({ "sku": "CAP", "channel": "woocommerce", "id": "1", "also": "2 3" })])
         .await;
@@ -139,7 +138,8 @@ async fn a_shopify_app_renews_its_token_and_names_a_missing_scope() {
     options.missing_scopes = ["read_products".into()].into();
     let token = format!("token = {:?}", options.api_secret);
     let app = format!("client_id = {:?}, client_secret = {:?}", options.api_id, options.secret);
-    let seller = Seller::start(vec![options], |config| config.replace(&token, &app)).await;
+    let seller =
+        Seller::start(vec![options], |node| node.more = node.more.replace(&token, &app)).await;
     assert!(seller.node().config().contains("client_secret"));
     seller.list(&seller.listings()).await;
     seller.book("receipt", &["MUG"], 10).await;

@@ -6,8 +6,10 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::Instant;
 
+use marketplace::ShopKind;
 use serde_json::{Value, json};
 
+use crate::seller::{Seller, shop, shows};
 use crate::support::{Cluster, Node, TOKEN, orders, unique, until, until_true};
 use crate::{mugs, support};
 
@@ -119,6 +121,36 @@ async fn one_id_leads_from_the_webhook_to_the_push() {
         .await;
     }
     store.shutdown().await;
+}
+
+// A shop that stays sold out beside a full shelf loses sales, and an operator must learn why without guessing.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_offer_below_its_target_has_a_reason_and_a_time() {
+    let seller = Seller::open(vec![shop(ShopKind::WooCommerce, &["MUG"])], "").await;
+    let (node, store) = (seller.node(), &seller.shops[0]);
+    let waits = async |reason: &str, words: &str| {
+        let gauge = format!(
+            "stockraft_listings_waiting_timestamp_seconds{{channel=\"woocommerce\",reason=\"{reason}\"}} "
+        );
+        let seconds: i64 = until(reason, async || {
+            metrics(node).await.lines().find_map(|line| line.strip_prefix(&gauge)?.parse().ok())
+        })
+        .await;
+        let since = jiff::Timestamp::from_second(seconds).unwrap().strftime("since %FT%T");
+        let why = node.get("/v1/explain/woocommerce/MUG").await["not_raised"].to_string();
+        assert!(why.contains(words) && why.contains(&since.to_string()), "{since}: {why}");
+    };
+    seller.book("receipt", &["MUG"], 10).await;
+    shows(store, &[("MUG", 10)]).await;
+    until_true("nothing waits", async || !metrics(node).await.contains("reason=\"due\"")).await;
+    seller.post("/v1/channels/woocommerce/pause", &json!({ "why": "stock take" })).await;
+    seller.book("receipt", &["MUG"], 5).await;
+    waits("paused", "stock take").await;
+    store.set_available("MUG", 7).unwrap();
+    seller.post("/v1/channels/woocommerce/resume", &json!({})).await;
+    shows(store, &[("MUG", 12)]).await;
+    waits("units_missing", "3 at woocommerce").await;
+    assert!(!metrics(node).await.contains("reason=\"paused\""));
 }
 
 /// Names of metrics in a text, without what Prometheus adds to histograms.

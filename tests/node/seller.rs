@@ -32,15 +32,19 @@ pub(crate) struct Seller {
 }
 
 impl Seller {
-    /// Starts the shops and the node. `adapt` may change the channels in the node's config.
-    pub(crate) async fn start(options: Vec<ShopOptions>, adapt: impl Fn(String) -> String) -> Self {
+    /// Starts the shops and the node. `adapt` may change the node, whose `more` has the channels.
+    pub(crate) async fn start(options: Vec<ShopOptions>, adapt: impl Fn(&mut Node)) -> Self {
         let (mut shops, mut config) = (Vec::new(), String::new());
         for options in options {
             let shop = SimulatedShop::start(options).await.unwrap();
             config.extend(["\n[[channel]]\n", &shop_config(&shop, WEBHOOKS)]);
             shops.push(shop);
         }
-        let cluster = Cluster::start(1, |node| node.more = adapt(config.clone())).await;
+        let cluster = Cluster::start(1, |node| {
+            node.more.clone_from(&config);
+            adapt(node);
+        })
+        .await;
         let webhooks = format!("http://{}/webhooks/", cluster.nodes[0].public().0);
         for shop in &shops {
             shop.set_targets(&[shop_target(shop, &webhooks)]).unwrap();
@@ -52,8 +56,8 @@ impl Seller {
     /// Starts shops of which the node lists each item, with a rate that delays no push.
     pub(crate) async fn open(options: Vec<ShopOptions>, policy: &str) -> Self {
         let fast = "[[channel]]\nrate = { per_second = 100, burst = 100 }";
-        let seller =
-            Self::start(options, |config| config.replace("[[channel]]", fast) + policy).await;
+        let adapt = |node: &mut Node| node.more = node.more.replace("[[channel]]", fast) + policy;
+        let seller = Self::start(options, adapt).await;
         seller.list(&seller.listings()).await;
         seller
     }

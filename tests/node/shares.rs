@@ -3,6 +3,7 @@
 use marketplace::ShopKind::{self, Amazon, Ebay, Generic, Shopify, Walmart, WooCommerce};
 
 use crate::seller::{Seller, shop, shows};
+use crate::support::clock::faketime;
 use crate::support::until_true;
 
 const KINDS: [ShopKind; 6] = [Shopify, WooCommerce, Amazon, Ebay, Walmart, Generic];
@@ -51,4 +52,39 @@ async fn weights_and_buffers_give_the_same_shares_on_every_kind() {
             shows(&seller.shops[n], &[(sku, units)]).await;
         }
     }
+}
+
+// With fixed shares, the shop that sells most is sold out first, while the units of the other lie still.
+#[tokio::test]
+async fn shares_by_velocity_follow_a_change_in_sales() {
+    let Some(faketime) = faketime() else { return };
+    let shops = [WooCommerce, Generic].map(|kind| shop(kind, &["MUG"]));
+    let seller = Seller::start(shops.into(), |node| {
+        node.with_clock(&faketime);
+        node.more.push_str(
+            "[allocation]\nmeasure_every = \"200ms\"\nrebalance_every = \"200ms\"\n\
+             [[policy]]\nsku = \"*\"\nmode = \"split\"\nweights = \"velocity\"\nhalf_life = \"10s\"\nfloor = \"20%\"\n",
+        );
+    })
+    .await;
+    seller.list(&seller.listings()).await;
+    seller.book("receipt", &["MUG"], 120).await;
+    let show = async |shares: [i64; 2]| {
+        for (shop, units) in seller.shops.iter().zip(shares) {
+            shows(shop, &[("MUG", units)]).await;
+        }
+    };
+    show([60, 60]).await;
+    // A velocity is measured over a minute at least.
+    seller.node().set_clock(70);
+    seller.shops[0].sell_one("MUG", 10).unwrap();
+    show([88, 22]).await;
+    seller.node().set_clock(200);
+    until_true("the first sale has lost its weight", async || {
+        let stock = seller.node().get("/v1/stock/MUG").await;
+        stock["channels"]["woocommerce"]["velocity_per_hour"].as_f64().unwrap() < 1.0
+    })
+    .await;
+    seller.shops[1].sell_one("MUG", 10).unwrap();
+    show([20, 80]).await;
 }
