@@ -39,6 +39,21 @@ fn raw(dir: &tempfile::TempDir) -> sled::Db {
     }
 }
 
+// sled writes its settings in two steps. After a kill between them, the node would never start again.
+#[test]
+fn a_database_whose_creation_was_cut_short_opens() {
+    let whole = tempfile::tempdir().unwrap();
+    drop(open(&whole));
+    let settings = std::fs::read(whole.path().join("data/conf")).unwrap();
+    for length in [0, settings.len() / 2, settings.len() - 4] {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::create_dir(dir.path().join("data")).unwrap();
+        std::fs::write(dir.path().join("data/conf"), &settings[..length]).unwrap();
+        put(&open(&dir), KEY, b"value");
+        assert_eq!(std::fs::read(dir.path().join("data/conf")).unwrap(), settings);
+    }
+}
+
 // A value at the edge of a chunk could lose its last byte, or gain an empty chunk.
 #[test]
 fn values_of_every_length_come_back_also_after_reopening() {

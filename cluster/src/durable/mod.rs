@@ -194,6 +194,7 @@ impl Db {
                 return Err(DbError::io("cannot lock", dir, source));
             }
         }
+        remove_unfinished_settings(dir).map_err(failed("cannot write to"))?;
         let tree = open_tree(dir, records)?;
         let file = File::open(dir.join("db")).map_err(failed("cannot open"))?;
         file.sync_all().map_err(failed("cannot sync"))?;
@@ -456,6 +457,16 @@ fn open_tree(dir: &Path, records: RecordSize) -> Result<sled::Db, DbError> {
         }
     }
     Err(DbError::Locked(dir.to_owned()))
+}
+
+/// Removes sled's settings if it has not created its data file. It writes them first, in two steps, and refuses to open after
+/// a kill between these.
+fn remove_unfinished_settings(dir: &Path) -> io::Result<()> {
+    let settings = dir.join("conf");
+    if settings.try_exists()? && !dir.join("db").try_exists()? {
+        fs::remove_file(settings)?;
+    }
+    Ok(())
 }
 
 /// Creates a directory and its missing parents, and makes their names durable. Otherwise a power loss could remove a
