@@ -81,6 +81,20 @@ fn a_sale_need_not_show_an_earlier_cancellation_before_that_is_due() {
     assert_eq!(late(2 * MINUTE), 2);
 }
 
+// A hub that hears of a sale only after a receipt takes it off one share, so that the shares are not exact.
+#[test]
+fn shares_are_exact_after_a_receipt_unless_a_webhook_was_lost() {
+    let wrong = |is_told| {
+        let split = SharingPolicy::Split { low_share_ppm: LOW };
+        let mut run = Run::new(split, 10, &[("a", 1, 5), ("b", 1, 5)]);
+        run.take(0, &StockEvent::Sold { channel: "a".into(), units: 2, is_told });
+        run.take(MINUTE, &StockEvent::Received { units: 10 });
+        run.is_set(2 * MINUTE, "a", 8).is_set(2 * MINUTE, "b", 10);
+        run.judge.wrong(20 * MINUTE).len()
+    };
+    assert_eq!([true, false].map(wrong), [2, 0]);
+}
+
 // If the judge reported faults where there are none, people would stop using it.
 #[test]
 fn a_sale_that_is_pushed_in_time_is_no_fault() {

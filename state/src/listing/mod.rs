@@ -112,7 +112,8 @@ pub struct InFlight {
 /// A push whose outcome is unknown, or a feed that a sale did not wait for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unanswered {
-    /// The lowest quantity that the listing may show until `until`, sales aside: the lower of the old and the new one.
+    /// The lowest quantity that the listing may show until `until`, sales aside: the old one, or the new one less the open
+    /// restocks, whichever is lower.
     pub least: i64,
     /// The highest quantity that the listing may show, or may have sold, until `until`: the higher of the old and the
     /// new one.
