@@ -47,7 +47,7 @@ fix: ## formats, and applies what clippy can mend
 	$(CARGO) fmt --all
 	$(CARGO) fmt $(FUZZ)
 
-bench: ## the figures of docs/benchmarks.md, from this machine; next to redis-server where there is one
+bench: ## the figures of docs/develop/benchmarks.md, from this machine; next to redis-server where there is one
 	$(CARGO) bench --locked --bench road
 	$(CARGO) bench --locked --bench queue
 	$(CARGO) bench --locked --bench window

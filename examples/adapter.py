@@ -2,7 +2,7 @@
 """An adapter: the page through which stockraft reads and sets the quantities of any shop, and asks for its orders.
 
 It is also a small shop of its own, which keeps products and orders in SQLite. To connect your shop, write
-`set_quantity`, `get_quantity` and `list_changes` anew, and send its orders as `tell_orders` does. docs/generic.md has
+`set_quantity`, `get_quantity` and `list_changes` anew, and send its orders as `tell_orders` does. docs/channels/generic.md has
 the protocol.
 
     export ADAPTER_SECRET=whsec_...                  # `secrets` of the channel in the node's config

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/monitoring.md says what to do about each.
+# Alert rules for Prometheus. docs/operate/monitoring.md says what to do about each.
 groups:
   - name: stockraft
     rules:

@@ -1,4 +1,4 @@
-//! Promise: the commands in the README, and the workers for curl, Python and Node in `docs/queue.md`, do what the
+//! Promise: the commands in the README, and the workers for curl, Python and Node in `docs/use/queue.md`, do what the
 //! text says.
 
 use std::path::Path;
@@ -59,7 +59,7 @@ async fn the_workers_of_the_manual_work() {
         ("python", "python3", &["-c"], "print a label for 1002\ndone\n"),
         ("js", "node", &["--input-type=module", "-e"], "print a label for 1003\ndone\n"),
     ] {
-        let program = program(include_str!("../../docs/queue.md"), "Write a worker", language);
+        let program = program(include_str!("../../docs/use/queue.md"), "Write a worker", language);
         assert!(program.lines().count() < 15, "{language} is too long for an example");
         let mut command = Command::new(interpreter);
         command.args(flags).arg(program).current_dir(dir.path());

@@ -121,7 +121,8 @@ fn has_section(page: &Path, section: &str) -> bool {
 #[test]
 fn links_between_pages_lead_somewhere() {
     let root = Path::new(ROOT);
-    let folders = [root.to_path_buf(), root.join("docs")];
+    let folders = fs::read_dir(root.join("docs")).unwrap().map(|entry| entry.unwrap().path());
+    let folders: Vec<_> = folders.chain([root.to_path_buf()]).collect();
     let files = folders.iter().flat_map(|folder| fs::read_dir(folder).unwrap());
     let pages = files.map(|file| file.unwrap().path());
     let pages = pages.filter(|path| path.extension().is_some_and(|extension| extension == "md"));

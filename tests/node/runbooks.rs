@@ -1,4 +1,4 @@
-//! Promise: each command in `docs/runbooks.md` works, and each alert has a section there.
+//! Promise: each command in `docs/operate/runbooks.md` works, and each alert has a section there.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use tokio::process::Command;
 use crate::support::{Cluster, TOKEN, until_true};
 use crate::{mugs, support};
 
-const PAGE: &str = include_str!("../../docs/runbooks.md");
+const PAGE: &str = include_str!("../../docs/operate/runbooks.md");
 
 // An operator who was woken by an alert has no time to find out that the syntax of a command has changed.
 #[tokio::test(flavor = "multi_thread")]

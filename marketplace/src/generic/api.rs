@@ -1,4 +1,4 @@
-//! The shop's adapter: `POST /stockraft`, with the same signature as its webhooks. `docs/generic.md` has the protocol.
+//! The shop's adapter: `POST /stockraft`, with the same signature as its webhooks. `docs/channels/generic.md` has the protocol.
 
 use hyper::Method;
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Any other shop, by an adapter: a page at one URL, which the shop's owner writes. `docs/generic.md` has the protocol.
+//! Any other shop, by an adapter: a page at one URL, which the shop's owner writes. `docs/channels/generic.md` has the protocol.
 //!
 //! | request | what it does |
 //! | --- | --- |

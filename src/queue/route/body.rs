@@ -1,4 +1,4 @@
-//! The bodies of messages that deliveries publish: JSON, described in `docs/messages.md`.
+//! The bodies of messages that deliveries publish: JSON, described in `docs/use/messages.md`.
 
 use serde_json::{Map, Value, json};
 use state::command::{Delivery, Fact};

@@ -1,4 +1,4 @@
-//! Decides what messages a delivery publishes: their topics, keys and bodies. `docs/messages.md` is the manual.
+//! Decides what messages a delivery publishes: their topics, keys and bodies. `docs/use/messages.md` is the manual.
 //!
 //! Pure but for one lookup in this node's replica: whether an order is known already, so that it is created once,
 //! however often its channel reports it. The replica may be behind. Then the dedup id makes one message of two.

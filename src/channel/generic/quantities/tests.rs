@@ -11,7 +11,7 @@ use crate::channel::api::fake::{Fake, FakeRequest, reply_with};
 use crate::channel::api::{ApiError, ChannelApi};
 use crate::channel::generic::AdapterOrders;
 
-const MANUAL: &str = include_str!("../../../../docs/generic.md");
+const MANUAL: &str = include_str!("../../../../docs/channels/generic.md");
 
 fn adapter(fake: &Fake) -> Adapter {
     Adapter { api: ChannelApi::new(&fake.url).unwrap(), path: "", keys: vec![b"a key".to_vec()] }
