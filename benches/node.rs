@@ -20,17 +20,17 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use base::clock;
+use client::ApiClient;
+use client::ClientError::Refused;
 use cluster::codec;
+use config::Config;
 use goods::{Goods, LOCATIONS, SHOP, listing, sku};
 use hyper::Method;
 use marketplace::load::{self, LoadPlan, LoadReport};
 use marketplace::{ShopItem, ShopKind, ShopOptions};
 use serde_json::Value;
-use stockraft::client::ApiClient;
-use stockraft::client::ClientError::Refused;
-use stockraft::clock;
-use stockraft::config::Config;
-use stockraft::node::Node;
+use stockraft::server::Node;
 use tokio::sync::watch;
 use tokio::time::sleep;
 

@@ -28,6 +28,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use channels::signature::{Scheme, SignatureVerdict, verify};
 use channels::{Parsed, Verified};
+use config::Config;
 use hmac::{Hmac, KeyInit, Mac};
 use http_body_util::{BodyExt, Collected, Full};
 use hyper::body::Incoming;
@@ -36,13 +37,11 @@ use hyper::{HeaderMap, Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use marketplace::load::{self, LoadPlan, LoadReport};
 use marketplace::{ShopItem, ShopKind, ShopOptions};
+use node::inbox::delivery::deliver;
+use node::queue::route::Router;
 use nodes::{Fallible, Nodes, TOKEN};
 use serde_json::json;
 use sha2::Sha256;
-use stockraft::channel;
-use stockraft::config::Config;
-use stockraft::inbox::delivery::deliver;
-use stockraft::queue::route::Router;
 
 const SECRET: &str = "hush_bench_0123456789abcdef";
 const DELIVERIES: usize = 60_000;
@@ -313,7 +312,7 @@ fn every_channel() -> Fallible<()> {
         };
         let mut headers = HeaderMap::new();
         headers.insert(hyper::header::HeaderName::from_static(name), topic.parse()?);
-        let code = format!("sha256={}", channel::hex(&mac()?));
+        let code = format!("sha256={}", connectors::hex(&mac()?));
         headers.insert("x-hub-signature-256", code.parse()?);
         let ns = |work: &dyn Fn()| {
             let began = Instant::now();

@@ -8,8 +8,8 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use client::ApiClient;
 use hyper::Method;
-use stockraft::client::ApiClient;
 
 /// A token with all scopes.
 pub(crate) const TOKEN: &str = "bench-token-0123456789abcdef";

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use marketplace::connect::{shop_config, shop_listing, shop_target};
 use marketplace::season::sku_name;
 use marketplace::{AnswerRate, ShopItem, ShopKind, ShopOptions, SimulatedShop};
 use serde_json::{Map, Value, json};
-use stockraft::simulated::{shop_config, shop_listing, shop_target};
 
 use super::Fallible;
 

@@ -1,14 +1,14 @@
 //! Clients of channels' APIs. Whatever an API answers, a client must finish, report a result for each row, trust only
 //! successful answers, and send its credentials to no other address.
 
-use http::{HeaderMap, StatusCode};
-use node::channel::source::ChannelSource;
-use node::channel::{
+use base::http::{Answer, BASE, answer as set_answers};
+use config::ChannelConfig;
+use connectors::source::ChannelSource;
+use connectors::{
     OfferAddress, OrderSource as _, PushError, PushTarget, QuantityApi as _, QuantityRow,
     RowOutcome, TimedAnswer,
 };
-use node::config::ChannelConfig;
-use node::http::{Answer, BASE, answer as set_answers};
+use http::{HeaderMap, StatusCode};
 use serde_json::Value;
 use tokio::runtime::Builder;
 

@@ -3,9 +3,9 @@
 
 use std::path::Path;
 
-use node::channel::PushTarget;
-use node::channel::source::ChannelSource;
-use node::config::Config;
+use config::Config;
+use connectors::PushTarget;
+use connectors::source::ChannelSource;
 use state::command::Command;
 use state::reply::Reply;
 use state::{Stamp, State};

@@ -6,7 +6,7 @@ use state::{Data, State};
 
 use product::history;
 
-#[path = "../../src/replica"]
+#[path = "../../node/src/replica"]
 #[allow(
     dead_code,
     unreachable_pub,
@@ -17,7 +17,7 @@ mod product {
     pub(super) mod history;
 }
 
-#[path = "../../src/inbox/record.rs"]
+#[path = "../../node/src/inbox/record.rs"]
 #[allow(dead_code, reason = "the file itself, without the node around it")]
 mod record;
 

@@ -8,8 +8,8 @@ use indicatif::ProgressBar;
 use serde_json::{Value, json};
 
 use super::{CommandError, NodeAddress, Output};
-use crate::client::{ApiClient, ClientError};
-use crate::console::say;
+use base::terminal::say;
+use client::{ApiClient, ClientError};
 
 /// A client for the node of a command.
 pub(super) fn client(target: &NodeAddress) -> Result<ApiClient, CommandError> {

@@ -11,7 +11,7 @@ use rcgen::{
 };
 
 use super::CommandError;
-use crate::console::say;
+use base::terminal::say;
 
 #[derive(Subcommand)]
 pub(super) enum CertCommand {

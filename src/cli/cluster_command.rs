@@ -12,10 +12,10 @@ use serde_json::{Value, json};
 
 use super::ask::{ask, ask_patiently, cell, client, show};
 use super::{CommandError, NodeAddress, export};
-use crate::backup::{self, Opener};
-use crate::client::ApiClient;
-use crate::config::{self, BackupKey};
-use crate::console::say;
+use base::terminal::say;
+use client::ApiClient;
+use config::BackupKey;
+use node::backup::{self, Opener};
 
 /// How long a node may take to start a backup.
 const BACKUP_MAX: Duration = Duration::from_secs(10 * 60);

@@ -10,7 +10,7 @@ use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 
 use super::ask::{client, progress, show};
 use super::{CommandError, NodeAddress};
-use crate::client::Download;
+use client::Download;
 
 #[derive(Args)]
 pub(super) struct Export {

@@ -13,8 +13,8 @@ use tracing_subscriber::fmt::format::{Format, Writer};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
-use crate::clock;
-use crate::config::{self, LOG_FILTER, LogConfig, LogFormat};
+use base::clock;
+use config::{LOG_FILTER, LogConfig, LogFormat};
 
 /// True if lines are JSON.
 static IS_JSON: AtomicBool = AtomicBool::new(false);
@@ -48,7 +48,23 @@ pub(super) fn follow(log: &LogConfig) {
 
 fn filter(otherwise: &str) -> Option<EnvFilter> {
     let text = config::log_filter().unwrap_or_else(|| otherwise.into());
-    EnvFilter::try_new(text).ok()
+    EnvFilter::try_new(by_crate(&text)).ok()
+}
+
+/// Adds today's names to a filter that names modules as release 0.2 did, when all were in the crate `stockraft`.
+fn by_crate(filter: &str) -> String {
+    let moved = filter.split(',').filter_map(|directive| {
+        let module = directive.trim().strip_prefix("stockraft::")?;
+        let own_crate = [("channel", "connectors"), ("api", "api"), ("config", "config")];
+        let in_own_crate = own_crate.into_iter().find_map(|(former, name)| {
+            Some(format!("stockraft_{name}{}", module.strip_prefix(former)?))
+        });
+        Some(in_own_crate.unwrap_or_else(|| match module.strip_prefix("node") {
+            Some(rest) => format!("stockraft::server{rest}"),
+            None => format!("stockraft_node::{module}"),
+        }))
+    });
+    moved.fold(filter.to_owned(), |all, directive| format!("{all},{directive}"))
 }
 
 fn is_json(otherwise: LogFormat) -> bool {
@@ -117,5 +133,24 @@ impl Visit for LogFields {
 
     fn record_f64(&mut self, field: &Field, value: f64) {
         self.add(field, value);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // An operator's filter would silently stop to match when a module moves to another crate.
+    #[test]
+    fn a_filter_of_release_0_2_names_the_same_modules() {
+        assert_eq!(by_crate("warn,stockraft=debug"), "warn,stockraft=debug");
+        for (former, today) in [
+            ("stockraft::push=debug", "stockraft_node::push=debug"),
+            ("stockraft::channel::odoo=trace", "stockraft_connectors::odoo=trace"),
+            ("stockraft::api=off", "stockraft_api=off"),
+            ("stockraft::node::parts", "stockraft::server::parts"),
+        ] {
+            assert_eq!(by_crate(&format!("warn,{former}")), format!("warn,{former},{today}"));
+        }
     }
 }

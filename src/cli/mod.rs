@@ -1,6 +1,6 @@
 //! The command line. Exit codes: 0 success, 1 the operation failed, 2 wrong usage or config.
 //!
-//! Each command has a file of its name; `demo` and `sim` are in `src/demo` and `src/sim`. `ask` sends requests to a
+//! Each command has a file of its name; `demo` and `sim` are in `lab/`. `ask` sends requests to a
 //! node and prints the answers. `rows` reads the files that `stock import` and `channel map` take.
 
 mod ask;
@@ -24,9 +24,8 @@ use std::process::ExitCode;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
-use crate::config::{self, Config};
-use crate::console::{say, say_error};
-use crate::{demo, sim};
+use base::terminal::{say, say_error};
+use config::Config;
 
 /// Inventory sync for sellers on several channels, in several regions: one binary a region and nothing else.
 #[derive(Parser)]
@@ -228,7 +227,7 @@ fn plant_bug() {
     match config::planted_bug().as_deref() {
         None => {}
         Some("skip-fdatasync") => cluster::durable::plant_skip_fdatasync(),
-        Some(other) if crate::planted::plant(other) => {}
+        Some(other) if node::planted::plant(other) => {}
         Some(other) => say_error(&format!("there is no planted bug {other:?}")),
     }
 }

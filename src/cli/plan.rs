@@ -20,8 +20,8 @@ use serde_json::{Value, json};
 
 use super::ask::{ask, ask_all, encode, show};
 use super::{CommandError, NodeAddress};
-use crate::config::{Fraction, in_percent};
-use crate::leader::poisson::{self, float};
+use config::{Fraction, in_percent};
+use node::leader::poisson::{self, float};
 
 const HOURS_A_YEAR: f64 = 8_760.0;
 

@@ -8,10 +8,10 @@ use cluster::{InitError, Role};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::{CommandError, logging};
-use crate::channel::hex;
-use crate::config::Config;
-use crate::console::{say, terminated};
-use crate::node::{Node, NodeParts};
+use crate::server::{Node, NodeParts};
+use base::terminal::{say, terminated};
+use config::Config;
+use connectors::hex;
 
 /// The directory of a node that was started without a config. It also holds its config.
 const NEWCOMER_DIR: &str = "stockraft-data";

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::ask::{ask, ask_all, cell, encode, show, table};
 use super::{CommandError, NodeAddress, export, import};
-use crate::console::say_error;
+use base::terminal::say_error;
 
 #[derive(Subcommand)]
 pub(super) enum StockCommand {
@@ -304,7 +304,7 @@ async fn book(kind: &str, change: StockChangeArgs, more: Value) -> Result<(), Co
     warn_of_unknown_location(&change).await;
     let random = || {
         let mut bytes = [0; 16];
-        getrandom::fill(&mut bytes).map(|()| crate::channel::hex(&bytes))
+        getrandom::fill(&mut bytes).map(|()| connectors::hex(&bytes))
     };
     let id = match change.id {
         Some(id) => id,

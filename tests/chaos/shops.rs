@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::ops::Deref;
 
+use marketplace::connect::{shop_config, shop_listing, shop_target};
 use marketplace::sqs::{self, SimulatedQueue};
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehouse};
 use serde_json::{Value, json};
-use stockraft::simulated::{shop_config, shop_listing, shop_target};
 
 use crate::support::wan::Wan;
 

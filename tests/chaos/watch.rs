@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use base::clock;
 use bytes::Bytes;
 use serde_json::Value;
-use stockraft::clock;
 use tokio::task::JoinHandle;
 
 use crate::support::TOKEN;

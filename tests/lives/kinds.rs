@@ -1,11 +1,11 @@
 //! The webhooks and API answers of each kind of channel for an order at one moment.
 
+use base::clock::rfc3339;
 use channels::poll::{PolledRecord, RecordsPage};
 use channels::{Parsed, Verified};
 use channels::{amazon, ebay, generic, odoo, shopify, walmart, woocommerce};
 use hyper::HeaderMap;
 use serde_json::{Value, json};
-use stockraft::clock::rfc3339;
 
 use crate::database;
 use crate::life::{Done, Fate, Line, Manner, Order, Parcel, Part, Returns, SKUS, START_MS};

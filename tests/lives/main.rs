@@ -12,6 +12,8 @@ use channels::poll::PolledRecord;
 use channels::signature::{self, Scheme, SignatureVerdict, SignedRequest};
 use channels::{Parsed, Verified};
 use hyper::{HeaderMap, Method};
+use node::inbox::delivery::{WebhookAction, deliver};
+use node::queue::route::Router;
 use proptest::prelude::*;
 use proptest::test_runner::{TestCaseError, TestRunner};
 use state::channel::Definition;
@@ -19,8 +21,6 @@ use state::command::{Command, Delivery, ListingSpec, Segment};
 use state::ledger::Movement;
 use state::origin::{Lane, Origin};
 use state::{Stamp, State, invariant};
-use stockraft::inbox::delivery::{WebhookAction, deliver};
-use stockraft::queue::route::Router;
 
 use kinds::{KINDS, Kind, Webhook};
 use life::{Order, SKUS, START_MS, STEP_MS, Step, truth};

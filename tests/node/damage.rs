@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use cluster::codec;
 use cluster::durable::{Db, DbError, RecordSize, WriteBatch};
+use node::inbox::{Inbox, InboxLimits};
+use node::metrics::NodeMetrics;
+use node::replica::history::{self, History};
 use state::command::Delivery;
 use state::ledger::{Movement, MovementKind};
 use state::origin::Lane;
-use stockraft::inbox::{Inbox, InboxLimits};
-use stockraft::metrics::NodeMetrics;
-use stockraft::replica::history::{self, History};
 
 use crate::support::unlocked;
 

@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use std::sync::{Arc, Mutex};
 
 use crate::support::{Cluster, Node, orders, unique, until, until_true};
+use base::clock;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -17,7 +18,6 @@ use hyper::service::service_fn;
 use hyper::{HeaderMap, Method, Response};
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
-use stockraft::clock;
 use tokio::net::TcpListener;
 
 /// A request to an endpoint, with the status that the endpoint answered.

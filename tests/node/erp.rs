@@ -9,10 +9,10 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
+use marketplace::connect::shop_config;
 use marketplace::odoo;
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
-use stockraft::simulated::shop_config;
 use tokio::net::TcpListener;
 
 use crate::mugs::receive;

@@ -5,9 +5,9 @@ use crate::support::http::{Answer, Http};
 use crate::support::issuer::Issuer;
 use crate::support::senders::{self, EBAY_ENDPOINT, EBAY_TOKEN, SENDERS, SNS_TOPIC, Scheme, Sent};
 use crate::support::{Cluster, Node, PATIENCE};
+use base::clock;
 use marketplace::{ShopKind, ShopOptions, SimulatedShop as Channel};
 use serde_json::{Value, json};
-use stockraft::clock;
 use tokio::net::TcpListener;
 
 async fn start() -> (Cluster, Issuer) {

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use crate::support::http::Http;
 use crate::support::orders::{self, Webhook};
 use crate::support::{CHANNEL, Cluster, PATIENCE, until};
+use base::clock;
+use node::inbox::{Inbox, InboxLimits, InboxPosition};
+use node::metrics::NodeMetrics;
 use serde_json::json;
 use state::command::{Delivery, Fact};
 use state::order::LineImage;
 use state::origin::Lane;
 use state::queue::ask::Publish;
-use stockraft::clock;
-use stockraft::inbox::{Inbox, InboxLimits, InboxPosition};
-use stockraft::metrics::NodeMetrics;
 
 /// An order with this many lines, each as large as possible.
 fn large(order: u64, lines: usize) -> Webhook {

@@ -1,9 +1,9 @@
 //! Promise: a channel that sells from two places shows at each what lies there, and an order leaves the place that ships
 //! it. The simulated marketplaces judge by their own quantities and orders.
 
+use marketplace::connect::{shop_config, shop_listing, shop_target};
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
-use stockraft::simulated::{shop_config, shop_listing, shop_target};
 
 use crate::support::{Cluster, Node, TOKEN, stockraft, until_true};
 

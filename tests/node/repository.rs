@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use stockraft::config::Config;
+use config::Config;
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -13,24 +13,11 @@ const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 #[expect(clippy::unwrap_used, reason = "a test may end here")]
 fn sources() -> Vec<PathBuf> {
     let mut found = Vec::new();
-    let mut folders: Vec<PathBuf> = [
-        "src",
-        "state",
-        "former",
-        "channels",
-        "cluster",
-        "marketplace",
-        "oracle",
-        "tests",
-        "benches",
-        "fuzz",
-    ]
-    .map(|f| Path::new(ROOT).join(f))
-    .into();
+    let mut folders = vec![PathBuf::from(ROOT)];
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(folder).unwrap() {
             let path = entry.unwrap().path();
-            if path.is_dir() && !path.ends_with("target") {
+            if path.is_dir() && !path.ends_with("target") && !path.ends_with(".git") {
                 folders.push(path);
             } else if path.extension().is_some_and(|extension| extension == "rs") {
                 found.push(path);
@@ -65,6 +52,25 @@ fn sled_and_bincode_are_named_in_one_file_each() {
             .collect();
         assert_eq!(users, [home], "{needle}");
     }
+}
+
+/// A simulator in the node's crates would be built, and could be called, wherever a node is.
+#[test]
+fn the_crates_of_the_product_do_not_depend_on_the_lab() {
+    let mut cargo = Command::new(env!("CARGO"));
+    // The API uses every other crate of a node.
+    cargo.args([
+        "tree",
+        "--frozen",
+        "--edges=no-dev",
+        "-p",
+        "stockraft-api",
+        "-p",
+        "stockraft-client",
+    ]);
+    let tree = String::from_utf8(cargo.current_dir(ROOT).output().unwrap().stdout).unwrap();
+    assert!(tree.contains("stockraft-node") && tree.contains("stockraft-state"), "{tree}");
+    assert!(!tree.contains(&format!("{ROOT}/lab/")), "{tree}");
 }
 
 /// A parser that is fuzzed with other versions of its dependencies is not the parser that ships.

@@ -1,8 +1,8 @@
 //! A seller with one node and some simulated shops, which are judged by the quantities that they show.
 
+use marketplace::connect::{shop_config, shop_listing, shop_target};
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
-use stockraft::simulated::{shop_config, shop_listing, shop_target};
 
 use crate::support::{Cluster, Node, unique, until_true};
 

@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
+use base::clock;
 use channels::Understood;
 use channels::poll::PolledRecord;
+use config::Config;
+use connectors::OrderSource;
+use connectors::api::ApiError;
+use connectors::source::ChannelSource;
 use marketplace::{MoveKind, ShopItem, ShopKind, ShopOptions, SimulatedShop, amazon};
 use state::command::Fact;
-use stockraft::channel::OrderSource;
-use stockraft::channel::api::ApiError;
-use stockraft::channel::source::ChannelSource;
-use stockraft::clock;
-use stockraft::config::Config;
 
 /// More orders than any channel puts on one page.
 const ORDERS: usize = 205;

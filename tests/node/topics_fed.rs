@@ -4,6 +4,9 @@
 use std::path::Path;
 
 use channels::{Parsed, Understood};
+use config::Config;
+use node::inbox::delivery::{WebhookAction, deliver};
+use node::queue::route::Router;
 use serde_json::Value;
 use state::command::{Delivery, Fact, Segment};
 use state::ledger::MovementKind;
@@ -14,9 +17,6 @@ use state::queue::ask::{QueueRequest, QueueRequestKind};
 use state::queue::settings::TopicSettings;
 use state::reply::StoredContent;
 use state::{Command, Effects, Stamp, State};
-use stockraft::config::Config;
-use stockraft::inbox::delivery::{WebhookAction, deliver};
-use stockraft::queue::route::Router;
 
 const CHANNEL: &str = "north";
 const CONFIG: &str = "[node]\nid = 1\nregion = \"eu\"\ndata_dir = \"data\"\n\

@@ -2,8 +2,8 @@
 
 use crate::support::{Cluster, TOKEN, steady, stockraft, unlocked, until};
 use cluster::durable::WriteBatch;
+use node::replica::history::{self, History};
 use serde_json::json;
-use stockraft::replica::history::{self, History};
 
 /// Runs the command. Returns its exit code and its output.
 fn verify(cluster: &Cluster, n: usize) -> (Option<i32>, String) {

@@ -52,13 +52,15 @@ fn workspace() -> PathBuf {
     let to = Path::new(env!("CARGO_TARGET_TMPDIR")).join("planted");
     // Files that were moved or deleted since the last run must not stay in the copy.
     let _ = fs::remove_dir_all(&to);
-    let members = ["state", "channels", "cluster", "marketplace", "oracle", "former"];
-    for member in members.into_iter().chain(["src", "tests", "benches"]) {
-        copy(&root.join(member), &to.join(member));
+    let manifest = fs::read_to_string(root.join("Cargo.toml")).unwrap();
+    let parsed: toml::Table = manifest.parse().unwrap();
+    let members = parsed["workspace"]["members"].as_array().unwrap().iter();
+    let folders = members.filter_map(|member| member.as_str()?.split('/').next());
+    for folder in folders.chain(["src", "tests", "benches"]).collect::<BTreeSet<_>>() {
+        copy(&root.join(folder), &to.join(folder));
     }
     fs::copy(root.join("Cargo.lock"), to.join("Cargo.lock")).unwrap();
     // With a version of its own, the copy does not overwrite the built files of the original.
-    let manifest = fs::read_to_string(root.join("Cargo.toml")).unwrap();
     let version = concat!("version = \"", env!("CARGO_PKG_VERSION"), "\"");
     let planted = concat!("version = \"", env!("CARGO_PKG_VERSION"), "-planted\"");
     assert!(manifest.contains(version), "the copy has no version of its own");

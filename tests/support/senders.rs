@@ -1,13 +1,13 @@
 //! A sender for each way of signing: its channel in a node's config, and requests as it would send them. The
 //! signatures are written from the definitions of the schemes, independently of the code that verifies them.
 
+use base::clock;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use connectors::hex;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::{Digest as _, Sha256};
-use stockraft::channel::hex;
-use stockraft::clock;
 
 use super::http::{Answer, Http};
 use super::issuer::Issuer;

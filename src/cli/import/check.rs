@@ -8,10 +8,10 @@ use serde_json::{Map, Value, json};
 use state::ledger::{MovementKind as Movement, is_quantity};
 use state::limits::QUANTITY_MAX;
 
-use crate::api::export::{LEVEL_COLUMNS, MOVEMENT_COLUMNS};
-use crate::api::movements::MovementInput;
 use crate::cli::rows::FileRow;
-use crate::config::nearest;
+use api::export::{LEVEL_COLUMNS, MOVEMENT_COLUMNS};
+use api::movements::MovementInput;
+use config::nearest;
 
 const LEVEL_TAKEN: [&str; 3] = ["sku", "location", "on_hand"];
 const MOVEMENT_TAKEN: [&str; 10] = [

@@ -21,10 +21,10 @@ use serde_json::{Value, json};
 use super::ask::{client, encode, progress, show};
 use super::rows::{FileRows, RowError};
 use super::{CommandError, NodeAddress};
-use crate::channel::hex;
-use crate::client::{ApiClient, ClientError};
-use crate::console::say_error;
+use base::terminal::say_error;
 use check::{Checker, FileKind, RowMeaning};
+use client::{ApiClient, ClientError};
+use connectors::hex;
 
 /// Most rows and bytes of one request.
 const BATCH_ROWS: usize = 1_000;

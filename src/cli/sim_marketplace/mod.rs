@@ -14,7 +14,7 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 
 use super::CommandError;
 use super::rows::FileRows;
-use crate::console::{say, say_error, shutdown};
+use base::terminal::{say, say_error, shutdown};
 use orders::ShopInstruction;
 use running::{Running, SimulatedKind};
 

@@ -19,12 +19,14 @@
 //! | `manage` | what an operator can do |
 //! | `sweep` | clean-up that is too much for one command |
 //! | `lists` | derived lists: ready messages, busy keys, timers |
+//! | `backlog` | how many messages each group still has to handle |
 //! | `settings` | how a topic behaves |
 //! | `pages` | a map by number that is cheap to clone |
 
 pub mod again;
 mod answer;
 pub mod ask;
+pub mod backlog;
 mod desk;
 mod lease;
 pub mod lists;

@@ -1,7 +1,7 @@
 //! Clients that repeat requests that they have recorded.
 
+use base::clock;
 use serde_json::json;
-use stockraft::clock;
 
 use crate::support::issuer::Issuer;
 use crate::support::senders::{self, Scheme};

@@ -7,9 +7,9 @@
 use std::process::Command;
 use std::time::Duration;
 
+use base::clock;
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehouse};
 use serde_json::{Value, json};
-use stockraft::clock;
 
 use super::{LEFT, answers, file, plan, tar, turn};
 use crate::support::clock::faketime;

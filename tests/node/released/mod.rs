@@ -9,8 +9,8 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use base::clock;
 use serde_json::Value;
-use stockraft::clock;
 
 use crate::support::clock::faketime;
 use crate::support::{Cluster, Node, TOKEN, agree, orders, stockraft, until, until_true};

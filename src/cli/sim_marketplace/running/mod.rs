@@ -9,7 +9,7 @@ use marketplace::{AnswerRate, SimulatedShop};
 
 use super::orders::ShopInstruction;
 use super::{ItemArgument, SimulateArgs};
-use crate::simulated::{self, Settings};
+use marketplace::connect::{self, Settings};
 
 /// The kinds that can be simulated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -61,7 +61,7 @@ impl Running {
 
     /// The URL of its webhooks at a node.
     fn target(&self, node: &str) -> String {
-        simulated::shop_target(&self.0, &format!("{}/", node.trim_end_matches('/')))
+        connect::shop_target(&self.0, &format!("{}/", node.trim_end_matches('/')))
     }
 
     pub(super) fn targets(&self, nodes: &[String]) -> Vec<String> {
@@ -82,7 +82,7 @@ impl Running {
 
     /// Its part of a node's config, without the table's head.
     pub(super) fn config(&self, node: &str) -> String {
-        simulated::shop_config(&self.0, &format!("{}/", node.trim_end_matches('/')))
+        connect::shop_config(&self.0, &format!("{}/", node.trim_end_matches('/')))
     }
 
     /// Whether a node's config has the locations of its places.
@@ -104,7 +104,7 @@ impl Running {
         let items = options.items.iter().filter(|item| is_listed(options.place_of(item).1));
         let listing = |item: &marketplace::ShopItem| {
             let (sku, _) = options.place_of(item);
-            (sku.to_owned(), simulated::shop_listing(&self.0, item))
+            (sku.to_owned(), connect::shop_listing(&self.0, item))
         };
         let listings: Vec<(String, (String, Settings))> = items.map(listing).collect();
         let settings = listings.iter().flat_map(|(_, (_, settings))| settings);

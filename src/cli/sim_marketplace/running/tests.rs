@@ -6,7 +6,7 @@ use clap::Parser as _;
 use super::*;
 use crate::cli::channel::read;
 use crate::cli::sim_marketplace::items;
-use crate::config::Config;
+use config::Config;
 
 #[derive(clap::Parser)]
 struct Line {

@@ -1,0 +1,230 @@
+//! A client of a node's API, for the command line and the demo.
+#![forbid(unsafe_code)]
+#![expect(clippy::indexing_slicing, reason = "JSON indexed by name is null where nothing is")]
+
+use std::io::{self, Read};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::{StreamExt as _, stream};
+use http_body_util::{BodyExt, Full, StreamBody};
+use hyper::body::{Frame, Incoming};
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
+use hyper::{Method, Request, Response, StatusCode};
+use serde_json::Value;
+use tokio::task::spawn_blocking;
+
+use base::clock::now_ms;
+use base::http::{Https, https, retry_after_ms, root};
+
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// Bytes of a file that are read at once.
+const PIECE_BYTES: usize = 64 * 1024;
+
+/// A client of one node's API.
+#[derive(Clone)]
+pub struct ApiClient {
+    http: Https,
+    node: String,
+    token: String,
+    timeout: Duration,
+}
+
+/// Why a request failed.
+#[derive(Debug, thiserror::Error)]
+pub enum ClientError {
+    /// The node cannot be reached, or the answer broke off.
+    #[error("{node}: {why}")]
+    Unreachable {
+        /// The node's URL.
+        node: String,
+        /// The reason.
+        why: String,
+    },
+    /// The node refused the request.
+    #[error("{node}: {status}: {detail}")]
+    Refused {
+        /// The node's URL.
+        node: String,
+        /// The HTTP status.
+        status: StatusCode,
+        /// The reason, in the node's words.
+        detail: String,
+        /// When to ask again, if the node says so.
+        retry_after: Option<Duration>,
+    },
+    /// The URL is invalid, or this machine has no randomness for TLS.
+    #[error("{0}")]
+    Setup(String),
+}
+
+impl ApiClient {
+    /// Creates a client of the node at a URL, with an admin token.
+    pub fn new(node: &str, token: &str) -> Result<Self, ClientError> {
+        let http = https().map_err(|error| ClientError::Setup(error.to_string()))?;
+        // Accept an address without a scheme too.
+        let scheme = if node.contains("://") { "" } else { "http://" };
+        let node = format!("{scheme}{}", node.trim_end_matches('/'));
+        Ok(Self { http, node, token: token.into(), timeout: TIMEOUT })
+    }
+
+    /// Extends the timeout of answers by `longer`.
+    #[must_use]
+    pub fn patient(self, longer: Duration) -> Self {
+        Self { timeout: self.timeout.saturating_add(longer), ..self }
+    }
+
+    /// Sends a request. Returns the answer's JSON if it succeeded.
+    pub async fn call(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<Value, ClientError> {
+        let exchange = async { self.read(self.send(method, path, body).await?).await };
+        self.in_time(exchange).await
+    }
+
+    /// Posts a large body from a reader. Returns the answer's JSON if it succeeded.
+    pub async fn upload(
+        &self,
+        path: &str,
+        from: impl Read + Send + 'static,
+    ) -> Result<Value, ClientError> {
+        let pieces = stream::try_unfold(from, |mut from| async {
+            let read = spawn_blocking(move || {
+                let mut piece = vec![0; PIECE_BYTES];
+                let read = from.read(&mut piece)?;
+                piece.truncate(read);
+                Ok((Frame::data(Bytes::from(piece)), (read > 0).then_some(from)))
+            });
+            let (piece, rest) = read.await.map_err(io::Error::other).flatten()?;
+            Ok::<_, io::Error>(rest.map(|rest| (piece, rest)))
+        });
+        let request = self.request(Method::POST, path, "application/octet-stream");
+        let request = request.body(StreamBody::new(pieces.boxed())).map_err(|e| self.setup(&e))?;
+        let http = https().map_err(|error| self.setup(&error))?;
+        let exchange = async {
+            let response = http.request(request).await;
+            self.read(response.map_err(|error| self.failed(root(&error)))?).await
+        };
+        self.in_time(exchange).await
+    }
+
+    /// The answer's JSON if it was a success.
+    async fn read(&self, response: Response<Incoming>) -> Result<Value, ClientError> {
+        let status = response.status();
+        let retry_after = retry_after_ms(response.headers(), now_ms());
+        let body = response.into_body().collect().await;
+        let body = body.map_err(|error| self.failed(root(&error)))?.to_bytes();
+        let answer: Value = serde_json::from_slice(&body).unwrap_or(Value::Null);
+        if status.is_success() {
+            return Ok(answer);
+        }
+        let detail = answer["detail"].as_str().unwrap_or_default().to_string();
+        let retry_after = retry_after.map(Duration::from_millis);
+        Err(ClientError::Refused { node: self.node.clone(), status, detail, retry_after })
+    }
+
+    /// Requests a large answer, which is then read in pieces.
+    pub async fn download(&self, path: &str) -> Result<Download, ClientError> {
+        let response = self.in_time(self.send(Method::GET, path, None)).await?;
+        if response.status().is_success() {
+            return Ok(Download { client: self.clone(), response });
+        }
+        // Request it once more as a whole, to get the reason.
+        self.call(Method::GET, path, None).await?;
+        Err(self.failed("it answered no and then yes; try again".into()))
+    }
+
+    async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<Response<Incoming>, ClientError> {
+        let body = Full::from(body.map(Value::to_string).unwrap_or_default());
+        let request = self.request(method, path, "application/json").body(body);
+        let request = request.map_err(|error| self.setup(&error))?;
+        self.http.request(request).await.map_err(|error| self.failed(root(&error)))
+    }
+
+    fn request(&self, method: Method, path: &str, kind: &str) -> hyper::http::request::Builder {
+        Request::builder()
+            .method(method)
+            .uri(format!("{}{path}", self.node))
+            .header(AUTHORIZATION, format!("Bearer {}", self.token))
+            .header(CONTENT_TYPE, kind)
+    }
+
+    fn setup(&self, why: &dyn std::fmt::Display) -> ClientError {
+        ClientError::Setup(format!("{}: {why}", self.node))
+    }
+
+    async fn in_time<T>(
+        &self,
+        work: impl Future<Output = Result<T, ClientError>>,
+    ) -> Result<T, ClientError> {
+        let late = |_| self.failed(format!("no answer in {} s", self.timeout.as_secs()));
+        tokio::time::timeout(self.timeout, work).await.map_err(late)?
+    }
+
+    fn failed(&self, why: String) -> ClientError {
+        ClientError::Unreachable { node: self.node.clone(), why }
+    }
+}
+
+/// A large answer that is still arriving.
+pub struct Download {
+    client: ApiClient,
+    response: Response<Incoming>,
+}
+
+impl Download {
+    /// A header of the answer.
+    #[must_use]
+    pub fn header(&self, name: &str) -> Option<&str> {
+        self.response.headers().get(name)?.to_str().ok()
+    }
+
+    /// The next piece; `None` at the end. An error if the answer breaks off before.
+    pub async fn next(&mut self) -> Result<Option<Bytes>, ClientError> {
+        let Self { client, response } = self;
+        let frame = async {
+            let frame = response.body_mut().frame().await.transpose();
+            frame.map_err(|error| client.failed(root(&error)))
+        };
+        let frame = client.in_time(frame).await?;
+        // Any other frame holds trailers, which are not used.
+        Ok(frame.and_then(|frame| frame.into_data().ok()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    // A client that is told to come back without a time would ask at once, and get the same answer.
+    #[tokio::test]
+    async fn a_refusal_says_when_to_ask_again() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let node = format!("http://{}", listener.local_addr().unwrap());
+        tokio::spawn(async move {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            assert!(stream.read(&mut [0; 1024]).await.unwrap() > 0);
+            let answer = "HTTP/1.1 503 Service Unavailable\r\nretry-after: 2\r\n\
+                          content-length: 0\r\n\r\n";
+            stream.write_all(answer.as_bytes()).await.unwrap();
+        });
+        let client = ApiClient::new(&node, "token").unwrap();
+        match client.call(Method::GET, "/", None).await {
+            Err(ClientError::Refused { retry_after, .. }) => {
+                assert_eq!(retry_after, Some(Duration::from_secs(2)));
+            }
+            other => panic!("{other:?}"),
+        }
+    }
+}

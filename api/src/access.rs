@@ -1,0 +1,100 @@
+//! Access control: bearer tokens with scopes, compared in constant time.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use axum::extract::{Request, State};
+use axum::http::header::{AUTHORIZATION, CONNECTION};
+use axum::http::{HeaderValue, Method, Uri};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use sha2::{Digest, Sha256};
+use subtle::ConstantTimeEq;
+
+use super::{AdminApi, Problem};
+use config::{AdminToken, Scope};
+use node::listen::Caller;
+
+/// Delay of the answer to a wrong token. The connection is closed afterwards. Requests with a valid token are never
+/// delayed, however many wrong ones come.
+const WRONG: Duration = Duration::from_millis(100);
+
+/// An internal header with the name of the request's token. A value from the client is overwritten.
+pub(super) const ASKER: &str = "stockraft-token";
+
+/// Lets a request through if its token has the scope. The token is compared with all known tokens, by hash, so that
+/// neither the time nor the answer says how close a guess was.
+pub(super) async fn check(
+    State((admin, scope)): State<(AdminApi, Scope)>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let guesses = request.headers().contains_key(AUTHORIZATION);
+    let header = request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok());
+    let sent = header.and_then(|value| value.split_once(' '));
+    let sent = sent.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
+    let sent = Sha256::digest(sent.map_or("", |(_, token)| token.trim()));
+    let mut asker: Option<&AdminToken> = None;
+    for token in &admin.config.admin.tokens {
+        let known = Sha256::digest(token.secret.expose());
+        if bool::from(known.as_slice().ct_eq(sent.as_slice())) {
+            asker = Some(token);
+        }
+    }
+    let Some(asker) = asker else {
+        let mut refused = Problem::unauthorised().into_response();
+        if guesses {
+            tokio::time::sleep(WRONG).await;
+        }
+        refused.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        return refused;
+    };
+    Caller::prove(request.extensions());
+    let name = HeaderValue::from_bytes(asker.name.as_bytes());
+    request.headers_mut().insert(ASKER, name.unwrap_or(HeaderValue::from_static("?")));
+    let mut change = ChangeRecord::new(&asker.name, &request);
+    let answer = if asker.scopes.contains(&scope) {
+        next.run(request).await
+    } else {
+        let lacks = format!("this needs the scope {scope:?}").to_lowercase();
+        Problem::forbidden(lacks).into_response()
+    };
+    if let Some(change) = &mut change {
+        change.status = Some(answer.status().as_u16());
+    }
+    answer
+}
+
+/// A request that changes something. It is logged once it is answered, or once its client has left.
+struct ChangeRecord<'a> {
+    token: &'a str,
+    method: Method,
+    target: Uri,
+    from: Option<SocketAddr>,
+    status: Option<u16>,
+}
+
+impl<'a> ChangeRecord<'a> {
+    fn new(token: &'a str, request: &Request) -> Option<Self> {
+        let (method, target) = (request.method().clone(), request.uri().clone());
+        if method.is_safe() || is_work(target.path()) {
+            return None;
+        }
+        let from = request.extensions().get::<Caller>().map(|caller| caller.address);
+        Some(Self { token, method, target, from, status: None })
+    }
+}
+
+impl Drop for ChangeRecord<'_> {
+    fn drop(&mut self) {
+        let Self { token, method, target, from, status } = self;
+        let from = from.map(tracing::field::display);
+        tracing::info!(token, %method, %target, status, from, "a change was asked for");
+    }
+}
+
+/// Returns true for the regular requests of producers and workers. The topic's metrics count them.
+fn is_work(path: &str) -> bool {
+    let verb = path.strip_prefix("/v1/topics/").and_then(|path| path.split_once('/'));
+    verb.is_some_and(|(_, verb)| matches!(verb, "messages" | "lease" | "ack" | "nack" | "extend"))
+}

@@ -1,0 +1,122 @@
+//! The bodies of messages: read, shown and searched.
+
+use serde::Deserialize;
+use serde_json::Value;
+use state::data::DeadLetter;
+use state::queue::Message;
+use state::reply::StoredContent;
+use utoipa::IntoParams;
+
+use super::Problem;
+use node::queue::notice::body_of;
+use node::replica::history::Bodies;
+
+/// Filters for messages. A message must match all that are given.
+#[derive(Clone, Default, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct MessageFilters {
+    /// Text anywhere in the body.
+    text: Option<String>,
+    /// A field `order` with this value, at any depth.
+    order: Option<String>,
+    /// A field `sku` with this value.
+    sku: Option<String>,
+    /// A field `channel` with this value.
+    channel: Option<String>,
+    /// A field `delivery` with this value.
+    delivery: Option<String>,
+    /// The message's key.
+    key: Option<String>,
+}
+
+/// The key and the body of a message; `None` if the body is gone.
+pub(super) fn read(
+    bodies: &mut Bodies,
+    message: &Message,
+) -> Result<Option<(Option<String>, Value)>, Problem> {
+    let kept = bodies.get(message.index, message.n);
+    let kept = kept.map_err(|error| Problem::internal(error.to_string()))?;
+    Ok(kept.map(|kept| match kept {
+        StoredContent::Message { key, body } => (key, shown(&body)),
+        StoredContent::Notice(notice) => {
+            let sku = notice.sku.clone();
+            let body = body_of(StoredContent::Notice(notice), (message.index, message.n));
+            (Some(sku), shown(&body.unwrap_or_default()))
+        }
+        StoredContent::Body(body) => (None, shown(&body)),
+        StoredContent::Facts(facts) => (None, Value::String(format!("{facts:?}"))),
+    }))
+}
+
+/// JSON as it is, anything else as text.
+fn shown(body: &[u8]) -> Value {
+    serde_json::from_slice(body)
+        .unwrap_or_else(|_| Value::String(String::from_utf8_lossy(body).into_owned()))
+}
+
+impl MessageFilters {
+    /// Returns true if a dead letter matches. Only its channel and its delivery are known here.
+    pub(super) fn takes_letter(&self, letter: &DeadLetter) -> bool {
+        let Self { text, order, sku, channel, delivery, key } = self;
+        [text, order, sku, key].iter().all(|wanted| wanted.is_none())
+            && channel.as_ref().is_none_or(|channel| letter.channel == *channel)
+            && delivery.as_ref().is_none_or(|delivery| letter.delivery == *delivery)
+    }
+
+    pub(super) fn takes(&self, key: Option<&str>, body: &Value) -> bool {
+        let Self { text, order, sku, channel, delivery, key: wanted } = self;
+        let members =
+            [("order", order), ("sku", sku), ("channel", channel), ("delivery", delivery)];
+        let member = |(name, wanted): &(&str, &Option<String>)| {
+            wanted.as_ref().is_none_or(|w| says(body, name, w))
+        };
+        wanted.as_deref().is_none_or(|wanted| key == Some(wanted))
+            && members.iter().all(member)
+            && text.as_ref().is_none_or(|text| body.to_string().contains(text))
+    }
+}
+
+/// Returns true if a field with this name has this value, at any depth. The JSON parser limits the depth, and so the
+/// stack.
+fn says(body: &Value, name: &str, wanted: &str) -> bool {
+    match body {
+        Value::Object(members) => members.iter().any(|(member, value)| {
+            let is_here = match value {
+                Value::String(text) => text == wanted,
+                Value::Number(number) => number.to_string() == wanted,
+                _ => false,
+            };
+            (member == name && is_here) || says(value, name, wanted)
+        }),
+        Value::Array(items) => items.iter().any(|item| says(item, name, wanted)),
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    // An operator who searches for an order must find it, and no other.
+    #[test]
+    fn a_filter_takes_what_says_so() {
+        let body = json!({"order": 450, "lines": [{"sku": "MUG"}, {"sku": "TEE"}]});
+        let filter =
+            |query: &str| -> MessageFilters { serde_json::from_str(query).unwrap_or_default() };
+        for (query, taken) in [
+            ("{}", true),
+            (r#"{"order":"450"}"#, true),
+            (r#"{"order":"45"}"#, false),
+            (r#"{"order":"450","sku":"TEE"}"#, true),
+            (r#"{"sku":"450"}"#, false),
+            (r#"{"text":"MUG"}"#, true),
+            (r#"{"text":"CUP"}"#, false),
+            (r#"{"key":"k"}"#, true),
+            (r#"{"key":"l"}"#, false),
+        ] {
+            assert_eq!(filter(query).takes(Some("k"), &body), taken, "{query}");
+        }
+    }
+}

@@ -1,0 +1,381 @@
+//! `/cluster`: creates, shows and changes the cluster itself.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode};
+use cluster::{ChangeError, InitError, Member, Role};
+use serde::{Deserialize, Serialize};
+use state::Command;
+use utoipa::{IntoParams, ToSchema};
+
+use super::extract::{Json, Path, Query, RequestBody};
+use super::{AGREEMENT, AdminApi, Problem};
+use connectors::hex;
+
+/// This node, and the cluster as it sees it.
+#[derive(Serialize, ToSchema)]
+pub(super) struct ClusterStatus {
+    id: u64,
+    region: String,
+    /// `leader`, `follower`, `candidate`, `learner` or `uninitialised`.
+    role: &'static str,
+    leader: Option<u64>,
+    term: u64,
+    last_log: Option<u64>,
+    committed: Option<u64>,
+    applied: Option<u64>,
+    snapshot: Option<u64>,
+    /// Version of the commands that the cluster uses. It rises automatically once all members know a later one.
+    command_version: u32,
+    members: Vec<MemberView>,
+    /// Log index of the last command in this node's state, to which `digest` belongs.
+    index: u64,
+    /// SHA-256 of the state and the chain of movements. It is equal on all nodes at the same index.
+    digest: String,
+    /// Deliveries accepted by this node since its process started.
+    accepted: u64,
+    /// Deliveries accepted by this node that are not committed yet.
+    backlog: i64,
+    /// Deliveries applied to this replica since the process started, from all nodes.
+    deliveries: u64,
+}
+
+/// One member as this node sees it.
+#[derive(Serialize, ToSchema)]
+pub(super) struct MemberView {
+    id: u64,
+    region: String,
+    voter: bool,
+    addresses: Addresses,
+    /// The last log index that the member is known to have. Only the leader knows it.
+    #[serde(rename = "match")]
+    matched: Option<u64>,
+    /// Log entries that the member is behind. Only the leader knows it.
+    lag: Option<u64>,
+    reachable: bool,
+    /// Latest version of commands that its release knows, as it last reported.
+    command_version: u32,
+}
+
+/// The addresses of a member.
+#[derive(Serialize, ToSchema)]
+pub(super) struct Addresses {
+    peer: String,
+    admin: String,
+}
+
+const fn role_name(role: Role) -> &'static str {
+    match role {
+        Role::Leader => "leader",
+        Role::Follower => "follower",
+        Role::Candidate => "candidate",
+        Role::Learner => "learner",
+        Role::Uninitialised => "uninitialised",
+    }
+}
+
+/// This node's view of the cluster.
+#[utoipa::path(get, path = "/cluster/status", operation_id = "cluster_status",
+    tag = "cluster",     responses((status = 200, body = ClusterStatus)))]
+pub(super) async fn status(State(admin): State<AdminApi>) -> Result<Json<ClusterStatus>, Problem> {
+    let digester = admin.read().digester();
+    let look = admin.look(move |frozen, _| {
+        Ok((frozen.index, frozen.digest(&digester), frozen.data.versions.clone()))
+    });
+    let (index, digest, versions) = look.await?;
+    let status = admin.raft.status();
+    let members = status.members.into_iter().map(|known| MemberView {
+        command_version: versions.of(known.member.id),
+        id: known.member.id,
+        region: known.member.region,
+        voter: known.voter,
+        addresses: Addresses { peer: known.member.peer, admin: known.member.admin },
+        matched: known.matched,
+        lag: known.lag,
+        reachable: known.reachable,
+    });
+    Ok(Json(ClusterStatus {
+        id: status.id,
+        region: status.region,
+        role: role_name(status.role),
+        leader: status.leader,
+        term: status.term,
+        last_log: status.last_log,
+        committed: status.committed,
+        applied: status.applied,
+        snapshot: status.snapshot,
+        command_version: versions.in_use(),
+        members: members.collect(),
+        index,
+        digest: hex(&digest),
+        accepted: admin.measures.accepted.get(),
+        backlog: admin.measures.backlog.get(),
+        deliveries: admin.measures.applied.get(),
+    }))
+}
+
+/// The other nodes of a new cluster.
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Founding {
+    /// Nodes that already run and belong to no cluster. All of them vote from the start.
+    #[serde(default)]
+    members: Vec<MemberSpec>,
+}
+
+/// A node to add.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct MemberSpec {
+    id: u64,
+    region: String,
+    /// `host:port` of its peer listener.
+    peer: String,
+    /// `host:port` of its admin listener.
+    admin: String,
+}
+
+impl From<MemberSpec> for Member {
+    fn from(spec: MemberSpec) -> Self {
+        Self { id: spec.id, region: spec.region, peer: spec.peer, admin: spec.admin }
+    }
+}
+
+/// Confirms that the request was carried out.
+#[derive(Serialize, ToSchema)]
+pub(super) struct Confirmation {
+    ok: bool,
+}
+
+pub(super) const DONE: Json<Confirmation> = Json(Confirmation { ok: true });
+
+/// Creates a cluster from this node alone, or with the nodes named.
+///
+/// The channels and policies in this node's config file become the cluster's.
+#[utoipa::path(post, path = "/cluster/init", operation_id = "init_cluster",
+    tag = "cluster", params(("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    request_body(content = Option<Founding>, description = "May be empty"),
+    responses((status = 200, body = Confirmation), (status = 409, body = Problem)))]
+pub(super) async fn init(
+    State(admin): State<AdminApi>,
+    headers: HeaderMap,
+    body: RequestBody,
+) -> Result<Json<Confirmation>, Problem> {
+    let founding: Founding = body.json_or_default()?;
+    let mut members: Vec<Member> = founding.members.into_iter().map(Member::from).collect();
+    let this = admin.config.member();
+    members.retain(|member| member.id != this.id);
+    members.insert(0, this);
+    let founded = async {
+        // One at a time, so that a repeated request finds the result of the first one under its key.
+        let turn = Arc::clone(&admin.turns.founding).lock_owned().await;
+        // Run to the end, even if the client disconnects, since it will retry.
+        let founded = tokio::spawn(async move {
+            let _turn = turn;
+            let founded = found(&admin, members);
+            admin.done_once(&headers, &[b"init", &body.0], founded).await
+        });
+        founded.await.map_err(|error| Problem::internal(error.to_string()))?
+    };
+    let late = |_| {
+        Problem::unavailable("the cluster has no leader yet, or somebody else founds it".into())
+    };
+    tokio::time::timeout(2 * AGREEMENT, founded).await.map_err(late)??;
+    Ok(DONE)
+}
+
+async fn found(admin: &AdminApi, members: Vec<Member>) -> Result<(), Problem> {
+    admin.raft.init(members).await.map_err(|error| match error {
+        InitError::AlreadyInitialised => Problem::conflict("initialised", error.to_string()),
+        InitError::Members(_) => Problem::unprocessable("members", error.to_string()),
+        InitError::Stopped(_) => Problem::unavailable(error.to_string()),
+    })?;
+    wait_for_seed(admin).await;
+    Ok(())
+}
+
+/// Waits until the leader has created the channels. Before that, the cluster is of no use.
+async fn wait_for_seed(admin: &AdminApi) {
+    let mut changed = admin.read().watch();
+    while !admin.read().state().data().seeded {
+        if changed.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Adds a node. It copies the log and does not vote yet.
+#[utoipa::path(post, path = "/cluster/members", operation_id = "add_member",
+    tag = "cluster", params(("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    request_body = MemberSpec,
+    responses((status = 201, body = Confirmation), (status = 409, body = Problem)))]
+pub(super) async fn add(
+    State(admin): State<AdminApi>,
+    headers: HeaderMap,
+    body: RequestBody,
+) -> Result<(StatusCode, Json<Confirmation>), Problem> {
+    let spec: MemberSpec = body.json()?;
+    let added = async { Ok(admin.raft.add_learner(spec.into()).await?) };
+    admin.done_once(&headers, &[b"add", &body.0], added).await?;
+    Ok((StatusCode::CREATED, DONE))
+}
+
+/// Makes a learner a voter.
+#[utoipa::path(post, path = "/cluster/members/{id}/promote", operation_id = "promote_member",
+    tag = "cluster", params(("id" = u64, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = Confirmation), (status = 409, body = Problem)))]
+pub(super) async fn promote(
+    State(admin): State<AdminApi>,
+    Path(id): Path<u64>,
+    headers: HeaderMap,
+) -> Result<Json<Confirmation>, Problem> {
+    let done = async { Ok(admin.raft.promote(id).await?) };
+    admin.done_once(&headers, &[b"promote", &id.to_be_bytes()], done).await?;
+    Ok(DONE)
+}
+
+/// Makes a voter a learner.
+#[utoipa::path(post, path = "/cluster/members/{id}/demote", operation_id = "demote_member",
+    tag = "cluster", params(("id" = u64, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = Confirmation), (status = 409, body = Problem)))]
+pub(super) async fn demote(
+    State(admin): State<AdminApi>,
+    Path(id): Path<u64>,
+    headers: HeaderMap,
+) -> Result<Json<Confirmation>, Problem> {
+    let done = async { Ok(admin.raft.demote(id).await?) };
+    admin.done_once(&headers, &[b"demote", &id.to_be_bytes()], done).await?;
+    Ok(DONE)
+}
+
+/// Facts about the removed node.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct NodeRemoval {
+    /// Set this if the node and its disk are destroyed: its quotas then become available to all again. If the node
+    /// still runs, it may reserve the same units as well. You can also send this later, for a node that is no longer a
+    /// member.
+    #[serde(default)]
+    destroyed: bool,
+}
+
+/// Removes a node permanently. Its id is never used again.
+#[utoipa::path(delete, path = "/cluster/members/{id}", operation_id = "remove_member",
+    tag = "cluster",     params(("id" = u64, Path), NodeRemoval),
+    responses((status = 200, body = Confirmation), (status = 409, body = Problem),
+        (status = 503, body = Problem)))]
+pub(super) async fn remove(
+    State(admin): State<AdminApi>,
+    Path(id): Path<u64>,
+    Query(NodeRemoval { destroyed }): Query<NodeRemoval>,
+) -> Result<Json<Confirmation>, Problem> {
+    let members = admin.raft.status().members;
+    if !destroyed || members.iter().any(|known| known.member.id == id) {
+        admin.raft.remove(id).await?;
+    }
+    if destroyed {
+        admin.change(&Command::Destroyed { node: id, keeping: None }).await?;
+    }
+    Ok(DONE)
+}
+
+/// Reports that the disk that a node used before its current one is destroyed.
+///
+/// The quotas on that disk become available to all again. If the node itself is gone, report that when you remove it.
+#[utoipa::path(post, path = "/cluster/members/{id}/former-disk-destroyed",
+    operation_id = "former_disk_destroyed", tag = "cluster", params(("id" = u64, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = Confirmation),
+        (status = 409, description = "The cluster has not heard of the new disk yet", body = Problem),
+        (status = 503, body = Problem)))]
+pub(super) async fn former_disk_destroyed(
+    State(admin): State<AdminApi>,
+    Path(id): Path<u64>,
+    headers: HeaderMap,
+) -> Result<Json<Confirmation>, Problem> {
+    let request_parts: &[&[u8]] = &[b"former-disk-destroyed", &id.to_be_bytes()];
+    admin.done_once(&headers, request_parts, give_up_former(&admin, id)).await?;
+    Ok(DONE)
+}
+
+async fn give_up_former(admin: &AdminApi, id: u64) -> Result<(), Problem> {
+    admin.barrier().await?;
+    let (current, former) = {
+        let replica = admin.read();
+        let escrow = &replica.state().data().escrow;
+        let current = escrow.current(id);
+        let open = escrow.holders().iter().filter(|(of, known)| of.node == id && !known.closed);
+        (current, open.filter(|(holder, _)| current != Some(**holder)).count())
+    };
+    let Some(current) = current else {
+        let why = format!("node {id} has no disk that anything was granted to");
+        return Err(Problem::conflict("no_escrow", why));
+    };
+    // The newest known disk must be the node's current one. Otherwise the wrong disk would be given up, or none.
+    let origin = admin.inbox.origin().node;
+    let is_known = if origin == id { admin.inbox.book() == current.book } else { former > 0 };
+    if !is_known {
+        let why = format!(
+            "the cluster knows one disk of node {id} that is not given up, and no newer one: wait until the node runs \
+             with its new disk and has reached the others, which it tells them within seconds, then repeat this; \
+             the node itself answers 200 once that is so"
+        );
+        return Err(Problem::conflict("new_disk_unknown", why));
+    }
+    admin.change(&Command::Destroyed { node: id, keeping: Some(current.book) }).await
+}
+
+/// The new leader.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct LeadershipTransfer {
+    to: u64,
+}
+
+/// Asks the leader to hand over to this voter.
+#[utoipa::path(post, path = "/cluster/transfer-leadership", operation_id = "transfer_leadership",
+    tag = "cluster", params(("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    request_body = LeadershipTransfer,
+    responses((status = 200, body = Confirmation), (status = 409, body = Problem)))]
+pub(super) async fn transfer(
+    State(admin): State<AdminApi>,
+    headers: HeaderMap,
+    body: RequestBody,
+) -> Result<Json<Confirmation>, Problem> {
+    let transfer: LeadershipTransfer = body.json()?;
+    let done = async { Ok(admin.raft.transfer_leadership(transfer.to).await?) };
+    admin.done_once(&headers, &[b"transfer", &body.0], done).await?;
+    Ok(DONE)
+}
+
+/// Builds a snapshot on this node now.
+#[utoipa::path(post, path = "/cluster/snapshot", operation_id = "build_snapshot",
+    tag = "cluster", params(("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = Confirmation),
+        (status = 503, description = "Nothing was applied yet, or the disk has no room for it", body = Problem)))]
+pub(super) async fn snapshot(
+    State(admin): State<AdminApi>,
+    headers: HeaderMap,
+) -> Result<Json<Confirmation>, Problem> {
+    let built = async {
+        let built = admin.raft.snapshot().await;
+        built.map(drop).map_err(|error| Problem::unavailable(error.to_string()))
+    };
+    let node = admin.config.node.id.to_be_bytes();
+    admin.done_once(&headers, &[b"snapshot", &node], built).await?;
+    Ok(DONE)
+}
+
+impl From<ChangeError> for Problem {
+    fn from(error: ChangeError) -> Self {
+        match error {
+            ChangeError::Refused(_) => Self::conflict("refused", error.to_string()),
+            ChangeError::Unavailable(_) | ChangeError::Unknown(_) => {
+                Self::unavailable(error.to_string())
+            }
+        }
+    }
+}

@@ -1,0 +1,300 @@
+//! Results of deliveries: orders as the ledger knows them, and dead letters.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use axum::extract::State;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde::Serialize;
+use state::Key;
+use state::command::{ApiRequest, Letter};
+use state::data::DeadLetter;
+use state::order::Removal;
+use state::queue::ask::QueueAnswer;
+use state::reply::{AnsweredRequest, StoredContent};
+use utoipa::ToSchema;
+
+use super::bodies::MessageFilters;
+use super::dead_letters::{DeadLetterFilters, PAGE_BYTES_MAX, Redrive};
+use super::extract::{Json, Path};
+use super::view::{self, ListPage, Paging};
+use super::{AdminApi, Problem, propose};
+use base::clock::rfc3339;
+use connectors::parse_again;
+use node::replica::Frozen;
+use node::replica::history::{Bodies, History};
+
+/// The topic that lists deliveries that could not be applied.
+pub(super) const TOPIC: &str = "deliveries";
+
+/// Dead letters applied again by one command. An order has up to a thousand lines.
+const LETTERS: usize = 50;
+
+/// An order, merged from all its deliveries.
+#[derive(Serialize, ToSchema)]
+pub(super) struct OrderDetails {
+    channel: String,
+    #[serde(rename = "order")]
+    id: String,
+    lines: BTreeMap<String, OrderLineDetails>,
+    /// When the ledger last received something about it.
+    touched: String,
+}
+
+/// One line of the order, in whole units.
+#[derive(Serialize, ToSchema)]
+pub(super) struct OrderLineDetails {
+    /// Null while no delivery named a SKU. The line then waits for a mapping.
+    sku: Option<String>,
+    location: String,
+    /// The channel's own id of the ordered listing, if it named one.
+    listing: Option<String>,
+    ordered: i64,
+    cancelled: i64,
+    fulfilled: i64,
+    returned: i64,
+    not_restocked: i64,
+    /// The units that the ledger has committed for the line.
+    committed: i64,
+}
+
+/// An order as the ledger knows it, line by line.
+#[utoipa::path(get, path = "/v1/orders/{channel}/{order}", operation_id = "get_order",
+    tag = "deliveries",     params(("channel" = String, Path), ("order" = String, Path)),
+    responses((status = 200, body = OrderDetails), (status = 404, body = Problem)))]
+pub(super) async fn order(
+    State(admin): State<AdminApi>,
+    Path((channel, order)): Path<(String, String)>,
+) -> Result<Json<OrderDetails>, Problem> {
+    let replica = admin.read();
+    let place = (channel.as_str().into(), order.as_str().into());
+    let known = replica.state().data().orders.get(&place).ok_or_else(|| {
+        Problem::missing(format!("nothing was heard of an order {order:?} of {channel:?}"))
+    })?;
+    let known = known.get();
+    let lines = known.lines.iter().map(|(id, line)| {
+        let implied = line.implied(known.whole);
+        let not_restocked = line.removals.values().filter(|(kind, _)| *kind == Removal::NoRestock);
+        let line = OrderLineDetails {
+            sku: line.sku.clone(),
+            location: line.location.clone(),
+            listing: line.listing.clone(),
+            ordered: implied.sold,
+            cancelled: implied.cancelled,
+            fulfilled: implied.fulfilled,
+            returned: implied.returned,
+            not_restocked: not_restocked.map(|(_, quantity)| quantity).sum(),
+            committed: line.moved.net().0,
+        };
+        (id.clone(), line)
+    });
+    let touched = rfc3339(known.touched);
+    Ok(Json(OrderDetails { lines: lines.collect(), touched, channel, id: order }))
+}
+
+/// A delivery that could not be applied.
+#[derive(Serialize, ToSchema)]
+pub(super) struct DeadDelivery {
+    id: String,
+    reason: String,
+    /// How often it could not be applied.
+    attempts: u32,
+    channel: String,
+    topic: String,
+    delivery: String,
+    received: String,
+    time: String,
+    /// The body as it was received, if it could not be parsed: text, or base64 if it is no text.
+    body: Option<String>,
+    /// True if `body` is base64.
+    base64: bool,
+    /// Otherwise, the parsed content.
+    understood: Option<String>,
+}
+
+/// Deliveries that could not be applied, oldest first, with their bodies.
+pub(super) async fn dead(
+    admin: &AdminApi,
+    paging: Paging,
+    which: DeadLetterFilters,
+    filter: MessageFilters,
+) -> Result<Json<ListPage<DeadDelivery>>, Problem> {
+    let after = paging.cursor.as_deref().map(view::place).transpose()?;
+    let takes = move |letter: &DeadLetter| takes(&which, &filter, letter);
+    admin
+        .look(move |frozen, history| letters(frozen, history, takes, after, paging.limit()))
+        .await
+        .map(Json)
+}
+
+fn takes(which: &DeadLetterFilters, filter: &MessageFilters, letter: &DeadLetter) -> bool {
+    which.takes(&letter.reason, letter.time) && filter.takes_letter(letter)
+}
+
+/// The dead letters after an id. Returns fewer than `limit` if their bodies are large.
+fn letters(
+    frozen: &Frozen,
+    history: &History,
+    takes: impl Fn(&DeadLetter) -> bool,
+    after: Option<(u64, u32)>,
+    limit: usize,
+) -> Result<ListPage<DeadDelivery>, Problem> {
+    let letters = frozen.data.dead.entries().iter();
+    let letters = letters.filter(|(id, _)| after.is_none_or(|after| **id > after));
+    let mut letters: Vec<_> = letters.filter(|(_, letter)| takes(letter)).collect();
+    letters.sort_unstable_by_key(|(id, _)| *id);
+    let mut bodies = history.bodies();
+    let mut items = Vec::new();
+    let mut bytes = 0;
+    for ((index, n), letter) in &letters {
+        if items.len() == limit || bytes >= PAGE_BYTES_MAX {
+            break;
+        }
+        let (body, base64, understood) = body(&mut bodies, *index, *n)?;
+        bytes += [&body, &understood].into_iter().flatten().map(String::len).sum::<usize>();
+        items.push(DeadDelivery {
+            id: format!("{index}.{n}"),
+            reason: letter.reason.clone(),
+            attempts: letter.attempts,
+            channel: letter.channel.clone(),
+            topic: letter.topic.clone(),
+            delivery: letter.delivery.clone(),
+            received: rfc3339(letter.received),
+            time: rfc3339(letter.time),
+            body,
+            base64,
+            understood,
+        });
+    }
+    let next = items.last().filter(|_| items.len() < letters.len()).map(|last| last.id.clone());
+    Ok(ListPage { items, next })
+}
+
+fn body(
+    bodies: &mut Bodies,
+    index: u64,
+    n: u32,
+) -> Result<(Option<String>, bool, Option<String>), Problem> {
+    let kept = bodies.get(index, n).map_err(|error| Problem::internal(error.to_string()))?;
+    Ok(match kept {
+        None | Some(StoredContent::Message { .. } | StoredContent::Notice(_)) => {
+            (None, false, None)
+        }
+        Some(StoredContent::Facts(facts)) => (None, false, Some(format!("{facts:?}"))),
+        Some(StoredContent::Body(bytes)) => match String::from_utf8(bytes) {
+            Ok(text) => (Some(text), false, None),
+            Err(error) => (Some(STANDARD.encode(error.as_bytes())), true, None),
+        },
+    })
+}
+
+/// Applies dead letters again, by their parsed content or by parsing the stored body again. Letters that cannot be
+/// parsed or applied now either stay.
+pub(super) async fn redrive(
+    admin: &AdminApi,
+    asked: &Redrive,
+    idempotency: Option<(Key, Key)>,
+) -> Result<u64, Problem> {
+    let mut pieces = admin.pieces(TOPIC, idempotency).await?;
+    if pieces.ended {
+        return Ok(pieces.count);
+    }
+    for some in wanted(admin, asked).await?.chunks(LETTERS) {
+        loop {
+            let letters = understood(admin, some.to_vec()).await?;
+            if letters.is_empty() {
+                break;
+            }
+            match concerned(admin, pieces.take(), letters).await? {
+                RetryResult::Done(count) => {
+                    pieces.count += count;
+                    break;
+                }
+                // Another request did this piece under the same key, so use its count.
+                RetryResult::DoneBefore(count) => pieces.count += count,
+                RetryResult::Ended => return Ok(pieces.count),
+            }
+        }
+    }
+    admin.end(pieces).await
+}
+
+/// The requested letters, oldest first.
+async fn wanted(admin: &AdminApi, asked: &Redrive) -> Result<Vec<(u64, u32)>, Problem> {
+    let wrong = || Problem::unprocessable("invalid", "ids: ids of dead letters");
+    let ids = asked.ids.as_ref().map(|ids| ids.iter().map(|id| view::place(id)).collect());
+    let ids: Option<BTreeSet<(u64, u32)>> = ids.transpose().map_err(|_: Problem| wrong())?;
+    let (which, filter) = (asked.which.clone(), asked.filter.clone());
+    let found = admin.look(move |frozen, _| {
+        let known = frozen.data.dead.entries().iter();
+        let wanted = known.filter(|(id, letter)| match &ids {
+            Some(ids) => ids.contains(id),
+            None => takes(&which, &filter, letter),
+        });
+        let mut places: Vec<_> = wanted.map(|(id, _)| *id).collect();
+        places.sort_unstable();
+        Ok(places)
+    });
+    found.await
+}
+
+/// The letters that still exist and can be parsed.
+async fn understood(admin: &AdminApi, places: Vec<(u64, u32)>) -> Result<Vec<Letter>, Problem> {
+    let config = Arc::clone(&admin.config);
+    let found = admin.look(move |frozen, history| {
+        let (mut letters, mut bodies) = (Vec::new(), history.bodies());
+        for place in places {
+            let Some(letter) = frozen.data.dead.get(&place) else { continue };
+            let kept = bodies.get(place.0, place.1);
+            let facts = match kept.map_err(|error| Problem::internal(error.to_string()))? {
+                Some(StoredContent::Facts(facts)) => Some(facts),
+                Some(StoredContent::Body(body)) => config
+                    .channel(&letter.channel)
+                    .and_then(|channel| parse_again(channel, &letter.topic, &body)),
+                None | Some(StoredContent::Message { .. } | StoredContent::Notice(_)) => None,
+            };
+            letters.extend(facts.map(|facts| (place, Some(facts))));
+        }
+        Ok(letters)
+    });
+    found.await
+}
+
+/// Deletes a dead letter.
+pub(super) async fn forget(admin: &AdminApi, id: &str) -> Result<u64, Problem> {
+    let place = view::place(id);
+    let place = place.map_err(|_| Problem::missing(format!("there is no dead letter {id:?}")))?;
+    match concerned(admin, None, vec![(place, None)]).await? {
+        RetryResult::Done(count) | RetryResult::DoneBefore(count) => Ok(count),
+        RetryResult::Ended => Ok(0),
+    }
+}
+
+/// The result of a request about dead letters.
+enum RetryResult {
+    /// This many letters were changed.
+    Done(u64),
+    /// A request under the same key was done before, and changed this many letters.
+    DoneBefore(u64),
+    /// Another request under the same key has finished all pieces.
+    Ended,
+}
+
+async fn concerned(
+    admin: &AdminApi,
+    once: Option<(Key, Key)>,
+    letters: Vec<Letter>,
+) -> Result<RetryResult, Problem> {
+    let idempotency = once.map(|once| propose::of_topic(once, TOPIC, "redrive"));
+    match admin.asked(idempotency, ApiRequest::Letters(letters)).await? {
+        ((here, first), AnsweredRequest::Queue(QueueAnswer::Count(count))) if here == first => {
+            Ok(RetryResult::Done(count))
+        }
+        (_, AnsweredRequest::Queue(QueueAnswer::Count(count))) => {
+            Ok(RetryResult::DoneBefore(count))
+        }
+        (_, AnsweredRequest::Changed(_)) => Ok(RetryResult::Ended),
+        (_, other) => Err(Problem::internal(format!("unexpected answer {other:?}"))),
+    }
+}

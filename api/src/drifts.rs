@@ -1,0 +1,125 @@
+//! `/v1/drifts`: differences between channels and ledger that nothing explains, and an operator's decisions on them.
+
+use axum::extract::State;
+use axum::http::HeaderMap;
+use serde::Serialize;
+use state::command::RequestedChange;
+use utoipa::ToSchema;
+use utoipa_axum::router::OpenApiRouter;
+
+use super::extract::{Json, Path, Query};
+use super::route::routes;
+use super::view::{self, ListPage, Paging};
+use super::{AdminApi, Problem};
+use base::clock::rfc3339;
+
+/// Units that a channel showed too many or too few, without a reported cause.
+#[derive(Serialize, ToSchema)]
+pub(super) struct DriftDetails {
+    /// It changes when the units change.
+    id: String,
+    channel: String,
+    sku: String,
+    /// The channel's own id, if it was a further listing of the SKU.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    listing: Option<String>,
+    /// Units that the channel showed too many; below zero, too few.
+    units: i64,
+    /// When a reading found the difference.
+    since: String,
+}
+
+/// A decision.
+#[derive(Serialize, ToSchema)]
+pub(super) struct Decided {
+    id: String,
+    /// `accepted`: the ledger was adjusted. `rejected`: it stays as it is.
+    status: &'static str,
+}
+
+/// The operations that read.
+pub(super) fn questions() -> OpenApiRouter<AdminApi> {
+    OpenApiRouter::new().routes(routes!(list))
+}
+
+/// The operations that decide.
+pub(super) fn operations() -> OpenApiRouter<AdminApi> {
+    OpenApiRouter::new().routes(routes!(accept)).routes(routes!(reject))
+}
+
+fn number(id: &str) -> Result<u64, Problem> {
+    id.parse().map_err(|_| Problem::missing(format!("there is no drift {id:?}")))
+}
+
+/// Drifts without a decision, oldest first. The channel already got the ledger's quantity again.
+#[utoipa::path(get, path = "/v1/drifts", operation_id = "list_drifts",
+    tag = "channels", params(Paging), responses((status = 200, body = ListPage<DriftDetails>)))]
+pub(super) async fn list(
+    State(admin): State<AdminApi>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<ListPage<DriftDetails>>, Problem> {
+    let limit = paging.limit();
+    let after = paging.cursor.as_deref().map(str::parse::<u64>).transpose();
+    let after = after.map_err(|_| view::no_cursor())?.unwrap_or(0);
+    let page = admin.look(move |frozen, _| {
+        let known = frozen.data.drifts.known().entries().iter();
+        let mut found: Vec<_> = known.filter(|(_, drift)| drift.number > after).collect();
+        found.sort_unstable_by_key(|(_, drift)| drift.number);
+        let more = found.len() > limit;
+        found.truncate(limit);
+        let next = found.last().filter(|_| more).map(|(_, drift)| drift.number.to_string());
+        let items = found.into_iter().map(|((key, sku), drift)| DriftDetails {
+            id: drift.number.to_string(),
+            channel: key.channel().to_string(),
+            sku: sku.to_string(),
+            listing: (!key.is_first())
+                .then(|| frozen.data.listing(key.channel(), &key.name(sku)))
+                .flatten()
+                .map(|known| known.spec.id),
+            units: drift.units,
+            since: rfc3339(drift.since),
+        });
+        Ok(ListPage { items: items.collect(), next })
+    });
+    page.await.map(Json)
+}
+
+async fn decide(
+    admin: &AdminApi,
+    headers: &HeaderMap,
+    id: String,
+    accept: bool,
+) -> Result<Json<Decided>, Problem> {
+    let change = RequestedChange::Decide { drift: number(&id)?, accept };
+    let status = if accept { "accepted" } else { "rejected" };
+    admin.change_once(headers, &[b"drift", id.as_bytes(), status.as_bytes()], change).await?;
+    Ok(Json(Decided { id, status }))
+}
+
+/// Accepts a drift: the channel was right, and the ledger's stock at its location is adjusted by the drift's units.
+#[utoipa::path(post, path = "/v1/drifts/{id}/accept", operation_id = "accept_drift",
+    tag = "channels", params(("id" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = Decided), (status = 404, body = Problem),
+        (status = 422, description = "it was decided on, or has changed since", body = Problem)))]
+pub(super) async fn accept(
+    State(admin): State<AdminApi>,
+    Path(id): Path<String>,
+    headers: HeaderMap,
+) -> Result<Json<Decided>, Problem> {
+    decide(&admin, &headers, id, true).await
+}
+
+/// Rejects a drift: the ledger is right, and nothing is moved.
+#[utoipa::path(post, path = "/v1/drifts/{id}/reject", operation_id = "reject_drift",
+    tag = "channels", params(("id" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = Decided), (status = 404, body = Problem),
+        (status = 422, description = "it was decided on, or has changed since", body = Problem)))]
+pub(super) async fn reject(
+    State(admin): State<AdminApi>,
+    Path(id): Path<String>,
+    headers: HeaderMap,
+) -> Result<Json<Decided>, Problem> {
+    decide(&admin, &headers, id, false).await
+}

@@ -1,0 +1,503 @@
+//! `/v1/explain`: how the quantity that a channel shows is computed.
+
+use axum::extract::State;
+use serde::{Deserialize, Serialize};
+use state::allocation::{Allocation, Mode, Other, RaiseLimit};
+use state::listing::{Listing, ListingKey};
+use state::policy::{Buffer, Policy, RISK_DEFAULT_PPM};
+use state::{Data, Id};
+use utoipa::{IntoParams, ToSchema};
+
+use super::allocation::of_sku;
+use super::extract::{Json, Path, Query};
+use super::view::{AsOf, MovementDetails, UnitsByKind};
+use super::{AdminApi, Problem};
+use base::clock::rfc3339;
+use config::in_percent;
+use node::leader::poisson::float;
+use node::leader::velocity::lag_of;
+use node::replica::Frozen;
+use node::replica::history::History;
+
+/// Movements that are shown.
+const MOVEMENTS: usize = 10;
+
+/// How a quantity is computed.
+#[derive(Serialize, ToSchema)]
+pub(super) struct Explained {
+    channel: String,
+    sku: String,
+    /// The channel's own id of the listing.
+    listing: String,
+    /// Other listings of the SKU on the channel.
+    other_listings: Vec<String>,
+    /// The location that the channel sells from.
+    location: String,
+    /// The computation step by step, from the stock to the target.
+    steps: Vec<ComputationStep>,
+    /// The reason why the channel is not raised to its target, if there is one.
+    not_raised: Option<String>,
+    /// The stock of each SKU that one unit consists of.
+    parts: Vec<KitPart>,
+    policy: Option<Matched>,
+    /// Other listings that sell the same stock.
+    others: Vec<Exposed>,
+    /// The target: what the channel should show now.
+    desired: i64,
+    /// The quantity that the channel shows, as far as known.
+    shown: Option<i64>,
+    /// The quantity of the last push.
+    sent: Option<i64>,
+    confirmed: Option<At>,
+    observed: Option<At>,
+    /// The quantity that the channel last reported by itself, with its own time.
+    told: Option<At>,
+    /// The most units that may still be sold from it without being known here yet.
+    exposure: Option<i64>,
+    stale_since: Option<String>,
+    deadline: Option<String>,
+    fault: Option<String>,
+    /// Units sold an hour, as last measured.
+    velocity_per_hour: f64,
+    /// When that was measured; null before the first time.
+    measured_at: Option<String>,
+    /// Units sold since the listing was mapped.
+    sold: u64,
+    /// In 99 of 100 cases the channel shows a change within this time.
+    lag_ms: u64,
+    /// False while this is only the promised time for a sale, because nothing was measured yet.
+    lag_measured: bool,
+    /// The newest movements of the SKUs that it sells, newest first.
+    movements: Vec<MovementDetails>,
+    as_of: AsOf,
+}
+
+/// One step of the computation.
+#[derive(Serialize, ToSchema)]
+pub(super) struct ComputationStep {
+    what: &'static str,
+    units: Option<i64>,
+    why: String,
+}
+
+/// A SKU that one unit consists of.
+#[derive(Serialize, ToSchema)]
+pub(super) struct KitPart {
+    sku: String,
+    /// Units of it in one unit.
+    each: i64,
+    #[serde(flatten)]
+    quantities: UnitsByKind,
+}
+
+/// The policy that applies.
+#[derive(Serialize, ToSchema)]
+pub(super) struct Matched {
+    /// Its position among the policies, from 0.
+    place: usize,
+    /// Log index at which the policies were set.
+    version: u64,
+    policy: config::PolicyConfig,
+}
+
+/// Another listing of the same stock.
+#[derive(Serialize, ToSchema)]
+pub(super) struct Exposed {
+    sku: String,
+    channel: String,
+    /// The channel's own id of it.
+    listing: String,
+    /// Units of the stock in one unit of the listing.
+    each: i64,
+    /// Units of the listing that may still be sold; null while that is unknown.
+    exposure: Option<i64>,
+}
+
+/// A quantity and its time.
+#[derive(Serialize, ToSchema)]
+pub(super) struct At {
+    quantity: i64,
+    time: String,
+}
+
+/// Explains what a channel shows of a SKU.
+///
+/// The answer lists the stock, the channel's share, the buffer, the units that may still be sold elsewhere, and the
+/// quantities that were sent and confirmed.
+#[utoipa::path(get, path = "/v1/explain/{channel}/{sku}", operation_id = "explain",
+    tag = "channels", params(("channel" = String, Path), ("sku" = String, Path), ExplainQuery),
+    responses((status = 200, body = Explained), (status = 404, body = Problem)))]
+pub(super) async fn explain(
+    State(admin): State<AdminApi>,
+    Path((channel, sku)): Path<(String, String)>,
+    Query(ExplainQuery { listing }): Query<ExplainQuery>,
+) -> Result<Json<Explained>, Problem> {
+    let explained = admin
+        .look(move |frozen, history| of(frozen, history, (&channel, &sku), listing.as_deref()));
+    explained.await.map(Json)
+}
+
+/// Which listing, if the SKU has several on the channel.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct ExplainQuery {
+    /// The channel's own id of the listing; the first one if not given.
+    listing: Option<String>,
+}
+
+fn of(
+    frozen: &Frozen,
+    history: &History,
+    (channel, sku): (&str, &str),
+    wanted: Option<&str>,
+) -> Result<Explained, Problem> {
+    let data = &frozen.data;
+    if data.stock.get(sku).is_none() {
+        return Err(Problem::missing(format!("there is no SKU {sku:?}")));
+    }
+    let known = data.channels.get(channel);
+    let known =
+        known.ok_or_else(|| Problem::missing(format!("there is no channel {channel:?}")))?;
+    let unlisted = || {
+        let id = wanted.map(|id| format!(" {id:?}")).unwrap_or_default();
+        Problem::missing(format!("{sku:?} has no listing{id} at {channel}"))
+    };
+    let is_asked_for =
+        |listing: &Listing| wanted.is_none_or(|id| listing.spec.ids().any(|known| known == id));
+    let listings = data.listed_on(channel, sku).map(|(key, listing)| (key, listing.get()));
+    let mut listings: Vec<(&ListingKey, Listing)> = listings.collect();
+    listings.sort_by_key(|(_, listing)| (!is_asked_for(listing), listing.leaves));
+    let mut listings = listings.into_iter();
+    let (key, listing) = listings.next().filter(|(_, of)| is_asked_for(of)).ok_or_else(unlisted)?;
+    let name = key.name(&sku.into());
+    let allocation = data.allocation(channel, &name).ok_or_else(unlisted)?;
+    let location = known.location_of(&listing);
+    let parts = data.kits.parts(sku);
+    let mut others: Vec<Other> = Vec::new();
+    for (part, _) in &parts {
+        others.extend(data.others(part, location, Some((sku, key))));
+    }
+    let about =
+        ExplainPath { data, channel, sku, name: &name, location, listing: &listing, allocation };
+    let desired = about.allocation.desired;
+    let at = |(quantity, time): (i64, u64)| At { quantity, time: rfc3339(time) };
+    let (lag_ms, lag_measured) = lag_of(data, channel);
+    Ok(Explained {
+        steps: about.steps(),
+        not_raised: about.not_raised(&others),
+        parts: parts.iter().map(|(part, each)| about.part(part, *each)).collect(),
+        policy: of_sku(data, sku).map(|(place, policy)| Matched {
+            place,
+            version: data.policies_version,
+            policy: policy.into(),
+        }),
+        others: others.into_iter().map(|other| Exposed::new(data, other)).collect(),
+        desired,
+        shown: listing.shown,
+        sent: listing.in_flight.map(|push| push.quantity).or(listing.confirmed.map(|c| c.0)),
+        confirmed: listing.confirmed.map(at),
+        observed: listing.observed.map(at),
+        told: listing.reported.map(at),
+        exposure: data.exposure(channel, &listing),
+        stale_since: listing.stale.map(|stale| rfc3339(stale.since)),
+        deadline: listing.stale.map(|stale| rfc3339(stale.deadline)),
+        velocity_per_hour: float(listing.pace.velocity) / 1e6,
+        measured_at: (listing.pace.at > 0).then(|| rfc3339(listing.pace.at)),
+        sold: listing.pace.sold,
+        lag_ms,
+        lag_measured,
+        movements: movements(data, history, parts.iter().map(|(part, _)| part.as_str()))?,
+        as_of: AsOf::new(frozen.index, data.now),
+        location: location.into(),
+        channel: channel.into(),
+        sku: sku.into(),
+        listing: listing.spec.id.clone(),
+        other_listings: listings.map(|(_, other)| other.spec.id).collect(),
+        fault: listing.fault,
+    })
+}
+
+/// The newest movements of some SKUs.
+fn movements<'a>(
+    data: &Data,
+    history: &History,
+    skus: impl Iterator<Item = &'a str>,
+) -> Result<Vec<MovementDetails>, Problem> {
+    let mut found = Vec::new();
+    for sku in skus {
+        let newest = data.stock.get(sku).map_or(0, |stock| stock.newest);
+        for line in history.of_sku(sku, newest).take(MOVEMENTS) {
+            found.push(line.map_err(|error| Problem::internal(error.to_string()))?);
+        }
+    }
+    found.sort_by_key(|(index, ..)| std::cmp::Reverse(*index));
+    found.truncate(MOVEMENTS);
+    Ok(found
+        .into_iter()
+        .map(|(index, movement, hash)| MovementDetails::new(index, movement, &hash))
+        .collect())
+}
+
+impl Exposed {
+    fn new(data: &Data, other: Other) -> Self {
+        let Other { sku, key, each, exposure, .. } = other;
+        let channel = key.channel().to_string();
+        let listing = id_of(data, &key, &sku);
+        Self { sku: sku.to_string(), channel, listing, each, exposure }
+    }
+}
+
+fn id_of(data: &Data, key: &ListingKey, sku: &Id) -> String {
+    let known = data.listing(key.channel(), &key.name(sku));
+    known.map(|listing| listing.spec.id).unwrap_or_default()
+}
+
+/// The listing to explain.
+struct ExplainPath<'a> {
+    data: &'a Data,
+    channel: &'a str,
+    sku: &'a str,
+    /// The channel's own id of the listing.
+    name: &'a str,
+    location: &'a str,
+    listing: &'a Listing,
+    allocation: Allocation,
+}
+
+impl ExplainPath<'_> {
+    fn part(&self, part: &str, each: i64) -> KitPart {
+        let levels = self.data.stock.get(part).map(|stock| &stock.levels);
+        let level = levels.and_then(|levels| levels.get(self.location));
+        let quantities = level.map(UnitsByKind::of).unwrap_or_default();
+        KitPart { sku: part.into(), each, quantities }
+    }
+
+    fn steps(&self) -> Vec<ComputationStep> {
+        let Self { data, channel, sku, name, location, listing, allocation } = self;
+        let policy = of_sku(data, sku).map(|(_, policy)| policy);
+        let kit = data.kits.components(sku).is_some();
+        let mut steps = Vec::new();
+        let mut step = |what, units, why: String| steps.push(ComputationStep { what, units, why });
+        if self.shows_on_hand() {
+            let why = format!("what lies at {location}, sold or not");
+            step("on_hand", Some(allocation.allocated), why);
+            let found = allocation.wanted - allocation.allocated;
+            let why = "found there, and the movement is awaited: left as it is";
+            step("unheard", Some(found), why.into());
+            step("desired", Some(allocation.desired), "what it should show now".into());
+            return steps;
+        }
+        let why = if kit {
+            "as often as the scarcest component allows"
+        } else {
+            "less what is sold, held"
+        };
+        let available = data.available(sku, location);
+        step("available", Some(available), format!("at {location}, {why}"));
+        match policy.filter(|policy| policy.mode == Mode::Split) {
+            Some(_) => {
+                let target = data.target(channel, name);
+                step("target", target, "its part of that by the policy's weights".into());
+                let moved = "its share: what it was allotted and has not sold";
+                step("allocated", Some(allocation.allocated), moved.into());
+            }
+            None => step(
+                "allocated",
+                Some(allocation.allocated),
+                "shared: all that is available".into(),
+            ),
+        }
+        let buffer =
+            policy.map_or_else(|| "no policy matches".into(), |policy| self.buffer(policy));
+        step("buffer", Some(allocation.buffer), buffer);
+        let bounds = policy.map(|policy| self.bounds(policy)).unwrap_or_default();
+        step("available_to_sell", Some(allocation.available_to_sell), bounds);
+        let unheard = "missing on the channel: sales whose orders are on their way";
+        step("unheard", Some(listing.missing()), unheard.into());
+        let unresolved = "taken off sale by a push without an answer, or sold";
+        step("unresolved", Some(listing.doubtful()), unresolved.into());
+        step("wanted", Some(allocation.wanted), "available to sell, less unheard".into());
+        let (room, why) = match allocation.room {
+            RaiseLimit::Open => (None, "no raise is wanted, or nothing stands against it"),
+            RaiseLimit::Unknown => (None, "another listing of the same stock was never read"),
+            RaiseLimit::To(room) => {
+                (Some(room), "available, less what may still be sold elsewhere")
+            }
+            RaiseLimit::Left(room) => {
+                (Some(room), "what its components' own listings leave of them to kits")
+            }
+            RaiseLimit::Uncounted => (None, "the ledger never counted it, so it is left alone"),
+        };
+        step("room", room, why.into());
+        step("desired", Some(allocation.desired), "what it should show now".into());
+        steps
+    }
+
+    /// Returns true if the channel shows the units on hand, so that shares and buffers do not matter.
+    fn shows_on_hand(&self) -> bool {
+        let known = self.data.channels.get(self.channel);
+        known.is_some_and(|known| known.definition.shows_on_hand())
+    }
+
+    fn buffer(&self, policy: &Policy) -> String {
+        let Self { data, channel, listing, .. } = self;
+        match policy.buffers.of(channel) {
+            None => "the policy names none".into(),
+            Some(Buffer::Units(_)) => "fixed by the policy".into(),
+            Some(Buffer::Part(part)) => format!("{} of the share, rounded up", in_percent(part)),
+            Some(Buffer::Auto) if listing.pace.at == 0 => {
+                "auto: nothing was measured yet, so nothing is held back".into()
+            }
+            Some(Buffer::Auto) => {
+                let (lag, measured) = lag_of(data, channel);
+                let how = if measured { "measured" } else { "promised, not measured yet" };
+                let risk = in_percent(policy.risk.unwrap_or(RISK_DEFAULT_PPM));
+                let whose =
+                    if policy.mode == Mode::Split { "it sells" } else { "other channels sell" };
+                format!(
+                    "auto: the least that {whose} more than with a chance of {risk} at the most, while a change \
+                     takes {lag} ms to get there ({how})"
+                )
+            }
+        }
+    }
+
+    fn bounds(&self, policy: &Policy) -> String {
+        let Self { data, channel, allocation, .. } = self;
+        if data.channels.get(*channel).is_some_and(|known| known.leaving.is_some()) {
+            return "0, since the channel is being removed".into();
+        }
+        if self.listing.leaves {
+            return "0, since it is no listing of the SKU any more".into();
+        }
+        let mut why = vec![String::from("allocated, less the buffer")];
+        let shown = allocation.available_to_sell;
+        if allocation.buffer > allocation.allocated {
+            why.push("the buffer is larger than the share".into());
+        }
+        for (name, bound) in [("at least", &policy.min), ("at the most", &policy.max)] {
+            if let Some(bound) = bound.of(channel).filter(|bound| *bound == shown) {
+                why.push(format!("{name} {bound}"));
+            }
+        }
+        if let Some(end) = policy.end_at.of(channel).filter(|_| shown == 0) {
+            why.push(format!("the listing ends at {end} or less"));
+        }
+        why.join("; ")
+    }
+
+    /// The units held back because channels show fewer of them and their orders have not arrived.
+    fn missing(&self, others: &[Other]) -> Option<String> {
+        let own = (self.listing.missing() > 0).then(|| (self.listing.missing(), self.channel));
+        let others = others.iter().filter(|other| other.missing > 0);
+        let since = others.clone().filter_map(|Other { key, sku, .. }| {
+            self.data.listing(key.channel(), &key.name(sku))?.unexplained.missing_since()
+        });
+        let since = since.chain(self.listing.unexplained.missing_since()).min().map(rfc3339);
+        let others = others.map(|other| (other.missing, other.key.channel()));
+        let found = own.into_iter().chain(others).map(|(units, at)| format!("{units} at {at}"));
+        let found: Vec<String> = found.collect();
+        let since = since.map(|since| format!(" since {since}")).unwrap_or_default();
+        (!found.is_empty()).then(|| {
+            format!(
+                "units are gone from a channel, and their orders are awaited{since}: {}",
+                found.join(", ")
+            )
+        })
+    }
+
+    /// The name of another listing for an operator.
+    fn name_of(&self, other: &Other) -> String {
+        let (at, sku) = (other.key.channel(), &other.sku);
+        if sku != self.sku {
+            format!("{at} ({sku})")
+        } else if at == self.channel {
+            format!("{at} (listing {})", id_of(self.data, &other.key, sku))
+        } else {
+            at.to_string()
+        }
+    }
+
+    /// The reason why the channel shows less than its target, and since when.
+    fn not_raised(&self, others: &[Other]) -> Option<String> {
+        let Self { listing, allocation, .. } = self;
+        let shown = listing.shown.unwrap_or(0).max(0);
+        if listing.uncounted {
+            return Some(format!(
+                "the channel showed {shown} when it was first read, and the ledger never counted this SKU: import a \
+                 level, book an adjustment, or accept the channel's quantity (stockraft drift list)"
+            ));
+        }
+        if allocation.wanted <= shown {
+            return self.missing(others).filter(|_| allocation.available_to_sell > shown);
+        }
+        let why = self.not_pushed(others)?;
+        let waits = listing.in_flight.map(|push| push.stale).or(listing.stale);
+        let failed_at = listing.fault.as_ref().map(|_| listing.failed_at);
+        Some(match failed_at.or(waits.map(|stale| stale.since)) {
+            Some(since) => format!("{why} (since {})", rfc3339(since)),
+            None => why,
+        })
+    }
+
+    /// The reason why a raise is not on the channel yet.
+    fn not_pushed(&self, others: &[Other]) -> Option<String> {
+        let Self { data, channel, listing, allocation, .. } = self;
+        let shown = listing.shown.unwrap_or(0).max(0);
+        let known = data.channels.get(*channel)?;
+        if let Some(fault) = &listing.fault {
+            return Some(format!(
+                "the channel takes no push until the mapping is set or a push is asked for: {fault}"
+            ));
+        }
+        if !known.definition.pushes {
+            return Some("nothing is pushed to this channel".into());
+        }
+        if known.definition.shadow {
+            let desired = allocation.desired;
+            return Some(format!(
+                "the channel is in shadow: it would be told {desired}, and is not"
+            ));
+        }
+        if let Some(paused) = known.paused.as_ref().filter(|_| known.is_paused(data.now)) {
+            return Some(format!("the channel is paused: {}", paused.why));
+        }
+        let (bound, spent) = (known.definition.per_day, known.spent(data.now));
+        if bound > 0 && spent >= bound {
+            return Some(format!("the {bound} calls of today are used up"));
+        }
+        if known.owner.is_none() {
+            return Some("no node pushes to it yet".into());
+        }
+        if listing.shown.is_none() {
+            return Some("it was never read, which comes first".into());
+        }
+        if listing.must_read {
+            return Some("what it shows is not certain; it is read back first".into());
+        }
+        if let Some(push) = listing.in_flight {
+            return Some(format!("a push of {} has no answer yet", push.quantity));
+        }
+        let name = |other: &Other| self.name_of(other);
+        match allocation.room {
+            RaiseLimit::Unknown => {
+                let never: Vec<String> =
+                    others.iter().filter(|o| o.exposure.is_none()).map(name).collect();
+                Some(format!("nobody knows what may be sold at {}: never read", never.join(", ")))
+            }
+            RaiseLimit::To(room) if room <= shown => {
+                let sold = others.iter().filter(|other| other.exposure.unwrap_or(0) > 0);
+                let sold =
+                    sold.map(|other| format!("{} at {}", other.exposure.unwrap_or(0), name(other)));
+                let sold: Vec<String> = sold.collect();
+                Some(format!(
+                    "what may still be sold elsewhere leaves room for {} in all: {}; it waits until they show less \
+                     and have confirmed it",
+                    room.max(0),
+                    sold.join(", ")
+                ))
+            }
+            _ => Some("it is due, and waits for its turn".into()),
+        }
+    }
+}

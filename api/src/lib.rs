@@ -1,0 +1,410 @@
+//! The admin listener: the API under `/v1` and `/cluster`, metrics, probes, and pages for people.
+//!
+//! | modules | hold |
+//! | --- | --- |
+//! | `stock`, `stock_at`, `movements`, `skus`, `locations`, `reservations`, `shortfalls` | stock |
+//! | `channels`, `places`, `listings`, `allocation`, `pushes`, `drifts`, `explain` | channels and what they show |
+//! | `topics`, `messages`, `bodies`, `dead_letters`, `schedules` | the queue |
+//! | `deliveries`, `delivery_status`, `notices` | orders and dead letters, the way of one delivery, notices |
+//! | `cluster_api`, `verify`, `backup`, `export`, `health` | the cluster, all data as files, probes and metrics |
+//! | `pages`, `describe` | the dashboard, and the `OpenAPI` document |
+//! | `access`, `route`, `parameters`, `extract` | shared: tokens, routes, parsing |
+//! | `propose`, `view`, `problem` | shared: proposals, JSON, errors |
+#![forbid(unsafe_code)]
+
+mod access;
+mod allocation;
+mod backup;
+mod bodies;
+mod channels;
+mod cluster_api;
+mod dead_letters;
+mod deliveries;
+mod delivery_status;
+mod describe;
+mod drifts;
+mod explain;
+pub mod export;
+mod extract;
+mod health;
+mod listings;
+mod locations;
+mod messages;
+pub mod movements;
+mod notices;
+mod pages;
+mod parameters;
+mod places;
+mod problem;
+mod propose;
+mod pushes;
+mod reservations;
+mod route;
+mod schedules;
+mod shortfalls;
+mod skus;
+mod stock;
+mod stock_at;
+mod topics;
+mod verify;
+mod view;
+
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, PoisonError, RwLockReadGuard};
+use std::time::Duration;
+
+use axum::Router;
+use axum::middleware;
+use cluster::{ProposeError, Raft, codec};
+use hyper::service::{Service as _, service_fn};
+use hyper_util::service::TowerToHyperService;
+use state::{Command, Reply};
+use tokio::net::TcpListener;
+use tokio::sync::{Mutex, Semaphore, watch};
+use tokio_util::sync::CancellationToken;
+use utoipa_axum::router::OpenApiRouter;
+
+use self::route::routes;
+use config::{Config, Scope};
+use node::escrow::Escrow;
+use node::inbox::Inbox;
+use node::listen;
+use node::metrics::NodeMetrics;
+use node::queue::client::TopicsClient;
+use node::replica::agreed::{ClusterMember, ClusterView as _};
+use node::replica::history::History;
+use node::replica::{Frozen, Replica, Shared};
+use problem::Problem;
+
+/// Timeout of a commit that a request waits for.
+const AGREEMENT: Duration = Duration::from_secs(5);
+/// Most connections at once. Further ones wait.
+const CONNECTIONS_MAX: usize = 512;
+/// Requests that read the whole state at once. Further ones wait, so that they do not take the processors from
+/// webhooks.
+const LOOKS_MAX: usize = 4;
+/// Most bytes of a request's body.
+const BODY_BYTES_MAX: usize = 4 << 20;
+/// Items on one page of a list.
+const PAGE_MAX: usize = 1000;
+const PAGE_DEFAULT: usize = 100;
+
+/// The state of the admin listener.
+#[derive(Clone)]
+pub struct AdminApi {
+    /// The node's config.
+    pub config: Arc<Config>,
+    /// This node's replica.
+    pub replica: Shared,
+    /// Commits changes.
+    pub raft: Raft,
+    /// The inbox, which says whether webhooks can be made durable.
+    pub inbox: Inbox,
+    /// This node's quotas and reservations.
+    pub escrow: Escrow,
+    /// The node's metrics.
+    pub measures: Arc<NodeMetrics>,
+    /// The client of the topics.
+    pub topics: TopicsClient,
+    /// Limits on requests that run at once.
+    pub turns: Turns,
+    /// Set a while before this node stops.
+    pub is_stopping: Arc<AtomicBool>,
+}
+
+/// Limits on requests that run at once.
+#[derive(Clone)]
+pub struct Turns {
+    /// Requests that read the whole state.
+    looks: Arc<Semaphore>,
+    /// Requests that create the cluster.
+    founding: Arc<Mutex<()>>,
+}
+
+impl Default for Turns {
+    fn default() -> Self {
+        Self { looks: Arc::new(Semaphore::new(LOOKS_MAX)), founding: Arc::default() }
+    }
+}
+
+impl AdminApi {
+    pub fn read(&self) -> RwLockReadGuard<'_, Replica> {
+        self.replica.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Reads the current state on a thread of its own, which may take long: commands are applied meanwhile.
+    async fn look<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Frozen, &History) -> Result<T, Problem> + Send + 'static,
+    ) -> Result<T, Problem> {
+        let turn = Arc::clone(&self.turns.looks).acquire_owned().await;
+        let (frozen, history) = {
+            let replica = self.read();
+            (replica.freeze(), replica.history())
+        };
+        let done = tokio::task::spawn_blocking(move || {
+            // Keep the permit to the end of the work, even if the client has left.
+            let _turn = turn;
+            work(&frozen, &history)
+        })
+        .await;
+        done.map_err(|error| Problem::internal(error.to_string()))?
+    }
+
+    /// This node as a member of its cluster.
+    pub fn member(&self) -> ClusterMember {
+        ClusterMember {
+            raft: self.raft.clone(),
+            replica: Arc::clone(&self.replica),
+            commit_seconds: self.measures.commit_seconds.clone(),
+        }
+    }
+
+    /// Proposes a command and waits for the reply.
+    async fn propose(&self, command: &Command) -> Result<(u64, Reply), Problem> {
+        let reply = self.member().propose(command, AGREEMENT).await?;
+        let decoded = codec::decode(&reply.bytes)
+            .map_err(|error| Problem::internal(format!("the reply cannot be read: {error}")))?;
+        Ok((reply.index, decoded))
+    }
+
+    /// Proposes a change that has no result except success or rejection.
+    async fn change(&self, command: &Command) -> Result<(), Problem> {
+        let (index, reply) = self.propose(command).await?;
+        match reply {
+            Reply::Done => self.caught_up(index).await,
+            Reply::Rejected(why) => Err(Problem::unprocessable("rejected", why)),
+            other => Err(Problem::internal(format!("unexpected reply {other:?}"))),
+        }
+    }
+
+    /// Waits until this node's replica has applied an entry, so that the next request here sees the change.
+    async fn caught_up(&self, index: u64) -> Result<(), Problem> {
+        let mut applied = self.read().watch();
+        let come = tokio::time::timeout(AGREEMENT, applied.wait_for(|at| *at >= index)).await;
+        match come {
+            Ok(Ok(_)) => Ok(()),
+            _ => Err(Problem::unavailable("the change is agreed on, not here yet".into())),
+        }
+    }
+
+    /// Waits until this node's replica has applied everything that was committed before now.
+    async fn barrier(&self) -> Result<(), Problem> {
+        self.raft.barrier(AGREEMENT).await?;
+        Ok(())
+    }
+}
+
+/// A random id (UUID version 4).
+fn random_id() -> Result<String, Problem> {
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes).map_err(|error| Problem::internal(error.to_string()))?;
+    Ok(uuid::Builder::from_random_bytes(bytes).into_uuid().to_string())
+}
+
+impl From<ProposeError> for Problem {
+    fn from(error: ProposeError) -> Self {
+        match error {
+            ProposeError::TooLarge { .. } => Self::too_large(error.to_string()),
+            ProposeError::Unavailable(_) => Self::not_begun(error.to_string()),
+            ProposeError::Unknown(_) => Self::unavailable(error.to_string()),
+        }
+    }
+}
+
+/// The operations, by the scope that they need.
+fn routes() -> [(OpenApiRouter<AdminApi>, Option<Scope>); 4] {
+    [
+        (reading(), Some(Scope::Read)),
+        (writing(), Some(Scope::Write)),
+        (operating(), Some(Scope::Admin)),
+        (open(), None),
+    ]
+}
+
+fn reading() -> OpenApiRouter<AdminApi> {
+    OpenApiRouter::new()
+        .routes(routes!(stock::get))
+        .routes(routes!(stock::list))
+        .routes(routes!(stock::movements))
+        .routes(routes!(shortfalls::list))
+        .routes(routes!(notices::list))
+        .routes(routes!(locations::get))
+        .routes(routes!(export::export))
+        .routes(routes!(deliveries::order))
+        .routes(routes!(delivery_status::get))
+        .routes(routes!(topics::list))
+        .routes(routes!(topics::get))
+        .routes(routes!(dead_letters::messages))
+        .routes(routes!(dead_letters::dead))
+        .merge(pushes::questions())
+        .merge(drifts::questions())
+        .merge(allocation::reads())
+        .routes(routes!(skus::get))
+        .routes(routes!(places::get))
+        .routes(routes!(reservations::get))
+        .routes(routes!(reservations::list))
+        .routes(routes!(listings::list))
+        .routes(routes!(cluster_api::status))
+        .routes(routes!(health::metrics))
+}
+
+fn writing() -> OpenApiRouter<AdminApi> {
+    OpenApiRouter::new()
+        .routes(routes!(movements::post))
+        .routes(routes!(reservations::post))
+        .routes(routes!(reservations::confirm))
+        .routes(routes!(reservations::release))
+        .routes(routes!(reservations::extend))
+        .routes(routes!(messages::publish))
+        .routes(routes!(messages::lease))
+        .routes(routes!(messages::ack))
+        .routes(routes!(messages::nack))
+        .routes(routes!(messages::extend))
+        .routes(routes!(dead_letters::redrive))
+        .routes(routes!(dead_letters::forget))
+        .routes(routes!(dead_letters::remove))
+        .routes(routes!(topics::pause))
+        .routes(routes!(topics::resume))
+        .routes(routes!(topics::begin))
+        .routes(routes!(schedules::put))
+        .routes(routes!(schedules::delete))
+        .routes(routes!(skus::put))
+        .routes(routes!(locations::put))
+        .routes(routes!(places::put))
+        .routes(routes!(listings::post))
+        .merge(pushes::operations())
+        .merge(drifts::operations())
+        .merge(allocation::writes())
+}
+
+fn operating() -> OpenApiRouter<AdminApi> {
+    OpenApiRouter::new()
+        .routes(routes!(topics::put))
+        .routes(routes!(topics::delete))
+        .routes(routes!(topics::disband))
+        .routes(routes!(verify::verify))
+        .routes(routes!(cluster_api::init))
+        .routes(routes!(cluster_api::add))
+        .routes(routes!(cluster_api::promote))
+        .routes(routes!(cluster_api::demote))
+        .routes(routes!(cluster_api::remove))
+        .routes(routes!(cluster_api::former_disk_destroyed))
+        .routes(routes!(cluster_api::transfer))
+        .routes(routes!(cluster_api::snapshot))
+        .routes(routes!(backup::backup))
+        .routes(routes!(backup::restore))
+}
+
+/// The operations that need no token.
+fn open() -> OpenApiRouter<AdminApi> {
+    OpenApiRouter::new()
+        .routes(routes!(health::healthz))
+        .routes(routes!(health::readyz))
+        .routes(routes!(pages::openapi))
+        .routes(routes!(pages::docs))
+        .routes(routes!(pages::dashboard))
+}
+
+fn router(admin: &AdminApi) -> (Router<AdminApi>, utoipa::openapi::OpenApi) {
+    let mut all = OpenApiRouter::with_openapi(describe::base());
+    for (mut group, scope) in routes() {
+        describe::complete(group.get_openapi_mut(), scope);
+        if let Some(scope) = scope {
+            let known = parameters::of(group.get_openapi());
+            group = group.layer(middleware::from_fn_with_state(known, parameters::check));
+            let state = (admin.clone(), scope);
+            group = group.layer(middleware::from_fn_with_state(state, access::check));
+        }
+        all = all.merge(group);
+    }
+    all.split_for_parts()
+}
+
+/// Answers requests by one config.
+pub type Api = TowerToHyperService<Router>;
+
+/// The API of a node.
+#[must_use]
+pub fn api(admin: AdminApi) -> Api {
+    let (router, api) = router(&admin);
+    let app = router
+        .fallback(problem::not_found)
+        .method_not_allowed_fallback(problem::method_not_allowed)
+        .layer(axum::Extension(Arc::new(api)))
+        .layer(axum::extract::DefaultBodyLimit::max(BODY_BYTES_MAX))
+        .with_state(admin);
+    TowerToHyperService::new(app)
+}
+
+/// Serves until `stop`, then finishes what is in progress. Each request is answered by the newest `api`.
+pub async fn serve(listener: TcpListener, api: watch::Receiver<Api>, stop: CancellationToken) {
+    let service = service_fn(move |request| {
+        let api = api.borrow().clone();
+        api.call(request)
+    });
+    let connections_max = listen::room("the API", CONNECTIONS_MAX, 4);
+    listen::serve("the API", listener, connections_max, service, stop).await;
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use serde_json::Value;
+
+    use super::*;
+
+    fn description() -> Value {
+        let mut all = OpenApiRouter::<AdminApi>::with_openapi(describe::base());
+        for (mut group, scope) in routes() {
+            describe::complete(group.get_openapi_mut(), scope);
+            all = all.merge(group);
+        }
+        serde_json::to_value(all.into_openapi()).unwrap()
+    }
+
+    fn references<'a>(value: &'a Value, found: &mut Vec<&'a str>) {
+        match value {
+            Value::Object(fields) => {
+                found.extend(fields.get("$ref").and_then(Value::as_str));
+                fields.values().for_each(|value| references(value, found));
+            }
+            Value::Array(items) => items.iter().for_each(|value| references(value, found)),
+            _ => {}
+        }
+    }
+
+    // A generator of clients fails on each of these.
+    #[test]
+    fn the_description_is_whole() {
+        let api = description();
+        let mut found = Vec::new();
+        references(&api, &mut found);
+        for reference in found {
+            let place = reference.trim_start_matches('#');
+            assert!(api.pointer(place).is_some(), "{reference} leads nowhere");
+        }
+        let mut ids = BTreeSet::new();
+        for (path, item) in api["paths"].as_object().unwrap() {
+            for (method, operation) in item.as_object().unwrap() {
+                let id = operation["operationId"].as_str().unwrap();
+                assert!(ids.insert(id.to_string()), "{id} is there twice");
+                let answers = operation["responses"].as_object().unwrap();
+                let guarded = operation.get("security").is_none();
+                let refused = ["401", "403"].iter().all(|status| answers.contains_key(*status));
+                assert_eq!(guarded, refused, "{method} {path}");
+                for (status, answer) in answers {
+                    let said = answer["description"].as_str().is_some_and(|said| !said.is_empty());
+                    assert!(said, "{method} {path} {status} has no description");
+                    let plain = answer["content"]["application/json"]["schema"]["$ref"].as_str();
+                    assert_ne!(plain, Some("#/components/schemas/Problem"), "{method} {path}");
+                }
+            }
+        }
+        let body = &api["paths"]["/cluster/init"]["post"]["requestBody"];
+        assert_ne!(body["required"], true, "{body}");
+        let leader = &api["paths"]["/readyz"]["get"]["parameters"][0];
+        assert_eq!(leader["name"], "leader", "{leader}");
+    }
+}

@@ -1,0 +1,139 @@
+//! `/v1/channels/{channel}/places`: the ledger's locations of a channel's places.
+
+use std::collections::BTreeMap;
+
+use axum::extract::State;
+use serde::{Deserialize, Serialize};
+use state::Command;
+use state::limits::{NAME_LEN_MAX, PLACES_MAX};
+use utoipa::{IntoParams, ToSchema};
+
+use super::extract::{Json, Path, Query};
+use super::skus::gid;
+use super::{AdminApi, Problem};
+use connectors::places::ListedPlace;
+use connectors::source::ChannelSource;
+
+/// Places of a channel, such as a warehouse and a shop.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct ChannelPlaces {
+    /// The ledger's location by the channel's own id of a place (for Shopify, `gid://shopify/Location/…` or its
+    /// number); null closes a place. Places that a request does not name stay as they are.
+    places: BTreeMap<String, Option<String>>,
+    /// The places that the channel lists, if the request asks for them. Ignored in a `PUT`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    listed: Option<Vec<PlaceListed>>,
+}
+
+/// A place as the channel lists it.
+#[derive(Deserialize, Serialize, ToSchema)]
+struct PlaceListed {
+    /// The channel's own id.
+    id: String,
+    /// The name of the place in the channel.
+    name: String,
+    /// Whether the place is in use in the channel; null if the channel does not say.
+    active: Option<bool>,
+    /// The ledger's location; null for a closed place and for one without a location.
+    location: Option<String>,
+}
+
+/// The query of a request for places.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct PlacesQuery {
+    /// Also asks the channel which places it has.
+    #[serde(default)]
+    listed: bool,
+}
+
+/// The locations of a channel's places. On request, also the places that the channel lists.
+#[utoipa::path(get, path = "/v1/channels/{channel}/places", operation_id = "get_places",
+    tag = "channels", params(("channel" = String, Path), PlacesQuery),
+    responses((status = 200, body = ChannelPlaces), (status = 404, body = Problem),
+        (status = 409, body = Problem)))]
+pub(super) async fn get(
+    State(admin): State<AdminApi>,
+    Path(channel): Path<String>,
+    Query(PlacesQuery { listed }): Query<PlacesQuery>,
+) -> Result<Json<ChannelPlaces>, Problem> {
+    let known = {
+        let replica = admin.read();
+        let known = replica.state().data().channels.get(&channel).cloned();
+        known.ok_or_else(|| Problem::missing(format!("there is no channel {channel:?}")))?
+    };
+    let listed = if listed { Some(ask(&admin, &channel, &known).await?) } else { None };
+    Ok(Json(ChannelPlaces { places: of(&known.places.known), listed }))
+}
+
+/// Asks the channel for its places, and adds the ledger's locations.
+async fn ask(
+    admin: &AdminApi,
+    name: &str,
+    known: &state::channel::Channel,
+) -> Result<Vec<PlaceListed>, Problem> {
+    let configured = admin.config.channel(name);
+    let source = configured.and_then(ChannelSource::new).ok_or_else(|| {
+        let why = "this node's config names no api for the channel, so that it cannot be asked";
+        Problem::conflict("no_api", why.into())
+    })?;
+    let places = source.places().await.map_err(|error| {
+        Problem::conflict("channel", format!("{name:?} does not list its places: {error}"))
+    })?;
+    // The config has the locations of an ERP.
+    let in_config = configured.map(|channel| &channel.meaning.odoo.locations);
+    let location = |id: &String| {
+        let named = id.parse().ok().and_then(|id: u64| in_config?.get(&id).cloned());
+        let own = known.definition.settings.get("location_id") == Some(id);
+        let own = own.then(|| known.definition.location.clone());
+        let mapped = known.places.known.get(id).cloned();
+        mapped.or(named).or(own).filter(|location| !location.is_empty())
+    };
+    let view = |place: ListedPlace| {
+        let location = location(&place.id);
+        PlaceListed { id: place.id, name: place.name, active: place.is_active, location }
+    };
+    Ok(places.into_iter().map(view).collect())
+}
+
+/// Sets the ledger's locations of a channel's places.
+///
+/// An order that names a place takes units from its location. A listing whose `location_id` is a place shows the
+/// quantity at its location. A closed place shows nothing.
+#[utoipa::path(put, path = "/v1/channels/{channel}/places", operation_id = "put_places",
+    tag = "channels", params(("channel" = String, Path)), request_body = ChannelPlaces,
+    responses((status = 200, body = ChannelPlaces), (status = 422, body = Problem)))]
+pub(super) async fn put(
+    State(admin): State<AdminApi>,
+    Path(channel): Path<String>,
+    Json(ChannelPlaces { places, .. }): Json<ChannelPlaces>,
+) -> Result<Json<ChannelPlaces>, Problem> {
+    let is_name = |text: &String| (1..=NAME_LEN_MAX).contains(&text.len());
+    let is_good = |(place, location): (&String, &Option<String>)| {
+        is_name(place) && location.as_ref().is_none_or(is_name)
+    };
+    if places.len() > PLACES_MAX || !places.iter().all(is_good) {
+        let why = format!("places: at most {PLACES_MAX}, each name with 1 to {NAME_LEN_MAX} bytes");
+        return Err(Problem::unprocessable("too_long", why));
+    }
+    let kind = {
+        let replica = admin.read();
+        let known = replica.state().data().channels.get(&channel);
+        let known = known.map(|known| known.definition.kind.clone());
+        known.ok_or_else(|| Problem::missing(format!("there is no channel {channel:?}")))?
+    };
+    let places = places.into_iter().map(|(place, at)| (gid(&kind, "Location", &place), at));
+    let places = places.collect();
+    admin.change(&Command::PutPlaces { channel: channel.clone(), places }).await?;
+    let replica = admin.read();
+    let known = replica.state().data().channels.get(&channel);
+    let places = known.map(|known| of(&known.places.known)).unwrap_or_default();
+    Ok(Json(ChannelPlaces { places, listed: None }))
+}
+
+/// Places with their locations; null for a closed one.
+pub(super) fn of(known: &BTreeMap<String, String>) -> BTreeMap<String, Option<String>> {
+    let location = |at: &String| Some(at.clone()).filter(|at| !at.is_empty());
+    known.iter().map(|(place, at)| (place.clone(), location(at))).collect()
+}

@@ -1,0 +1,220 @@
+//! `/v1/channels/{channel}/…`: operations on a channel's pushes.
+
+use axum::extract::State;
+use axum::http::HeaderMap;
+use serde::{Deserialize, Serialize};
+use state::command::RequestedChange;
+use state::limits::NAME_LEN_MAX;
+use state::listing::sku_of;
+use state::{Id, Millis};
+use utoipa::ToSchema;
+use utoipa_axum::router::OpenApiRouter;
+
+use super::channels::{self, ChannelDetails};
+use super::extract::{Json, Path, Query, RequestBody};
+use super::route::routes;
+use super::view::{ListPage, Paging};
+use super::{AdminApi, Problem};
+use base::clock::rfc3339;
+
+/// Why a channel is paused.
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct PauseRequestBody {
+    /// The reason, in your own words. It is shown with the channel.
+    why: Option<String>,
+}
+
+/// The listings to push.
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct PushRequest {
+    /// Push this SKU at once. Without it, all listings of the channel are pushed, as its rate allows.
+    sku: Option<String>,
+}
+
+/// A listing whose pushes the channel refuses.
+#[derive(Serialize, ToSchema)]
+pub(super) struct RefusedListing {
+    sku: String,
+    /// The channel's own id of it.
+    listing: String,
+    reason: String,
+    /// The next step for the operator.
+    cure: String,
+    since: String,
+}
+
+/// The operations that read.
+pub(super) fn questions() -> OpenApiRouter<AdminApi> {
+    OpenApiRouter::new()
+        .routes(routes!(channels::list))
+        .routes(routes!(channels::get))
+        .routes(routes!(failures))
+}
+
+/// The operations that change something.
+pub(super) fn operations() -> OpenApiRouter<AdminApi> {
+    OpenApiRouter::new()
+        .routes(routes!(channels::put))
+        .routes(routes!(pause))
+        .routes(routes!(resume))
+        .routes(routes!(push))
+        .routes(routes!(reconcile))
+}
+
+fn known(admin: &AdminApi, name: &str) -> Result<(), Problem> {
+    if admin.read().state().data().channels.contains_key(name) {
+        return Ok(());
+    }
+    Err(Problem::missing(format!("there is no channel {name:?}")))
+}
+
+fn shown(admin: &AdminApi, name: &str) -> Result<Json<ChannelDetails>, Problem> {
+    let channel = channels::view(admin, &admin.read(), name);
+    channel.map(Json).ok_or_else(|| Problem::missing(format!("there is no channel {name:?}")))
+}
+
+/// Stops pushes to a channel until it is resumed. Calls in progress are finished.
+#[utoipa::path(post, path = "/v1/channels/{channel}/pause", operation_id = "pause_channel",
+    tag = "channels", params(("channel" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    request_body = Option<PauseRequestBody>,
+    responses((status = 200, body = ChannelDetails), (status = 404, body = Problem)))]
+pub(super) async fn pause(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    headers: HeaderMap,
+    body: RequestBody,
+) -> Result<Json<ChannelDetails>, Problem> {
+    known(&admin, &name)?;
+    let PauseRequestBody { why } = body.json_or_default()?;
+    let why = why.unwrap_or_else(|| "an operator paused it".into());
+    let change = RequestedChange::Pause { channel: name.clone(), why };
+    admin.change_once(&headers, &[b"pause", name.as_bytes(), &body.0], change).await?;
+    shown(&admin, &name)
+}
+
+/// Resumes pushes to a channel, whatever paused it.
+#[utoipa::path(post, path = "/v1/channels/{channel}/resume", operation_id = "resume_channel",
+    tag = "channels", params(("channel" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = ChannelDetails), (status = 404, body = Problem)))]
+pub(super) async fn resume(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    headers: HeaderMap,
+) -> Result<Json<ChannelDetails>, Problem> {
+    known(&admin, &name)?;
+    let change = RequestedChange::Resume(name.clone());
+    admin.change_once(&headers, &[b"resume", name.as_bytes()], change).await?;
+    shown(&admin, &name)
+}
+
+/// Reads what the channel shows, and pushes wrong quantities again.
+///
+/// This includes listings whose pushes the channel refused.
+#[utoipa::path(post, path = "/v1/channels/{channel}/push", operation_id = "push_channel",
+    tag = "channels", params(("channel" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    request_body = Option<PushRequest>,
+    responses((status = 200, body = ChannelDetails), (status = 404, body = Problem)))]
+pub(super) async fn push(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    headers: HeaderMap,
+    body: RequestBody,
+) -> Result<Json<ChannelDetails>, Problem> {
+    known(&admin, &name)?;
+    let PushRequest { sku } = body.json_or_default()?;
+    if sku.as_ref().is_some_and(|sku| sku.len() > NAME_LEN_MAX) {
+        let why = format!("sku: at most {NAME_LEN_MAX} bytes");
+        return Err(Problem::unprocessable("too_long", why));
+    }
+    if let Some(sku) = &sku {
+        let replica = admin.read();
+        if replica.state().data().listed_on(&name, sku).next().is_none() {
+            return Err(Problem::missing(format!("{sku:?} has no listing on {name:?}")));
+        }
+    }
+    let change = RequestedChange::Push { channel: name.clone(), sku };
+    admin.change_once(&headers, &[b"push", name.as_bytes(), &body.0], change).await?;
+    shown(&admin, &name)
+}
+
+/// Checks a channel for drift now.
+///
+/// The node asks for changed orders and reads all quantities, as the channel's rate allows. A listing that differs from
+/// the ledger gets the ledger's quantity again. A difference that nothing explains within a quarter of an hour is a
+/// drift. `reconcile_every` repeats this check regularly.
+#[utoipa::path(post, path = "/v1/channels/{channel}/reconcile", operation_id = "reconcile_channel",
+    tag = "channels", params(("channel" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = ChannelDetails), (status = 404, body = Problem)))]
+pub(super) async fn reconcile(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    headers: HeaderMap,
+) -> Result<Json<ChannelDetails>, Problem> {
+    known(&admin, &name)?;
+    let change = RequestedChange::Reconcile(name.clone());
+    admin.change_once(&headers, &[b"reconcile", name.as_bytes()], change).await?;
+    shown(&admin, &name)
+}
+
+/// Listings whose pushes a channel refuses, by the time of the first refusal.
+///
+/// A listing is tried again when its mapping is set, or when you request a push.
+#[utoipa::path(get, path = "/v1/channels/{channel}/failures", operation_id = "list_failures",
+    tag = "channels", params(("channel" = String, Path), Paging),
+    responses((status = 200, body = ListPage<RefusedListing>), (status = 404, body = Problem)))]
+pub(super) async fn failures(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<ListPage<RefusedListing>>, Problem> {
+    known(&admin, &name)?;
+    let after: Option<(Millis, Id)> =
+        match paging.cursor.as_deref() {
+            None => None,
+            Some(cursor) => {
+                let place = cursor
+                    .split_once('.')
+                    .and_then(|(time, sku)| Some((time.parse().ok()?, sku.into())));
+                Some(place.ok_or_else(|| {
+                    Problem::bad_request("cursor: send `next` of the page before")
+                })?)
+            }
+        };
+    let limit = paging.limit();
+    let replica = admin.read();
+    let state = replica.state();
+    let listed = state.failures().of(&name);
+    let listed = listed.filter(|(time, sku)| {
+        after.as_ref().is_none_or(|after| (*time, *sku) > (after.0, after.1.as_str()))
+    });
+    let mut places: Vec<(Millis, &str)> = listed.take(limit + 1).collect();
+    let more = places.len() > limit;
+    places.truncate(limit);
+    let next = places.last().filter(|_| more).map(|(time, sku)| format!("{time}.{sku}"));
+    let items = places.into_iter().filter_map(|(time, known_as)| {
+        let listing = state.data().listing(name.as_str(), known_as)?;
+        let sku = sku_of(known_as);
+        let reason = listing.fault?;
+        let cure = if listing.leaves {
+            format!(
+                "it was taken out and cannot be lowered: end the listing there, then repeat PUT /v1/skus/{sku} \
+                 without it and with abandon=true"
+            )
+        } else {
+            format!(
+                "mend the listing there, or its mapping (PUT /v1/skus/{sku}); then `stockraft channel push \
+                 {name} {sku}`"
+            )
+        };
+        let (sku, since) = (sku.to_string(), rfc3339(time));
+        Some(RefusedListing { sku, listing: listing.spec.id, reason, cure, since })
+    });
+    let items = items.collect();
+    Ok(Json(ListPage { items, next }))
+}

@@ -1,0 +1,217 @@
+//! `/v1/shortfalls`: units that were sold and are not there, and the orders that wait for them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+
+use axum::extract::State;
+use serde::Serialize;
+use state::Data;
+use state::kits::Parts;
+use state::ledger::{Movement, MovementKind};
+use state::notices::shortfalls;
+use state::order::OrderLine;
+use utoipa::ToSchema;
+
+use super::extract::{Json, Query};
+use super::view::{ListPage, Paging};
+use super::{AdminApi, Problem};
+use base::clock::rfc3339;
+use node::replica::Frozen;
+use node::replica::history::{History, HistoryError};
+
+/// Movements of one SKU that are read. Units that they do not explain stay untraced.
+const LINES_MAX: usize = 10_000;
+/// Movements after which a page ends.
+const PAGE_LINES_MAX: usize = 50_000;
+
+/// Units that are missing at one location.
+#[derive(Serialize, ToSchema)]
+pub(super) struct Shortfall {
+    sku: String,
+    location: String,
+    /// Missing units: sold or reserved, and not there.
+    units: i64,
+    /// The orders that wait for them: the newest sales that are not completely shipped, newest first.
+    orders: Vec<OwedUnits>,
+    /// Missing units without a known sale: after a correction below zero, for example, or if the sale is older than the
+    /// movements that were read.
+    untraced: i64,
+}
+
+/// An order, a sale through the API or a reservation that waits for units.
+#[derive(Serialize, ToSchema)]
+pub(super) struct OwedUnits {
+    channel: Option<String>,
+    /// The channel's id of the order.
+    order: Option<String>,
+    /// The channel's id of the order line.
+    line: Option<String>,
+    /// The reservation's id, if the units are reserved.
+    reservation: Option<String>,
+    reference: Option<String>,
+    /// The delivery that brought it, or the id of the request.
+    delivery: String,
+    /// Units that it waits for.
+    quantity: i64,
+    /// Those of them that are missing.
+    missing: i64,
+    /// When it was committed.
+    time: String,
+}
+
+/// SKUs and locations with more sold units than stock, with the orders that caused it.
+///
+/// An entry disappears when stock arrives or the orders are cancelled.
+#[utoipa::path(get, path = "/v1/shortfalls", operation_id = "list_shortfalls",
+    tag = "stock", params(Paging),
+    responses((status = 200, body = ListPage<Shortfall>)))]
+pub(super) async fn list(
+    State(admin): State<AdminApi>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<ListPage<Shortfall>>, Problem> {
+    let limit = paging.limit();
+    let skus: Vec<String> = {
+        let after = paging.cursor.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
+        let replica = admin.read();
+        let short = replica.state().short().range::<str, _>((after, Bound::Unbounded));
+        short.take(limit + 1).map(ToString::to_string).collect()
+    };
+    let page = admin.look(move |frozen, history| {
+        let page = page(frozen, history, &skus, limit);
+        page.map_err(|error| Problem::internal(error.to_string()))
+    });
+    page.await.map(Json)
+}
+
+fn page(
+    frozen: &Frozen,
+    history: &History,
+    skus: &[String],
+    limit: usize,
+) -> Result<ListPage<Shortfall>, HistoryError> {
+    let (mut items, mut lines, mut next) = (Vec::new(), 0, None);
+    for (n, sku) in skus.iter().enumerate() {
+        if n == limit || lines >= PAGE_LINES_MAX {
+            return Ok(ListPage { items, next });
+        }
+        let mut search = OwedSearch::new(&frozen.data, sku);
+        lines += search.run(history)?;
+        items.extend(search.found.into_values());
+        next = Some(sku.clone());
+    }
+    Ok(ListPage { items, next: None })
+}
+
+/// A search backwards through the movements of one SKU for units that are still owed.
+struct OwedSearch<'a> {
+    data: &'a Data,
+    sku: &'a str,
+    found: BTreeMap<String, Shortfall>,
+    /// Order lines and reservations that were already found, each with all units that it is owed: location, and channel
+    /// with reference or the reservation's id.
+    met: BTreeSet<(String, Option<String>, String)>,
+    /// Units that were later shipped or cancelled through the API, by location, channel and reference.
+    settled: BTreeMap<(String, Option<String>, Option<String>), i64>,
+}
+
+impl<'a> OwedSearch<'a> {
+    fn new(data: &'a Data, sku: &'a str) -> Self {
+        let short = data.stock.get(sku).map(|stock| shortfalls(stock)).unwrap_or_default();
+        let found = short.into_iter().map(|(location, units)| {
+            let (sku, location, orders) = (sku.to_string(), location.to_string(), Vec::new());
+            (location.clone(), Shortfall { sku, location, units, orders, untraced: units })
+        });
+        let (met, settled) = (BTreeSet::new(), BTreeMap::new());
+        Self { data, sku, found: found.collect(), met, settled }
+    }
+
+    /// Searches until every missing unit is explained, within limits. Returns the number of movements read.
+    fn run(&mut self, history: &History) -> Result<usize, HistoryError> {
+        let newest = self.data.stock.get(self.sku).map_or(0, |stock| stock.newest);
+        let mut read = 0;
+        for line in history.of_sku(self.sku, newest).take(LINES_MAX) {
+            if self.found.values().all(|found| found.untraced == 0) {
+                break;
+            }
+            read += 1;
+            let (_, movement, _) = line?;
+            let waiting = self.waiting(&movement);
+            if let (Some(found), Some(mut waiting)) =
+                (self.found.get_mut(&movement.location), waiting)
+            {
+                waiting.missing = waiting.quantity.min(found.untraced);
+                found.untraced -= waiting.missing;
+                if waiting.missing > 0 {
+                    found.orders.push(waiting);
+                }
+            }
+        }
+        Ok(read)
+    }
+
+    /// The order or reservation that waits for a movement's units, and for how many.
+    fn waiting(&mut self, movement: &Movement) -> Option<OwedUnits> {
+        let Movement { location, channel, reference, cause, .. } = movement;
+        let mut waiting = OwedUnits {
+            channel: channel.clone(),
+            order: None,
+            line: None,
+            reservation: None,
+            reference: reference.clone(),
+            delivery: cause.clone(),
+            quantity: 0,
+            missing: 0,
+            time: rfc3339(movement.time),
+        };
+        let order = order_line(self.data, movement);
+        let place = || (location.clone(), channel.clone(), reference.clone());
+        match (movement.kind, order) {
+            (MovementKind::Sale, Some((order, id, line))) => {
+                let met = (location.clone(), channel.clone(), reference.clone()?);
+                (waiting.order, waiting.line) = (Some(order.into()), Some(id.into()));
+                let units = line.moved.net().0 * self.each(line.sku.as_deref(), &line.parts);
+                waiting.quantity = if self.met.insert(met) { units } else { 0 };
+            }
+            (MovementKind::Sale, None) => {
+                let settled = self.settled.entry(place()).or_default();
+                let of_it = movement.quantity.min(*settled);
+                *settled -= of_it;
+                waiting.quantity = movement.quantity - of_it;
+            }
+            (MovementKind::Cancellation | MovementKind::Fulfilment, None) => {
+                *self.settled.entry(place()).or_default() += movement.quantity;
+            }
+            (MovementKind::Hold, _) => {
+                let known = self.data.reservations.get(cause)?;
+                let here = known.lines.iter().filter(|line| line.location == *location);
+                let units = here.map(|line| line.held * self.each(Some(&line.sku), &line.parts));
+                let units = units.sum();
+                waiting.reservation = Some(cause.clone());
+                let met = (location.clone(), None, cause.clone());
+                waiting.quantity = if self.met.insert(met) { units } else { 0 };
+            }
+            _ => {}
+        }
+        (waiting.quantity > 0).then_some(waiting)
+    }
+
+    /// Units of this SKU in one unit of the sold SKU.
+    fn each(&self, sold: Option<&str>, parts: &Parts) -> i64 {
+        if parts.is_empty() {
+            return i64::from(sold == Some(self.sku));
+        }
+        parts.iter().find(|(part, _)| part == self.sku).map_or(0, |(_, units)| *units)
+    }
+}
+
+/// The order line that a movement belongs to: its reference consists of the ids of the order and the line.
+fn order_line<'a>(data: &Data, movement: &'a Movement) -> Option<(&'a str, &'a str, OrderLine)> {
+    let (channel, reference) = (movement.channel.as_ref()?, movement.reference.as_deref()?);
+    // Either id may contain a slash.
+    reference.match_indices('/').find_map(|(at, slash)| {
+        let (order, id) = reference.split_at(at);
+        let id = id.strip_prefix(slash)?;
+        let mut known = data.orders.get(&(channel.into(), order.into()))?.get();
+        Some((order, id, known.lines.remove(id)?))
+    })
+}

@@ -1,0 +1,282 @@
+//! `/v1/stock`: quantities.
+
+use axum::extract::State;
+use serde::Deserialize;
+use state::allocation::matches;
+use state::limits::NAME_LEN_MAX;
+use state::{Data, Id};
+use utoipa::{IntoParams, ToSchema};
+
+use super::extract::{Json, Path, Query};
+use super::view::{self, ListPage, MovementDetails, Paging, StockDetails, UnitsByKind};
+use super::{AdminApi, Problem, stock_at};
+use node::replica::Frozen;
+use node::replica::history::History;
+
+/// SKUs that are examined beyond their name for one page. A search among a million continues with the cursor.
+const LOOKED_AT_MAX: usize = 50_000;
+
+/// How current a reading must be.
+#[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Consistency {
+    /// The newest state that this node knows; `as_of` says which that is.
+    #[default]
+    Local,
+    /// Everything that was committed before the request.
+    Linearizable,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct StockQuery {
+    /// How current: `local` (the default) or `linearizable`.
+    #[serde(default)]
+    #[param(inline)]
+    consistency: Consistency,
+    /// The quantities at a past time: RFC 3339, with `+` written as `%2B`. Channels are left out. A kit is computed
+    /// with the components that it has today.
+    at: Option<String>,
+}
+
+impl StockQuery {
+    async fn wait(&self, admin: &AdminApi) -> Result<(), Problem> {
+        match self.consistency {
+            Consistency::Local => Ok(()),
+            Consistency::Linearizable => admin.barrier().await,
+        }
+    }
+}
+
+/// One SKU: quantities by location, and what each channel shows.
+///
+/// For a kit, the quantities say how many its components allow.
+#[utoipa::path(get, path = "/v1/stock/{sku}", operation_id = "get_stock",
+    tag = "stock", params(("sku" = String, Path), StockQuery),
+    responses((status = 200, body = StockDetails), (status = 404, body = Problem),
+        (status = 422, description = "`at` is no time, has not come yet, or is too far back", body = Problem),
+        (status = 503, body = Problem)))]
+pub(super) async fn get(
+    State(admin): State<AdminApi>,
+    Path(sku): Path<String>,
+    Query(reading): Query<StockQuery>,
+) -> Result<Json<StockDetails>, Problem> {
+    let at = reading.at.as_deref().map(stock_at::moment).transpose()?;
+    reading.wait(&admin).await?;
+    let missing = Problem::missing(format!("there is no SKU {sku:?}"));
+    let stock = if let Some(at) = at {
+        admin.look(move |frozen, history| stock_at::stock(frozen, history, &sku, at)).await?
+    } else {
+        let replica = admin.read();
+        view::stock(replica.state().data(), replica.index(), &sku)
+    };
+    stock.map(Json).ok_or(missing)
+}
+
+/// Filters for SKUs. A SKU must match all that are given.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct SkuFilters {
+    /// SKUs that match the pattern: `*` stands for any characters, `?` for one.
+    sku: Option<String>,
+    /// SKUs that have stock at this location, had some, or expect some.
+    location: Option<String>,
+    /// SKUs with fewer available units than this, at the location if one is given.
+    below: Option<i64>,
+    /// SKUs of which more was sold than is there, at the location if one is given.
+    #[serde(default)]
+    shortfall: bool,
+    /// Items a page: 100 if not given, at most 1000.
+    limit: Option<usize>,
+    /// `next` of the previous page.
+    cursor: Option<String>,
+}
+
+impl SkuFilters {
+    /// The beginning of all SKUs that the pattern can match. Comparing it is cheap.
+    fn begins_with(&self) -> &str {
+        let glob = self.sku.as_deref().unwrap_or_default();
+        glob.split(['*', '?']).next().unwrap_or_default()
+    }
+
+    fn takes_any_quantity(&self) -> bool {
+        self.location.is_none() && self.below.is_none() && !self.shortfall
+    }
+
+    fn takes_all(&self) -> bool {
+        self.sku.is_none() && self.takes_any_quantity()
+    }
+
+    fn takes(&self, data: &Data, sku: &str) -> bool {
+        if !self.sku.as_deref().is_none_or(|glob| matches(glob, sku)) {
+            return false;
+        }
+        if self.takes_any_quantity() {
+            return true;
+        }
+        let Some(found) = view::quantities(data, sku) else { return false };
+        let here: Vec<&UnitsByKind> = match &self.location {
+            Some(location) => found.get(location).into_iter().collect(),
+            None => found.values().collect(),
+        };
+        let available: i64 = here.iter().map(|quantities| quantities.available()).sum();
+        (self.location.is_none() || !here.is_empty())
+            && self.below.is_none_or(|below| available < below)
+            && (!self.shortfall || here.iter().any(|quantities| quantities.shortfall() > 0))
+    }
+}
+
+/// All SKUs, or those that match the filters, by name.
+///
+/// A page may have fewer items than requested, or none, although a next page follows.
+#[utoipa::path(get, path = "/v1/stock", operation_id = "list_stock",
+    tag = "stock", params(SkuFilters),
+    responses((status = 200, body = ListPage<StockDetails>),
+        (status = 422, description = "the glob is longer than any SKU", body = Problem)))]
+pub(super) async fn list(
+    State(admin): State<AdminApi>,
+    Query(wanted): Query<SkuFilters>,
+) -> Result<Json<ListPage<StockDetails>>, Problem> {
+    if wanted.sku.as_ref().is_some_and(|glob| glob.len() > NAME_LEN_MAX) {
+        let why = format!("sku: at most {NAME_LEN_MAX} bytes");
+        return Err(Problem::unprocessable("too_long", why));
+    }
+    admin.look(move |frozen, _| Ok(page(frozen, &wanted, LOOKED_AT_MAX))).await.map(Json)
+}
+
+/// One page, for which at most `most` SKUs are examined beyond their name.
+fn page(frozen: &Frozen, wanted: &SkuFilters, most: usize) -> ListPage<StockDetails> {
+    let (data, limit) = (&frozen.data, view::limit(wanted.limit));
+    let after = wanted.cursor.as_deref().map(Id::from);
+    let (skus, more) = {
+        let (begins, all) = (wanted.begins_with(), wanted.takes_all());
+        let skus = data.stock.iter().map(|(sku, _)| sku).filter(|sku| sku.starts_with(begins));
+        view::first(skus, after.as_ref(), if all { limit } else { most })
+    };
+    let mut next = skus.last().filter(|_| more);
+    let mut found: Vec<&&Id> = Vec::new();
+    for sku in skus.iter().filter(|sku| wanted.takes(data, sku)) {
+        if found.len() == limit {
+            next = found.last().copied();
+            break;
+        }
+        found.push(sku);
+    }
+    let next = next.map(ToString::to_string);
+    let items = found.iter().filter_map(|sku| view::stock(data, frozen.index, sku)).collect();
+    ListPage { items, next }
+}
+
+/// The movements of one SKU, newest first.
+#[utoipa::path(get, path = "/v1/stock/{sku}/movements", operation_id = "list_movements",
+    tag = "stock", params(("sku" = String, Path), Paging),
+    responses((status = 200, body = ListPage<MovementDetails>), (status = 404, body = Problem)))]
+pub(super) async fn movements(
+    State(admin): State<AdminApi>,
+    Path(sku): Path<String>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<ListPage<MovementDetails>>, Problem> {
+    let newest = admin.read().state().data().stock.get(sku.as_str()).map(|stock| stock.newest);
+    let newest = newest.ok_or_else(|| Problem::missing(format!("there is no SKU {sku:?}")))?;
+    // A cursor is the log index to continue with, and the number of its movements that were already shown.
+    let (from, shown) = match paging.cursor.as_deref() {
+        None => (newest, 0),
+        Some(cursor) => view::place(cursor)?,
+    };
+    let limit = paging.limit();
+    let read = move |_: &Frozen, history: &History| {
+        let mut items = Vec::new();
+        let (mut entry, mut seen) = (from, 0);
+        let mut lines = history.of_sku(&sku, from);
+        for _ in 0..shown {
+            // A valid cursor cannot have shown more movements than the entry has. This check keeps a wrong one from
+            // reading the whole history.
+            let line = lines.next().transpose();
+            let line = line.map_err(|error| Problem::internal(error.to_string()))?;
+            if line.is_none_or(|(index, ..)| index != from) {
+                return Err(view::no_cursor());
+            }
+        }
+        for line in lines {
+            let (index, movement, hash) =
+                line.map_err(|error| Problem::internal(error.to_string()))?;
+            if index != entry {
+                (entry, seen) = (index, 0);
+            }
+            if items.len() == limit {
+                let already = if entry == from { shown + seen } else { seen };
+                return Ok(ListPage { items, next: Some(format!("{entry}.{already}")) });
+            }
+            seen += 1;
+            items.push(MovementDetails::new(index, movement, &hash));
+        }
+        Ok(ListPage { items, next: None })
+    };
+    admin.look(read).await.map(Json)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
+
+    use state::command::{Command, SkuSettings};
+    use state::{Stamp, State as Agreed};
+
+    use super::*;
+
+    fn walked(frozen: &Frozen, wanted: &mut SkuFilters, most: usize) -> (Vec<String>, usize) {
+        let (mut found, mut pages) = (Vec::new(), 0);
+        loop {
+            let page = serde_json::to_value(page(frozen, wanted, most)).unwrap();
+            let items = page.get("items").and_then(serde_json::Value::as_array).unwrap();
+            let name = |item: &serde_json::Value| Some(item.get("sku")?.as_str()?.to_string());
+            found.extend(items.iter().filter_map(name));
+            pages += 1;
+            wanted.cursor = page.get("next").and_then(|next| Some(next.as_str()?.into()));
+            if wanted.cursor.is_none() {
+                return (found, pages);
+            }
+        }
+    }
+
+    // Repeated searches for SKUs that do not exist would examine all SKUs each time. If a page ends early, the SKUs
+    // behind it must not be left out.
+    #[test]
+    fn what_is_looked_at_for_a_page_is_bounded_and_nothing_is_left_out() {
+        let mut state = Agreed::default();
+        for n in 0..60_u64 {
+            let sku = format!("{}-{n:02}", if n % 3 == 0 { "CUP" } else { "MUG" });
+            let map = Command::Map { sku, settings: SkuSettings::default() };
+            state.apply(Stamp { index: n + 1, now: 1 }, map);
+        }
+        let data = state.data().clone();
+        let frozen = Frozen { data, chain: [0; 32], index: 60, restores: 0 };
+        let all: Vec<String> = {
+            let mut all: Vec<_> =
+                frozen.data.stock.iter().map(|(sku, _)| sku.to_string()).collect();
+            all.sort();
+            all
+        };
+        for (glob, shortfall, pages) in [
+            (None, false, 12),
+            (Some("*-*"), false, 12),
+            (Some("CUP-*"), false, 4),
+            // Seven SKUs a page, of which none match: the last page ends with the last SKU.
+            (Some("*-x"), false, 9),
+            (None, true, 9),
+            (Some("NONE*"), false, 1),
+        ] {
+            let mut wanted = SkuFilters {
+                sku: glob.map(Into::into),
+                location: None,
+                below: None,
+                shortfall,
+                limit: Some(5),
+                cursor: None,
+            };
+            let takes = |sku: &&String| !shortfall && glob.is_none_or(|glob| matches(glob, sku));
+            let expected: Vec<String> = all.iter().filter(takes).cloned().collect();
+            assert_eq!(walked(&frozen, &mut wanted, 7), (expected, pages), "{glob:?} {shortfall}");
+        }
+    }
+}

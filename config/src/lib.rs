@@ -1,0 +1,489 @@
+//! One node's config file: its keys, their meaning, and all errors with their lines.
+//!
+//! | modules | hold |
+//! | --- | --- |
+//! | `channels`, `api`, `verify`, `sources` | a channel: its API, how it signs, and its deliveries besides webhooks |
+//! | `policies`, `queue`, `backup` | allocation policies; topics, routes and endpoints; scheduled backups |
+//! | `cron` | schedules |
+//! | `kind`, `log` | kinds of channel; what a node logs |
+//! | `secret`, `values`, `url` | secrets; durations and sizes; rules for URLs |
+//! | `written` | what the file says, key by key, so that a node that reads it again knows what changed |
+//! | `faults` | errors, with their lines |
+#![forbid(unsafe_code)]
+
+mod api;
+mod backup;
+mod channels;
+pub mod cron;
+mod faults;
+mod kind;
+mod log;
+mod policies;
+mod queue;
+mod secret;
+mod sources;
+mod url;
+mod values;
+mod verify;
+mod written;
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+use serde::Deserialize;
+use state::limits::{LOCATIONS_MAX, NAME_LEN_MAX};
+
+pub use api::{ApiConfig, FeedType};
+pub use backup::{BackupConfig, BackupKey, S3};
+pub use channels::{CHANNEL_NAME_RULE, is_channel_name};
+pub use channels::{ChannelConfig, Meaning};
+pub use faults::nearest;
+pub use faults::{ConfigError, ConfigErrors};
+pub use kind::ChannelKind;
+pub use log::LOG_FILTER;
+pub use log::{LogConfig, LogFormat};
+pub use policies::PolicyConfig;
+pub use policies::{Fraction, in_percent};
+pub use queue::{Builtin, EndpointConfig, QueueConfig, Route, TopicConfig};
+pub use secret::{Secret, log_filter, log_format, named_secret, planted_bug};
+pub use sources::{OdooConfig, PollConfig, SnsConfig, Sqs};
+pub use url::check_base_url;
+pub use values::{ByteSize, Millis};
+pub use verify::Verify;
+pub use written::{SettingScope, WrittenSettings};
+
+/// The largest `ingest.max_body`. A segment with one such body must fit into one log entry.
+const BODY_BYTES_MAX: u64 = 4 << 20;
+#[expect(clippy::as_conversions, reason = "a constant that fits in any integer")]
+const _: () = assert!(
+    BODY_BYTES_MAX <= cluster::COMMAND_BYTES_MAX as u64 / 2,
+    "a segment with the largest body would not fit into a log entry"
+);
+
+/// A node's config, as written. `config.default.toml` in the repository explains every setting.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Config {
+    /// This node's identity.
+    pub node: NodeIdentity,
+    /// The addresses of its listeners.
+    #[serde(default)]
+    pub listen: Listen,
+    /// What it logs, and how.
+    #[serde(default)]
+    pub log: LogConfig,
+    /// Certificates for the peer listener; without them peers are on loopback only.
+    pub peer_tls: Option<PeerTlsFiles>,
+    /// Access to the admin listener.
+    #[serde(default)]
+    pub admin: AdminConfig,
+    /// How webhooks are accepted.
+    #[serde(default)]
+    pub ingest: IngestConfig,
+    /// Settings of Raft.
+    #[serde(default)]
+    pub raft: RaftConfig,
+    /// When this node reports that it is ready.
+    #[serde(default)]
+    pub ready: Ready,
+    /// The locations of the ledger.
+    #[serde(default)]
+    pub ledger: Ledger,
+    /// Scheduled backups.
+    pub backup: Option<BackupConfig>,
+    /// Sales channels.
+    #[serde(default, rename = "channel")]
+    pub channels: Vec<ChannelConfig>,
+    /// How often shares are moved to their targets, and channels are measured and checked for drift.
+    #[serde(default)]
+    pub allocation: AllocationConfig,
+    /// Allocation policies. The first match wins.
+    #[serde(default, rename = "policy")]
+    pub policies: Vec<PolicyConfig>,
+    /// The messages that deliveries publish if no route matches.
+    #[serde(default)]
+    pub queue: QueueConfig,
+    /// Rules for the messages that deliveries publish. The first match wins.
+    #[serde(default, rename = "route")]
+    pub routes: Vec<Route>,
+    /// Topics that are created if they do not exist.
+    #[serde(default, rename = "topic")]
+    pub topics: Vec<TopicConfig>,
+    /// HTTP endpoints that messages are pushed to.
+    #[serde(default, rename = "endpoint")]
+    pub endpoints: Vec<EndpointConfig>,
+    /// What the file says, to find out later what changed in it.
+    #[serde(skip)]
+    pub written: WrittenSettings,
+}
+
+/// How often the leader moves shares to their targets, and channels are measured and checked for drift.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct AllocationConfig {
+    /// Time between two moves of all shares to their targets; 0 means never.
+    #[serde(deserialize_with = "Millis::or_zero")]
+    pub rebalance_every: Millis,
+    /// How often the sales of listings are measured.
+    pub measure_every: Millis,
+    /// How often channels are checked for drift. Listings that were read or set in the last half of that time are
+    /// skipped. 0 means never.
+    #[serde(deserialize_with = "Millis::or_zero")]
+    pub reconcile_every: Millis,
+}
+
+impl Default for AllocationConfig {
+    fn default() -> Self {
+        Self {
+            rebalance_every: Millis(3_600_000),
+            measure_every: Millis(300_000),
+            reconcile_every: Millis(600_000),
+        }
+    }
+}
+
+/// The locations of the ledger. They only apply to a new cluster. Later they are changed through the API.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Ledger {
+    /// Locations, in the order in which stock is taken from them if a request names none.
+    pub locations: Vec<String>,
+}
+
+impl Ledger {
+    /// Checks the locations, and returns the default one.
+    fn check(&self, fault: &mut impl FnMut(&str, String)) -> String {
+        let long = |name: &&String| !(1..=NAME_LEN_MAX).contains(&name.len());
+        if self.locations.is_empty() || self.locations.len() > LOCATIONS_MAX {
+            fault("locations", format!("ledger.locations: between 1 and {LOCATIONS_MAX}"));
+        }
+        if let Some(name) = self.locations.iter().find(long) {
+            let message = format!("ledger.locations: {name:?} has not 1 to {NAME_LEN_MAX} bytes");
+            fault("locations", message);
+        }
+        self.locations.first().cloned().unwrap_or_default()
+    }
+}
+
+impl Default for Ledger {
+    fn default() -> Self {
+        Self { locations: vec!["main".into()] }
+    }
+}
+
+/// This node's identity.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NodeIdentity {
+    /// Unique in the cluster, never reused.
+    pub id: u64,
+    /// The name of the region where it runs.
+    pub region: String,
+    /// The directory for its data.
+    pub data_dir: PathBuf,
+    /// The cluster's name. A data directory of another cluster is refused.
+    #[serde(default = "default_cluster")]
+    pub cluster: String,
+}
+
+fn default_cluster() -> String {
+    "stockraft".into()
+}
+
+/// The addresses that a node listens on.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Listen {
+    /// Webhooks only.
+    pub public: SocketAddr,
+    /// API and metrics.
+    pub admin: SocketAddr,
+    /// Raft and forwarded commands.
+    pub peer: SocketAddr,
+    /// The address that other nodes connect to; `peer` by default.
+    pub peer_advertised: Option<String>,
+    /// The address that people use for the API; `admin` by default.
+    pub admin_advertised: Option<String>,
+}
+
+impl Default for Listen {
+    fn default() -> Self {
+        let on = |port| SocketAddr::from(([127, 0, 0, 1], port));
+        Self {
+            public: on(8080),
+            admin: on(8081),
+            peer: on(8082),
+            peer_advertised: None,
+            admin_advertised: None,
+        }
+    }
+}
+
+/// Certificates for the peer listener, as PEM files.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PeerTlsFiles {
+    /// The certificate of the cluster's own authority.
+    pub ca: PathBuf,
+    /// This node's certificate.
+    pub cert: PathBuf,
+    /// The key of this node's certificate.
+    pub key: PathBuf,
+}
+
+/// Access to the admin listener.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct AdminConfig {
+    /// Tokens with their scopes.
+    pub tokens: Vec<AdminToken>,
+}
+
+/// One admin token.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AdminToken {
+    /// A name for the token.
+    pub name: String,
+    /// The token itself.
+    pub secret: Secret,
+    /// The allowed operations.
+    pub scopes: Vec<Scope>,
+}
+
+/// The operations that a token allows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Scope {
+    /// Read everything.
+    Read,
+    /// Change stock and mappings.
+    Write,
+    /// Change the cluster.
+    Admin,
+}
+
+/// How webhooks are accepted.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct IngestConfig {
+    /// When a webhook is answered 200.
+    pub ack: Ack,
+    /// How long delivery keys are kept, unless a channel says otherwise.
+    pub dedup_window: Millis,
+    /// The largest accepted body.
+    pub max_body: ByteSize,
+    /// Most connections at once.
+    pub max_connections: usize,
+    /// How long a request may take to arrive.
+    pub request_timeout: Millis,
+    /// How long `ack = "quorum"` waits for the commit.
+    pub quorum_timeout: Millis,
+    /// Bytes of deliveries that may wait for their commit. Beyond it, webhooks are answered 503.
+    pub inbox_max: ByteSize,
+    /// How long deliveries are kept after their commit.
+    pub inbox_keep: Millis,
+    /// Free disk space below which webhooks are answered 503.
+    pub min_free_disk: ByteSize,
+}
+
+impl Default for IngestConfig {
+    fn default() -> Self {
+        const DAY: u64 = 24 * 60 * 60 * 1000;
+        Self {
+            ack: Ack::Local,
+            dedup_window: Millis(7 * DAY),
+            max_body: ByteSize(1 << 20),
+            max_connections: 4096,
+            request_timeout: Millis(10_000),
+            quorum_timeout: Millis(4_000),
+            inbox_max: ByteSize(1 << 30),
+            inbox_keep: Millis(DAY),
+            min_free_disk: ByteSize(256 << 20),
+        }
+    }
+}
+
+/// When a webhook is answered 200.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Ack {
+    /// Once it is on this node's disk.
+    Local,
+    /// Once it is committed.
+    Quorum,
+}
+
+/// Settings of Raft.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct RaftConfig {
+    /// Time between heartbeats. It must exceed the round trip to the farthest node.
+    pub heartbeat: Millis,
+    /// If it is set, a killed leader is replaced after three to four times this time. Without it, the measured round
+    /// trips decide.
+    pub election: Option<Millis>,
+    /// Log entries between snapshots.
+    pub snapshot_every: u64,
+    /// Log entries that are kept behind a snapshot, for nodes that are slightly behind.
+    pub keep_log: u64,
+    /// Bytes that may be on their way to one follower: at least bandwidth × round trip.
+    pub append_window: ByteSize,
+    /// Most segments of one inbox that may wait for a commit at once. The measured round trips usually allow fewer.
+    pub segments_outstanding: usize,
+}
+
+impl Default for RaftConfig {
+    fn default() -> Self {
+        Self {
+            heartbeat: Millis(500),
+            election: None,
+            snapshot_every: 50_000,
+            keep_log: 10_000,
+            append_window: ByteSize(8 << 20),
+            segments_outstanding: 4096,
+        }
+    }
+}
+
+/// When a node reports that it is ready.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Ready {
+    /// Most log entries that its replica may be behind.
+    pub max_lag: u64,
+    /// How long it continues after it was told to stop, while `/readyz` answers 503.
+    #[serde(deserialize_with = "Millis::or_zero")]
+    pub stop_delay: Millis,
+}
+
+impl Default for Ready {
+    fn default() -> Self {
+        Self { max_lag: 100_000, stop_delay: Millis(0) }
+    }
+}
+
+impl Config {
+    /// This node as a member of the cluster.
+    #[must_use]
+    pub fn member(&self) -> cluster::Member {
+        let listen = &self.listen;
+        let or_own = |advertised: &Option<String>, own: SocketAddr| {
+            advertised.clone().unwrap_or_else(|| own.to_string())
+        };
+        cluster::Member {
+            id: self.node.id,
+            region: self.node.region.clone(),
+            peer: or_own(&listen.peer_advertised, listen.peer),
+            admin: or_own(&listen.admin_advertised, listen.admin),
+        }
+    }
+
+    /// Reads and checks a file. Returns all errors that could be found, each with its line.
+    pub fn load(path: &Path) -> Result<Self, ConfigErrors> {
+        let text = std::fs::read_to_string(path).map_err(|error| {
+            ConfigErrors::of(
+                path,
+                vec![ConfigError { line: None, message: format!("cannot read it: {error}") }],
+            )
+        })?;
+        Self::parse(&text, path)
+    }
+
+    /// Parses and checks a text. `path` names it in errors, and relative paths in it start there.
+    pub fn parse(text: &str, path: &Path) -> Result<Self, ConfigErrors> {
+        let mut config: Self = faults::deserialize(text).map_err(|f| ConfigErrors::of(path, f))?;
+        let private = secret::is_private(path);
+        let mut faults = Vec::new();
+        let mut fault = |at: &str, message: String| {
+            faults.push(ConfigError { line: faults::line_of(text, at), message });
+        };
+        for token in &mut config.admin.tokens {
+            if let Err(why) = token.secret.resolve(path, private) {
+                fault(&format!("\"{}\"", token.name), format!("token {:?}: {why}", token.name));
+            }
+        }
+        if let Some(backup) = &mut config.backup {
+            for (key, why) in backup.check(path, private) {
+                fault(key, why);
+            }
+        }
+        let main = config.ledger.check(&mut fault);
+        for channel in config.channels.iter_mut().filter(|channel| channel.location.is_empty()) {
+            channel.location.clone_from(&main);
+        }
+        channels::check(&mut config.channels, path, private, &mut fault);
+        queue::check(&mut config, path, private, &mut fault);
+        let known: Vec<&str> = config.channels.iter().map(|c| c.name.as_str()).collect();
+        for (at, message) in policies::check(&config.policies, &known) {
+            fault(&at, message);
+        }
+        config.check_node(path, &mut fault);
+        config.written = WrittenSettings::of(text, path);
+        if faults.is_empty() { Ok(config) } else { Err(ConfigErrors::of(path, faults)) }
+    }
+
+    fn check_node(&mut self, path: &Path, fault: &mut impl FnMut(&str, String)) {
+        if self.node.id == 0 {
+            fault("id", "node.id: 0 is no id, use 1 or more".into());
+        }
+        if self.peer_tls.is_none() && !self.listen.peer.ip().is_loopback() {
+            let message = "listen.peer: peers beyond loopback need [peer_tls]; \
+                           `stockraft cert ca` and `stockraft cert node` make the certificates";
+            fault("peer", message.into());
+        }
+        // A body that cannot be parsed is stored as a whole, in one log entry.
+        if !(1024..=BODY_BYTES_MAX).contains(&self.ingest.max_body.0) {
+            fault("max_body", "ingest.max_body: between 1KiB and 4MiB".into());
+        }
+        let window = state::limits::MINUTE_MS..=state::limits::DEDUP_WINDOW_MAX_MS;
+        if !window.contains(&self.ingest.dedup_window.0) {
+            fault("dedup_window", "ingest.dedup_window: between 1m and 90d".into());
+        }
+        if self.raft.election.is_some_and(|election| election.0 < 2 * self.raft.heartbeat.0) {
+            fault("election", "raft.election: must be at least twice raft.heartbeat".into());
+        }
+        if let Some(message) = self.log.check() {
+            fault("filter", message);
+        }
+        let base = path.parent().unwrap_or(Path::new("."));
+        if let Some(tls) = &mut self.peer_tls {
+            for file in [&mut tls.ca, &mut tls.cert, &mut tls.key] {
+                *file = base.join(&*file);
+                if !file.is_file() {
+                    let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
+                    fault(&name, format!("peer_tls: there is no file {}", file.display()));
+                }
+            }
+        }
+    }
+
+    /// The definitions of the channels for the cluster, without secrets.
+    #[must_use]
+    pub fn definitions(&self) -> BTreeMap<String, state::channel::Definition> {
+        let define = |channel: &ChannelConfig| channel.definition(self.ingest.dedup_window.0);
+        self.channels.iter().map(|channel| (channel.name.clone(), define(channel))).collect()
+    }
+
+    /// Hints about settings that are allowed but often a mistake, such as an API without a location.
+    #[must_use]
+    pub fn notes(&self) -> Vec<String> {
+        let mut notes = std::collections::BTreeSet::new();
+        for channel in &self.channels {
+            let places = channel.kind == ChannelKind::Shopify;
+            if places && channel.api.as_ref().is_some_and(|api| api.location_id.is_none()) {
+                let name = &channel.name;
+                let cure = "each listing's mapping must name one";
+                notes.insert(format!("channel {name:?}: api has no location_id, so {cure}"));
+            }
+        }
+        notes.into_iter().collect()
+    }
+
+    /// The channel with this name, with its secrets.
+    #[must_use]
+    pub fn channel(&self, name: &str) -> Option<&ChannelConfig> {
+        self.channels.iter().find(|channel| channel.name == name)
+    }
+}

@@ -1,0 +1,68 @@
+//! Amazon's Selling Partner API. `orders` reads orders. `quantities` sets quantities by single calls, and `feed` many
+//! at once.
+
+pub mod orders;
+pub mod quantities;
+
+mod feed;
+mod places;
+
+use super::account::Account;
+use super::api::{ApiCall, Credential};
+use super::token::{self, ClientIn, TokenGrant};
+
+/// The user agent, in Amazon's format. Calls without one are refused.
+const USER_AGENT: &str = concat!("stockraft/", env!("CARGO_PKG_VERSION"), " (Language=Rust)");
+
+/// The address and credentials of a seller at Amazon.
+#[derive(Clone, Debug)]
+pub struct AmazonSettings {
+    /// `https://sellingpartnerapi-{na|eu|fe}.amazon.com`.
+    pub base_url: String,
+    /// `https://api.amazon.com/auth/o2/token`.
+    pub token_url: String,
+    /// The application's id.
+    pub client_id: String,
+    /// The application's secret.
+    pub client_secret: Credential,
+    /// The token that the seller granted to the application.
+    pub refresh_token: Credential,
+    /// The marketplaces whose orders are read. Quantities are set in the first one, unless a listing names another.
+    pub marketplaces: Vec<String>,
+    /// The merchant token.
+    pub seller_id: String,
+}
+
+impl AmazonSettings {
+    /// Reads the settings from the config; `None` if some are missing.
+    #[must_use]
+    pub fn of(api: &config::ApiConfig) -> Option<Self> {
+        Some(Self {
+            base_url: api.base_url.clone(),
+            token_url: api.token_url(config::ChannelKind::Amazon),
+            client_id: api.client_id.clone()?,
+            client_secret: api.client_secret.as_ref()?.into(),
+            refresh_token: api.refresh_token.as_ref()?.into(),
+            marketplaces: api.marketplaces.clone(),
+            seller_id: api.seller_id.clone()?,
+        })
+    }
+}
+
+/// Creates a seller's account.
+fn account(settings: &AmazonSettings) -> Result<Account, String> {
+    let token = token::TokenSettings {
+        url: settings.token_url.clone(),
+        client_id: settings.client_id.clone(),
+        client_secret: settings.client_secret.clone(),
+        client_in: ClientIn::Form,
+        grant: TokenGrant::RefreshToken { token: settings.refresh_token.clone(), scope: None },
+        dress: std::convert::identity,
+    };
+    Account::new(&settings.base_url, token, dressed)
+}
+
+/// Adds the headers that Amazon requires.
+fn dressed(call: ApiCall, token: &str) -> ApiCall {
+    call.header("user-agent", USER_AGENT).header("x-amz-access-token", token)
+}

@@ -1,0 +1,99 @@
+//! Orders of an Amazon seller, by the Orders API of the Selling Partner API, version 2026-01-01.
+
+use bytes::Bytes;
+use channels::amazon::poll::INCLUDED_DATA;
+
+use super::{AmazonSettings, account};
+use crate::account::Account;
+use crate::api::{ApiAnswer, ApiCall, ApiError};
+use base::clock;
+
+const PATH: &str = "/orders/2026-01-01/orders";
+/// Most orders on one page, as the API allows.
+const PAGE: &str = "100";
+
+/// A seller's orders.
+pub struct AmazonOrders {
+    pub(super) account: Account,
+    marketplaces: String,
+}
+
+impl AmazonOrders {
+    /// Creates the client without a call. The error says what is wrong with a URL.
+    pub fn new(settings: &AmazonSettings) -> Result<Self, String> {
+        let marketplaces = settings.marketplaces.join(",");
+        Ok(Self { account: account(settings)?, marketplaces })
+    }
+
+    /// One order; `None` if Amazon does not know it. Two calls a second are allowed.
+    pub async fn order(&self, id: &str) -> Result<Option<Bytes>, ApiError> {
+        self.send(|| ApiCall::get(PATH).segment(id)).await?.known()
+    }
+
+    /// One page of the orders changed since a time. `page` is the token of the previous page with the same `since_ms`,
+    /// which is valid for a day. One call is allowed every three minutes, after a burst of twenty.
+    pub async fn changes(&self, since_ms: u64, page: Option<&str>) -> Result<Bytes, ApiError> {
+        let call = || {
+            let call = ApiCall::get(PATH)
+                .query("lastUpdatedAfter", &clock::rfc3339(since_ms))
+                .query("marketplaceIds", &self.marketplaces)
+                // Orders that Amazon ships move no stock here, and would use up the few pages that are allowed.
+                .query("fulfilledBy", "MERCHANT")
+                .query("maxResultsPerPage", PAGE);
+            page.into_iter().fold(call, |call, page| call.query("paginationToken", page))
+        };
+        self.send(call).await?.success()
+    }
+
+    async fn send(&self, call: impl Fn() -> ApiCall + Send + Sync) -> Result<ApiAnswer, ApiError> {
+        self.account.send(|| call().query("includedData", INCLUDED_DATA)).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use marketplace::fake::{Fake, FakeRequest, reply_with};
+
+    /// Without its status, an order would never be cancelled. Amazon refuses a page with other filters, and a call
+    /// without a user agent. If Amazon ships thousands of a seller's orders a day, the first poll would take a day.
+    #[tokio::test]
+    async fn calls_have_all_that_amazon_wants() {
+        let fake = Fake::start(|asked: FakeRequest| async move {
+            reply_with(
+                200,
+                if asked.target == "/token" { r#"{"access_token":"Atza|1"}"# } else { "{}" },
+            )
+        })
+        .await;
+        let orders = AmazonOrders::new(&AmazonSettings {
+            base_url: fake.url.clone(),
+            token_url: format!("{}/token", fake.url),
+            client_id: "amzn1.app".into(),
+            client_secret: "secret".into(),
+            refresh_token: "Atzr|1".into(),
+            marketplaces: vec!["ATVPDKIKX0DER".into(), "A2EUQ1WTGCTBG2".into()],
+            seller_id: "A0SELLER".into(),
+        })
+        .unwrap();
+        orders.order("114-1234567-1234567").await.unwrap();
+        orders.changes(1_000, None).await.unwrap();
+        orders.changes(1_000, Some("a+b/c=")).await.unwrap();
+        let asked = fake.asked();
+        let targets: Vec<_> = asked[1..].iter().map(|one| one.target.as_str()).collect();
+        let first = "lastUpdatedAfter=1970-01-01T00%3A00%3A01.000Z&\
+                     marketplaceIds=ATVPDKIKX0DER%2CA2EUQ1WTGCTBG2&fulfilledBy=MERCHANT&maxResultsPerPage=100";
+        assert_eq!(
+            targets,
+            [
+                format!("{PATH}/114-1234567-1234567?includedData=FULFILLMENT%2CCANCELLATION"),
+                format!("{PATH}?{first}&includedData=FULFILLMENT%2CCANCELLATION"),
+                format!(
+                    "{PATH}?{first}&paginationToken=a%2Bb%2Fc%3D&includedData=FULFILLMENT%2CCANCELLATION"
+                ),
+            ]
+        );
+        assert!(asked[1..].iter().all(|one| one.header("x-amz-access-token") == "Atza|1"));
+        assert!(asked[1..].iter().all(|one| one.header("user-agent").starts_with("stockraft/")));
+    }
+}

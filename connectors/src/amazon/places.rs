@@ -1,0 +1,40 @@
+//! Supply sources of an Amazon seller with Multi-Location Inventory: the Supply Sources API, version 2020-07-01.
+
+use serde_json::Value;
+
+use super::orders::AmazonOrders;
+use crate::api::{ApiCall, ApiError};
+use crate::places::{ListedPlace, listed, text};
+
+const PATH: &str = "/supplySources/2020-07-01/supplySources";
+/// Pages that are read: a list that goes round has no end.
+const PAGES_MAX: usize = 50;
+
+impl AmazonOrders {
+    /// All supply sources.
+    pub async fn places(&self) -> Result<Vec<ListedPlace>, ApiError> {
+        let (mut places, mut page) = (Vec::new(), None);
+        for _ in 0..PAGES_MAX {
+            let call = || {
+                let page: Option<&String> = page.as_ref();
+                page.into_iter()
+                    .fold(ApiCall::get(PATH), |call, page| call.query("nextPageToken", page))
+            };
+            let body = self.account.send(call).await?.success()?;
+            let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
+            places.extend(listed(answer.get("supplySources"), |place| {
+                let [alias, code] = ["alias", "supplySourceCode"].map(|name| text(place, name));
+                Some(ListedPlace {
+                    id: text(place, "supplySourceId")?,
+                    name: alias.or(code).unwrap_or_default(),
+                    is_active: None,
+                })
+            })?);
+            page = text(&answer, "nextPageToken").filter(|next| !next.is_empty());
+            if page.is_none() {
+                break;
+            }
+        }
+        Ok(places)
+    }
+}

@@ -1,0 +1,96 @@
+//! The answer of a channel's API, and what its status means.
+
+use bytes::Bytes;
+use hyper::header::RETRY_AFTER;
+use hyper::{HeaderMap, StatusCode};
+use serde_json::Value;
+
+use super::ApiError;
+use base::clock;
+use base::http::retry_after_ms;
+
+/// The wait after a rate limit without a time.
+const WAIT_MS: u64 = 2_000;
+/// Most characters of a channel's own error text that are shown.
+const QUOTED_MAX: usize = 200;
+
+/// An answer with any status.
+#[derive(Clone, Debug)]
+pub struct ApiAnswer {
+    /// The HTTP status.
+    pub status: StatusCode,
+    /// The headers.
+    pub headers: HeaderMap,
+    /// The whole body.
+    pub body: Bytes,
+}
+
+impl ApiAnswer {
+    /// The body, if the call succeeded.
+    pub fn success(self) -> Result<Bytes, ApiError> {
+        let status = self.status;
+        if status.is_success() {
+            return Ok(self.body);
+        }
+        Err(match status {
+            StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
+                ApiError::Unauthorised(self.complaint())
+            }
+            StatusCode::NOT_FOUND | StatusCode::GONE => ApiError::NotFound,
+            StatusCode::TOO_MANY_REQUESTS => ApiError::Limited { wait_ms: self.wait_ms() },
+            StatusCode::SERVICE_UNAVAILABLE if self.headers.contains_key(RETRY_AFTER) => {
+                ApiError::Limited { wait_ms: self.wait_ms() }
+            }
+            StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_EARLY => {
+                ApiError::Unreachable(self.complaint())
+            }
+            status if status.is_redirection() => {
+                ApiError::Refused(format!("{status}: redirects are not followed"))
+            }
+            status if status.is_client_error() => ApiError::Refused(self.complaint()),
+            _ => ApiError::Unreachable(self.complaint()),
+        })
+    }
+
+    /// The body, or `None` if the API says that it does not know the record. A 404 without JSON does not come from the
+    /// API itself but from something in front of it, and must not cause an order to be given up.
+    pub fn known(self) -> Result<Option<Bytes>, ApiError> {
+        let missing = matches!(self.status, StatusCode::NOT_FOUND | StatusCode::GONE);
+        let own = || serde_json::from_slice(&self.body).is_ok_and(|value: Value| value.is_object());
+        if missing && own() { Ok(None) } else { self.success().map(Some) }
+    }
+
+    /// How long the channel asks us to wait.
+    #[must_use]
+    pub fn wait_ms(&self) -> u64 {
+        retry_after_ms(&self.headers, clock::now_ms()).unwrap_or(WAIT_MS)
+    }
+
+    /// The status, and the error text if the body has one at a usual place. The rest of the body may hold a customer's
+    /// data, or a traceback.
+    #[must_use]
+    pub fn complaint(&self) -> String {
+        let body: Value = serde_json::from_slice(&self.body).unwrap_or_default();
+        let places = [
+            "/errors/0/longMessage",
+            "/errors/0/message",
+            "/errors/0/description",
+            "/error/0/description",
+            "/message",
+            "/error_description",
+            "/error",
+        ];
+        let message = places.iter().find_map(|place| body.pointer(place)?.as_str());
+        message.map_or_else(
+            || self.status.to_string(),
+            |message| format!("{}: {}", self.status, quoted(message)),
+        )
+    }
+}
+
+/// A channel's own text on one line, shortened.
+#[must_use]
+pub fn quoted(text: &str) -> String {
+    let words: Vec<&str> = text.split_whitespace().take(QUOTED_MAX).collect();
+    words.join(" ").chars().take(QUOTED_MAX).collect()
+}

@@ -1,0 +1,67 @@
+//! The check before each call. It is in one place, so that no client can forget it, however many calls it makes for one
+//! push.
+//!
+//! On most channels a push is several calls: a reading, a document, an upload, a feed and status checks. If the rate
+//! and the lease were checked only at the start, a process that was paused between two calls would continue after
+//! another node has claimed the channel. Each call names the epoch of its owner (`stockraft-epoch`). No channel needs
+//! it, but a record of calls then shows that no call of a former owner came after one of the next.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+
+use super::NoAnswer;
+use crate::QuantityRow;
+
+/// Allows calls one by one.
+pub trait Gate: Send + Sync {
+    /// Returns once a call may be made. For a push, it returns the epoch of the owner. An error says why the call must
+    /// not be made at all.
+    fn pass(&self) -> BoxFuture<'_, Result<Option<u64>, String>>;
+
+    /// Returns true if a row is still the newest push of its SKU.
+    fn is_newest(&self, _: &QuantityRow) -> bool {
+        true
+    }
+}
+
+tokio::task_local! {
+    static GATE: Arc<dyn Gate>;
+}
+
+/// Runs calls that must all pass a gate.
+pub async fn through<F: Future>(gate: Arc<dyn Gate>, calls: F) -> F::Output {
+    GATE.scope(gate, calls).await
+}
+
+/// Waits until a call may be made, if there is a gate.
+pub async fn pass() -> Result<Option<u64>, NoAnswer> {
+    match GATE.try_with(Arc::clone) {
+        Ok(gate) => gate.pass().await.map_err(NoAnswer::Unsent),
+        Err(_) => Ok(None),
+    }
+}
+
+/// Returns true if a row is still the newest push of its SKU. A client that makes calls for minutes before it submits
+/// quantities checks this right before.
+pub fn is_newest(row: &QuantityRow) -> bool {
+    GATE.try_with(|gate| gate.is_newest(row)).unwrap_or(true)
+}
+
+/// Runs calls while a SKU gets a newer push.
+#[cfg(test)]
+pub(crate) async fn overtaken<F: Future>(sku: &'static str, calls: F) -> F::Output {
+    struct Overtaken(&'static str);
+
+    impl Gate for Overtaken {
+        fn pass(&self) -> BoxFuture<'_, Result<Option<u64>, String>> {
+            Box::pin(std::future::ready(Ok(None)))
+        }
+
+        fn is_newest(&self, row: &QuantityRow) -> bool {
+            row.place.sku != self.0
+        }
+    }
+
+    through(Arc::new(Overtaken(sku)), calls).await
+}

@@ -1,0 +1,230 @@
+//! The parts that all clients of channels' APIs share: a call is written, limited, sent and judged here.
+//!
+//! No redirect is followed: a credential is only sent to the host that the config names.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `call` | one call before it is sent |
+//! | `gate` | the check of rate and lease before each call |
+//! | `answer` | the answer, and what its status means |
+//! | `change` | the same for a call that changes something |
+
+mod answer;
+mod call;
+mod change;
+pub mod gate;
+
+use std::fmt;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http_body_util::{BodyExt, LengthLimitError, Limited};
+use hyper::Request;
+use hyper::header::HeaderName;
+
+use base::http::{Https, https, root};
+use config::{Secret, check_base_url};
+
+pub use answer::{ApiAnswer, quoted};
+pub use call::ApiCall;
+
+/// The default timeout of a call.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// The default limit of an answer in bytes: a page of two hundred orders, with room for shops whose extensions add much
+/// to each.
+const ANSWER_BYTES_MAX: usize = 16 << 20;
+
+/// The header with the epoch of a push. No channel needs it. A record of calls then shows which node made a call, and
+/// whether one came too late.
+const EPOCH: HeaderName = HeaderName::from_static("stockraft-epoch");
+
+/// Why a channel's API gave no usable answer.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ApiError {
+    /// The credentials are invalid, or do not allow this. An operator must fix it, so an early retry is useless.
+    #[error("not authorised: {0}")]
+    Unauthorised(String),
+    /// Nothing is at this URL, and it was not the API that said so: the base URL is wrong, or the API is switched off.
+    /// Retry slowly.
+    #[error("nothing is found at this address")]
+    NotFound,
+    /// Too many calls. Do not retry before the wait is over.
+    #[error("the channel limits the rate; wait {wait_ms} ms")]
+    Limited {
+        /// Milliseconds, a minute at most.
+        wait_ms: u64,
+    },
+    /// The channel refused this call, and will refuse it again.
+    #[error("refused: {0}")]
+    Refused(String),
+    /// No answer, or a fault of the channel. Retry with growing pauses.
+    #[error("no answer: {0}")]
+    Unreachable(String),
+    /// The API answers, but does not match the config. An operator must fix that. No single record is at fault.
+    #[error("{0}")]
+    Unusable(String),
+    /// The answer cannot be parsed. The same call would most likely return the same.
+    #[error("the answer cannot be read: {0}")]
+    Unreadable(String),
+}
+
+/// Why a call has no answer at all. For a change, the caller needs to know whether it may have been carried out.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NoAnswer {
+    /// The call cannot be written as a request.
+    #[error("no request: {0}")]
+    Invalid(String),
+    /// There was no connection, so nothing was sent.
+    #[error("{0}")]
+    Unsent(String),
+    /// The call was sent, perhaps in part, and no answer came.
+    #[error("{0}")]
+    Unanswered(String),
+    /// The answer exceeds its limit.
+    #[error("the answer is longer than {0} bytes")]
+    TooLong(usize),
+}
+
+impl From<NoAnswer> for ApiError {
+    fn from(broken: NoAnswer) -> Self {
+        match broken {
+            NoAnswer::Invalid(why) => Self::Refused(why),
+            NoAnswer::Unsent(why) | NoAnswer::Unanswered(why) => Self::Unreachable(why),
+            NoAnswer::TooLong(_) => Self::Unreadable(broken.to_string()),
+        }
+    }
+}
+
+/// One page of changes, for APIs whose body does not name the next page.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ChangesPage {
+    /// The page as the API wrote it.
+    pub body: Bytes,
+    /// How to request the next page; `None` after the last.
+    pub next: Option<String>,
+}
+
+/// A text that nobody may see: a key, a token or a password.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Credential(String);
+
+impl Credential {
+    /// The text. Never log it.
+    #[must_use]
+    pub fn expose(&self) -> &str {
+        &self.0
+    }
+}
+
+/// Hides the text.
+impl fmt::Debug for Credential {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Credential")
+    }
+}
+
+impl From<&Secret> for Credential {
+    fn from(secret: &Secret) -> Self {
+        Self(secret.expose().into())
+    }
+}
+
+impl From<String> for Credential {
+    fn from(text: String) -> Self {
+        Self(text)
+    }
+}
+
+impl From<&str> for Credential {
+    fn from(text: &str) -> Self {
+        Self(text.into())
+    }
+}
+
+/// An API at one address.
+pub struct ChannelApi {
+    http: Https,
+    base: String,
+    answer_bytes_max: usize,
+    timeout: Duration,
+}
+
+impl ChannelApi {
+    /// Creates a client for a base URL: https, or http on loopback, with or without a path, without a query. The error
+    /// does not repeat the URL.
+    pub fn new(base_url: &str) -> Result<Self, String> {
+        check_base_url(base_url)?;
+        Self::without_credentials(base_url)
+    }
+
+    /// Like [`new`](Self::new), but http is allowed for any host. Only for content that is verified otherwise, and
+    /// never with a credential.
+    pub fn without_credentials(base_url: &str) -> Result<Self, String> {
+        Ok(Self {
+            http: https().map_err(|error| error.to_string())?,
+            base: base_url.trim_end_matches('/').into(),
+            answer_bytes_max: ANSWER_BYTES_MAX,
+            timeout: TIMEOUT,
+        })
+    }
+
+    /// Sets another limit for the bytes of an answer.
+    #[must_use]
+    pub fn bounded(mut self, answer_bytes_max: usize) -> Self {
+        self.answer_bytes_max = answer_bytes_max;
+        self
+    }
+
+    /// Sets another timeout, from the connection to the last byte of the answer.
+    #[must_use]
+    pub fn lasting(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
+        self
+    }
+
+    /// Sends a call once the [`gate`] allows it. The answer may have any status: [`ApiAnswer::success`] and
+    /// [`ApiAnswer::known`] judge it.
+    pub async fn send(&self, call: ApiCall) -> Result<ApiAnswer, NoAnswer> {
+        let mut request = call.request(&self.base)?;
+        if let Some(epoch) = gate::pass().await? {
+            request.headers_mut().insert(EPOCH, epoch.into());
+        }
+        let late =
+            |_| NoAnswer::Unanswered(format!("no answer in {} s", self.timeout.as_secs_f32()));
+        tokio::time::timeout(self.timeout, self.exchange(request)).await.map_err(late)?
+    }
+
+    async fn exchange(&self, request: Request<call::Body>) -> Result<ApiAnswer, NoAnswer> {
+        let response = self.http.request(request).await.map_err(|error| {
+            let why = root(&error);
+            if error.is_connect() { NoAnswer::Unsent(why) } else { NoAnswer::Unanswered(why) }
+        })?;
+        let (head, body) = response.into_parts();
+        let body = Limited::new(body, self.answer_bytes_max).collect().await;
+        let body = body.map_err(|error| {
+            if error.is::<LengthLimitError>() {
+                NoAnswer::TooLong(self.answer_bytes_max)
+            } else {
+                NoAnswer::Unanswered(root(&*error))
+            }
+        })?;
+        Ok(ApiAnswer { status: head.status, headers: head.headers, body: body.to_bytes() })
+    }
+
+    /// Returns the query of the next page that an answer names, if it is on this API and this path.
+    ///
+    /// The next page may be given as a URL, as a path with a query, or as a query alone. Only its query is ever used,
+    /// so that no answer can send a credential elsewhere. Another host or path is still an error, because it would be
+    /// other data.
+    pub fn next_query<'a>(&self, path: &str, next: &'a str) -> Result<&'a str, ApiError> {
+        let foreign = || ApiError::Unreadable("the next page is at another address".into());
+        let (at, query) = next.split_once('?').ok_or_else(foreign)?;
+        let own = format!("{}{path}", self.base);
+        let own_path =
+            own.split_once("://").and_then(|(_, rest)| rest.find('/').map(|at| &rest[at..]));
+        if at.is_empty() || at == own || Some(at) == own_path { Ok(query) } else { Err(foreign()) }
+    }
+}
+
+#[cfg(test)]
+mod tests;

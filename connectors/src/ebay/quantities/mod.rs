@@ -1,0 +1,256 @@
+//! Sets and reads eBay's quantities with bulk calls of its Inventory API.
+//!
+//! A listing shows the smaller of two numbers: the total of its inventory item, and the limit of its offer. Both are
+//! set, so a listing's mapping should name its offer. Bulk calls are answered 200 or 207, with a result for each row. A
+//! 400 may also have results if no row was accepted. eBay compares nothing: the last call wins.
+
+use hyper::StatusCode;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::{Ebay, EbaySettings};
+use crate::api::{ApiAnswer, ApiCall};
+use crate::compared::{self, Compared, NotShown, ReadFirst, Shown, UNKNOWN};
+use crate::outcome::{
+    Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
+};
+
+/// Most rows of a bulk call.
+const ROWS_MAX: usize = 25;
+const SET: &str = "/sell/inventory/v1/bulk_update_price_quantity";
+const GET: &str = "/sell/inventory/v1/bulk_get_inventory_item";
+/// The error of a fault at eBay.
+const SYSTEM: u64 = 25_001;
+/// Errors that may not occur again at the next try.
+const TRY_AGAIN: [u64; 1] = [25_604];
+/// Errors for an invalid quantity: "must be greater than 0", if the account has no out-of-stock control.
+const INVALID_QUANTITY: [u64; 2] = [25_004, 25_709];
+const NO_ZERO: &str = "eBay refuses a quantity of 0 and goes on selling the listing. Switch on the out-of-stock option \
+    in the seller's preferences at eBay, or end the listing there";
+
+/// A client for a seller's inventory.
+pub struct EbayClient {
+    ebay: Ebay,
+    rows_max: usize,
+    compared: Compared,
+}
+
+#[derive(Deserialize)]
+struct Responses {
+    responses: Vec<Response>,
+}
+
+/// The errors of a refused call.
+#[derive(Deserialize)]
+struct Refusal {
+    errors: Vec<Fault>,
+}
+
+/// The result for one inventory item, or for one of its offers.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Response {
+    status_code: u16,
+    #[serde(default)]
+    sku: String,
+    #[serde(default)]
+    errors: Vec<Fault>,
+    inventory_item: Option<Value>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Fault {
+    #[serde(default)]
+    error_id: u64,
+    #[serde(default)]
+    message: String,
+}
+
+impl EbayClient {
+    /// Creates a client for a seller; `None` if the config has no API for it, or no refresh token.
+    #[must_use]
+    pub fn new(channel: &config::ChannelConfig) -> Option<Self> {
+        let api = channel.api.as_ref()?;
+        api.refresh_token.as_ref()?;
+        let ebay = Ebay::new(&EbaySettings::of(api)?).ok()?;
+        Some(Self { ebay, rows_max: api.rows_max(ROWS_MAX), compared: Compared::default() })
+    }
+
+    async fn call(&self, path: &str, requests: Vec<Value>) -> Result<Vec<Response>, PushError> {
+        let body = json!({ "requests": &requests });
+        let call = || ApiCall::post(path).header("Accept", "application/json").json(&body);
+        let answer = self.ebay.change(call).await?;
+        if answer.status == StatusCode::BAD_REQUEST {
+            return refused(&answer, &requests);
+        }
+        let answer: Result<Responses, _> = serde_json::from_slice(&answer.changed()?);
+        let answer =
+            answer.map_err(|_| PushError::Unknown("the answer has no responses".into()))?;
+        Ok(answer.responses)
+    }
+}
+
+impl ReadFirst for EbayClient {
+    fn compared(&self) -> &Compared {
+        &self.compared
+    }
+
+    async fn shown(&self, places: &[OfferAddress]) -> Result<Vec<Shown>, PushError> {
+        let asked = places.iter().map(|place| json!({ "sku": place.listing })).collect();
+        let results = self.call(GET, asked).await.map_err(compared::unset)?;
+        let shown = |place: &OfferAddress| {
+            let one = results.iter().find(|one| one.sku == place.listing);
+            one.map_or_else(|| Err(UNKNOWN.into()), Response::shown)
+        };
+        Ok(places.iter().map(shown).collect())
+    }
+
+    async fn send(&self, rows: &[&QuantityRow]) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
+        if rows.is_empty() {
+            return Ok(TimedAnswer::now(Vec::new()));
+        }
+        let asked = rows.iter().map(|row| {
+            let mut asked = json!({
+                "sku": row.place.listing,
+                "shipToLocationAvailability": { "quantity": row.quantity },
+            });
+            let offers = row.place.settings.get("offer_id").map_or("", String::as_str);
+            let offers = offers.split([',', ' ']).filter(|id| !id.is_empty());
+            let offers: Vec<Value> = offers
+                .map(|id| json!({ "offerId": id, "availableQuantity": row.quantity }))
+                .collect();
+            if let (Some(fields), false) = (asked.as_object_mut(), offers.is_empty()) {
+                fields.insert("offers".into(), offers.into());
+            }
+            asked
+        });
+        let results = self.call(SET, asked.collect()).await?;
+        let outcome = |row: &&QuantityRow| {
+            // There may be one result for the item and others for its offers. The worst one counts.
+            let of_row = results.iter().filter(|one| one.sku == row.place.listing);
+            let outcomes: Vec<RowOutcome> =
+                of_row.map(|response| response.became_of(row.quantity)).collect();
+            let worst = outcomes.iter().find(|one| **one != RowOutcome::Confirmed);
+            match worst.or_else(|| outcomes.first()).cloned() {
+                // A part of the row was accepted.
+                Some(RowOutcome::Refused) if outcomes.contains(&RowOutcome::Confirmed) => {
+                    RowOutcome::Unknown
+                }
+                outcome => outcome.unwrap_or(RowOutcome::Unknown),
+            }
+        };
+        Ok(TimedAnswer::now(rows.iter().map(outcome).collect()))
+    }
+}
+
+impl QuantityApi for EbayClient {
+    fn calls(&self) -> Calls {
+        let rows_max = self.rows_max;
+        Calls {
+            rows_max,
+            calls_a_set: 2,
+            reads_max: rows_max,
+            feed_rows_max: 0,
+            feed_rows_min: 0,
+            located: false,
+        }
+    }
+
+    async fn set(
+        &self,
+        rows: &[QuantityRow],
+        key: &str,
+    ) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
+        compared::set(self, rows, key).await
+    }
+
+    async fn read(
+        &self,
+        places: &[OfferAddress],
+    ) -> Result<TimedAnswer<Vec<Option<i64>>>, PushError> {
+        compared::read(self, places).await
+    }
+}
+
+impl Response {
+    /// An item without a quantity shows 0. A fault of eBay says nothing about the item.
+    fn shown(&self) -> Shown {
+        match self.became() {
+            RowOutcome::Confirmed => {
+                let item = self.inventory_item.as_ref();
+                let place = "/availability/shipToLocationAvailability/quantity";
+                let quantity = item.and_then(|item| item.pointer(place)?.as_i64());
+                Ok(quantity.unwrap_or(0))
+            }
+            RowOutcome::Failed(_) if self.status_code == 404 => Err(UNKNOWN.into()),
+            RowOutcome::Failed(why) => Err(why.into()),
+            _ => Err(NotShown::Now(self.words())),
+        }
+    }
+
+    /// The result of a row with this quantity. If the account does not allow 0 yet, the row is tried again. If it were
+    /// given up, the listing would continue to sell units that are gone, and would get no later quantity.
+    fn became_of(&self, quantity: i64) -> RowOutcome {
+        let is_invalid = |error: &Fault| INVALID_QUANTITY.contains(&error.error_id);
+        match self.became() {
+            RowOutcome::Failed(why) if quantity == 0 && self.errors.iter().any(is_invalid) => {
+                RowOutcome::Held(format!("{NO_ZERO} ({why})"))
+            }
+            outcome => outcome,
+        }
+    }
+
+    fn became(&self) -> RowOutcome {
+        let has = |ids: &[u64]| self.errors.iter().any(|error| ids.contains(&error.error_id));
+        match self.status_code {
+            200..300 if self.errors.is_empty() => RowOutcome::Confirmed,
+            429 => RowOutcome::Refused,
+            _ if has(&TRY_AGAIN) => RowOutcome::Refused,
+            // It is unknown how far eBay got.
+            500.. => RowOutcome::Unknown,
+            _ if has(&[SYSTEM]) => RowOutcome::Unknown,
+            // A listing may be revised 250 times a day, so it can be revised again tomorrow.
+            _ if self.errors.iter().any(|error| error.message.contains("revis")) => {
+                RowOutcome::Refused
+            }
+            400..500 => RowOutcome::Failed(self.words()),
+            _ => RowOutcome::Unknown,
+        }
+    }
+
+    /// The error text, and what to do about it.
+    fn words(&self) -> String {
+        let Some(error) = self.errors.first() else { return self.status_code.to_string() };
+        let cure = match error.error_id {
+            25_702 | 25_707 | 25_710 => {
+                ": the listing's id must be the SKU of an inventory item of the Inventory API"
+            }
+            25_713 => ": offer_id must be of a published offer of this SKU",
+            25_759 => ": fewer than an auction is promised; lower the auction's allocation",
+            _ => "",
+        };
+        let message: String = error.message.chars().take(200).collect();
+        format!("{}: {message}{cure}", error.error_id)
+    }
+}
+
+/// The results in a 400. If it names no row and only one was sent, that one is meant.
+fn refused(answer: &ApiAnswer, requests: &[Value]) -> Result<Vec<Response>, PushError> {
+    let body = &answer.body;
+    if let Ok(Responses { responses }) = serde_json::from_slice(body)
+        && !responses.is_empty()
+    {
+        return Ok(responses);
+    }
+    match (serde_json::from_slice::<Refusal>(body), requests) {
+        (Ok(Refusal { errors }), [alone]) if !errors.is_empty() => {
+            let sku = alone.get("sku").and_then(Value::as_str).unwrap_or_default().into();
+            Ok(vec![Response { status_code: 400, sku, errors, inventory_item: None }])
+        }
+        _ => Err(PushError::Suspect(answer.complaint())),
+    }
+}
+
+#[cfg(test)]
+mod tests;

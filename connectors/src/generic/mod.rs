@@ -1,0 +1,121 @@
+//! Any other shop, by an adapter: a page at one URL, which the shop's owner writes. `docs/channels/generic.md` has the protocol.
+//!
+//! | request | what it does |
+//! | --- | --- |
+//! | `quantities.set` | sets quantities, each only if the shop still shows the expected one |
+//! | `quantities.get` | reads the quantities that the shop shows |
+//! | `changes.list` | lists what changed since a time: deliveries, as the shop would send them by webhook |
+//!
+//! `quantities` sends the first two, and `orders` the third. Each request is a POST that is signed with the channel's own secrets. Adapters run behind proxies, logins and
+//! frameworks that print warnings. So the error for an answer without the expected JSON names what came instead.
+
+mod orders;
+pub mod quantities;
+
+use hyper::StatusCode;
+use hyper::header::{DATE, LOCATION, WWW_AUTHENTICATE};
+use jiff::fmt::rfc2822::DateTimeParser;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use super::api::{ApiAnswer, ApiCall, ApiError, ChannelApi, NoAnswer, quoted};
+use base::clock;
+
+pub use orders::AdapterOrders;
+
+/// The version of the protocol. New fields may be added within a version.
+const VERSION: u32 = 1;
+/// Most bytes of an answer.
+const ANSWER_BYTES_MAX: usize = 4 << 20;
+/// How old a signature may be, or how far in the future, by the specification of Standard Webhooks.
+const CLOCK_OFF_MS_MAX: u64 = 300_000;
+
+/// A client of an adapter.
+pub struct Adapter {
+    api: ChannelApi,
+    /// The end of its URL, if that is a slash.
+    path: &'static str,
+    keys: Vec<Vec<u8>>,
+}
+
+impl Adapter {
+    /// The adapter that the config names; `None` if it names none.
+    #[must_use]
+    pub fn new(channel: &config::ChannelConfig) -> Option<Self> {
+        let url = &channel.api.as_ref()?.base_url;
+        let api = ChannelApi::new(url).ok()?.bounded(ANSWER_BYTES_MAX);
+        let path = if url.ends_with('/') { "/" } else { "" };
+        Some(Self { api, path, keys: channel.signing_keys() })
+    }
+
+    /// Sends a request. A repetition has the `id` of the first request.
+    async fn ask(&self, kind: &str, id: &str, data: Value) -> Result<ApiAnswer, NoAnswer> {
+        let now_ms = clock::now_ms();
+        let at = clock::rfc3339(now_ms);
+        let body = json!({ "type": kind, "version": VERSION, "timestamp": at, "data": data });
+        self.api.send(ApiCall::post(self.path).json(&body).signed(&self.keys, id, now_ms)).await
+    }
+}
+
+/// An id that no other request has.
+fn new_id() -> String {
+    let mut random = [0; 16];
+    // If there is no randomness, the id is not new. An adapter accepts that for a request that changes nothing.
+    let _ = getrandom::fill(&mut random);
+    uuid::Builder::from_random_bytes(random).into_uuid().to_string()
+}
+
+/// The error for a status that needs an explanation for the operator.
+fn refusal(answer: &ApiAnswer) -> Option<ApiError> {
+    let status = answer.status;
+    if status.is_redirection() {
+        let to = answer.headers.get(LOCATION).and_then(|to| to.to_str().ok()).unwrap_or("nowhere");
+        let to = quoted(to.split('?').next().unwrap_or_default());
+        return Some(ApiError::Refused(format!(
+            "{status} to {to}: redirects are not followed. api.base_url must be the adapter's own URL, and need no login"
+        )));
+    }
+    let why = match status {
+        StatusCode::UNAUTHORIZED if answer.headers.contains_key(WWW_AUTHENTICATE) => {
+            "a server in front of the adapter asks for a login".into()
+        }
+        StatusCode::UNAUTHORIZED => {
+            let clock = clock_fault(answer).unwrap_or_default();
+            format!("the adapter refuses the signature. It needs the secret of this channel{clock}")
+        }
+        StatusCode::FORBIDDEN => {
+            "the adapter refuses the request, or a firewall in front of it".into()
+        }
+        _ => return None,
+    };
+    Some(ApiError::Unauthorised(format!("{}: {why}", answer.complaint())))
+}
+
+/// The difference between the adapter's clock and this node's, if it alone makes signatures invalid.
+fn clock_fault(answer: &ApiAnswer) -> Option<String> {
+    let date = answer.headers.get(DATE)?.to_str().ok()?;
+    let date = DateTimeParser::new().relaxed_weekday(true).parse_timestamp(date).ok()?;
+    let off_ms = u64::try_from(date.as_millisecond()).ok()?.abs_diff(clock::now_ms());
+    let minutes = off_ms / 60_000;
+    (off_ms > CLOCK_OFF_MS_MAX)
+        .then(|| format!(". Its clock and this node's are {minutes} minutes apart"))
+}
+
+/// Parses an answer, or says what it is instead.
+fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
+    let start = body.trim_ascii_start().first();
+    let decoded: Value = serde_json::from_slice(body).map_err(|_| match start {
+        None => "it is empty".to_string(),
+        Some(b'<') => {
+            "it is a web page. An adapter answers JSON, without a login, and prints no warnings"
+                .into()
+        }
+        Some(_) => "it is no JSON".into(),
+    })?;
+    let error = decoded.get("error").filter(|error| !error.is_null());
+    if let Some(error) = error {
+        let words = error.as_str().map_or_else(|| error.to_string(), Into::into);
+        return Err(format!("it says {:?}", quoted(&words)));
+    }
+    serde_json::from_value(decoded).map_err(|error| error.to_string())
+}

@@ -1,0 +1,40 @@
+//! Changes in the shop, page by page.
+
+use channels::generic;
+use channels::poll::RecordsPage;
+use serde_json::{Value, json};
+
+use super::{Adapter, new_id, read, refusal};
+use crate::api::ApiError;
+use base::clock;
+
+/// An adapter as a source of orders.
+pub struct AdapterOrders {
+    pub(super) adapter: Adapter,
+    pub(super) settings: generic::SenderSettings,
+}
+
+impl AdapterOrders {
+    /// The adapter that the config names; `None` if it names none.
+    #[must_use]
+    pub fn new(channel: &config::ChannelConfig) -> Option<Self> {
+        let settings = channel.meaning.generic.clone();
+        Some(Self { adapter: Adapter::new(channel)?, settings })
+    }
+
+    /// One page of changes since a time.
+    pub async fn changes(
+        &self,
+        since_ms: u64,
+        page: Option<&str>,
+    ) -> Result<RecordsPage, ApiError> {
+        let data = json!({ "since": clock::rfc3339(since_ms), "page": page });
+        let answer = self.adapter.ask("changes.list", &new_id(), data).await?;
+        if let Some(error) = refusal(&answer) {
+            return Err(error);
+        }
+        let body = answer.success()?;
+        read::<Value>(&body).map_err(ApiError::Unreadable)?;
+        generic::poll::deliveries(&body, &self.settings).map_err(ApiError::Unreadable)
+    }
+}

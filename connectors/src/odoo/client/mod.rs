@@ -1,0 +1,283 @@
+//! Calls to an Odoo database, in the protocol of its version.
+//!
+//! Odoo 19 and later use JSON-2: arguments have names, and an error has a status. Odoo 15 to 18 use JSON-RPC: a key is
+//! valid only with the login of its user, and each error has status 200. This client converts all answers to the form
+//! of JSON-2.
+//!
+//! The client reads the server's version before the first call, and again after an error that an upgrade would explain.
+
+use std::sync::{Mutex, PoisonError};
+
+use bytes::Bytes;
+use hyper::StatusCode;
+use hyper::header::LOCATION;
+use serde_json::{Map, Value, json};
+
+use super::locations::KnownLocations;
+use super::version::Version;
+use crate::api::{ApiAnswer, ApiCall, ApiError, ChannelApi, Credential, NoAnswer, quoted};
+
+/// The error for a server that answers neither protocol.
+pub(super) const NO_API: &str = "no API of Odoo answers there. Odoo 19 and later have /json/2, and Odoo 15 to 18 have /jsonrpc: look at \
+    api.base_url, and set api.database if the host has several";
+/// Names of the argument that JSON-RPC takes first and without a name.
+const FIRST: [&str; 2] = ["ids", "vals_list"];
+
+/// The address and credentials of a database.
+#[derive(Clone, Debug)]
+pub struct OdooSettings {
+    /// `https://{host}`.
+    pub base_url: String,
+    /// The API key. In Odoo 19 it is valid for three months at most.
+    pub key: Credential,
+    /// The database, if a host has several. JSON-RPC always needs it.
+    pub database: Option<String>,
+    /// The login of the key's user, which JSON-RPC needs.
+    pub login: Option<String>,
+}
+
+impl OdooSettings {
+    /// Reads the settings from the config; `None` if some are missing.
+    #[must_use]
+    pub fn of(api: &config::ApiConfig) -> Option<Self> {
+        Some(Self {
+            base_url: api.base_url.clone(),
+            key: api.token.as_ref()?.into(),
+            database: api.database.clone(),
+            login: api.login.clone(),
+        })
+    }
+}
+
+/// A client of a database's API.
+pub struct Odoo {
+    api: ChannelApi,
+    settings: OdooSettings,
+    session: Mutex<Option<OdooSession>>,
+    pub(super) checked: KnownLocations,
+}
+
+/// The version of the database, and the user for its calls.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct OdooSession {
+    pub(super) version: Version,
+    /// The key's user. Each call of JSON-RPC names it; JSON-2 finds it by the key.
+    pub(super) user: Option<u64>,
+}
+
+impl Odoo {
+    /// Creates the client without a call. The error says what is wrong with the URL.
+    pub fn new(settings: OdooSettings) -> Result<Self, String> {
+        let api = ChannelApi::new(&settings.base_url)?;
+        Ok(Self { api, settings, session: Mutex::default(), checked: KnownLocations::default() })
+    }
+
+    /// Creates a client for a known version, which it does not ask the server for.
+    #[cfg(test)]
+    pub(crate) fn of_version(settings: OdooSettings, major: u16) -> Self {
+        let version = Version::new(major, 0);
+        let user = (!version.has_json2()).then_some(7);
+        let odoo = Self::new(settings).unwrap();
+        odoo.keep(Some(OdooSession { version, user }));
+        odoo
+    }
+
+    /// The session with the database. Asks the server if there is none yet.
+    pub(super) async fn session(&self) -> Result<OdooSession, ApiError> {
+        let known = *self.session.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = known {
+            return Ok(known);
+        }
+        let version = self.version().await?;
+        let user = if version.has_json2() { None } else { Some(self.user_of_key(version).await?) };
+        let session = OdooSession { version, user };
+        tracing::info!(%version, "an Odoo is spoken to");
+        self.keep(Some(session));
+        Ok(session)
+    }
+
+    fn keep(&self, session: Option<OdooSession>) {
+        *self.session.lock().unwrap_or_else(PoisonError::into_inner) = session;
+    }
+
+    /// The server's version. Odoo 19 and later have a page for it. JSON-RPC has a call, which ends with Odoo 22.
+    async fn version(&self) -> Result<Version, ApiError> {
+        let answer = self.api.send(self.named(ApiCall::get("/web/version"))).await?;
+        let info = body(&answer).pointer("/version_info").and_then(Version::of);
+        if let Some(version) = info {
+            return Ok(version);
+        }
+        if answer.status.is_server_error() || answer.status == StatusCode::TOO_MANY_REQUESTS {
+            answer.success()?;
+        }
+        let answer = self.rpc("common", "version", &json!([])).await?;
+        let info = body(&answer).pointer("/server_version_info").and_then(Version::of);
+        match info {
+            Some(version) if version < Version::FIRST => Err(ApiError::Unusable(format!(
+                "this is Odoo {version}, and Odoo 15 or later is needed"
+            ))),
+            Some(version) => Ok(version),
+            // The server may block everything but the API itself.
+            None => Ok(Version::JSON2),
+        }
+    }
+
+    /// The id of the key's user, found by the login.
+    async fn user_of_key(&self, version: Version) -> Result<u64, ApiError> {
+        let of = &self.settings;
+        let (Some(login), Some(database)) = (&of.login, &of.database) else {
+            let missing =
+                [("api.login", of.login.is_none()), ("api.database", of.database.is_none())];
+            let missing: Vec<&str> = missing
+                .into_iter()
+                .filter_map(|(key, is_missing)| is_missing.then_some(key))
+                .collect();
+            return Err(ApiError::Unusable(format!(
+                "this is Odoo {version}, which wants to know the login of the key's user and the database: set {}",
+                missing.join(" and ")
+            )));
+        };
+        let asked = json!([database, login, of.key.expose(), {}]);
+        let answer = self.rpc("common", "authenticate", &asked).await?;
+        if let Some(why) = no_database(&answer) {
+            return Err(ApiError::Unusable(format!("api.database: {why}")));
+        }
+        let user: Value = serde_json::from_slice(&answer.success()?)
+            .map_err(|_| ApiError::Unreadable("it is no user".into()))?;
+        user.as_u64().ok_or_else(|| {
+            ApiError::Unauthorised(format!(
+                "api.token is no API key of the user {login:?} of api.login"
+            ))
+        })
+    }
+
+    /// The records of a model. They always have the field `id`.
+    pub(super) async fn search(&self, model: &str, asked: &Value) -> Result<Bytes, ApiError> {
+        let session = self.session().await?;
+        let answer = self.call(session, model, "search_read", asked).await?;
+        if is_missing(&answer) {
+            return Err(ApiError::Unusable(NO_API.into()));
+        }
+        match misfit(&answer) {
+            Some(why) => Err(ApiError::Unusable(format!("Odoo {}: {why}", session.version))),
+            None => answer.success(),
+        }
+    }
+
+    /// Calls a method of a model with named arguments.
+    pub(super) async fn call(
+        &self,
+        session: OdooSession,
+        model: &str,
+        method: &str,
+        arguments: &Value,
+    ) -> Result<ApiAnswer, NoAnswer> {
+        let of = &self.settings;
+        let answer = if let Some(user) = session.user {
+            let (first, named) = positional(arguments);
+            let asked = json!([of.database, user, of.key.expose(), model, method, first, named]);
+            self.rpc("object", "execute_kw", &asked).await?
+        } else {
+            let call = ApiCall::post("/json/2").segment(model).segment(method);
+            let call = self.named(call.bearer(of.key.expose()).json(arguments));
+            self.api.send(call).await?
+        };
+        // The server may have been upgraded, or the key's user renamed.
+        if is_missing(&answer)
+            || misfit(&answer).is_some()
+            || answer.status == StatusCode::UNAUTHORIZED
+        {
+            self.keep(None);
+        }
+        Ok(answer)
+    }
+
+    /// Adds the database's name to a call, if the config has one.
+    fn named(&self, call: ApiCall) -> ApiCall {
+        let named = |call: ApiCall, name: &String| call.header("X-Odoo-Database", name);
+        self.settings.database.iter().fold(call, named)
+    }
+
+    async fn rpc(&self, service: &str, method: &str, asked: &Value) -> Result<ApiAnswer, NoAnswer> {
+        let params = json!({ "service": service, "method": method, "args": asked });
+        let asked = json!({ "jsonrpc": "2.0", "method": "call", "id": 1, "params": params });
+        Ok(unwrapped(self.api.send(ApiCall::post("/jsonrpc").json(&asked)).await?))
+    }
+}
+
+/// The arguments in the form of JSON-RPC: the first without a name, and the others with their names.
+fn positional(arguments: &Value) -> (Vec<Value>, Map<String, Value>) {
+    let mut named = arguments.as_object().cloned().unwrap_or_default();
+    let first = FIRST.iter().find_map(|name| named.remove(*name));
+    (first.into_iter().collect(), named)
+}
+
+/// Converts an answer of JSON-RPC to JSON-2: only the result, or the error with its status in JSON-2.
+fn unwrapped(answer: ApiAnswer) -> ApiAnswer {
+    let Ok(Value::Object(mut said)) = serde_json::from_slice(&answer.body) else { return answer };
+    if !answer.status.is_success() || !said.contains_key("jsonrpc") {
+        return answer;
+    }
+    let (status, body) = match said.remove("error") {
+        Some(mut error) => {
+            let error = error.get_mut("data").map(Value::take).unwrap_or(error);
+            (status_of(&error), error)
+        }
+        // A method that returns nothing has no result.
+        None => (answer.status, said.remove("result").unwrap_or_default()),
+    };
+    ApiAnswer { status, headers: answer.headers, body: body.to_string().into() }
+}
+
+fn status_of(error: &Value) -> StatusCode {
+    let name = error.get("name").and_then(Value::as_str).unwrap_or_default();
+    match name.rsplit('.').next().unwrap_or_default() {
+        "AccessDenied" => StatusCode::UNAUTHORIZED,
+        "AccessError" => StatusCode::FORBIDDEN,
+        "MissingError" => StatusCode::NOT_FOUND,
+        "UserError" | "ValidationError" | "RedirectWarning" => StatusCode::UNPROCESSABLE_ENTITY,
+        "OperationalError" | "SerializationFailure" | "LockNotAvailable" | "DeadlockDetected" => {
+            StatusCode::SERVICE_UNAVAILABLE
+        }
+        _ => StatusCode::INTERNAL_SERVER_ERROR,
+    }
+}
+
+/// The body as JSON; null if it is none.
+fn body(answer: &ApiAnswer) -> Value {
+    serde_json::from_slice(&answer.body).unwrap_or_default()
+}
+
+/// The exception's name and text in an error.
+fn fault(answer: &ApiAnswer) -> (String, String) {
+    let said = body(answer);
+    let text = |field| said.get(field).and_then(Value::as_str).unwrap_or_default();
+    (text("name").into(), quoted(text("message")))
+}
+
+/// The error text if there is no database with the name in `api.database`.
+fn no_database(answer: &ApiAnswer) -> Option<String> {
+    let (name, words) = if answer.status.is_success() { return None } else { fault(answer) };
+    (name.ends_with("OperationalError") && words.contains("does not exist")).then_some(words)
+}
+
+/// The error text if the database lacks a field. Later versions renamed some.
+fn misfit(answer: &ApiAnswer) -> Option<String> {
+    if answer.status != StatusCode::INTERNAL_SERVER_ERROR {
+        return None;
+    }
+    let (_, words) = fault(answer);
+    words.starts_with("Invalid field").then_some(words)
+}
+
+/// Returns true if there is no JSON-2 API at the address. Odoo 18 redirects to its login, and 16 shows a page that says
+/// that nothing was found. So does a later version if it does not know which database is meant.
+pub(super) fn is_missing(answer: &ApiAnswer) -> bool {
+    let target = answer.headers.get(LOCATION).and_then(|target| target.to_str().ok());
+    let to_login = target.is_some_and(|target| target.contains("/web/login"));
+    let is_json = serde_json::from_slice::<Value>(&answer.body).is_ok();
+    answer.status.is_redirection() && to_login || answer.status == StatusCode::NOT_FOUND && !is_json
+}
+
+#[cfg(test)]
+mod tests;

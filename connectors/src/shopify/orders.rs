@@ -1,0 +1,217 @@
+//! Orders of a Shopify store, by its GraphQL Admin API.
+//!
+//! Without the scope `read_all_orders`, a store lists only the orders of the last 60 days.
+//!
+//! The fulfillment orders of an order say from which places it is shipped. They need a scope of their own, so they are
+//! requested separately. Without the scope, only they are missing.
+
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use bytes::Bytes;
+use channels::shopify::poll::{
+    self, ASSIGNED_OF_ORDER, ASSIGNED_OF_PAGE, ASSIGNED_QUERY, ORDER_QUERY, ORDERS_MAX,
+    ORDERS_QUERY,
+};
+use serde_json::{Value, json};
+
+use super::ShopifySettings;
+use super::client::GraphQl;
+use super::store::ShopifyStore;
+use crate::api::ApiError;
+use crate::outcome::PushError;
+use base::clock;
+
+/// The note for `channel status` if the scope for fulfillment orders is missing.
+const UNPLACED: &str = "the shop does not tell from which place it will ship an order, so online orders count at the channel's own \
+     location until they are shipped";
+
+/// Returns true if the ledger has several places for the channel.
+pub type HasPlaces = Arc<dyn Fn() -> bool + Send + Sync>;
+
+/// A store's orders.
+pub struct ShopifyOrders {
+    store: ShopifyStore,
+    /// Most orders on one page. Lowered if the store found a query too expensive.
+    page: AtomicU32,
+    has_places: HasPlaces,
+    /// The reason why the store does not say from which places it ships.
+    unplaced: Mutex<Option<String>>,
+}
+
+impl ShopifyOrders {
+    /// Creates the client without a call. The error says what is wrong with the URL.
+    pub fn new(settings: ShopifySettings) -> Result<Self, String> {
+        Ok(Self {
+            store: ShopifyStore::new(settings)?,
+            page: AtomicU32::new(ORDERS_MAX),
+            has_places: Arc::new(|| false),
+            unplaced: Mutex::default(),
+        })
+    }
+
+    /// Also requests the places from which orders are shipped, while `has_places` returns true.
+    #[must_use]
+    pub fn placed(self, has_places: HasPlaces) -> Self {
+        Self { has_places, ..self }
+    }
+
+    /// The reason why the store does not say from which places it ships; `None` if it does, or was not asked.
+    #[must_use]
+    pub fn unplaced(&self) -> Option<String> {
+        self.unplaced.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// A store's answer for one order, by its number or its gid.
+    pub async fn order(&self, id: &str) -> Result<Bytes, ApiError> {
+        let kind = "gid://shopify/Order/";
+        let gid = format!("{kind}{}", id.strip_prefix(kind).unwrap_or(id));
+        let (body, answer) = self.ask(ORDER_QUERY, &json!({ "id": gid })).await?;
+        failed(&answer)?;
+        self.with_assigned(body, ASSIGNED_OF_ORDER).await
+    }
+
+    /// One page of the orders changed since a time. `page` is the `endCursor` of the previous page.
+    pub async fn changes(&self, since_ms: u64, page: Option<&str>) -> Result<Bytes, ApiError> {
+        let query = format!("updated_at:>='{}' AND status:any", clock::rfc3339(since_ms));
+        loop {
+            let first = self.page.load(Ordering::Relaxed);
+            let variables = json!({ "first": first, "after": page, "query": query });
+            let (body, answer) = self.ask(ORDERS_QUERY, &variables).await?;
+            // The cost of a page depends on the query and on the store's plan, and fewer orders cost less.
+            if answer.costs_too_much() && first > 1 {
+                self.page.store(first / 2, Ordering::Relaxed);
+                continue;
+            }
+            failed(&answer)?;
+            return self.with_assigned(body, ASSIGNED_OF_PAGE).await;
+        }
+    }
+
+    /// Adds the places from which the orders in an answer are shipped. The numbers limit the fulfillment orders of each
+    /// order, and their lines.
+    async fn with_assigned(
+        &self,
+        body: Bytes,
+        (orders, lines): (u32, u32),
+    ) -> Result<Bytes, ApiError> {
+        let ids = if (self.has_places)() { poll::ids(&body) } else { Vec::new() };
+        if ids.is_empty() {
+            return Ok(body);
+        }
+        let variables = json!({ "ids": ids, "orders": orders, "lines": lines });
+        let (assigned, answer) = self.ask(ASSIGNED_QUERY, &variables).await?;
+        let (whole, unplaced) = match failed(&answer) {
+            Ok(()) => {
+                let whole = poll::with_assigned(&body, &assigned).map_err(ApiError::Unreadable)?;
+                (whole.into(), None)
+            }
+            Err(ApiError::Unauthorised(why)) => (body, Some(format!("{UNPLACED}: {why}"))),
+            Err(error) => return Err(error),
+        };
+        *self.unplaced.lock().unwrap_or_else(PoisonError::into_inner) = unplaced;
+        Ok(whole)
+    }
+
+    /// The JSON of an answer without errors.
+    pub(super) async fn answer(&self, query: &str, variables: &Value) -> Result<Value, ApiError> {
+        let (body, answer) = self.ask(query, variables).await?;
+        failed(&answer)?;
+        serde_json::from_slice(&body).map_err(|error| ApiError::Unreadable(error.to_string()))
+    }
+
+    async fn ask(&self, query: &str, variables: &Value) -> Result<(Bytes, GraphQl), ApiError> {
+        let body = self.store.ask(query, variables).await?.success()?;
+        let answer = serde_json::from_slice(&body)
+            .map_err(|error| ApiError::Unreadable(format!("it is no GraphQL: {error}")))?;
+        Ok((body, answer))
+    }
+}
+
+/// The error in an answer. It comes with HTTP 200.
+fn failed(answer: &GraphQl) -> Result<(), ApiError> {
+    Err(match answer.error() {
+        None => return Ok(()),
+        Some(PushError::Limited { wait_ms }) => ApiError::Limited { wait_ms },
+        Some(PushError::Unauthorised(why)) => ApiError::Unauthorised(why),
+        Some(PushError::Unknown(why)) => ApiError::Unreachable(why),
+        Some(PushError::Refused(why) | PushError::Suspect(why)) => ApiError::Refused(why),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::shopify::Access;
+    use marketplace::fake::{Fake, FakeRequest, reply_with};
+
+    fn orders(fake: &Fake) -> ShopifyOrders {
+        ShopifyOrders::new(ShopifySettings {
+            base_url: fake.url.clone(),
+            version: "2026-04".into(),
+            access: Access::Token("shpat_1".into()),
+        })
+        .unwrap()
+    }
+
+    /// If an error with status 200 counted as an answer, the requested orders would be lost.
+    #[tokio::test]
+    async fn an_answer_with_errors_is_an_error() {
+        let of = |body| async move { orders(&Fake::always(200, body).await).order("5678").await };
+        assert!(of(r#"{"data":{"order":{"id":"x"}}}"#).await.is_ok());
+        let denied = r#"{"data":{"order":null},"errors":[{"message":"no","extensions":{"code":"ACCESS_DENIED"}}]}"#;
+        assert!(matches!(of(denied).await, Err(ApiError::Unauthorised(_))));
+        let slow = r#"{"errors":[{"message":"slow","extensions":{"code":"THROTTLED"}}]}"#;
+        assert!(matches!(of(slow).await, Err(ApiError::Limited { wait_ms: 100.. })));
+        let fault = r#"{"errors":[{"message":"x","extensions":{"code":"INTERNAL_SERVER_ERROR"}}]}"#;
+        assert!(matches!(of(fault).await, Err(ApiError::Unreachable(_))));
+    }
+
+    /// Without the scope for fulfillment orders, an app must still get all orders. With it, an order that the counter
+    /// ships must not reduce the stock of the warehouse.
+    #[tokio::test]
+    async fn places_are_asked_for_where_there_are_several() {
+        let order = r#"{"id":"gid://shopify/Order/5","test":false}"#;
+        let assigned = r#"{"data":{"nodes":[{"id":"gid://shopify/Order/5","fulfillmentOrders":{"nodes":[]}}]}}"#;
+        let denied = r#"{"errors":[{"message":"no right","extensions":{"code":"ACCESS_DENIED"}}]}"#;
+        for (answer, is_told) in [(assigned, true), (denied, false)] {
+            let fake = Fake::start(move |asked: FakeRequest| async move {
+                let is_assigned = asked.json()["variables"]["ids"][0] == "gid://shopify/Order/5";
+                let whole = format!(r#"{{"data":{{"order":{order}}}}}"#);
+                reply_with(200, if is_assigned { answer.to_string() } else { whole })
+            })
+            .await;
+            assert!(!orders(&fake).order("5").await.unwrap().is_empty());
+            assert_eq!(fake.asked().len(), 1, "one place is not asked for");
+            let orders = orders(&fake).placed(Arc::new(|| true));
+            let body = orders.order("5").await.unwrap();
+            let told: Value = serde_json::from_slice(&body).unwrap();
+            assert_eq!(told["data"]["order"]["id"], "gid://shopify/Order/5");
+            assert_eq!(told["data"]["order"]["fulfillmentOrders"].is_object(), is_told, "{told}");
+            let note = orders.unplaced().unwrap_or_default();
+            assert_eq!(note.contains("no right"), !is_told, "{note}");
+        }
+    }
+
+    /// A page that is too dear is too dear each time: nothing would ever be polled.
+    #[tokio::test]
+    async fn a_page_that_costs_too_much_is_halved() {
+        let fake = Fake::start(|asked: FakeRequest| async move {
+            let dear = r#"{"errors":[{"message":"x","extensions":{"code":"MAX_COST_EXCEEDED"}}]}"#;
+            let is_dear = asked.json()["variables"]["first"].as_u64().unwrap() > 5;
+            reply_with(200, if is_dear { dear } else { r#"{"data":{"orders":{}}}"# })
+        })
+        .await;
+        let orders = orders(&fake);
+        orders.changes(1_000, Some("cursor")).await.unwrap();
+        orders.changes(1_000, None).await.unwrap();
+        let asked = fake.asked();
+        let firsts: Vec<_> = asked.iter().map(|a| a.json()["variables"]["first"].clone()).collect();
+        assert_eq!(firsts, [11, 5, 5]);
+        let variables = asked[0].json()["variables"].clone();
+        assert_eq!(variables["after"], "cursor");
+        assert_eq!(variables["query"], "updated_at:>='1970-01-01T00:00:01.000Z' AND status:any");
+        assert_eq!(asked[0].header("x-shopify-access-token"), "shpat_1");
+        assert_eq!(asked[0].target, "/admin/api/2026-04/graphql.json");
+    }
+}

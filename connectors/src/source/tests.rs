@@ -1,0 +1,193 @@
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
+
+use serde_json::json;
+use state::Stamp;
+use state::channel::Definition;
+use state::command::{Command, Delivery, Fact, Segment};
+use state::origin::{Lane, Origin};
+
+use super::*;
+use crate::odoo as odoo_api;
+use crate::shopify::{Access, ShopifySettings, orders};
+use marketplace::fake::{Fake, FakeRequest, reply_with};
+
+fn shopify(fake: &Fake) -> ChannelSource {
+    let settings = ShopifySettings {
+        base_url: fake.url.clone(),
+        version: "2026-04".into(),
+        access: Access::Token("shpat_1".into()),
+    };
+    ChannelSource::Shopify(orders::ShopifyOrders::new(settings).unwrap())
+}
+
+fn odoo(fake: &Fake) -> ChannelSource {
+    let (base_url, key) = (fake.url.clone(), "key".into());
+    let settings = odoo_api::OdooSettings { base_url, key, database: None, login: None };
+    let api = Odoo::of_version(settings, 19);
+    let locations = [(8, "main".to_string())].into();
+    ChannelSource::Odoo(
+        api,
+        odoo::MoveSettings { locations, ..odoo::MoveSettings::default() },
+        Arc::new(|_| 0),
+    )
+}
+
+/// If an existing order counted as unknown, it would be lost, and so would one that the store refuses to return.
+#[tokio::test]
+async fn only_null_is_an_unknown_order_of_shopify() {
+    let of = |body| async move { shopify(&Fake::always(200, body).await).order("5678").await };
+    assert_eq!(of(r#"{"data":{"order":null}}"#).await, Ok(None));
+    assert!(matches!(of(r#"{"data":{}}"#).await, Err(ApiError::Unreadable(_))));
+    let denied = r#"{"data":{"order":null},"errors":[{"message":"no","extensions":{"code":"ACCESS_DENIED"}}]}"#;
+    assert!(matches!(of(denied).await, Err(ApiError::Unauthorised(_))));
+    let record =
+        of(r#"{"data":{"order":{"id":"gid://shopify/Order/5678"}}}"#).await.unwrap().unwrap();
+    assert!(
+        matches!(record.understood, channels::Understood::Dead(_)),
+        "kept, as it is not understood"
+    );
+}
+
+/// A database with two sales, one of them incomplete, a move and two products.
+async fn database() -> Fake {
+    Fake::start(|asked: FakeRequest| async move {
+        let body = asked.json();
+        let domain = &body["domain"];
+        let is_one = domain[0][0] == "id";
+        let sale = |id: u64, line: u64, at: &str| {
+            json!({ "id": id, "name": "S", "state": "sale",
+            "client_order_ref": false, "order_line": [line], "write_date": at })
+        };
+        let all = [sale(7, 70, "2026-11-20 10:00:00"), sale(8, 81, "2026-11-20 10:00:05")];
+        let lines = json!({ "id": 70, "order_id": [7, "S7"], "product_id": [3, "[A] A"],
+            "product_uom_id": [1, "Units"], "product_uom_qty": 2.0 });
+        let answer = match asked.target.as_str() {
+            "/json/2/sale.order/search_read" => {
+                let wanted = |one: &&Value| !is_one || domain[0][2][0] == one["id"];
+                json!(all.iter().filter(wanted).collect::<Vec<_>>())
+            }
+            "/json/2/sale.order.line/search_read" => json!([lines]),
+            "/json/2/stock.move/search_read" if domain[0][0] == "sale_line_id" => json!([]),
+            "/json/2/stock.move/search_read" => json!([{ "id": 4, "product_id": [3, "[A] A"],
+                "quantity": 1.0, "product_uom_qty": 1.0, "product_qty": 1.0, "state": "done",
+                "sale_line_id": false, "location_id": [4, "V"],
+                "location_dest_id": [8, "WH"], "origin": false, "date": "2026-11-20 10:00:00",
+                "write_date": "2026-11-20 10:00:00" }]),
+            "/json/2/product.product/search_read" => json!([{ "id": 3, "uom_id": [1, "Units"] }]),
+            "/json/2/stock.location/search_read" => json!([{ "id": 8, "complete_name": "WH",
+                "usage": "internal", "active": true }]),
+            "/json/2/stock.quant/search_read" => json!([{ "id": 9, "product_id": [3, "[A] A"],
+                "location_id": [8, "WH"], "quantity": 5.0, "reserved_quantity": 2.0,
+                "write_date": "2026-11-20 10:00:00" }]),
+            other => panic!("{other}"),
+        };
+        reply_with(200, answer.to_string())
+    })
+    .await
+}
+
+/// If one of the three kinds of records is left out, its changes are never made good. One sale that cannot be read must
+/// not block all later ones.
+#[tokio::test]
+async fn a_poll_of_odoo_tells_moves_sales_and_stock() {
+    let fake = database().await;
+    let source = odoo(&fake);
+    let (mut topics, mut dead, mut page) = (Vec::new(), 0, None);
+    let mut newest = None;
+    for _ in 0..3 {
+        let read = source.changes(1_000, page.as_deref()).await.unwrap();
+        for record in read.records {
+            dead += usize::from(matches!(record.understood, channels::Understood::Dead(_)));
+            topics.push(record.topic);
+        }
+        newest = newest.max(read.newest_ms);
+        page = read.next;
+    }
+    assert_eq!(page, None);
+    assert_eq!(topics, ["poll/stock.move", "poll/order", "poll/order", "poll/stock.quant"]);
+    assert_eq!((dead, newest), (1, time::utc("2026-11-20 10:00:05").ok()));
+    assert!(matches!(source.changes(0, Some("others:")).await, Err(ApiError::Refused(_))));
+    assert_eq!(source.order("9").await, Ok(None), "gone, and not without lines");
+    assert!(matches!(source.order("8").await, Err(ApiError::Unreadable(_))));
+}
+
+/// One of fifty sales has more moves than an answer may hold. If it were always requested with the others, none of them
+/// would ever be read.
+#[tokio::test]
+async fn a_sale_that_is_too_large_spoils_no_other() {
+    let fake = Fake::start(|asked: FakeRequest| async move {
+        let body = asked.json();
+        let domain = body["domain"][0].clone();
+        let sale = |id: u64| {
+            json!({ "id": id, "state": "sale", "order_line": [],
+            "write_date": "2026-11-20 10:00:00" })
+        };
+        let answer = match (asked.target.as_str(), domain[0].as_str()) {
+            ("/json/2/sale.order/search_read", Some("id")) => {
+                json!([sale(domain[2][0].as_u64().unwrap())])
+            }
+            ("/json/2/sale.order/search_read", _) => json!([sale(7), sale(8)]),
+            // It can only be read alone.
+            _ if domain[2].as_array().unwrap().contains(&json!(8)) => json!({}),
+            _ => json!([]),
+        };
+        reply_with(200, answer.to_string())
+    })
+    .await;
+    let page = odoo(&fake).changes(1_000, Some("sales:")).await.unwrap();
+    let dead = |record: &PolledRecord| matches!(record.understood, channels::Understood::Dead(_));
+    assert_eq!(page.records.iter().map(dead).collect::<Vec<_>>(), [false, true]);
+}
+
+/// If only the list of sales can be read for a moment, fifty sales would become dead letters, and the poll would
+/// continue behind them.
+#[tokio::test]
+async fn an_outage_is_no_fault_of_each_sale() {
+    for status in [200, 503] {
+        let fake = Fake::start(move |asked: FakeRequest| async move {
+            let sale = |id: u64| json!({ "id": id, "state": "sale", "order_line": [] });
+            if asked.target.contains("sale.order/") {
+                return reply_with(200, json!([sale(7), sale(8), sale(9)]).to_string());
+            }
+            reply_with(status, "<html>Back soon</html>")
+        })
+        .await;
+        assert!(odoo(&fake).changes(1_000, Some("sales:")).await.is_err(), "{status}");
+    }
+}
+
+/// For a known order, shipments count since the order was first known, because its sale holds those units. For any
+/// other order, forgotten or shipped before its channel was connected, none count.
+#[test]
+fn what_was_shipped_counts_since_its_order_is_known() {
+    let mut state = State::default();
+    let mut index = 0;
+    let mut apply = |state: &mut State, now: Millis, command: Command| {
+        index += 1;
+        state.apply(Stamp { index, now }, command);
+    };
+    let (connected, day) = (ORDER_KEEP_MS, ORDER_KEEP_MS / 180);
+    let name = "odoo".to_string();
+    let definition = Definition::new("odoo", "main");
+    apply(&mut state, connected, Command::PutChannel { name, definition });
+    let image =
+        Fact::Image { order: "7".into(), version: connected, whole: true, lines: Vec::new() };
+    let delivery = Delivery {
+        channel: "odoo".into(),
+        id: "1".into(),
+        facts: vec![image],
+        ..Delivery::default()
+    };
+    let segment = Segment {
+        origin: Origin { node: 1, incarnation: 1 },
+        lane: Lane::Urgent,
+        sequence: 1,
+        durable_ms: 0,
+        deliveries: vec![delivery],
+    };
+    apply(&mut state, connected + day, Command::Segment(segment));
+    assert_eq!(since(&state, "odoo", None), connected);
+    apply(&mut state, connected + ORDER_KEEP_MS + day / 2, Command::Tick);
+    assert_eq!(since(&state, "odoo", Some("7")), connected);
+    assert_eq!(since(&state, "odoo", Some("8")), connected + day / 2);
+}

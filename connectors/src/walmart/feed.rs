@@ -1,0 +1,374 @@
+//! Sets many quantities with one feed. `PROCESSED` only means that the feed was processed: the pages of its details
+//! have the result of each item.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::FeedType;
+use super::quantities::{
+    INVENTORIES, NO_NODE, NOT_FOUND, Stock, StockBefore, WalmartClient, complaint, each, taken,
+};
+use crate::api::{ApiCall, gate};
+use crate::compared::unset;
+use crate::outcome::{OfferAddress, PushError, QuantityRow, RowOutcome, TimedAnswer};
+use crate::pushed::{read, wait_of};
+
+const FEEDS: &str = "/v3/feeds";
+/// Most items on one page, as the API allows.
+const PAGE: usize = 50;
+/// How often a missing page is requested.
+const TRIES: u32 = 4;
+/// Separates the parts of a form, at the start of a line. The JSON in it is one line.
+const BOUNDARY: &str = "stockraft-feed";
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct AcceptedFeed {
+    feed_id: String,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Status {
+    #[serde(rename = "feedStatus")]
+    state: String,
+    #[serde(default)]
+    items_received: usize,
+    item_details: Option<Details>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Details {
+    #[serde(default)]
+    item_ingestion_status: Vec<Item>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Item {
+    sku: Option<String>,
+    ingestion_status: String,
+    ingestion_errors: Option<Errors>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Errors {
+    #[serde(default)]
+    ingestion_error: Vec<Fault>,
+}
+
+#[derive(Deserialize)]
+struct Fault {
+    #[serde(default)]
+    code: String,
+    #[serde(default)]
+    description: String,
+}
+
+#[derive(Deserialize)]
+struct Listed {
+    meta: Option<Meta>,
+    #[serde(default)]
+    elements: Elements,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Meta {
+    next_cursor: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+struct Elements {
+    #[serde(default)]
+    inventories: Vec<Stock>,
+}
+
+/// A row as it is sent.
+struct SentRow<'a> {
+    /// Its position among all rows.
+    index: usize,
+    row: &'a QuantityRow,
+    /// The quantity that Walmart must get in order to show the row's quantity.
+    amount: i64,
+}
+
+impl WalmartClient {
+    /// Sets many quantities: with one feed, or with one for each ship node if a feed allows only one.
+    pub(super) async fn run_feed(
+        &self,
+        rows: &[QuantityRow],
+    ) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
+        let mut outcomes: Vec<Option<RowOutcome>> = Vec::with_capacity(rows.len());
+        let mut nodes = BTreeMap::<&str, Vec<SentRow<'_>>>::new();
+        let mut known = BTreeSet::new();
+        let before = self.before_all(rows).await?;
+        for (index, (row, before)) in rows.iter().zip(before).enumerate() {
+            let node = row.place.location.as_str();
+            let amount = match before {
+                _ if node.is_empty() && self.feed_type == FeedType::MpInventory => {
+                    outcomes.push(Some(RowOutcome::Failed(NO_NODE.into())));
+                    continue;
+                }
+                Err(why) => {
+                    outcomes.push(Some(RowOutcome::Failed(why.into())));
+                    continue;
+                }
+                Ok(before) if before.shown != row.from => {
+                    outcomes.push(Some(RowOutcome::Stale));
+                    continue;
+                }
+                // The report speaks of a SKU, not of its ship nodes: of several the others go by the next feed.
+                _ if self.feed_type == FeedType::MpInventory
+                    && !known.insert(row.place.listing.as_str()) =>
+                {
+                    outcomes.push(Some(RowOutcome::Refused));
+                    continue;
+                }
+                Ok(before) => row.quantity.max(0).saturating_add(before.reserved),
+            };
+            outcomes.push(None);
+            let node = if self.feed_type == FeedType::Inventory { node } else { "" };
+            nodes.entry(node).or_default().push(SentRow { index, row, amount });
+        }
+        let (mut wait, mut made) = (Duration::ZERO, false);
+        for (node, mut part) in nodes {
+            // That may have taken minutes. Leave out rows with a newer push.
+            part.retain(|sent| gate::is_newest(sent.row));
+            if part.is_empty() {
+                continue;
+            }
+            let items = match self.submit(node, &part).await {
+                Ok(items) => items,
+                Err(error) if !made => return Err(error),
+                // The rows of earlier feeds have their results, and these are unchanged.
+                Err(error) => {
+                    tracing::warn!(%error, "one of several feeds was not made");
+                    wait = wait_of(&error);
+                    break;
+                }
+            };
+            made = true;
+            for SentRow { index, row, .. } in part {
+                let became = items.get(&row.place.listing).cloned();
+                if let Some(outcome) = outcomes.get_mut(index) {
+                    *outcome = Some(became.unwrap_or(RowOutcome::Unknown));
+                }
+            }
+        }
+        let value = outcomes.into_iter().map(|outcome| outcome.unwrap_or(RowOutcome::Refused));
+        Ok(TimedAnswer { value: value.collect(), wait })
+    }
+
+    /// The quantities of each row before it is set, from the list of all items.
+    async fn before_all(
+        &self,
+        rows: &[QuantityRow],
+    ) -> Result<Vec<Result<StockBefore, &'static str>>, PushError> {
+        let mut missing: BTreeSet<&str> =
+            rows.iter().map(|row| row.place.listing.as_str()).collect();
+        let mut stocks = BTreeMap::new();
+        let mut cursor: Option<String> = None;
+        loop {
+            let call = || {
+                let call = ApiCall::get(INVENTORIES).query("limit", &PAGE.to_string());
+                cursor.iter().fold(call, |call, cursor| call.query("nextCursor", cursor))
+            };
+            let page: Listed = self.page(call).await.map_err(unset)?;
+            let is_last = page.elements.inventories.is_empty();
+            for stock in page.elements.inventories {
+                if missing.remove(stock.sku.as_str()) {
+                    stocks.insert(stock.sku.clone(), stock);
+                }
+            }
+            let next = page.meta.and_then(|meta| meta.next_cursor);
+            // The cursor changes on each page. A list that repeats itself would never end.
+            let is_last = is_last || next == cursor;
+            cursor = next;
+            if is_last || missing.is_empty() || cursor.is_none() {
+                break;
+            }
+        }
+        let before = |row: &QuantityRow| match stocks.get(&row.place.listing) {
+            None => Err(NOT_FOUND),
+            Some(stock) => stock.at(&row.place.location).map(|before| {
+                if self.adds_reserved {
+                    before
+                } else {
+                    StockBefore { shown: before.shown.saturating_add(before.reserved), reserved: 0 }
+                }
+            }),
+        };
+        Ok(rows.iter().map(before).collect())
+    }
+
+    /// Reads a page, with several tries.
+    async fn page<T: serde::de::DeserializeOwned>(
+        &self,
+        call: impl Fn() -> ApiCall + Send + Sync,
+    ) -> Result<T, PushError> {
+        let mut pauses = self.feeds.begin();
+        let mut tries = 1;
+        loop {
+            let error = match self.known(&call).await {
+                Ok(Some(page)) => {
+                    tokio::time::sleep(page.wait).await;
+                    return Ok(page.value);
+                }
+                Ok(None) => PushError::Refused("Walmart does not find it".into()),
+                Err(error) => error,
+            };
+            if tries >= TRIES || !pauses.pause(wait_of(&error)).await {
+                return Err(error);
+            }
+            tries += 1;
+        }
+    }
+
+    /// Creates a feed and waits for the results of its items, by SKU. Returns an error only if nothing was done.
+    async fn submit(
+        &self,
+        node: &str,
+        rows: &[SentRow<'_>],
+    ) -> Result<BTreeMap<String, RowOutcome>, PushError> {
+        let (content_type, body) = form(&self.document(rows).to_string());
+        let call = || {
+            let call = ApiCall::post(FEEDS).query("feedType", self.feed_type.name());
+            let call = if node.is_empty() { call } else { call.query("shipNode", node) };
+            call.body(&content_type, body.clone())
+        };
+        let answer = match self.seller.change(call).await {
+            Err(PushError::Unknown(why)) => return Ok(unknown(&why)),
+            answer => answer?,
+        };
+        match (answer.status.as_u16(), complaint(&answer)) {
+            (413, _) => return Err(PushError::Suspect("the feed is too large".into())),
+            (400, Some(why)) => return Err(PushError::Suspect(why)),
+            _ => {}
+        }
+        let accepted = taken(answer);
+        let accepted: Result<AcceptedFeed, PushError> = accepted.and_then(|body| read(&body));
+        match accepted {
+            Err(PushError::Unknown(why)) => Ok(unknown(&why)),
+            accepted => self.finished(&accepted?.feed_id).await,
+        }
+    }
+
+    fn document(&self, rows: &[SentRow<'_>]) -> Value {
+        match self.feed_type {
+            FeedType::Inventory => {
+                let rows = rows.iter().map(
+                    |sent| json!({ "sku": sent.row.place.listing, "quantity": each(sent.amount) }),
+                );
+                let rows: Vec<Value> = rows.collect();
+                json!({ "InventoryHeader": { "version": "1.4" }, "Inventory": rows })
+            }
+            FeedType::MpInventory => {
+                let rows = rows.iter().map(|sent| {
+                    let OfferAddress { listing, location, .. } = &sent.row.place;
+                    let node = json!({ "shipNode": location, "quantity": each(sent.amount) });
+                    json!({ "sku": listing, "shipNodes": [node] })
+                });
+                let rows: Vec<Value> = rows.collect();
+                json!({ "inventoryHeader": { "version": "1.5" }, "inventory": rows })
+            }
+        }
+    }
+
+    /// Waits for a feed. If Walmart refuses a whole feed without naming an item, one of its rows makes it invalid.
+    async fn finished(&self, id: &str) -> Result<BTreeMap<String, RowOutcome>, PushError> {
+        let (mut pauses, mut wait) = (self.feeds.begin(), Duration::ZERO);
+        while pauses.pause(wait).await {
+            let status: Status = match self.known(|| status(id, false, 0)).await {
+                Ok(Some(answered)) => {
+                    wait = answered.wait;
+                    answered.value
+                }
+                // A new feed may not be found at once.
+                Ok(None) => continue,
+                Err(error) => {
+                    wait = wait_of(&error);
+                    tracing::debug!(feed = id, %error, "a feed is asked for again");
+                    continue;
+                }
+            };
+            match status.state.as_str() {
+                "PROCESSED" => return Ok(self.details(id, status.items_received).await),
+                "ERROR" => {
+                    let items = self.details(id, status.items_received).await;
+                    if items.is_empty() {
+                        return Err(PushError::Suspect("Walmart refuses the feed".into()));
+                    }
+                    return Ok(items);
+                }
+                _ => {}
+            }
+        }
+        Ok(unknown("the feed is not worked through in time"))
+    }
+
+    /// The reported result of each item.
+    async fn details(&self, id: &str, received: usize) -> BTreeMap<String, RowOutcome> {
+        let mut items = BTreeMap::new();
+        // No more items were sent, whatever the answer says.
+        let received = received.min(super::quantities::FEED_ROWS_MAX);
+        for offset in (0..received).step_by(PAGE) {
+            let page: Result<Status, PushError> = self.page(|| status(id, true, offset)).await;
+            let page = match page {
+                Ok(page) => page,
+                Err(error) => {
+                    tracing::warn!(feed = id, %error, "the report of a feed cannot be read");
+                    break;
+                }
+            };
+            let details = page.item_details.map(|details| details.item_ingestion_status);
+            for item in details.into_iter().flatten() {
+                let Some(sku) = item.sku.clone() else { continue };
+                items.insert(sku, item.outcome());
+            }
+        }
+        items
+    }
+}
+
+impl Item {
+    fn outcome(self) -> RowOutcome {
+        match self.ingestion_status.as_str() {
+            "SUCCESS" => RowOutcome::Confirmed,
+            "DATA_ERROR" => {
+                let faults = self.ingestion_errors.map(|errors| errors.ingestion_error);
+                let faults = faults.into_iter().flatten();
+                let faults: Vec<String> =
+                    faults.map(|fault| format!("{}: {}", fault.code, fault.description)).collect();
+                RowOutcome::Failed(faults.join("; "))
+            }
+            // `SYSTEM_ERROR`, `TIMEOUT_ERROR`, and items that are still being processed.
+            _ => RowOutcome::Unknown,
+        }
+    }
+}
+
+/// No item has a known result.
+fn unknown(why: &str) -> BTreeMap<String, RowOutcome> {
+    tracing::warn!(why, "nobody knows what became of a feed");
+    BTreeMap::new()
+}
+
+fn status(id: &str, details: bool, offset: usize) -> ApiCall {
+    let call = ApiCall::get(FEEDS).segment(id).query("includeDetails", &details.to_string());
+    call.query("limit", &PAGE.to_string()).query("offset", &offset.to_string())
+}
+
+/// A form with one file in it, and its content type.
+fn form(json: &str) -> (String, String) {
+    let body = format!(
+        "--{BOUNDARY}\r\nContent-Disposition: form-data; name=\"file\"; filename=\"inventory.json\"\r\n\
+         Content-Type: application/json\r\n\r\n{json}\r\n--{BOUNDARY}--\r\n"
+    );
+    (format!("multipart/form-data; boundary={BOUNDARY}"), body)
+}

@@ -1,0 +1,71 @@
+//! Walmart's marketplace. `orders` reads orders. `quantities` sets quantities by single calls, and `feed` many at once.
+
+pub mod orders;
+pub mod quantities;
+
+mod feed;
+mod places;
+
+use super::account::Account;
+use super::api::{ApiCall, Credential};
+use super::token::{self, ClientIn, TokenGrant};
+use config::ChannelKind;
+
+pub use config::FeedType;
+
+/// The address and credentials of a seller at Walmart.
+#[derive(Clone, Debug)]
+pub struct WalmartSettings {
+    /// `https://marketplace.walmartapis.com`.
+    pub base_url: String,
+    /// `https://marketplace.walmartapis.com/v3/token`.
+    pub token_url: String,
+    /// The application's id.
+    pub client_id: String,
+    /// The application's secret.
+    pub client_secret: Credential,
+    /// The type of feed that sets many quantities.
+    pub feeds: FeedType,
+    /// True if a push adds the units that Walmart reserves for open orders.
+    pub adds_reserved: bool,
+}
+
+impl WalmartSettings {
+    /// Reads the settings from the config; `None` if some are missing.
+    #[must_use]
+    pub fn of(api: &config::ApiConfig) -> Option<Self> {
+        Some(Self {
+            base_url: api.base_url.clone(),
+            token_url: api.token_url(ChannelKind::Walmart),
+            client_id: api.client_id.clone()?,
+            client_secret: api.client_secret.as_ref()?.into(),
+            feeds: FeedType::of(api.feed_type.as_deref().unwrap_or("inventory"))?,
+            adds_reserved: api.adds_reserved.unwrap_or(true),
+        })
+    }
+}
+
+/// Creates a seller's account.
+fn seller(settings: &WalmartSettings) -> Result<Account, String> {
+    let token = token::TokenSettings {
+        url: settings.token_url.clone(),
+        client_id: settings.client_id.clone(),
+        client_secret: settings.client_secret.clone(),
+        client_in: ClientIn::Basic,
+        grant: TokenGrant::ClientCredentials { scope: None },
+        dress: dressed,
+    };
+    let dress = |call, token: &str| dressed(call).header("WM_SEC.ACCESS_TOKEN", token);
+    Account::new(&settings.base_url, token, dress)
+}
+
+/// Adds the headers that Walmart requires in each call, also in that for a token. Without `Accept` it answers XML.
+fn dressed(call: ApiCall) -> ApiCall {
+    let mut random = [0; 16];
+    // Without randomness, Walmart's support only finds the call less easily.
+    let _ = getrandom::fill(&mut random);
+    let id = uuid::Builder::from_random_bytes(random).into_uuid();
+    call.header("WM_QOS.CORRELATION_ID", &id.to_string())
+        .header("WM_SVC.NAME", "Walmart Marketplace")
+        .header("Accept", "application/json")
+}

@@ -1,0 +1,310 @@
+//! Sets and reads Walmart's quantities.
+//!
+//! Walmart subtracts the units that it reserves for open orders from the quantity that it gets. To show N, a push must
+//! send N plus the reserved units (`adds_reserved`). No call compares or has an idempotency key. So the shown quantity
+//! is read right before each push, and a push without an answer is read back and not sent again.
+
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::{FeedType, WalmartSettings, seller};
+use crate::account::Account;
+use crate::api::{ApiAnswer, ApiCall};
+use crate::compared::{followed, unset};
+use crate::outcome::{
+    Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
+};
+use crate::pushed::{FEED_ROWS_MIN, FeedPatience, NO_ID, OneByOne, is_id, read};
+use base::clock;
+use base::http::retry_after_ms;
+
+const INVENTORY: &str = "/v3/inventory";
+pub(super) const INVENTORIES: &str = "/v3/inventories";
+/// Most rows of a feed: some hundred kilobytes. The smallest documented limit is one megabyte.
+pub(super) const FEED_ROWS_MAX: usize = 5_000;
+/// The longest wait that a header can ask for.
+const WAIT_MS_MAX: u64 = 60_000;
+pub(super) const NOT_FOUND: &str = "Walmart knows no such SKU, or has not taken it in yet: map it to the SKU of a published item, \
+     or push it again later";
+pub(super) const NO_NODE: &str = "Walmart has not one ship node for it: set location_id to its ship node, in the channel's api or in \
+     the SKU's listing";
+
+/// A client for a seller's stock.
+pub struct WalmartClient {
+    pub(super) seller: Account,
+    pub(super) feed_type: FeedType,
+    pub(super) adds_reserved: bool,
+    /// How long to wait for a feed.
+    pub(super) feeds: FeedPatience,
+}
+
+/// The stock of a listing before a quantity is set.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct StockBefore {
+    /// The units that can be bought.
+    pub(super) shown: i64,
+    /// The units that Walmart reserves for open orders.
+    pub(super) reserved: i64,
+}
+
+/// Walmart's data of one SKU.
+#[derive(Deserialize)]
+pub(super) struct Stock {
+    pub(super) sku: String,
+    #[serde(default)]
+    nodes: Vec<Node>,
+}
+
+/// The stock at one ship node.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Node {
+    #[serde(rename = "shipNode")]
+    name: String,
+    input_qty: Option<Quantity>,
+    avail_to_sell_qty: Option<Quantity>,
+    reserved_qty: Option<Quantity>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+struct Quantity {
+    amount: i64,
+}
+
+#[derive(Deserialize)]
+struct SetStock {
+    quantity: Quantity,
+}
+
+impl WalmartClient {
+    /// Creates the client without a call. The error says what is wrong with a URL.
+    pub fn new(settings: &WalmartSettings) -> Result<Self, String> {
+        Ok(Self {
+            seller: seller(settings)?,
+            feed_type: settings.feeds,
+            adds_reserved: settings.adds_reserved,
+            feeds: FeedPatience::FEED,
+        })
+    }
+
+    /// Sets one quantity. Also returns how long to wait before the next call.
+    async fn put(&self, row: &QuantityRow) -> Result<(RowOutcome, Duration), PushError> {
+        let failed = |why: &str| Ok((RowOutcome::Failed(why.into()), Duration::ZERO));
+        let place = &row.place;
+        let before = match self.before(place).await.map_err(unset)?.value {
+            Err(why) => return failed(why),
+            Ok(before) => before,
+        };
+        let sent = followed(row, before.shown);
+        let amount = sent.quantity.max(0).saturating_add(before.reserved);
+        let body = json!({ "sku": place.listing, "quantity": each(amount) });
+        let answer = self.seller.change(|| inventory(ApiCall::put, place).json(&body)).await?;
+        match (answer.status.as_u16(), complaint(&answer)) {
+            (404, Some(_)) => return failed(NOT_FOUND),
+            (400 | 413 | 415 | 422, Some(why)) => return failed(&why),
+            _ => {}
+        }
+        let wait = wait(&answer);
+        let set_stock: SetStock = read(&taken(answer)?)?;
+        if set_stock.quantity.amount == amount {
+            Ok((RowOutcome::Confirmed.instead_of(row, &sent), wait))
+        } else {
+            Ok((RowOutcome::Unknown, wait))
+        }
+    }
+
+    /// The stock of a listing before a quantity is set, or why none can ever be set.
+    async fn before(
+        &self,
+        place: &OfferAddress,
+    ) -> Result<TimedAnswer<Result<StockBefore, &'static str>>, PushError> {
+        if !is_id(&place.listing) {
+            return Ok(TimedAnswer::now(Err(NO_ID)));
+        }
+        let (before, wait) = if self.adds_reserved {
+            let stock: Option<TimedAnswer<Stock>> = self.known(|| stock_of(place)).await?;
+            let before = |of: TimedAnswer<Stock>| (of.value.at(&place.location), of.wait);
+            stock.map_or((Err(NOT_FOUND), Duration::ZERO), before)
+        } else {
+            let set_stock: Option<TimedAnswer<SetStock>> =
+                self.known(|| inventory(ApiCall::get, place)).await?;
+            let before = |of: TimedAnswer<SetStock>| {
+                (Ok(StockBefore { shown: of.value.quantity.amount, reserved: 0 }), of.wait)
+            };
+            set_stock.map_or((Err(NOT_FOUND), Duration::ZERO), before)
+        };
+        Ok(TimedAnswer { value: before, wait })
+    }
+
+    /// The answer to a call that only reads; `None` if Walmart does not know the SKU.
+    pub(super) async fn known<T: serde::de::DeserializeOwned>(
+        &self,
+        call: impl Fn() -> ApiCall + Send + Sync,
+    ) -> Result<Option<TimedAnswer<T>>, PushError> {
+        let answer = self.seller.send(call).await?;
+        match (answer.status.as_u16(), complaint(&answer)) {
+            (404, Some(_)) => return Ok(None),
+            (400, Some(why)) => return Err(PushError::Suspect(why)),
+            _ => {}
+        }
+        let wait = wait(&answer);
+        let value = read(&taken(answer)?)?;
+        Ok(Some(TimedAnswer { value, wait }))
+    }
+}
+
+impl QuantityApi for WalmartClient {
+    fn calls(&self) -> Calls {
+        Calls {
+            rows_max: 1,
+            calls_a_set: 2,
+            reads_max: 1,
+            feed_rows_max: FEED_ROWS_MAX,
+            feed_rows_min: FEED_ROWS_MIN,
+            located: false,
+        }
+    }
+
+    async fn set(
+        &self,
+        rows: &[QuantityRow],
+        _key: &str,
+    ) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
+        let mut sent = OneByOne::default();
+        for row in rows {
+            let result = self.put(row).await.map(|(outcome, wait)| {
+                sent.wait = wait;
+                Some(outcome)
+            });
+            if !sent.note(result)? {
+                break;
+            }
+        }
+        Ok(sent.answered(rows.len()))
+    }
+
+    async fn read(
+        &self,
+        places: &[OfferAddress],
+    ) -> Result<TimedAnswer<Vec<Option<i64>>>, PushError> {
+        let mut answered =
+            TimedAnswer { value: Vec::with_capacity(places.len()), wait: Duration::ZERO };
+        for place in places {
+            let before = self.before(place).await?;
+            answered.wait = answered.wait.max(before.wait);
+            answered.value.push(match before.value {
+                Ok(before) => Some(before.shown),
+                Err(NOT_FOUND) => None,
+                // A listing that was read alone gets its error.
+                Err(why) => return Err(PushError::Suspect(why.into())),
+            });
+        }
+        Ok(answered)
+    }
+
+    async fn feed(
+        &self,
+        rows: &[QuantityRow],
+        _key: &str,
+    ) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
+        self.run_feed(rows).await
+    }
+}
+
+impl Stock {
+    /// The stock at a ship node, or at the only one if none is named. It is 0 if no quantity was ever set there.
+    pub(super) fn at(&self, name: &str) -> Result<StockBefore, &'static str> {
+        let node = match self.nodes.as_slice() {
+            [only] if name.is_empty() => Some(only),
+            [_, _, ..] if name.is_empty() => return Err(NO_NODE),
+            nodes => nodes.iter().find(|node| node.name == name),
+        };
+        Ok(node.map_or(StockBefore::default(), |node| StockBefore {
+            shown: node.shown(),
+            reserved: node.reserved(),
+        }))
+    }
+}
+
+impl Node {
+    fn reserved(&self) -> i64 {
+        self.reserved_qty.as_ref().map_or(0, |quantity| quantity.amount.max(0))
+    }
+
+    fn shown(&self) -> i64 {
+        let entered = self.input_qty.as_ref().map_or(0, |quantity| quantity.amount);
+        let free = entered.saturating_sub(self.reserved());
+        self.avail_to_sell_qty.as_ref().map_or(free, |quantity| quantity.amount)
+    }
+}
+
+/// A quantity in Walmart's format.
+pub(super) fn each(amount: i64) -> Value {
+    json!({ "unit": "EACH", "amount": amount })
+}
+
+fn inventory(method: fn(&str) -> ApiCall, place: &OfferAddress) -> ApiCall {
+    at_node(method(INVENTORY).query("sku", &place.listing), place)
+}
+
+fn stock_of(place: &OfferAddress) -> ApiCall {
+    at_node(ApiCall::get(INVENTORIES).segment(&place.listing), place)
+}
+
+fn at_node(call: ApiCall, place: &OfferAddress) -> ApiCall {
+    if place.location.is_empty() { call } else { call.query("shipNode", &place.location) }
+}
+
+/// The body of a successful answer.
+pub(super) fn taken(answer: ApiAnswer) -> Result<bytes::Bytes, PushError> {
+    let next = replenished(&answer);
+    answer.changed().map_err(|error| match error {
+        PushError::Limited { wait_ms } => {
+            PushError::Limited { wait_ms: next.unwrap_or(wait_ms).max(wait_ms) }
+        }
+        error => error,
+    })
+}
+
+/// How long to wait after an answer: zero, unless the call took the last token.
+pub(super) fn wait(answer: &ApiAnswer) -> Duration {
+    let left = answer.headers.get("x-current-token-count").and_then(|left| left.to_str().ok());
+    let is_last =
+        left.and_then(|left| left.trim().parse::<f64>().ok()).is_some_and(|left| left < 1.0);
+    let wait = is_last.then(|| replenished(answer)).flatten();
+    Duration::from_millis(wait.unwrap_or(0))
+}
+
+/// Milliseconds until new tokens are available, if the answer says so. The header has two spellings, and its value may
+/// be in seconds, in milliseconds or a date.
+fn replenished(answer: &ApiAnswer) -> Option<u64> {
+    let names = ["x-next-replenish-time", "x-next-replenishment-time"];
+    let value = names.iter().find_map(|name| answer.headers.get(*name))?;
+    let now = clock::now_ms();
+    let at = match value.to_str().ok()?.trim().parse::<u64>() {
+        Ok(ms) if ms > 100_000_000_000 => ms,
+        Ok(seconds) => seconds.saturating_mul(1_000),
+        Err(_) => {
+            let mut headers = hyper::HeaderMap::new();
+            headers.insert(hyper::header::RETRY_AFTER, value.clone());
+            return retry_after_ms(&headers, now);
+        }
+    };
+    Some(at.saturating_sub(now).min(WAIT_MS_MAX))
+}
+
+/// The error text of Walmart's API itself; `None` if something else answered.
+pub(super) fn complaint(answer: &ApiAnswer) -> Option<String> {
+    let body: Value = serde_json::from_slice(&answer.body).ok()?;
+    let error = body.pointer("/errors/0").or_else(|| body.pointer("/error/0"))?;
+    let part = |name| error.get(name).and_then(Value::as_str);
+    let detail = part("description").or_else(|| part("message")).or_else(|| part("info"));
+    let code = part("code").unwrap_or_default();
+    Some(format!("{code}: {}", detail.unwrap_or_default()).chars().take(200).collect())
+}
+
+#[cfg(test)]
+#[path = "tests.rs"]
+mod tests;

@@ -1,0 +1,26 @@
+//! `WooCommerce`. `orders` reads orders, and `quantities` sets and reads quantities.
+
+mod orders;
+pub mod quantities;
+
+use hyper::StatusCode;
+use serde_json::Value;
+
+use crate::api::ApiAnswer;
+
+pub use orders::{WoocommerceOrders, WoocommerceSettings};
+
+/// `WooCommerce` reads a key only if `WordPress` knows that the call came by https. Otherwise the call counts as one
+/// without a key, which is answered 401. A user without rights is answered 403, and a wrong key 401 with another code.
+const NOT_READ: &str = "the store did not read the REST key. WordPress does not know that the site is served by https: \
+    let the proxy send X-Forwarded-Proto, and wp-config.php set HTTPS by it. Or the web server drops the \
+    Authorization header";
+
+/// The error if the store treated a call as one without a key.
+fn unread_key(answer: &ApiAnswer) -> Option<String> {
+    let error: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
+    let code = error.get("code").and_then(Value::as_str).unwrap_or_default();
+    let is_strangers = code.starts_with("woocommerce_rest_cannot_");
+    (answer.status == StatusCode::UNAUTHORIZED && is_strangers)
+        .then(|| format!("{code}: {NOT_READ}"))
+}

@@ -1,0 +1,311 @@
+//! Sets and reads a `WooCommerce` store's quantities with batches of its REST API v3.
+//!
+//! Simple products go into one batch, and the variations of each parent into another. A batch is answered 200 whatever
+//! the results of its rows are. The store compares nothing: the last call wins.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use channels::woocommerce::is_bundle_type;
+use hyper::StatusCode;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::{WoocommerceSettings, unread_key};
+use crate::api::{ApiAnswer, ApiCall, ChannelApi};
+use crate::compared::{self, Compared, ReadFirst, Shown, UNKNOWN, put};
+use crate::outcome::{
+    Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
+};
+
+/// Most products in one batch, or on one page.
+const BATCH_MAX: usize = 100;
+const PATH: &str = "/wp-json/wc/v3/products";
+const UNMANAGED: &str = "its stock is not managed: tick \"Stock management\" of the product, and in \
+    WooCommerce > Settings > Products > Inventory";
+const BUNDLE: &str = "it is a bundle, and shows how often its parts suffice: map the parts instead";
+const OF_PARENT: &str = "it sells its parent's stock: tick \"Manage stock?\" of the variation, or map the \
+    parent and name the variation in its column \"also\"";
+
+/// A client of a store's API.
+pub struct WoocommerceClient {
+    api: ChannelApi,
+    settings: WoocommerceSettings,
+    rows_max: usize,
+    compared: Compared,
+}
+
+/// A product or a variation, or the error for it.
+#[derive(Deserialize)]
+struct Product {
+    id: u64,
+    #[serde(default, rename = "type")]
+    kind: String,
+    /// `true`, `false`, or `"parent"` of a variation that sells its parent's stock.
+    #[serde(default)]
+    manage_stock: Value,
+    #[serde(default)]
+    stock_quantity: Option<f64>,
+    error: Option<Fault>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Fault {
+    code: String,
+    message: String,
+    data: Option<FaultData>,
+}
+
+#[derive(Deserialize)]
+struct FaultData {
+    status: Option<u16>,
+}
+
+/// Positions and ids by the parent of variations; `None` for products.
+type Groups = BTreeMap<Option<u64>, Vec<(usize, u64)>>;
+
+impl WoocommerceClient {
+    /// Creates a client for a store; `None` if the config has no API for it.
+    #[must_use]
+    pub fn new(channel: &config::ChannelConfig) -> Option<Self> {
+        let api = channel.api.as_ref()?;
+        let (settings, rows_max) = (WoocommerceSettings::of(api)?, api.rows_max(BATCH_MAX));
+        let api = ChannelApi::new(&settings.base_url).ok()?;
+        Some(Self { api, settings, rows_max, compared: Compared::default() })
+    }
+
+    async fn call(&self, call: ApiCall) -> Result<Value, PushError> {
+        let of = &self.settings;
+        let call = call.basic(of.consumer_key.expose(), of.consumer_secret.expose());
+        let answer = self.api.send(call).await?;
+        if let Some(error) = refusal(&answer) {
+            return Err(error);
+        }
+        serde_json::from_slice(&answer.changed()?)
+            .map_err(|_| PushError::Unknown("the answer is no JSON".into()))
+    }
+
+    async fn batch(
+        &self,
+        parent: Option<u64>,
+        wanted: &[(u64, i64)],
+    ) -> Result<Vec<RowOutcome>, PushError> {
+        let row = |(id, quantity): &(u64, i64)| json!({ "id": id, "manage_stock": true, "stock_quantity": quantity });
+        let rows: Vec<Value> = wanted.iter().map(row).collect();
+        let call = ApiCall::post(&path(parent)).segment("batch").json(&json!({ "update": rows }));
+        let answer = self.call(call).await?;
+        let updated = answer.get("update").and_then(Value::as_array);
+        let updated = updated.ok_or_else(|| PushError::Unknown("the answer has no rows".into()))?;
+        let of = |id: u64| updated.iter().find(|row| row.get("id") == Some(&json!(id)));
+        let outcome = |(id, quantity): &(u64, i64)| {
+            // A row without a result may have been set.
+            let row = of(*id).and_then(|row| serde_json::from_value::<Product>(row.clone()).ok());
+            row.map_or(RowOutcome::Unknown, |row| row.became(*quantity))
+        };
+        Ok(wanted.iter().map(outcome).collect())
+    }
+}
+
+impl ReadFirst for WoocommerceClient {
+    fn compared(&self) -> &Compared {
+        &self.compared
+    }
+
+    async fn shown(&self, places: &[OfferAddress]) -> Result<Vec<Shown>, PushError> {
+        let (groups, mut shown) = grouped(places);
+        for (parent, members) in groups {
+            let ids: Vec<String> = members.iter().map(|(_, id)| id.to_string()).collect();
+            let call = ApiCall::get(&path(parent))
+                .query("include", &ids.join(","))
+                .query("per_page", &BATCH_MAX.to_string());
+            let listed = match self.call(call).await {
+                Ok(listed) => serde_json::from_value::<Vec<Product>>(listed)
+                    .map_err(|_| PushError::Refused("the answer is no list of products".into()))?,
+                // Its parent is at fault.
+                Err(PushError::Suspect(why)) => {
+                    for (place, _) in members {
+                        put(&mut shown, place, Err(why.clone().into()));
+                    }
+                    continue;
+                }
+                Err(error) => return Err(compared::unset(error)),
+            };
+            for (place, id) in members {
+                let product = listed.iter().find(|product| product.id == id);
+                put(&mut shown, place, product.map_or_else(|| Err(UNKNOWN.into()), Product::shown));
+            }
+        }
+        Ok(shown)
+    }
+
+    /// Sets rows, one batch after the other. If a whole batch fails, the later ones are not sent.
+    async fn send(&self, rows: &[&QuantityRow]) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
+        let places: Vec<OfferAddress> = rows.iter().map(|row| row.place.clone()).collect();
+        let (groups, _) = grouped(&places);
+        let (mut outcomes, mut wait) = (vec![RowOutcome::Untouched; rows.len()], Duration::ZERO);
+        for (n, (parent, members)) in groups.into_iter().enumerate() {
+            let of = |(place, id): &(usize, u64)| Some((*id, rows.get(*place)?.quantity));
+            let wanted: Vec<(u64, i64)> = members.iter().filter_map(of).collect();
+            let result = match self.batch(parent, &wanted).await {
+                Ok(result) => result,
+                Err(error) if n == 0 => return Err(error),
+                Err(PushError::Unknown(_)) => vec![RowOutcome::Unknown; members.len()],
+                Err(PushError::Limited { wait_ms }) => {
+                    wait = Duration::from_millis(wait_ms);
+                    break;
+                }
+                Err(PushError::Suspect(why)) if members.len() == 1 => {
+                    vec![RowOutcome::Failed(why)]
+                }
+                Err(_) => break,
+            };
+            for ((place, _), outcome) in members.into_iter().zip(result) {
+                put(&mut outcomes, place, outcome);
+            }
+        }
+        Ok(TimedAnswer { value: outcomes, wait })
+    }
+}
+
+impl QuantityApi for WoocommerceClient {
+    fn calls(&self) -> Calls {
+        let rows_max = self.rows_max;
+        Calls {
+            rows_max,
+            calls_a_set: 2,
+            reads_max: BATCH_MAX,
+            feed_rows_max: 0,
+            feed_rows_min: 0,
+            located: false,
+        }
+    }
+
+    async fn set(
+        &self,
+        rows: &[QuantityRow],
+        key: &str,
+    ) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
+        compared::set(self, rows, key).await
+    }
+
+    async fn read(
+        &self,
+        places: &[OfferAddress],
+    ) -> Result<TimedAnswer<Vec<Option<i64>>>, PushError> {
+        compared::read(self, places).await
+    }
+}
+
+impl Product {
+    /// The shown quantity. A number below zero counts units sold on backorder, so the store shows 0.
+    fn shown(&self) -> Shown {
+        if is_bundle_type(&self.kind) {
+            return Err(BUNDLE.into());
+        }
+        match (&self.manage_stock, self.stock_quantity) {
+            (Value::Bool(true), units) => {
+                let whole = compared::whole(units.unwrap_or(0.0));
+                whole.map(|units| units.max(0)).ok_or_else(|| "its quantity is out of range".into())
+            }
+            (Value::String(_), _) => Err(OF_PARENT.into()),
+            _ => Err(UNMANAGED.into()),
+        }
+    }
+
+    /// The result of a row with this quantity.
+    fn became(&self, quantity: i64) -> RowOutcome {
+        if let Some(fault) = &self.error {
+            return fault.became();
+        }
+        match (&self.manage_stock, self.stock_quantity.and_then(compared::whole)) {
+            (Value::Bool(true), Some(shown)) if shown == quantity => RowOutcome::Confirmed,
+            // A plugin may have changed the quantity.
+            (Value::Bool(true), _) => RowOutcome::Unknown,
+            (Value::String(_), _) => RowOutcome::Failed(OF_PARENT.into()),
+            // The store ignores the quantity of a product whose stock it does not manage.
+            _ => RowOutcome::Failed(UNMANAGED.into()),
+        }
+    }
+}
+
+impl Fault {
+    fn became(&self) -> RowOutcome {
+        match self.data.as_ref().and_then(|data| data.status) {
+            Some(408 | 429) => RowOutcome::Refused,
+            Some(400..500) => RowOutcome::Failed(self.words()),
+            // The store failed while it saved the product.
+            _ => RowOutcome::Unknown,
+        }
+    }
+
+    /// The error text, and what to do about it.
+    fn words(&self) -> String {
+        let cure = match self.code.as_str() {
+            "woocommerce_rest_product_invalid_id"
+            | "woocommerce_rest_product_variation_invalid_id"
+            | "woocommerce_rest_invalid_product_id" => {
+                ": map the SKU to a product that exists, a variation with its parent_id"
+            }
+            code if code.contains("cannot") => ": the REST key's user may not edit this product",
+            _ => "",
+        };
+        let message: String = self.message.chars().take(200).collect();
+        format!("{}: {message}{cure}", self.code)
+    }
+}
+
+/// The error of a whole call, if the store's own text says more than the status.
+fn refusal(answer: &ApiAnswer) -> Option<PushError> {
+    if answer.status.is_success() {
+        return None;
+    }
+    if let Some(why) = unread_key(answer) {
+        return Some(PushError::Unauthorised(why));
+    }
+    let fault: Fault = serde_json::from_slice(&answer.body).unwrap_or_default();
+    let own = !fault.code.is_empty();
+    match answer.status {
+        // A firewall in front of the store may have refused the call, and may accept it later.
+        StatusCode::FORBIDDEN if !own => {
+            Some(PushError::Refused("403, and not by the store: a firewall may be in front".into()))
+        }
+        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
+            Some(PushError::Unauthorised(fault.words()))
+        }
+        // One row makes the batch fail, or the batch is too large for this store.
+        StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE if own => {
+            Some(PushError::Suspect(fault.words()))
+        }
+        StatusCode::NOT_FOUND if fault.code.starts_with("woocommerce_") => {
+            Some(PushError::Suspect(fault.words()))
+        }
+        _ => None,
+    }
+}
+
+fn path(parent: Option<u64>) -> String {
+    parent.map_or_else(|| PATH.into(), |parent| format!("{PATH}/{parent}/variations"))
+}
+
+/// Groups listings by the call that they need. Listings that need none get their error.
+fn grouped(places: &[OfferAddress]) -> (Groups, Vec<Shown>) {
+    let (mut groups, mut shown) = (Groups::new(), vec![Err(UNKNOWN.into()); places.len()]);
+    for (n, place) in places.iter().enumerate() {
+        let parent = place.settings.get("parent_id").filter(|parent| !parent.is_empty());
+        let parent = parent.map(|parent| parent.parse::<u64>());
+        match (place.listing.parse::<u64>(), parent.transpose()) {
+            (Ok(id), Ok(parent)) => groups.entry(parent).or_default().push((n, id)),
+            (Err(_), _) => {
+                put(&mut shown, n, Err("a product's id is a number: map the SKU to it".into()));
+            }
+            (_, Err(_)) => {
+                put(&mut shown, n, Err("parent_id is a number: the parent product's id".into()));
+            }
+        }
+    }
+    (groups, shown)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,188 @@
+//! `stockraft demo`: a whole cluster on loopback with one process for each region, and simulated shops that send signed
+//! webhooks and receive quantities. The last unit of a product is sold, and the leader is killed.
+#![forbid(unsafe_code)]
+
+mod books;
+mod busy;
+mod drama;
+mod last_unit;
+mod nodes;
+mod offers;
+mod rest;
+mod shops;
+mod story;
+mod summary;
+mod verdict;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use hyper::Method;
+use serde_json::json;
+use tokio::time::{Instant, MissedTickBehavior};
+
+use base::terminal::{say, shutdown};
+use busy::LatenessMeter;
+use drama::Drama;
+use nodes::{Nodes, NodesPlan};
+use offers::Offers;
+use shops::DemoShops;
+use story::Story;
+
+/// The opening stock of each SKU.
+const UNITS: i64 = 500;
+/// The buffer of each SKU in every shop. On a busy machine, two shops would sell the last unit before either receives
+/// the new quantity.
+const BUFFER: i64 = 5;
+/// The SKUs that customers buy. One more has a single unit: [`last_unit`].
+const SKUS: u64 = 24;
+
+/// The options of the demo.
+#[derive(Args)]
+pub struct DemoOptions {
+    /// Regions, one node each.
+    #[arg(long, value_delimiter = ',', default_value = "eu,us,apac")]
+    regions: Vec<String>,
+    /// Kinds of channels: a Shopify store in each region, and one seller of each other kind.
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_value = "shopify,woocommerce,amazon,ebay,walmart,odoo,generic"
+    )]
+    channels: Vec<String>,
+    /// Orders a second, over all channels.
+    #[arg(long, default_value_t = 20.0)]
+    rate: f64,
+    /// Ends after this time; by default at Ctrl-C.
+    #[arg(long)]
+    seconds: Option<u64>,
+    /// The directory of the nodes' data; by default a temporary one.
+    #[arg(long)]
+    dir: Option<PathBuf>,
+    /// The first of three ports a node.
+    #[arg(long, default_value_t = 18080)]
+    base_port: u16,
+    /// Kills no node.
+    #[arg(long)]
+    calm: bool,
+    /// Prints the counters of each node and each channel.
+    #[arg(long)]
+    details: bool,
+    /// The seed of the customers.
+    #[arg(long, default_value_t = 1)]
+    seed: u64,
+}
+
+/// Runs the demo. Returns an error if a promise was broken.
+pub async fn run(options: DemoOptions) -> Result<(), String> {
+    if options.regions.is_empty() || options.regions.len() > 9 {
+        return Err("--regions: name one to nine".into());
+    }
+    let (dir, temporary) = match &options.dir {
+        Some(dir) => (dir.clone(), false),
+        None => (std::env::temp_dir().join(format!("stockraft-demo-{}", std::process::id())), true),
+    };
+    nodes::refuse_earlier_demo(&dir, &options.regions)?;
+    let shops = DemoShops::open(&options.regions, &options.channels, options.seed).await?;
+    let mut story = Story::new(options.details);
+    story::begin(shops.count(), &options);
+    let plan = NodesPlan::new(&options.regions, options.base_port, dir.clone(), &shops);
+    let mut nodes = Nodes::start(plan, &shops).await?;
+    let outcome = act(&options, &mut nodes, &shops, &mut story).await;
+    nodes.stop().await;
+    shops.close().await;
+    if temporary && outcome.is_ok() {
+        // If this fails, a few megabytes stay in a temporary directory.
+        let _ = std::fs::remove_dir_all(&dir);
+    } else {
+        say(&format!("data and logs are in {}", dir.display()));
+    }
+    outcome
+}
+
+async fn act(
+    options: &DemoOptions,
+    nodes: &mut Nodes,
+    shops: &DemoShops,
+    story: &mut Story,
+) -> Result<(), String> {
+    nodes.found().await?;
+    stock_up(nodes, shops).await?;
+    let mut offers = Offers::new(shops, UNITS);
+    shops.subscribe(nodes)?;
+    let each = options.rate / f64::from(u32::try_from(shops.count()).unwrap_or(1));
+    shops.subscribed().await;
+    shops.let_in(each);
+    let machine = LatenessMeter::watch();
+    let began = Instant::now();
+    story.open(nodes, options);
+    let mut end = options.seconds.map(|seconds| began + Duration::from_secs(seconds));
+    let mut drama = Drama::new(options, began);
+    let mut every = tokio::time::interval(Duration::from_secs(1));
+    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let stopped = shutdown();
+    tokio::pin!(stopped);
+    loop {
+        tokio::select! {
+            _ = every.tick() => {}
+            () = &mut stopped => break,
+        }
+        if drama.is_over() && end.is_some_and(|end| Instant::now() >= end) {
+            break;
+        }
+        offers.look(shops);
+        let scene = Instant::now();
+        tokio::select! {
+            played = drama.play(nodes, shops, each, story) => played?,
+            () = &mut stopped => break,
+        }
+        // An event delays the end, because there are no orders during it.
+        end = end.map(|end| end + scene.elapsed());
+        story.go_on(nodes, shops, &mut offers).await;
+    }
+    drama.finish(nodes, story).await?;
+    story.close();
+    let unsettled = rest::settle(nodes, shops, &mut offers, &machine).await;
+    let findings = verdict::find(nodes, shops, &mut offers).await?;
+    if machine.is_busy() {
+        say("This machine was busy with other work. On an idle one everything takes less time.");
+    }
+    findings.print(story.has_details(), drama.victim());
+    if let Some(awaited) = unsettled {
+        return Err(format!("this was judged while something was still on its way: {awaited}"));
+    }
+    findings.judge()?;
+    say("  every promise was kept");
+    Ok(())
+}
+
+/// Maps every SKU to every shop, and books the opening stock.
+async fn stock_up(nodes: &Nodes, shops: &DemoShops) -> Result<(), String> {
+    let api = nodes.api(0);
+    for n in 0..=SKUS {
+        let name = sku(n);
+        let mapping = json!({ "listings": shops.listings(n) });
+        let mapped = api.call(Method::PUT, &format!("/v1/skus/{name}"), Some(&mapping)).await;
+        mapped.map_err(|error| error.to_string())?;
+        if n < SKUS {
+            shops.warehouse.receive(&name, UNITS);
+        }
+    }
+    receive(nodes, "opening", UNITS).await
+}
+
+/// Books a receipt of every SKU.
+async fn receive(nodes: &Nodes, what: &str, units: i64) -> Result<(), String> {
+    let receipts = (0..SKUS).map(sku).map(
+        |sku| json!({ "id": format!("{what}-{sku}"), "kind": "receipt", "sku": sku, "quantity": units }),
+    );
+    let body = json!({ "movements": receipts.collect::<Vec<_>>(), "atomic": true });
+    let booked = nodes.api(0).call(Method::POST, "/v1/movements", Some(&body)).await;
+    booked.map(|_| ()).map_err(|error| error.to_string())
+}
+
+/// The name of a SKU. The last one has a single unit.
+fn sku(n: u64) -> String {
+    if n == SKUS { "TEE-SIGNED".into() } else { format!("TEE-{n:02}") }
+}

@@ -1,0 +1,120 @@
+//! The output of a running demo: a few sentences, or a table with `--details`.
+
+use std::io::{IsTerminal, Write as _};
+
+use tokio::time::Instant;
+
+use super::nodes::Nodes;
+use super::offers::Offers;
+use super::shops::DemoShops;
+use super::summary::Screen;
+use super::{DemoOptions, SKUS};
+use base::terminal::say;
+
+/// Without a terminal: seconds between two reports.
+const PLAIN_EVERY_S: u64 = 10;
+
+pub(super) struct Story {
+    began: Instant,
+    /// Only with `--details`.
+    screen: Option<Screen>,
+    is_terminal: bool,
+    /// Whether the next line overwrites the last one on the terminal.
+    is_line_open: bool,
+    events: Vec<String>,
+}
+
+impl Story {
+    pub(super) fn new(has_details: bool) -> Self {
+        let is_terminal = std::io::stdout().is_terminal();
+        Self {
+            began: Instant::now(),
+            screen: has_details.then(|| Screen::new(is_terminal)),
+            is_terminal,
+            is_line_open: false,
+            events: Vec::new(),
+        }
+    }
+
+    pub(super) const fn has_details(&self) -> bool {
+        self.screen.is_some()
+    }
+
+    /// Reports that the shops are open.
+    pub(super) fn open(&mut self, nodes: &Nodes, options: &DemoOptions) {
+        self.began = Instant::now();
+        say(&format!("Watch it here, without a login:  {}\n", nodes.dashboard()));
+        if options.rate > 0.0 {
+            self.tell(&format!("The shops are open. {} orders a second come in.", options.rate));
+        } else {
+            say(&format!(
+                "Nobody buys. Try it by hand in another terminal:\n\n{}\n",
+                nodes.exports()
+            ));
+        }
+    }
+
+    /// Reports an event.
+    pub(super) fn tell(&mut self, event: &str) {
+        self.events.push(event.to_owned());
+        if self.screen.is_none() || !self.is_terminal {
+            self.end_line();
+            say(&format!("{:>5} s  {event}", self.began.elapsed().as_secs()));
+        }
+    }
+
+    /// Reports the state of the demo. It is called once a second.
+    pub(super) async fn go_on(&mut self, nodes: &Nodes, shops: &DemoShops, offers: &mut Offers) {
+        let elapsed = self.began.elapsed();
+        if let Some(screen) = &mut self.screen {
+            screen.show(elapsed, nodes, shops, &self.events).await;
+            return;
+        }
+        if !self.is_terminal && !elapsed.as_secs().is_multiple_of(PLAIN_EVERY_S) {
+            return;
+        }
+        let orders = shops.orders();
+        if orders == 0 {
+            return;
+        }
+        let twice = match shops.warehouse.oversold_units() {
+            0 => "nothing sold twice".to_owned(),
+            units => format!("{units} units sold twice"),
+        };
+        let line = format!(
+            "{:>5} s  {orders} orders, {twice}, {} % of the stock on sale",
+            elapsed.as_secs(),
+            offers.fill()
+        );
+        if self.is_terminal {
+            // If the terminal is gone, the demo ends for that reason.
+            let _ = write!(std::io::stdout(), "\r{line}\x1b[K");
+            let _ = std::io::stdout().flush();
+            self.is_line_open = true;
+        } else {
+            say(&line);
+        }
+    }
+
+    /// Reports that there are no more orders.
+    pub(super) fn close(&mut self) {
+        self.end_line();
+        say("\nThe shops are closed. Now every shop and every region hears of the last orders …");
+    }
+
+    fn end_line(&mut self) {
+        if std::mem::take(&mut self.is_line_open) {
+            let _ = write!(std::io::stdout(), "\r\x1b[K");
+        }
+    }
+}
+
+/// Prints the plan of the demo.
+pub(super) fn begin(shops: usize, options: &DemoOptions) {
+    let regions = options.regions.join(", ");
+    say(&format!(
+        "{shops} shops sell the same {SKUS} T-shirts from one shelf. The shops are simulated: their orders, signed \
+         webhooks\nand APIs are like the real ones, and fail like them. A stockraft node in each region ({regions}) \
+         counts the stock\nand tells every shop what it may sell.\n"
+    ));
+}

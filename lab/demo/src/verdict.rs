@@ -1,0 +1,222 @@
+//! The verdict of the demo: the data of the shops are compared with those of the nodes.
+#![expect(clippy::indexing_slicing, reason = "JSON indexed by name is null where nothing is")]
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use hyper::Method;
+
+use super::books::{self, Differences};
+use super::nodes::Nodes;
+use super::offers::{KindOfOffers, Offers};
+use super::shops::DemoShops;
+use base::terminal::say;
+use client::ApiClient;
+
+/// How long it tries to compare all replicas at the same index.
+const COMPARED: Duration = Duration::from_secs(30);
+
+/// The data of the verdict.
+#[derive(Default)]
+pub(super) struct Findings {
+    orders: u64,
+    sold: i64,
+    sent: u64,
+    acknowledged: u64,
+    given_up: u64,
+    dropped: u64,
+    duplicates_sent: u64,
+    books: Differences,
+    pushed: Vec<String>,
+    listings: u64,
+    /// Units on sale as a percentage of those that should have been.
+    fill: String,
+    kinds: Vec<KindOfOffers>,
+    wrong: Vec<String>,
+    misbelieved: Vec<String>,
+    replicas_differ: Vec<String>,
+    oversold: u64,
+    worst_ms: u64,
+}
+
+/// Compares the shops with the nodes.
+pub(super) async fn find(
+    nodes: &Nodes,
+    shops: &DemoShops,
+    offers: &mut Offers,
+) -> Result<Findings, String> {
+    let api = nodes.api(0);
+    let wrong = offers.wrong_at_rest(shops).await;
+    let mut findings = Findings {
+        orders: shops.orders(),
+        sold: shops.warehouse.bins().values().map(|bin| bin.sold).sum(),
+        oversold: shops.warehouse.oversold_units(),
+        fill: offers.fill(),
+        kinds: offers.by_kind(&wrong),
+        books: books::compare(&api, shops).await?,
+        ..Findings::default()
+    };
+    for offer in &wrong {
+        let why = nodes.why_not_raised(&offer.channel, &offer.item.sku).await;
+        findings.wrong.push(why.map_or_else(|| offer.to_string(), |why| format!("{offer}: {why}")));
+    }
+    for tally in shops.tallies() {
+        findings.pushed.push(format!("{} {}", tally.name, tally.pushed));
+        findings.sent += tally.sent;
+        findings.acknowledged += tally.acknowledged;
+        findings.given_up += tally.given_up;
+        findings.duplicates_sent += tally.duplicates;
+        findings.dropped += tally.dropped;
+    }
+    let shown = shops.shown();
+    check_beliefs(&api, &shown, &mut findings).await?;
+    check_replicas(nodes, &shown, &mut findings).await;
+    Ok(findings)
+}
+
+/// The quantities that each channel shows.
+type Shown = [(String, BTreeMap<String, i64>)];
+
+/// Compares the quantities in the API with those that the channels show.
+async fn check_beliefs(
+    api: &ApiClient,
+    channels: &Shown,
+    findings: &mut Findings,
+) -> Result<(), String> {
+    let page = api.call(Method::GET, "/v1/stock?limit=1000", None).await;
+    let page = page.map_err(|error| error.to_string())?;
+    for stock in page["items"].as_array().into_iter().flatten() {
+        let sku = stock["sku"].as_str().unwrap_or_default();
+        for (name, shown) in channels {
+            let listing = &stock["channels"][name.as_str()];
+            let believed = listing["shown"].as_i64();
+            let shown = shown.get(sku).copied();
+            findings.listings += 1;
+            if shown != believed {
+                let finding = format!("{name} shows {shown:?} of {sku}, believed is {believed:?}");
+                findings.misbelieved.push(finding);
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Checks that all replicas have the same digest at the same index. The worst window is that of any node.
+async fn check_replicas(nodes: &Nodes, channels: &Shown, findings: &mut Findings) {
+    for n in 0..nodes.count() {
+        for (name, _) in channels {
+            let path = format!("/v1/channels/{name}");
+            let channel = nodes.api(n).call(Method::GET, &path, None).await.unwrap_or_default();
+            let worst = channel["window"]["max_ms"].as_u64().unwrap_or(0);
+            findings.worst_ms = findings.worst_ms.max(worst);
+        }
+    }
+    let until = tokio::time::Instant::now() + COMPARED;
+    loop {
+        let (mut digests, mut indices, mut by_region) =
+            (BTreeSet::new(), BTreeSet::new(), Vec::new());
+        for n in 0..nodes.count() {
+            let status = nodes.status(n).await.unwrap_or_default();
+            let digest = format!("{} at {}", status["digest"], status["index"]);
+            by_region.push(format!("{}: {digest}", nodes.region(n)));
+            digests.insert(digest);
+            indices.insert(status["index"].as_u64());
+        }
+        // Some entries are committed even at rest, perhaps between the requests to two nodes.
+        let is_one_index = indices.len() == 1 && !indices.contains(&None);
+        if is_one_index && digests.len() == 1 {
+            return;
+        }
+        if is_one_index || tokio::time::Instant::now() >= until {
+            findings.replicas_differ = by_region;
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
+
+impl Findings {
+    /// Prints the result, in short or with all counters.
+    pub(super) fn print(&self, has_details: bool, killed: Option<&str>) {
+        say("\nverdict");
+        if has_details {
+            self.print_counts();
+        }
+        if self.judge().is_ok() {
+            self.print_promises(killed);
+        }
+        for fault in self.faults().take(20) {
+            say(&format!("  ! {fault}"));
+        }
+    }
+
+    fn print_promises(&self, killed: Option<&str>) {
+        let killed =
+            killed.map(|region| format!(", though {region} was killed")).unwrap_or_default();
+        say(&format!(
+            "  \
+             {} orders, each counted once. {} of their webhooks came twice, {} never came and were found\n  \
+             {} units sold, none of them twice\n  \
+             {} offers, each shows what the shelf allows; {} % of the stock was on sale all the time\n  \
+             every region holds the same stock, to the unit{killed}",
+            self.orders, self.duplicates_sent, self.dropped, self.sold, self.listings, self.fill,
+        ));
+    }
+
+    fn print_counts(&self) {
+        say(&format!(
+            "  deliveries sent          {} (and {} again, as duplicates)\n  \
+             acknowledged             {}\n  given up by the sender   {}\n  \
+             never sent               {}\n  \
+             order lines checked      {}\n  lost                     {}\n  \
+             doubled                  {}\n  quantities told          {}\n  \
+             listings checked         {}\n  showing a wrong quantity {}\n  \
+             believed wrongly         {}\n  \
+             on sale of what should be {} %\n  \
+             oversold units           {}\n  worst consistency window {} ms\n  \
+             replicas                 {}",
+            self.sent,
+            self.duplicates_sent,
+            self.acknowledged,
+            self.given_up,
+            self.dropped,
+            self.books.lines,
+            self.books.lost.len(),
+            self.books.doubled.len(),
+            self.pushed.join(", "),
+            self.listings,
+            self.wrong.len(),
+            self.misbelieved.len(),
+            self.fill,
+            self.oversold,
+            self.worst_ms,
+            if self.replicas_differ.is_empty() { "equal" } else { "DIFFER" },
+        ));
+        for KindOfOffers { kind, fill, wrong } in &self.kinds {
+            say(&format!(
+                "  {kind:<12} {fill:>6} % of its part shown, {wrong} listings wrong at rest"
+            ));
+        }
+    }
+
+    fn faults(&self) -> impl Iterator<Item = &String> {
+        let Differences { lost, doubled, .. } = &self.books;
+        let Self { replicas_differ, wrong, misbelieved, .. } = self;
+        [lost, doubled, replicas_differ, wrong, misbelieved].into_iter().flatten()
+    }
+
+    /// Returns an error if a promise was broken.
+    pub(super) fn judge(&self) -> Result<(), String> {
+        // No shop had a low stock, and the unit that all shops offered was sold while there were no other orders.
+        if self.oversold > 0 {
+            return Err(format!("{} units were oversold", self.oversold));
+        }
+        if self.sent > 0 && self.acknowledged == 0 {
+            return Err("no delivery was acknowledged, so nothing was shown".into());
+        }
+        if self.faults().next().is_some() {
+            return Err("a promise was broken".into());
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,207 @@
+//! Encrypted backups.
+//!
+//! ```text
+//! "SRAFTSEA"  salt: 16 bytes  pieces
+//! ```
+//!
+//! Each piece has 64 KiB of the backup (the last one may have less), and 16 bytes that authenticate it. The key of a
+//! file is derived from the user's key and the salt. The nonce of a piece consists of its number and whether it is the
+//! last. So no piece can be left out, moved or cut off. The construction is STREAM (Hoang, Reyhanitabar, Rogaway and
+//! Vizár, 2015), as in the age format.
+
+use std::io::{self, Read, Write};
+
+use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
+use ring::hkdf::{HKDF_SHA256, Salt};
+
+use config::BackupKey;
+
+const MAGIC: &[u8; 8] = b"SRAFTSEA";
+const SALT_BYTES: usize = 16;
+const PIECE_BYTES: usize = 64 * 1024;
+const TAG_BYTES: usize = 16;
+const PURPOSE: &[u8] = b"stockraft backup";
+
+/// The key of one file.
+fn key_of_file(key: &BackupKey, salt: &[u8; SALT_BYTES]) -> io::Result<LessSafeKey> {
+    let derived = Salt::new(HKDF_SHA256, salt).extract(key.bytes());
+    let derived = derived.expand(&[PURPOSE], &CHACHA20_POLY1305);
+    let key = derived.map_err(|_| io::Error::other("no key can be derived"))?;
+    Ok(LessSafeKey::new(UnboundKey::from(key)))
+}
+
+/// Returns true if a file that begins with these bytes is an encrypted backup.
+#[must_use]
+pub fn is_sealed(first: &[u8]) -> bool {
+    first.starts_with(MAGIC)
+}
+
+fn nonce(number: u64, is_last: bool) -> Nonce {
+    let mut bytes = [0; 12];
+    let [_, _, _, middle @ .., last] = &mut bytes;
+    *middle = number.to_be_bytes();
+    *last = u8::from(is_last);
+    Nonce::assume_unique_for_key(bytes)
+}
+
+/// Encrypts what is written to it. [`Sealer::finish`] writes the end, without which the file cannot be read.
+pub(super) struct Sealer<W> {
+    to: W,
+    key: LessSafeKey,
+    number: u64,
+    piece: Vec<u8>,
+}
+
+impl<W: Write> Sealer<W> {
+    pub(super) fn new(mut to: W, key: &BackupKey) -> io::Result<Self> {
+        let mut salt = [0; SALT_BYTES];
+        getrandom::fill(&mut salt).map_err(io::Error::other)?;
+        to.write_all(MAGIC)?;
+        to.write_all(&salt)?;
+        let piece = Vec::with_capacity(PIECE_BYTES + TAG_BYTES);
+        Ok(Self { to, key: key_of_file(key, &salt)?, number: 0, piece })
+    }
+
+    pub(super) fn finish(mut self) -> io::Result<W> {
+        self.put(true)?;
+        Ok(self.to)
+    }
+
+    fn put(&mut self, is_last: bool) -> io::Result<()> {
+        let nonce = nonce(self.number, is_last);
+        let sealed = self.key.seal_in_place_append_tag(nonce, Aad::empty(), &mut self.piece);
+        sealed.map_err(|_| io::Error::other("a piece cannot be encrypted"))?;
+        self.to.write_all(&self.piece)?;
+        self.piece.clear();
+        self.number += 1;
+        Ok(())
+    }
+}
+
+impl<W: Write> Write for Sealer<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.piece.len() == PIECE_BYTES {
+            self.put(false)?;
+        }
+        let room = PIECE_BYTES - self.piece.len();
+        let (now, _) = bytes.split_at(bytes.len().min(room));
+        self.piece.extend_from_slice(now);
+        Ok(now.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.to.flush()
+    }
+}
+
+/// Decrypts what it reads. Fails for a wrong key, a damaged file and one that was cut short.
+pub struct Opener<R> {
+    from: R,
+    key: LessSafeKey,
+    number: u64,
+    /// The next piece, still encrypted. It is empty after the last one.
+    next: Vec<u8>,
+    piece: io::Cursor<Vec<u8>>,
+}
+
+impl<R: Read> Opener<R> {
+    /// Reads the beginning of the file.
+    pub fn new(mut from: R, key: &BackupKey) -> io::Result<Self> {
+        let mut magic = [0; MAGIC.len()];
+        let mut salt = [0; SALT_BYTES];
+        from.read_exact(&mut magic)?;
+        if !is_sealed(&magic) {
+            return Err(io::Error::other("it is no encrypted backup"));
+        }
+        from.read_exact(&mut salt)?;
+        let next = read_piece(&mut from)?;
+        Ok(Self {
+            from,
+            key: key_of_file(key, &salt)?,
+            number: 0,
+            next,
+            piece: io::Cursor::default(),
+        })
+    }
+}
+
+fn read_piece(from: &mut impl Read) -> io::Result<Vec<u8>> {
+    let mut piece = Vec::with_capacity(PIECE_BYTES + TAG_BYTES);
+    let most = u64::try_from(PIECE_BYTES + TAG_BYTES).map_err(io::Error::other)?;
+    from.take(most).read_to_end(&mut piece)?;
+    Ok(piece)
+}
+
+impl<R: Read> Read for Opener<R> {
+    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
+        let read = self.piece.read(to)?;
+        if read > 0 || to.is_empty() || (self.next.is_empty() && self.number > 0) {
+            return Ok(read);
+        }
+        let following = read_piece(&mut self.from)?;
+        let mut piece = std::mem::replace(&mut self.next, following);
+        let nonce = nonce(self.number, self.next.is_empty());
+        let plain = self.key.open_in_place(nonce, Aad::empty(), &mut piece);
+        let length = plain.map_err(|_| {
+            io::Error::other("the key is another one, or the file is damaged or cut short")
+        })?;
+        let length = length.len();
+        piece.truncate(length);
+        self.number += 1;
+        self.piece = io::Cursor::new(piece);
+        self.piece.read(to)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn key(text: &str) -> BackupKey {
+        BackupKey::parse(&text.repeat(32)).unwrap()
+    }
+
+    fn sealed(plain: &[u8]) -> Vec<u8> {
+        let mut sealer = Sealer::new(Vec::new(), &key("a1")).unwrap();
+        sealer.write_all(plain).unwrap();
+        sealer.finish().unwrap()
+    }
+
+    fn opened(sealed: &[u8], key: &BackupKey) -> io::Result<Vec<u8>> {
+        let mut plain = Vec::new();
+        Opener::new(sealed, key)?.read_to_end(&mut plain)?;
+        Ok(plain)
+    }
+
+    // A backup that cannot be decrypted when it is needed is worthless.
+    #[test]
+    fn every_length_comes_back() {
+        let piece = PIECE_BYTES;
+        for length in [0, 1, piece - 1, piece, piece + 1, 3 * piece, 3 * piece + 7] {
+            let plain: Vec<u8> = (0..length).map(|n| u8::try_from(n % 251).unwrap()).collect();
+            let sealed = sealed(&plain);
+            assert!(opened(&sealed, &key("a1")).unwrap() == plain, "{length} bytes");
+            assert!(!sealed.windows(16).any(|part| length > 300 && part == &plain[..16]));
+        }
+    }
+
+    // A file that was cut at the end of a piece looks complete.
+    #[test]
+    fn another_key_and_any_damage_are_errors() {
+        let good = sealed(&vec![7; 2 * PIECE_BYTES + 5]);
+        assert!(opened(&good, &key("a2")).is_err());
+        let piece = PIECE_BYTES + TAG_BYTES;
+        let header = MAGIC.len() + SALT_BYTES;
+        for end in [0, 5, header, header + 3, header + piece, header + 2 * piece, good.len() - 1] {
+            assert!(opened(&good[..end], &key("a1")).is_err(), "cut at {end}");
+        }
+        for at in [0, 9, header, header + piece + 1, good.len() - 1] {
+            let mut bad = good.clone();
+            bad[at] ^= 1;
+            assert!(opened(&bad, &key("a1")).is_err(), "changed at {at}");
+        }
+        let mut moved = good.clone();
+        moved[header..header + 2 * piece].rotate_left(piece);
+        assert!(opened(&moved, &key("a1")).is_err());
+    }
+}

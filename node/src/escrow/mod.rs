@@ -1,0 +1,446 @@
+//! Grants reservations on this node alone, from quotas that the cluster assigned to it, and continues them. Both work
+//! while no other node can be reached.
+//!
+//! Each action is written to this node's own inbox before the client is answered, as a fact that the cluster learns
+//! later. What is left of a quota is what this replica knows, less the events that the replica does not contain yet
+//! (`book`). Nothing is stored beside the inbox that could differ from it after a crash.
+//!
+//! ```text
+//!  a request ─► book: is enough left? ─► inbox ═disk═► 201 … ─► log ─► replica ─► book: known by now
+//! ```
+//!
+//! The replica may be behind: only this node's own facts lower its quota, so an old replica never shows more than is
+//! left. Released units count again only once the cluster has committed the release, because somebody else may have
+//! sold them meanwhile. A quota belongs to a disk, not to a node's id: a new disk does not know what the former one
+//! granted.
+//!
+//! `book` is this node's quota journal. `grants` is the leader's part: it grants the quotas.
+
+mod book;
+pub mod grants;
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use cluster::durable::Db;
+use cluster::{Clock, Role, codec};
+use state::command::{Confirm, Delivery, Fact, UnitsToHold};
+use state::escrow::events::{QuotaEvent, QuotaEventKind, QuotaReservation};
+use state::escrow::{Holder, QuotaVerdict};
+use state::limits::{RESERVATION_TTL_MAX_MS, RESERVATION_TTL_MIN_MS};
+use state::origin::Lane;
+use state::reply::{AnsweredRequest, Lacking, RequestRefusal};
+use state::reservation::{Reservation, ReservationStatus};
+use state::{Key, Millis, NodeId, Reply, State};
+use tokio::sync::{Notify, oneshot, watch};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::inbox::{Inbox, InboxError, RecordStore};
+use crate::metrics::NodeMetrics;
+use crate::replica::agreed::{ClusterMember, ClusterView};
+use base::task;
+use book::QuotaJournal;
+use connectors::key;
+
+/// Shortest pause between two checks for expired reservations and idle quotas.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// This node's quotas and reservations. Cheap to clone.
+pub struct Escrow<A = ClusterMember, S = Db>(Arc<EscrowInner<A, S>>);
+
+impl<A, S> Clone for Escrow<A, S> {
+    fn clone(&self) -> Self {
+        Self(Arc::clone(&self.0))
+    }
+}
+
+struct EscrowInner<A, S> {
+    holder: Holder,
+    cluster: A,
+    inbox: Inbox<S>,
+    clock: Clock,
+    removed: watch::Receiver<bool>,
+    measures: Arc<NodeMetrics>,
+    book: Mutex<QuotaJournal>,
+    /// Wakes the loop, because a reservation now ends before all others.
+    woken: Notify,
+}
+
+/// This node's own answer to a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LocalAnswer {
+    /// Done, and durable on this node. Holds the id and the reservation as it is now.
+    Reservation(String, Box<Reservation>),
+    /// The request cannot be carried out, for this reason.
+    Refused(RequestRefusal),
+    /// The SKUs use quotas, and too little is left of this node's.
+    Beyond(Vec<Lacking>),
+    /// The `Idempotency-Key` was used before with another request.
+    KeyReused,
+    /// This node cannot decide alone. The cluster must answer.
+    Elsewhere,
+}
+
+/// A change of an existing reservation.
+#[derive(Clone, Debug)]
+pub enum ReservationChange {
+    /// Sells all or a part of the held units.
+    Confirm(Confirm),
+    /// Releases the held units.
+    Release(String),
+    /// Holds the units for this many milliseconds from now.
+    Extend(String, Millis),
+}
+
+impl ReservationChange {
+    fn id(&self) -> &str {
+        match self {
+            Self::Confirm(Confirm { id, .. }) | Self::Release(id) | Self::Extend(id, _) => id,
+        }
+    }
+}
+
+/// An answer, and when it may be sent.
+enum Begun {
+    Ready(LocalAnswer),
+    /// The answer may be sent once the receiver reports that it is durable.
+    Wait(oneshot::Receiver<()>, LocalAnswer),
+}
+
+impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
+    /// Restores this node's quotas and reservations from its inbox and its replica. Grants end once the node is
+    /// `removed` from the cluster.
+    #[must_use]
+    pub fn new(
+        cluster: A,
+        inbox: Inbox<S>,
+        clock: Clock,
+        removed: watch::Receiver<bool>,
+        measures: Arc<NodeMetrics>,
+    ) -> Self {
+        let holder = Holder { node: inbox.origin().node, book: inbox.book() };
+        let (issued, events) = inbox.take_events();
+        let book = Mutex::new(QuotaJournal::new(holder, issued, events, Instant::now()));
+        let woken = Notify::new();
+        Self(Arc::new(EscrowInner {
+            holder,
+            cluster,
+            inbox,
+            clock,
+            removed,
+            measures,
+            book,
+            woken,
+        }))
+    }
+
+    fn book(&self) -> MutexGuard<'_, QuotaJournal> {
+        self.0.book.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Holds units, if this node's quotas suffice. Durable when this returns.
+    pub async fn hold(
+        &self,
+        asked: &UnitsToHold,
+        key: Option<(Key, Key)>,
+    ) -> Result<LocalAnswer, InboxError> {
+        finish(self.begin(asked, key)).await
+    }
+
+    /// Changes a reservation that this node granted and still manages.
+    pub async fn change(
+        &self,
+        asked: &ReservationChange,
+        key: Option<(Key, Key)>,
+    ) -> Result<LocalAnswer, InboxError> {
+        finish(self.begin_change(asked, key)).await
+    }
+
+    /// A reservation that this node manages.
+    #[must_use]
+    pub fn get(&self, id: &str) -> Option<Reservation> {
+        let mut book = self.book();
+        self.0.cluster.look(|state| {
+            let open = book.settle(state);
+            book.known(state, id, Instant::now()).filter(|_| open).cloned()
+        })
+    }
+
+    /// Remembers that a request with this key was sent to the cluster, with an unknown result. This node must not
+    /// answer the key by itself.
+    pub fn sent_away(&self, key: Option<(Key, Key)>) {
+        if let Some((key, _)) = key {
+            self.book().send_away(key);
+        }
+    }
+
+    fn begin(&self, asked: &UnitsToHold, key: Option<(Key, Key)>) -> Begun {
+        if *self.0.removed.borrow() {
+            return Begun::Ready(LocalAnswer::Elsewhere);
+        }
+        let at = (self.0.clock)();
+        let mut book = self.book();
+        let judged = self.0.cluster.look(|state| {
+            let open = book.settle(state);
+            if let Some(begun) = answered(&mut book, state, key) {
+                return Err(begun);
+            }
+            if !open || book.is_away(key) {
+                return Err(Begun::Ready(LocalAnswer::Elsewhere));
+            }
+            let taken = |sku: &str, location: &str| book.taken(sku, location);
+            Ok(state.judge_in_escrow(self.0.holder, asked, taken))
+        });
+        let lines = match judged {
+            Err(begun) => return begun,
+            Ok(QuotaVerdict::Elsewhere) => return Begun::Ready(LocalAnswer::Elsewhere),
+            Ok(QuotaVerdict::Beyond(lacking)) => {
+                self.0.measures.escrow.beyond.inc();
+                return Begun::Ready(LocalAnswer::Beyond(lacking));
+            }
+            Ok(QuotaVerdict::Granted(lines)) => lines,
+        };
+        let held = QuotaReservation {
+            id: asked.id.clone(),
+            lines,
+            channel: asked.channel.clone(),
+            ttl_ms: asked.ttl_ms,
+            reference: asked.reference.clone(),
+        };
+        let reservation = Reservation::of(self.0.holder, &held, at);
+        self.tell(&mut book, at, key, QuotaEventKind::Held(held), reservation)
+    }
+
+    fn begin_change(&self, asked: &ReservationChange, key: Option<(Key, Key)>) -> Begun {
+        if *self.0.removed.borrow() {
+            return Begun::Ready(LocalAnswer::Elsewhere);
+        }
+        let at = (self.0.clock)();
+        let mut book = self.book();
+        let known = self.0.cluster.look(|state| {
+            let open = book.settle(state);
+            if let Some(begun) = answered(&mut book, state, key) {
+                return Err(begun);
+            }
+            let known = book.known(state, asked.id(), Instant::now()).filter(|_| open);
+            known.cloned().ok_or(Begun::Ready(LocalAnswer::Elsewhere))
+        });
+        let mut known = match known {
+            Ok(known) => known,
+            Err(begun) => return begun,
+        };
+        let ttl = RESERVATION_TTL_MIN_MS..=RESERVATION_TTL_MAX_MS;
+        let what = match asked {
+            ReservationChange::Confirm(asked) => known.to_confirm(asked),
+            // To release a released reservation again changes nothing.
+            ReservationChange::Release(id)
+                if matches!(
+                    known.status,
+                    ReservationStatus::Released | ReservationStatus::Expired
+                ) =>
+            {
+                return Begun::Ready(LocalAnswer::Reservation(id.clone(), Box::new(known)));
+            }
+            ReservationChange::Release(id) => {
+                known.is_held().map(|()| QuotaEventKind::Released(id.clone()))
+            }
+            ReservationChange::Extend(_, ttl_ms) if !ttl.contains(ttl_ms) => {
+                return Begun::Ready(LocalAnswer::Elsewhere);
+            }
+            ReservationChange::Extend(id, ttl_ms) => {
+                known.is_held().map(|()| QuotaEventKind::Extended(id.clone(), *ttl_ms))
+            }
+        };
+        match what {
+            Ok(what) => {
+                known.tell(&what, at);
+                self.tell(&mut book, at, key, what, known)
+            }
+            Err(refused) => Begun::Ready(LocalAnswer::Refused(refused)),
+        }
+    }
+
+    /// Records an action and the reservation that results from it.
+    fn tell(
+        &self,
+        book: &mut QuotaJournal,
+        at: Millis,
+        key: Option<(Key, Key)>,
+        what: QuotaEventKind,
+        reservation: Reservation,
+    ) -> Begun {
+        let held = matches!(what, QuotaEventKind::Held(_));
+        let id = what.id().map(ToString::to_string).unwrap_or_default();
+        let Ok(event) = self.put(book, at, key, what) else {
+            // The disk takes nothing, but the cluster may still answer.
+            return Begun::Ready(LocalAnswer::Elsewhere);
+        };
+        let sooner = book.note(&id, reservation.clone(), Instant::now());
+        if sooner {
+            self.0.woken.notify_one();
+        }
+        if held {
+            self.0.measures.escrow.held.inc();
+        }
+        Begun::Wait(event, LocalAnswer::Reservation(id, Box::new(reservation)))
+    }
+
+    /// Puts an event into the inbox, in the order of serials.
+    fn put(
+        &self,
+        book: &mut QuotaJournal,
+        at: Millis,
+        idempotency: Option<(Key, Key)>,
+        what: QuotaEventKind,
+    ) -> Result<oneshot::Receiver<()>, InboxError> {
+        let serial = book.next_serial();
+        let event = QuotaEvent { holder: self.0.holder, serial, at, idempotency, what };
+        let written = self.0.inbox.put(Lane::Urgent, delivery(&event))?;
+        let durable = book.push(event);
+        let this = self.clone();
+        // In a task of its own, because the client may hang up and retry.
+        task::spawn(async move {
+            let durable = matches!(written.await, Ok(Ok(_)));
+            this.book().written(serial, durable);
+        });
+        Ok(durable)
+    }
+
+    /// Ends expired reservations, returns idle quotas, and opens the quota journal, until `stop`.
+    pub async fn run(self, stop: CancellationToken) {
+        let mut changed = self.0.cluster.watch();
+        loop {
+            changed.borrow_and_update();
+            let next = self.work();
+            let ended = async {
+                match next {
+                    Some(next) => tokio::time::sleep_until(next).await,
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                biased;
+                () = stop.cancelled() => return,
+                () = ended => {}
+                () = self.0.woken.notified() => {}
+                changed = changed.changed() => if changed.is_err() { return },
+            }
+            // Late is safe, and one turn can serve many requests.
+            tokio::select! {
+                biased;
+                () = stop.cancelled() => return,
+                () = tokio::time::sleep(PAUSE) => {}
+            }
+        }
+    }
+
+    /// Does what is due. Returns when the next reservation ends.
+    fn work(&self) -> Option<Instant> {
+        let status = self.0.cluster.status();
+        if status.role == Role::Uninitialised {
+            return None;
+        }
+        let removed = *self.0.removed.borrow();
+        let (at, now) = ((self.0.clock)(), Instant::now());
+        let mut book = self.book();
+        let nodes = status.members.iter().map(|known| known.member.id);
+        // A removed node returns its whole quota. A node without a leader keeps its quota, because it needs it.
+        let nodes: Vec<NodeId> = nodes.filter(|id| !removed || *id != status.id).collect();
+        let returns = removed || status.leader.is_some();
+        let due = self.0.cluster.look(|state| {
+            if !book.settle(state) {
+                return Vec::new();
+            }
+            let escrow = &state.data().escrow;
+            if !escrow.holders().contains_key(&self.0.holder) {
+                let open = !removed && !escrow.skus().is_empty() && !book.has_pending();
+                return if open { vec![QuotaEventKind::Opened] } else { Vec::new() };
+            }
+            let taken = |sku: &str, location: &str| book.taken(sku, location);
+            let left = state.data().quota_of(self.0.holder) - book.all_taken();
+            self.0.measures.escrow.quota.set(left);
+            let mut due = Vec::new();
+            if returns {
+                let idle = state.data().idle(self.0.holder, &nodes, taken);
+                let idle = idle.into_iter();
+                due.extend(idle.map(|(sku, location, units)| QuotaEventKind::Returned {
+                    sku,
+                    location,
+                    units,
+                }));
+            }
+            book.look(state, now);
+            due.extend(book.over(state, now).into_iter().map(QuotaEventKind::Expired));
+            due
+        });
+        for what in due {
+            let expired = matches!(what, QuotaEventKind::Expired(_));
+            let about = what.id().and_then(|id| Some((id.to_string(), book.held(id)?.clone())));
+            if self.put(&mut book, at, None, what.clone()).is_err() {
+                // The inbox takes nothing now, so it stays due.
+                return Some(now + PAUSE);
+            }
+            if let Some((id, mut known)) = about.filter(|_| expired) {
+                known.tell(&what, at);
+                book.note(&id, known, now);
+            }
+        }
+        book.next_end()
+    }
+}
+
+async fn finish(begun: Begun) -> Result<LocalAnswer, InboxError> {
+    match begun {
+        Begun::Ready(local) => Ok(local),
+        Begun::Wait(durable, local) => {
+            durable.await.map_err(|_| InboxError::Stopping)?;
+            Ok(local)
+        }
+    }
+}
+
+/// The earlier answer to a key, given by this node or by the cluster.
+fn answered(book: &mut QuotaJournal, state: &State, key: Option<(Key, Key)>) -> Option<Begun> {
+    let (key, body) = key?;
+    if let Some(before) = book.before(state, &key, Instant::now()) {
+        return Some(if before.body == body {
+            Begun::Wait(
+                before.durable,
+                LocalAnswer::Reservation(before.id, Box::new(before.reservation)),
+            )
+        } else {
+            Begun::Ready(LocalAnswer::KeyReused)
+        });
+    }
+    let known = state.data().answers.get(&key)?;
+    let local = match &known.reply {
+        _ if known.body != body => LocalAnswer::KeyReused,
+        Reply::Answered { answer: AnsweredRequest::Reservation(id, reservation), .. } => {
+            LocalAnswer::Reservation(id.clone(), Box::new(reservation.clone()))
+        }
+        Reply::Answered { answer: AnsweredRequest::Refused(refused), .. } => {
+            LocalAnswer::Refused(refused.clone())
+        }
+        _ => LocalAnswer::Elsewhere,
+    };
+    Some(Begun::Ready(local))
+}
+
+/// The event as a delivery. The key covers the whole event, so two events with one serial, after the disk went back to
+/// an older image, stay two.
+fn delivery(event: &QuotaEvent) -> Delivery {
+    let Holder { node, book } = event.holder;
+    let about = event.what.id().unwrap_or_default();
+    let id = format!("escrow:{node}-{book:016x}/{}/{about}", event.serial);
+    let body = key(&codec::encode(event));
+    Delivery {
+        key: key(&[id.as_bytes(), &body].concat()),
+        body,
+        id,
+        topic: "escrow".into(),
+        received_ms: event.at,
+        facts: vec![Fact::Escrow(event.clone())],
+        ..Delivery::default()
+    }
+}

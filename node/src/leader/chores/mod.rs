@@ -1,0 +1,199 @@
+//! Tasks of the leader.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::{Clock, Role, codec};
+use state::channel::Channel;
+use state::queue::ask::{QueueRequest, QueueRequestKind};
+use state::queue::settings::TopicSettings;
+use state::{Command, Reply, State, notices};
+use tokio_util::sync::CancellationToken;
+
+use crate::replica::agreed::ClusterView;
+use config::Config;
+use config::cron;
+
+/// Shortest pause between two tasks, and how often an empty cluster is checked.
+const PAUSE: Duration = Duration::from_millis(500);
+/// The pause while work is left that was too much for one command.
+const BACKLOG_PAUSE: Duration = Duration::from_millis(50);
+/// How often a node checks what does not wake it: whether it leads, and its clock.
+const LOOK: Duration = Duration::from_secs(2);
+const CHORE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Most schedules that fire with one command.
+const FIRED_MAX: usize = 100;
+
+/// Creates the topics and channels of a new cluster, fires schedules, and lets cluster time pass if something is due
+/// and nothing else is proposed. Runs until `stop`.
+pub async fn run(
+    config: Arc<Config>,
+    cluster: impl ClusterView,
+    clock: Clock,
+    stop: CancellationToken,
+) {
+    tokio::select! {
+        biased;
+        () = stop.cancelled() => {}
+        () = work(&config, &cluster, &clock) => {}
+    }
+}
+
+async fn work(config: &Config, cluster: &impl ClusterView, clock: &Clock) {
+    let mut changed = cluster.watch();
+    let mut topics = ConfiguredTopics::of(config);
+    let mut unread = BTreeSet::new();
+    loop {
+        changed.borrow_and_update();
+        if cluster.status().role != Role::Leader {
+            tokio::time::sleep(LOOK).await;
+            continue;
+        }
+        if cluster.is_former() {
+            // Any command of this release ends the rules of release 0.1. This one does nothing else.
+            let _ = cluster.propose(&Command::Tick, CHORE_TIMEOUT).await;
+            tokio::time::sleep(BACKLOG_PAUSE).await;
+            continue;
+        }
+        let now = clock();
+        let (seeded, wakes_at, agreed, missing, due) = cluster.look(|state| {
+            let data = state.data();
+            (data.seeded, state.wakes_at(), data.now, topics.missing(state), due(state, now))
+        });
+        if missing.is_empty() {
+            topics.wanted.clear();
+        }
+        let fired = fire(due, now, &mut unread);
+        let unread_for = config.allocation.reconcile_every.0;
+        let reconciled = cluster.look(|state| reconciled_next(state, unread_for, now));
+        let rest = wakes_at.map_or(LOOK, |time| Duration::from_millis(time.saturating_sub(now)));
+        // Before the channels: the first webhook would create a topic with default settings.
+        let command = if !missing.is_empty() {
+            Command::Queue(missing)
+        } else if !seeded {
+            let policies = config.policies.iter().map(Into::into).collect();
+            let locations = config.ledger.locations.clone();
+            Command::Seed { channels: config.definitions(), policies, locations }
+        } else if !fired.is_empty() {
+            Command::Queue(fired)
+        } else if let Some(channel) = reconciled {
+            // A listing that is left out waits for the next check, so only those are left out that were just read.
+            Command::Reconcile { channel, unknown_for: unread_for / 20 }
+        } else if rest.is_zero() {
+            Command::Tick
+        } else {
+            // Both a change and the timeout lead to another look.
+            let _ = tokio::time::timeout(rest.min(LOOK), changed.changed()).await;
+            continue;
+        };
+        match cluster.propose(&command, CHORE_TIMEOUT).await {
+            Ok(reply) => {
+                if !topics.wanted.is_empty() {
+                    // The topics exist now, or were refused for good. The channels need not wait for them.
+                    topics.wanted.clear();
+                    continue;
+                }
+                if let Ok(Reply::Rejected(why)) = codec::decode(&reply.bytes) {
+                    tracing::error!(why, "the channels of this node's file were not taken");
+                }
+            }
+            Err(error) => tracing::debug!(%error, "a chore has to wait"),
+        }
+        let backlog = wakes_at.is_some_and(|time| time <= agreed);
+        tokio::time::sleep(if backlog { BACKLOG_PAUSE } else { PAUSE }).await;
+    }
+}
+
+/// The next channel whose last drift check was at least `every` milliseconds ago.
+fn reconciled_next(state: &State, every: u64, now: u64) -> Option<String> {
+    let mut channels = state.data().channels.iter();
+    let is_due = |known: &Channel| {
+        let is_told = known.definition.is_told() && known.leaving.is_none();
+        is_told && known.reading.is_none() && known.reconciled.saturating_add(every) <= now
+    };
+    let next = channels.find(|(_, known)| every > 0 && is_due(known));
+    next.map(|(name, _)| name.clone())
+}
+
+/// Topics of the config file that were not requested yet. The cluster creates each only once, so a topic that was
+/// deleted through the API stays deleted.
+struct ConfiguredTopics {
+    wanted: Vec<(String, TopicSettings)>,
+}
+
+impl ConfiguredTopics {
+    fn of(config: &Config) -> Self {
+        let mut wanted: Vec<_> =
+            config.topics.iter().map(|topic| (topic.name.clone(), topic.settings())).collect();
+        if !wanted.iter().any(|(name, _)| name == notices::TOPIC) {
+            let settings = TopicSettings { drop_oldest: true, ..TopicSettings::default() };
+            wanted.push((notices::TOPIC.into(), settings));
+        }
+        Self { wanted }
+    }
+
+    fn missing(&self, state: &State) -> Vec<QueueRequest> {
+        let queue = &state.data().queue;
+        let missing = self.wanted.iter().filter(|(name, _)| !queue.seeded.contains(name.as_str()));
+        let ask = |(topic, settings): &(String, TopicSettings)| QueueRequest {
+            idempotency: None,
+            topic: topic.clone(),
+            what: QueueRequestKind::Seed(settings.clone()),
+        };
+        missing.map(ask).collect()
+    }
+}
+
+/// A schedule that is due.
+struct DueSchedule {
+    topic: String,
+    name: String,
+    cron: String,
+    at: u64,
+}
+
+fn due(state: &State, now: u64) -> Vec<DueSchedule> {
+    let topics = state.data().queue.topics.iter();
+    let schedules = topics.flat_map(|(topic, known)| {
+        known.schedules.iter().map(move |(name, schedule)| (topic, name, schedule))
+    });
+    let due =
+        schedules.filter(|(.., schedule)| schedule.next <= now).map(|(topic, name, known)| {
+            DueSchedule {
+                topic: topic.to_string(),
+                name: name.clone(),
+                cron: known.cron.clone(),
+                at: known.next,
+            }
+        });
+    due.take(FIRED_MAX).collect()
+}
+
+/// Fires each schedule once, however many times were missed, and sets its next time after now. `unread` holds schedules
+/// whose expression was already reported as invalid here: it may name a time zone that this machine lacks.
+fn fire(
+    due: Vec<DueSchedule>,
+    now: u64,
+    unread: &mut BTreeSet<(String, String)>,
+) -> Vec<QueueRequest> {
+    let fired =
+        due.into_iter().filter_map(|DueSchedule { topic, name, cron, at }| {
+            match cron::next(&cron, now.max(at)) {
+                Ok(next) => {
+                    let what = QueueRequestKind::Fire { name, at, next };
+                    Some(QueueRequest { idempotency: None, topic, what })
+                }
+                Err(why) => {
+                    if unread.insert((topic.clone(), name.clone())) {
+                        tracing::error!(topic, name, why, "a schedule cannot fire");
+                    }
+                    None
+                }
+            }
+        });
+    fired.collect()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,46 @@
+//! The parts of a node: it listens, verifies, stores, proposes and pushes. The crate `state` decides what follows from a
+//! webhook, alike on each node.
+//!
+//! | job | module |
+//! | --- | --- |
+//! | **a webhook comes in** | |
+//! | connections and their limits | [`listen`] |
+//! | checks the signature, and answers | [`webhook`] |
+//! | reads Amazon's queue | [`sqs`] |
+//! | asks channels for orders, and for what webhooks did not tell | [`poll`] |
+//! | stores deliveries, and proposes them to the cluster | [`inbox`] |
+//! | **the cluster commits** | |
+//! | the committed state on this node, its history, its version, and the proof that all nodes have the same | [`replica`] |
+//! | the leader's tasks: schedules and measured sales | [`leader`] |
+//! | the members, and what each knows of the others | [`members`] |
+//! | **quantities go out** | |
+//! | chooses the next listings, keeps to limits, tries again | [`push`] |
+//! | **others ask** | |
+//! | topics, their endpoints, and the messages that orders publish | [`queue`] |
+//! | reservations from this node's quotas | [`escrow`] |
+//! | metrics | [`metrics`] |
+//! | backups on a schedule | [`backup`] |
+//! | **shared** | |
+//! | signatures of Amazon's services | `sigv4` |
+//! | bugs that tests plant, to see whether they are caught | [`planted`] |
+//!
+//! Modules that run side by side do not know each other. The binary connects them, in `src/server/`.
+#![forbid(unsafe_code)]
+
+pub mod backup;
+pub mod escrow;
+pub mod inbox;
+pub mod leader;
+pub mod listen;
+pub mod members;
+pub mod metrics;
+pub mod planted;
+pub mod poll;
+pub mod push;
+pub mod queue;
+pub mod replica;
+#[cfg(test)]
+mod shop_tests;
+mod sigv4;
+pub mod sqs;
+pub mod webhook;

@@ -1,0 +1,54 @@
+//! Messages to operators about a channel whose API fails: the cause, and what to do about it.
+
+use config::ChannelKind;
+use connectors::api::ApiError;
+
+/// Refusals in a row because of the rate, after which the limit counts as lasting.
+const DELAYS_MAX: u32 = 5;
+
+/// The text to show for a failed poll, if a person has to know. `delays` is how often in a row it was put off.
+pub(super) fn words(kind: ChannelKind, error: &ApiError, delays: u32) -> Option<String> {
+    let cure = match error {
+        ApiError::Limited { .. } if delays < DELAYS_MAX => return None,
+        ApiError::Limited { .. } => {
+            "Other apps may use up the account's calls. Ask less often: set poll.every, or a shorter poll.reach before \
+             the first poll"
+        }
+        ApiError::NotFound if kind == ChannelKind::Woocommerce => {
+            "Check api.base_url, and that the site's permalinks are not \"Plain\""
+        }
+        ApiError::NotFound => "Check api.base_url",
+        // The error text says what an adapter has to do.
+        ApiError::Unauthorised(_) | ApiError::Unreadable(_) if kind == ChannelKind::Generic => "",
+        ApiError::Unauthorised(_) => {
+            "Check the rights and credentials that the page of the kind lists in the documentation"
+        }
+        ApiError::Unreadable(_) => {
+            "The service answers in another form than this release reads. Look for a newer release"
+        }
+        ApiError::Unreachable(_) => "It is tried again by itself",
+        ApiError::Refused(_) | ApiError::Unusable(_) => "",
+    };
+    let why = format!("its API cannot be asked what changed: {error}");
+    Some(if cure.is_empty() { why } else { format!("{why}. {cure}") })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // A poll that is put off forever looks like a channel that sells nothing.
+    #[test]
+    fn a_lasting_fault_has_a_cause_and_a_cure() {
+        let limited = ApiError::Limited { wait_ms: 60_000 };
+        assert_eq!(words(ChannelKind::Amazon, &limited, 1), None);
+        assert!(words(ChannelKind::Amazon, &limited, DELAYS_MAX).unwrap().contains("poll.every"));
+        let gone = ApiError::NotFound;
+        assert!(words(ChannelKind::Woocommerce, &gone, 1).unwrap().contains("permalinks"));
+        assert!(!words(ChannelKind::Ebay, &gone, 1).unwrap().contains("permalinks"));
+        let denied = ApiError::Unauthorised("Required access: `read_products`".into());
+        assert!(words(ChannelKind::Shopify, &denied, 0).unwrap().contains("read_products"));
+        let renamed = ApiError::Unreadable("missing field `orders`".into());
+        assert!(words(ChannelKind::Ebay, &renamed, 0).unwrap().contains("newer release"));
+    }
+}

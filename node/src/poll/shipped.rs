@@ -1,0 +1,85 @@
+//! Finds listings that put shipped units back on sale. Walmart subtracts the units of open orders from the quantity
+//! that was pushed. Once an order is shipped, it no longer does so, and the units are on sale again until the next
+//! push.
+//!
+//! Source: "Calculating inventory" of Walmart's Marketplace Learn.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use channels::Understood;
+use channels::poll::PolledRecord;
+use futures::future::try_join_all;
+use state::Command;
+use state::command::Fact;
+use state::limits::MINUTE_MS;
+use state::listing::Listing;
+
+use super::{PollPause, Poller};
+use crate::inbox::RecordStore;
+use crate::inbox::accept::AcceptError;
+use crate::replica::agreed::ClusterView;
+use connectors::OrderSource;
+
+/// A reading so soon after a shipment may not show it yet.
+const SHOWN_WITHIN_MS: u64 = MINUTE_MS;
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(10);
+
+impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
+    /// The SKUs that a page reports as shipped, and when, if their listings need a new push.
+    pub(super) fn shipped(&self, records: &[PolledRecord]) -> BTreeSet<(String, u64)> {
+        if !self.channel.kind.resells_shipped() {
+            return BTreeSet::new();
+        }
+        let facts = records.iter().filter_map(|record| match &record.understood {
+            Understood::Facts(facts) => Some(facts),
+            _ => None,
+        });
+        let lines = facts.flatten().filter_map(|fact| match fact {
+            Fact::Image { version, lines, .. } => Some(lines.iter().map(|line| (line, *version))),
+            _ => None,
+        });
+        let shipped = lines.flatten().filter(|(line, _)| line.fulfilled > 0);
+        let name = self.channel.name.as_str();
+        self.cluster.look(|state| {
+            let names = &state.data().names;
+            let sku = |listing: Option<&str>, sku: Option<&str>| names.resolve(name, listing, sku);
+            shipped
+                .filter_map(|(line, at)| {
+                    Some((sku(line.listing.as_deref(), line.sku.as_deref())?, at))
+                })
+                .collect()
+        })
+    }
+
+    /// Marks these listings to be read, and pushed if they show a wrong quantity, unless that was done since the
+    /// shipment. Polls overlap, so a failure is repeated after the next one.
+    pub(super) async fn tell_again(
+        &self,
+        shipped: BTreeSet<(String, u64)>,
+    ) -> Result<(), PollPause> {
+        let name = self.channel.name.as_str();
+        let due: BTreeSet<String> = self.cluster.look(|state| {
+            let is_due = |(sku, at): &(String, u64)| {
+                let listing = state.data().listing(name, sku);
+                listing.is_some_and(|listing| is_due(&listing, *at))
+            };
+            shipped.into_iter().filter(is_due).map(|(sku, _)| sku).collect()
+        });
+        let tell = async |sku| {
+            let command = Command::PushNow { channel: name.into(), sku: Some(sku) };
+            let agreed = self.cluster.propose(&command, PROPOSE_TIMEOUT).await;
+            agreed.map(drop).map_err(|_| AcceptError::NotAgreed)
+        };
+        try_join_all(due.into_iter().map(tell)).await?;
+        Ok(())
+    }
+}
+
+/// Returns true if a listing needs a push because of units that were shipped at this time.
+fn is_due(listing: &Listing, shipped_at: u64) -> bool {
+    let times = [listing.observed, listing.confirmed].into_iter().flatten().map(|(_, time)| time);
+    // A listing that was never read will be read anyway. One with missing units is left alone: its order may be on its
+    // way, and a reading would give the units up.
+    times.max().is_some_and(|known| known < shipped_at + SHOWN_WITHIN_MS) && listing.missing() == 0
+}

@@ -1,0 +1,412 @@
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Mutex, PoisonError};
+
+use channels::poll::RecordsPage;
+use channels::shopify::poll as shopify;
+use cluster::durable::RecordSize;
+use cluster::{NodeStatus, ProposalReply, ProposeError};
+use serde_json::{Value, json};
+use state::command::{Command, Segment};
+use state::origin::{Lane, Origin};
+use state::{Stamp, State};
+use tokio::sync::watch;
+
+use super::*;
+use crate::inbox::{Inbox, InboxLimits, InboxPosition};
+use config::{Config, IngestConfig};
+
+const UPDATED: &str = "2026-11-20T15:00:00Z";
+const NOW: u64 = 1_795_200_000_000;
+
+/// A shop with an order whose refunds do not fit on a page of changes.
+struct Store {
+    order: Value,
+    /// Pages of changes, and orders on each.
+    pages: u64,
+    on_a_page: u64,
+    /// True if the second page names itself as the next one.
+    is_stuck: bool,
+    /// How often the shop answers that it does not know the order yet.
+    unknown: AtomicU32,
+    /// True if it deletes orders without a webhook, and lists none of those that it is asked about.
+    deletes: bool,
+}
+
+fn store() -> Store {
+    let connection = |nodes: Value| json!({ "nodes": nodes, "pageInfo": { "hasNextPage": false } });
+    let line = json!({
+        "id": "gid://shopify/LineItem/1", "sku": "MUG", "quantity": 5, "currentQuantity": 2,
+        "isGiftCard": false, "variant": {
+            "id": "gid://shopify/ProductVariant/7", "inventoryItem": { "tracked": true },
+        },
+    });
+    let refund = |n: u64| {
+        let line = json!({
+            "lineItem": { "id": "gid://shopify/LineItem/1" }, "quantity": 1, "restockType": "CANCEL",
+        });
+        json!({
+            "id": format!("gid://shopify/Refund/{n}"), "createdAt": UPDATED,
+            "refundLineItems": connection(json!([line])),
+        })
+    };
+    let order = json!({
+        "id": "gid://shopify/Order/57", "updatedAt": UPDATED, "test": false,
+        "lineItems": connection(json!([line])),
+        "refunds": [refund(1), refund(2), refund(3)], "fulfillments": [],
+    });
+    Store {
+        order,
+        pages: 1,
+        on_a_page: 1,
+        is_stuck: false,
+        unknown: AtomicU32::new(0),
+        deletes: false,
+    }
+}
+
+impl OrderSource for Store {
+    async fn order(&self, _: &str) -> Result<Option<PolledRecord>, ApiError> {
+        let once_less = |left: u32| left.checked_sub(1);
+        if self.unknown.fetch_update(Ordering::Relaxed, Ordering::Relaxed, once_less).is_ok() {
+            return Ok(None);
+        }
+        let answer = json!({ "data": { "order": self.order } }).to_string();
+        shopify::order(answer.as_bytes()).map_err(ApiError::Refused)
+    }
+
+    async fn changes(&self, _: u64, page: Option<&str>) -> Result<RecordsPage, ApiError> {
+        let page: u64 = page.map_or(0, |page| page.parse().unwrap());
+        let order = |n: u64| {
+            let mut order = self.order.clone();
+            order["id"] = format!("gid://shopify/Order/{}", 57 + page * self.on_a_page + n).into();
+            order
+        };
+        let orders: Vec<Value> = (0..self.on_a_page).map(order).collect();
+        let next = if self.is_stuck { 1 } else { page + 1 };
+        let info = json!({ "hasNextPage": next < self.pages, "endCursor": next.to_string() });
+        let page = json!({ "nodes": orders, "pageInfo": info });
+        let answer = json!({ "data": { "orders": page } }).to_string();
+        shopify::orders(answer.as_bytes()).map_err(ApiError::Refused)
+    }
+
+    fn deletes(&self) -> bool {
+        self.deletes
+    }
+
+    async fn unlisted(&self, ids: &[String]) -> Result<Vec<String>, ApiError> {
+        Ok(ids.to_vec())
+    }
+
+    async fn silenced(&self, address_end: &str) -> Result<Vec<String>, ApiError> {
+        Ok(vec![format!("order.created to {address_end}")])
+    }
+}
+
+/// A state without a cluster.
+#[derive(Clone)]
+struct Alone {
+    state: Arc<Mutex<State>>,
+    changed: watch::Sender<u64>,
+}
+
+impl ClusterView for Alone {
+    fn look<T>(&self, look: impl FnOnce(&State) -> T) -> T {
+        look(&self.state.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    fn watch(&self) -> watch::Receiver<u64> {
+        self.changed.subscribe()
+    }
+
+    fn status(&self) -> NodeStatus {
+        unreachable!("nobody asks")
+    }
+
+    async fn applied(&self, _: u64) {}
+
+    async fn propose(&self, _: &Command, _: Duration) -> Result<ProposalReply, ProposeError> {
+        unreachable!("nobody proposes")
+    }
+}
+
+/// A poller of that shop. A test decides when its inbox is committed.
+struct Bench {
+    poller: Poller<Store, Alone>,
+    inbox: Inbox,
+    index: u64,
+    _dir: tempfile::TempDir,
+}
+
+fn bench() -> Bench {
+    let text = "node = { id = 1, region = \"eu\", data_dir = \"data\" }\n\
+                channel = [{ name = \"shop\", kind = \"shopify\", location = \"main\" }]\n";
+    let config: Config = toml::from_str(text).unwrap();
+    let definition = Command::PutChannel {
+        name: "shop".into(),
+        definition: state::channel::Definition {
+            pushes: false,
+            ..state::channel::Definition::new("shopify", "main")
+        },
+    };
+    let mut state = State::default();
+    state.apply(Stamp { index: 1, now: NOW }, definition);
+    let cluster = Alone { state: Arc::new(Mutex::new(state)), changed: watch::Sender::new(0) };
+    let dir = tempfile::tempdir().unwrap();
+    let bounds = InboxLimits { waiting_bytes: 1 << 20, keep_ms: 1 << 20, free_disk: 0 };
+    let measures = Arc::new(NodeMetrics::new());
+    let db = Db::open(dir.path(), RecordSize::Medium).unwrap();
+    let (origin, clock): (_, Clock) = (Origin { node: 1, incarnation: 1 }, Arc::new(|| NOW));
+    let opened = Inbox::over(db, origin, bounds, Arc::clone(&clock), Arc::clone(&measures));
+    let (inbox, writer) = opened.unwrap();
+    tokio::spawn(writer.write_all());
+    let poller = Poller {
+        channel: config.channel("shop").unwrap().clone(),
+        source: store(),
+        node: 1,
+        cluster,
+        intake: intake(&inbox, false),
+        clock,
+        measures,
+    };
+    Bench { poller, inbox, index: 1, _dir: dir }
+}
+
+/// An intake that accepts everything, or nothing if the node was `removed`.
+fn intake(inbox: &Inbox, removed: bool) -> Intake {
+    Intake::new(inbox.clone(), &IngestConfig::default(), watch::channel(removed).1)
+}
+
+impl Bench {
+    /// Commits the segments of a lane of the inbox.
+    fn agree(&mut self, lane: Lane) {
+        let mut state = self.poller.cluster.state.lock().unwrap();
+        for sequence in self.inbox.last_agreed(lane) + 1..=self.inbox.last_written(lane) {
+            let place = InboxPosition { lane, sequence };
+            let deliveries = self.inbox.read(place).unwrap().unwrap().deliveries.to_vec();
+            let segment =
+                Segment { origin: self.inbox.origin(), lane, sequence, durable_ms: 0, deliveries };
+            self.index += 1;
+            state.apply(Stamp { index: self.index, now: NOW }, Command::Segment(segment));
+            self.inbox.mark_agreed(place);
+        }
+    }
+
+    async fn fetch(&self) {
+        self.poller.fetch(&mut BTreeMap::new()).await;
+    }
+
+    fn waits(&self) -> bool {
+        self.poller.cluster.look(|state| !state.data().reloads.is_empty())
+    }
+
+    fn polled(&self) -> bool {
+        self.poller.cluster.look(|state| state.data().channels["shop"].cursor.is_some())
+    }
+
+    fn committed(&self) -> i64 {
+        self.poller.cluster.look(|state| {
+            let stock = state.data().stock.get("MUG");
+            stock.map_or(0, |stock| stock.levels.values().map(|level| level.committed).sum())
+        })
+    }
+}
+
+// A destroyed disk loses what was not committed yet. If the marker "polled" were committed before the poll's records,
+// or the marker "fetched" before the order, nobody would ask for them again.
+#[tokio::test]
+async fn a_note_is_agreed_on_behind_what_it_is_about() {
+    for lanes in [[Lane::Urgent, Lane::Normal], [Lane::Normal, Lane::Urgent]] {
+        let mut bench = bench();
+        bench.poller.poll(&mut None).await.unwrap();
+        bench.agree(lanes[0]);
+        assert!(!bench.polled() || bench.waits(), "polled, and the order is not known");
+        bench.agree(lanes[1]);
+        assert!(bench.polled() && bench.waits());
+        bench.fetch().await;
+        bench.agree(lanes[0]);
+        assert!(bench.waits() || bench.committed() == 2, "fetched, and the order is not known");
+    }
+}
+
+// Units that a shop sold before it was connected, and has not shipped yet, would be sold again. If each poll asked for
+// all of those orders until something changes, two months of orders would use up the shop's API limit.
+#[tokio::test]
+async fn the_first_poll_alone_reaches_back() {
+    const DAY: u64 = 24 * 3_600_000;
+    let mut bench = bench();
+    assert_eq!(bench.poller.begin().from, NOW - 60 * DAY);
+    bench.poller.poll(&mut None).await.unwrap();
+    bench.agree(Lane::Normal);
+    bench.agree(Lane::Urgent);
+    assert_eq!(bench.poller.begin().from, NOW - 600_000);
+}
+
+// An order that does not fit on a page is only named there and fetched separately. The answer may have the very same
+// bytes: taken for a repetition, it would be dropped, and the order lost.
+#[tokio::test]
+async fn an_order_told_in_the_words_that_named_it_is_taken_in() {
+    let mut bench = bench();
+    bench.poller.poll(&mut None).await.unwrap();
+    bench.agree(Lane::Normal);
+    bench.agree(Lane::Urgent);
+    assert!(bench.waits());
+    bench.fetch().await;
+    bench.agree(Lane::Normal);
+    bench.agree(Lane::Urgent);
+    assert!(!bench.waits());
+    assert_eq!(bench.committed(), 2);
+}
+
+// eBay reports an order before it is paid, and shows it afterwards. If it were given up at once, its units would be on
+// sale until the next poll. An order that is gone for good becomes one dead letter, and is not requested forever.
+#[tokio::test]
+async fn an_order_that_is_not_shown_yet_is_asked_for_again() {
+    for (unknown, dead) in [(1, 0), (REFUSALS_MAX - 1, 0), (u32::MAX, 1)] {
+        let mut bench = bench();
+        bench.poller.poll(&mut None).await.unwrap();
+        bench.agree(Lane::Normal);
+        bench.agree(Lane::Urgent);
+        bench.poller.source.unknown.store(unknown, Ordering::Relaxed);
+        let mut tried = BTreeMap::new();
+        for asked in 1..=REFUSALS_MAX {
+            assert!(bench.waits(), "given up after {asked} of {unknown}");
+            bench.poller.fetch(&mut tried).await;
+            bench.agree(Lane::Normal);
+            bench.agree(Lane::Urgent);
+            if asked > unknown {
+                break;
+            }
+            // The pause before the next try is over.
+            for tried in tried.values_mut() {
+                tried.next = Instant::now();
+            }
+        }
+        assert!(!bench.waits());
+        let letters = bench.poller.cluster.look(|state| state.data().dead.entries().len());
+        assert_eq!((letters, bench.committed()), (dead, if dead == 0 { 2 } else { 0 }));
+    }
+}
+
+// If a shop deletes an order without a webhook, its units would be held forever. If a channel hides orders that exist,
+// an order that is not found must keep them.
+#[tokio::test]
+async fn an_order_that_was_deleted_holds_nothing() {
+    for (deletes, committed, letters) in [(true, 0, 0), (false, 2, 1)] {
+        let mut bench = bench();
+        bench.poller.poll(&mut None).await.unwrap();
+        bench.agree(Lane::Normal);
+        bench.agree(Lane::Urgent);
+        bench.fetch().await;
+        bench.agree(Lane::Normal);
+        bench.agree(Lane::Urgent);
+        assert_eq!((bench.waits(), bench.committed()), (false, 2));
+        bench.poller.source.unknown.store(u32::MAX, Ordering::Relaxed);
+        bench.poller.source.deletes = true;
+        let mut walk = deleted::DeletedOrdersWalk::new();
+        bench.poller.find_deleted(&mut walk).await.unwrap();
+        let notes = bench.poller.measures.notes.of("shop");
+        assert!(notes[0].contains("switched off order.created to /webhooks/shop"), "{notes:?}");
+        bench.agree(Lane::Urgent);
+        assert!(bench.waits());
+        bench.poller.source.deletes = deletes;
+        let mut tried = BTreeMap::new();
+        for _ in 0..REFUSALS_MAX {
+            assert_eq!(bench.committed(), 2, "given up too soon");
+            bench.poller.fetch(&mut tried).await;
+            bench.agree(Lane::Normal);
+            bench.agree(Lane::Urgent);
+            for tried in tried.values_mut() {
+                tried.next = Instant::now();
+            }
+        }
+        assert!(!bench.waits());
+        let dead = bench.poller.cluster.look(|state| state.data().dead.entries().len());
+        assert_eq!((bench.committed(), dead), (committed, letters));
+    }
+}
+
+// The first poll of a busy shop has hundreds of pages. Orders that were only reported as changed meanwhile, as eBay
+// does, would wait to be fetched until the last page is in. Each order on the pages would wait for the disk, or for all
+// regions.
+#[tokio::test]
+async fn a_long_poll_leaves_time_to_fetch_orders() {
+    let mut bench = bench();
+    (bench.poller.source.pages, bench.poller.source.on_a_page) = (3, 50);
+    let mut left = None;
+    bench.poller.poll(&mut left).await.unwrap();
+    assert_eq!(left.unwrap().page.as_deref(), Some("1"));
+    let writes = bench.inbox.last_written(Lane::Urgent);
+    assert!(writes < 5, "{writes} writes for one page");
+}
+
+// A page that names itself as the next one would be requested without end, as fast as the channel answers.
+#[tokio::test]
+async fn a_page_that_leads_to_itself_ends_the_poll() {
+    let mut bench = bench();
+    (bench.poller.source.pages, bench.poller.source.is_stuck) = (3, true);
+    let mut left = None;
+    bench.poller.poll(&mut left).await.unwrap();
+    assert!(matches!(
+        bench.poller.poll(&mut left).await,
+        Err(PollPause::Api(ApiError::Unreadable(_)))
+    ));
+    assert!(left.is_none(), "the next poll begins anew");
+}
+
+// An inbox that is full for a moment would restart the first poll hours after it began.
+#[tokio::test]
+async fn a_poll_goes_on_after_what_could_not_be_kept() {
+    let mut bench = bench();
+    bench.poller.source.pages = 3;
+    let mut left = None;
+    bench.poller.poll(&mut left).await.unwrap();
+    let open = std::mem::replace(&mut bench.poller.intake, intake(&bench.inbox, true));
+    assert!(bench.poller.poll(&mut left).await.is_err());
+    let round = left.as_ref().unwrap();
+    assert_eq!((round.page.as_deref(), round.pause(PATIENCE_MAX)), (Some("1"), PATIENCE));
+    bench.poller.intake = open;
+    bench.poller.poll(&mut left).await.unwrap();
+    bench.poller.poll(&mut left).await.unwrap();
+    assert!(left.is_none());
+    bench.agree(Lane::Urgent);
+    assert!(bench.polled());
+    assert_eq!(bench.poller.waiting().len(), 3);
+}
+
+// If the cursor runs ahead of what was read, an order is never requested again: one that changed on a page already
+// read, or all orders until the time that a wrong clock gave to one of them.
+#[test]
+fn a_cursor_is_not_ahead_of_its_poll() {
+    let mut round = PollRound::new(10_000, 6_000, 20_000);
+    assert_eq!((round.from, round.cursor()), (4_000, None));
+    assert!(!round.kept(Some(15_000), Some("2".into())));
+    assert!(round.kept(None, None));
+    assert_eq!(round.cursor(), Some(15_000));
+    round.kept(Some(90_000), None);
+    assert_eq!(round.cursor(), Some(20_000));
+    assert_eq!(PollRound::new(100, 600, 20_000).from, 0);
+    assert_eq!(PollRound::new(10_000, 0, 20_000).from, 8_000);
+}
+
+// A channel with a thousand changed orders and a limit of some pages at a time would be asked for the first pages
+// forever, or be asked in vain without end.
+#[test]
+fn a_poll_goes_on_where_the_channel_had_enough() {
+    let (second, every) = (Duration::from_secs(1), Duration::from_secs(300));
+    let mut round = PollRound::new(0, 0, 1);
+    round.kept(None, Some("2".into()));
+    assert_eq!(round.pause(every), Duration::ZERO);
+    let mut pauses = Vec::new();
+    for _ in 0..10 {
+        round = round.put_off(3_000);
+        pauses.push(round.pause(every));
+    }
+    assert_eq!(round.page.as_deref(), Some("2"));
+    assert_eq!(pauses.first_chunk(), Some(&[3 * second, 4 * second, 8 * second]));
+    assert_eq!(pauses.last(), Some(&every));
+    round.kept(None, Some("3".into()));
+    assert_eq!(round.pause(every), Duration::ZERO);
+    // The last page is requested again, in case the end of the poll could not be recorded.
+    assert!(round.kept(None, None));
+    assert_eq!(round.page.as_deref(), Some("3"));
+}

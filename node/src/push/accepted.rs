@@ -1,0 +1,246 @@
+//! Pushes that a channel accepted but does not show yet. The node reads them and does not send them again, because each
+//! repetition would overwrite sales made since. A sale of the same listing waits a while for such a push. Pushed at once, it
+//! would find another quantity than it expects as soon as the channel shows the accepted one.
+
+use std::sync::{MutexGuard, PoisonError};
+use std::time::Duration;
+
+use state::State;
+use state::command::{Outcome, Settled};
+use state::limits::UNEXPLAINED_KEEP_MS;
+use state::listing::{Class, Listing};
+use tokio::time::{Instant, sleep_until};
+use tokio_util::sync::CancellationToken;
+
+use super::Pusher;
+use super::rate_limit::Urgency;
+use super::send::ListingTask;
+use crate::replica::agreed::ClusterView;
+use config::ApiConfig;
+use connectors::{QuantityApi, QuantityRow};
+
+/// The first reading comes soon, and each further one later.
+const LOOK_MIN: Duration = Duration::from_millis(500);
+const LOOK_MAX: Duration = Duration::from_secs(60);
+/// The shortest time for which a sale waits for an accepted push.
+const SALE_WAITS_MIN: Duration = Duration::from_secs(1);
+/// If a sale was not reported by then, it was also cancelled, and will never be reported.
+const HEARD_WITHIN: Duration = Duration::from_secs(30);
+/// A push that is not shown by then never will be.
+const LANDS_WITHIN: Duration = Duration::from_millis(UNEXPLAINED_KEEP_MS);
+
+/// A push that the channel accepted.
+pub(super) struct AcceptedPush {
+    row: QuantityRow,
+    revision: u64,
+    /// When the channel accepted it.
+    since: Instant,
+    /// When to read the listing next.
+    next: Instant,
+    /// The quantity that the channel would show without this push, by the sales reported up to the last reading.
+    without: i64,
+    /// The units of the listing's own orders that arrived since the push was decided.
+    moved: i64,
+    /// True if a sale waits for the end of this push.
+    is_awaited: bool,
+    /// True if the pushed quantity differs from the intended one, because units were sold in between.
+    follows: bool,
+}
+
+impl AcceptedPush {
+    fn is_in_flight(&self, listing: &Listing) -> bool {
+        listing.in_flight.is_some_and(|push| push.revision == self.revision)
+    }
+
+    /// The result of the push once the channel shows it.
+    fn taken(&self) -> Settled {
+        let QuantityRow { from: read, quantity, .. } = self.row;
+        if self.follows { Settled::Followed { read, quantity } } else { Settled::Confirmed }
+    }
+
+    /// Returns true if this reading proves that the push was carried out.
+    fn is_seen_in(&self, shown: i64) -> bool {
+        let QuantityRow { quantity, from, .. } = self.row;
+        // The reported sales since then may have come out of the pushed quantity.
+        [quantity, quantity + (self.without - from).min(0)].contains(&shown)
+    }
+
+    /// Returns true if the push was probably carried out and unreported sales followed it. That explanation leaves
+    /// fewer units unexplained than the other.
+    fn explains(&self, shown: i64) -> bool {
+        let sold = self.row.quantity - shown;
+        sold > 0 && sold < (self.without - shown).abs()
+    }
+
+    /// Returns true if a sale waits, and the listing has moved by as many units as the push changes. Further readings will
+    /// hardly tell whether it was carried out.
+    fn is_hidden_in(&self, shown: i64) -> bool {
+        let moved = self.moved + (shown - self.without).abs();
+        self.is_awaited && (self.row.quantity - self.row.from).abs() <= moved
+    }
+
+    /// Returns true if the channel shows neither the old nor the accepted quantity, and no sale explains that.
+    fn is_overtaken_by(&self, shown: i64) -> bool {
+        shown != self.without && self.since.elapsed() > HEARD_WITHIN
+    }
+}
+
+/// Returns true if a sale waits to be pushed.
+fn is_sold(listing: &Listing) -> bool {
+    listing.stale.is_some_and(|stale| stale.class == Class::Sale)
+}
+
+impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
+    fn accepted(&self) -> MutexGuard<'_, Vec<AcceptedPush>> {
+        self.accepted.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// How long a sale waits for an accepted push of its listing.
+    fn sale_waits(&self) -> Duration {
+        self.channel
+            .api
+            .as_ref()
+            .map_or(Duration::ZERO, ApiConfig::applied_within)
+            .max(SALE_WAITS_MIN)
+    }
+
+    /// Records a push that the channel accepted.
+    pub(super) fn accept(&self, row: QuantityRow, revision: u64, follows: bool) {
+        let since = Instant::now();
+        self.accepted().push(AcceptedPush {
+            without: row.from,
+            row,
+            revision,
+            since,
+            next: since + LOOK_MIN,
+            moved: 0,
+            is_awaited: false,
+            follows,
+        });
+    }
+
+    /// Returns true if this push was accepted and is not seen on the channel yet.
+    pub(super) fn is_accepted(&self, revision: u64, sku: &str) -> bool {
+        let is = |one: &AcceptedPush| one.revision == revision && one.row.place.sku == sku;
+        self.accepted().iter().any(is)
+    }
+
+    /// Forgets all accepted pushes. A new epoch has no pushes in flight.
+    pub(super) fn forget_accepted(&self) {
+        self.accepted().clear();
+    }
+
+    /// When to read next. An overdue push found no room in the last reading, or may not be read now.
+    pub(super) fn next_look(&self) -> Option<Instant> {
+        let now = Instant::now();
+        let next = |one: &AcceptedPush| if one.next > now { one.next } else { now + LOOK_MIN };
+        self.accepted().iter().map(next).min()
+    }
+
+    /// Returns true if an accepted listing was sold since, so that it is read at once.
+    pub(super) fn accepted_is_sold(&self, state: &State) -> bool {
+        self.accepted().iter().any(|one| {
+            let listing = state.data().listing(&self.channel.name, &one.row.place.sku);
+            let listing = listing.filter(|listing| one.is_in_flight(listing));
+            listing.is_some_and(|listing| is_sold(&listing))
+                && one.since.elapsed() >= self.sale_waits()
+                && !self.again.rests(&one.row.place.sku)
+        })
+    }
+
+    /// Keeps pushes for a later reading.
+    pub(super) fn put_back(&self, looked_for: Vec<(AcceptedPush, bool)>) {
+        self.accepted().extend(looked_for.into_iter().map(|(one, _)| one));
+    }
+
+    /// Reads the accepted pushes that are due. If the rate has room, it then reads those that become due before the other
+    /// calls of the round have `ended`, so that their listings do not wait for a further round.
+    pub(super) async fn look_beside(
+        &self,
+        due: Vec<(AcceptedPush, bool)>,
+        ended: &CancellationToken,
+    ) -> Vec<Outcome> {
+        let mut outcomes = self.look_for(due).await;
+        let Some(next) = self.accepted().iter().map(|one| one.next).min() else { return outcomes };
+        tokio::select! {
+            biased;
+            () = ended.cancelled() => {}
+            () = sleep_until(next) => {
+                if self.pace.has_spare_calls() {
+                    outcomes.extend(self.look_for(self.to_look_for()).await);
+                }
+            }
+        }
+        outcomes
+    }
+
+    /// Reads accepted pushes. Returns the outcomes of those that have ended, and keeps the others.
+    async fn look_for(&self, looked_for: Vec<(AcceptedPush, bool)>) -> Vec<Outcome> {
+        let asked = looked_for.iter().map(|(one, _)| ListingTask::of(&one.row, one.revision));
+        let read = self.read_back(asked.collect(), Urgency::Quick).await;
+        let (now, mut outcomes) = (Instant::now(), Vec::new());
+        for (mut one, is_last) in looked_for {
+            let of =
+                read.iter().find(|of| of.revision == one.revision && of.sku == one.row.place.sku);
+            let became = match of.map(|of| of.result.clone()) {
+                Some(Settled::Observed(shown)) if one.is_seen_in(shown) => Some(one.taken()),
+                Some(Settled::Observed(shown)) if one.explains(shown) => {
+                    outcomes.push(ListingTask::of(&one.row, one.revision).became(one.taken()));
+                    // The push is over, so this counts as a reading without a push.
+                    outcomes.push(ListingTask::of(&one.row, 0).became(Settled::Observed(shown)));
+                    continue;
+                }
+                Some(Settled::Observed(shown))
+                    if !(is_last || one.is_hidden_in(shown) || one.is_overtaken_by(shown)) =>
+                {
+                    None
+                }
+                result => result,
+            };
+            if let Some(result) = became {
+                outcomes.push(ListingTask::of(&one.row, one.revision).became(result));
+            } else {
+                let pause = if one.is_awaited { LOOK_MIN } else { (now - one.since) / 2 };
+                one.next = now + pause.clamp(LOOK_MIN, LOOK_MAX);
+                self.accepted().push(one);
+            }
+        }
+        outcomes
+    }
+
+    /// Takes as many accepted pushes as one call can read. The flag is true for the last reading of a push.
+    pub(super) fn to_look_for(&self) -> Vec<(AcceptedPush, bool)> {
+        let (now, most) = (Instant::now(), self.client.calls().reads_max.max(1));
+        let (mut known, mut found) = (Vec::new(), Vec::new());
+        self.cluster.look(|state| {
+            if self.left_today(state).is_none() {
+                return;
+            }
+            let mut accepted = self.accepted();
+            for mut one in std::mem::take(&mut *accepted) {
+                let listing = state.data().listing(&self.channel.name, &one.row.place.sku);
+                let Some(listing) = listing.filter(|listing| one.is_in_flight(listing)) else {
+                    continue;
+                };
+                // The last reading before the push may already include sales that were reported after the intent.
+                one.without = listing.least().unwrap_or(one.row.from).min(one.row.from);
+                one.moved = listing.since_request.sold + listing.since_request.restocked;
+                one.is_awaited = is_sold(&listing);
+                known.push(one);
+            }
+            // Listings with a sale go first: other channels may still offer units that are gone.
+            known.sort_by_key(|one| !one.is_awaited);
+            for one in known {
+                let waits = if one.is_awaited { self.sale_waits() } else { LANDS_WITHIN };
+                let is_last = now >= one.since + waits.min(LANDS_WITHIN);
+                let is_due = (is_last || now >= one.next) && !self.again.rests(&one.row.place.sku);
+                if is_due && found.len() < most {
+                    found.push((one, is_last));
+                } else {
+                    accepted.push(one);
+                }
+            }
+        });
+        found
+    }
+}

@@ -1,0 +1,256 @@
+//! Decides which node pushes to a channel: its home while that is alive, otherwise another one.
+//!
+//! The owner keeps a lease while it has work. Each committed intent and outcome renews the lease. The owner counts it
+//! from before the proposal, and the state from after it. So an owner that is cut off stops before another node may
+//! start. An owner without work needs no lease and writes nothing.
+//!
+//! A process that is paused between its check of the lease and its call can still send one old quantity. Each listing
+//! in flight is read when the owner changes, and again when the call cannot land any more, so the quantity is
+//! corrected.
+
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use state::limits::{CLAIM_AFTER_MS, LEASE_MS};
+use state::{Command, Reply};
+use tokio::time::Instant;
+
+use super::{LOOK, Lost, Pusher};
+use crate::push::home::{home, stands_in};
+use crate::replica::agreed::ClusterView;
+use connectors::QuantityApi;
+
+const LEASE: Duration = Duration::from_millis(LEASE_MS);
+/// Age at which a lease is renewed if nothing else renewed it.
+const RENEW: Duration = Duration::from_millis(LEASE_MS / 2);
+/// How long a channel with work must be silent before another node stands in. Each further node in line waits
+/// [`IN_LINE`] longer.
+const SILENT: Duration = Duration::from_millis(CLAIM_AFTER_MS);
+const IN_LINE: Duration = Duration::from_secs(5);
+/// How often a node retries to claim a channel that it should own.
+const CLAIM_AGAIN: Duration = Duration::from_secs(1);
+
+/// A channel that this node owns.
+pub(super) struct ChannelLease {
+    pub(super) epoch: u64,
+    /// Time right before the proposal of the newest command that renewed the lease.
+    renewed: Mutex<Instant>,
+}
+
+impl ChannelLease {
+    pub(super) fn new(epoch: u64, asked: Instant) -> Self {
+        Self { epoch, renewed: Mutex::new(asked) }
+    }
+
+    /// Renews the lease after the commit of a command that was proposed at `asked`.
+    pub(super) fn renew(&self, asked: Instant) {
+        let mut renewed = self.renewed.lock().unwrap_or_else(PoisonError::into_inner);
+        *renewed = asked.max(*renewed);
+    }
+
+    fn age(&self) -> Duration {
+        self.renewed.lock().unwrap_or_else(PoisonError::into_inner).elapsed()
+    }
+
+    /// Returns true if no other node can have the channel yet.
+    pub(super) fn is_held(&self) -> bool {
+        self.age() < LEASE
+    }
+}
+
+/// This node's relation to a channel that it has owned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum OwnerStatus {
+    /// This node owns the channel.
+    Owner,
+    /// The channel's home is back and wants it.
+    Wanted,
+    /// Another node owns the channel, or nothing is pushed there any more.
+    Gone,
+}
+
+/// The owner's lease as a node that may have to stand in last saw it.
+struct Silence {
+    /// The epoch of the owner, and the end of its lease in cluster time.
+    lease: Option<(u64, u64)>,
+    /// When this lease was first seen, or when there was last nothing to do.
+    since: Instant,
+}
+
+impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
+    /// Waits until this node should push to the channel, and claims it. Also returns whether another node had it.
+    pub(super) async fn own(&self) -> (ChannelLease, bool) {
+        let mut silence = Silence { lease: None, since: Instant::now() };
+        loop {
+            let mut changed = self.cluster.watch();
+            if self.is_to_own(&mut silence) {
+                let before = self.cluster.look(|state| {
+                    state.data().channels.get(&self.channel.name)?.owner.map(|owner| owner.node)
+                });
+                let command =
+                    Command::Claim { channel: self.channel.name.clone(), node: self.node };
+                let asked = Instant::now();
+                match self.propose(&command).await {
+                    Ok((_, Reply::Claimed { epoch })) => {
+                        return (ChannelLease::new(epoch, asked), before != Some(self.node));
+                    }
+                    Ok((_, reply)) => {
+                        tracing::debug!(?reply, "the channel cannot be claimed yet");
+                        self.wait_for_owner().await;
+                    }
+                    Err(error) => {
+                        tracing::debug!(%error, "the channel was not claimed");
+                        tokio::time::sleep(CLAIM_AGAIN).await;
+                    }
+                }
+            } else if silence.lease.is_some() {
+                // Another node owns it, so there is no hurry.
+                tokio::time::sleep(LOOK).await;
+            } else {
+                // Both a change and the timeout lead to another look.
+                let _ = tokio::time::timeout(LOOK, changed.changed()).await;
+            }
+        }
+    }
+
+    /// Waits until the owner releases the channel or its lease may have run out. The owner knows that this node wants
+    /// it, and earlier claims would only fill the log.
+    async fn wait_for_owner(&self) {
+        let mut changed = self.cluster.watch();
+        let left = || {
+            self.cluster.look(|state| {
+                let owner = state.data().channels.get(&self.channel.name)?.owner?;
+                let left = owner.lease_until.saturating_sub(state.data().now);
+                (owner.node != self.node && left > 0).then_some(Duration::from_millis(left))
+            })
+        };
+        let until = Instant::now() + left().unwrap_or(CLAIM_AGAIN).clamp(CLAIM_AGAIN, SILENT);
+        while tokio::time::timeout_at(until, changed.changed())
+            .await
+            .is_ok_and(|notified| notified.is_ok())
+            && left().is_some()
+        {}
+    }
+
+    /// Returns true if this node is the channel's home, or should stand in for it because there is work that nobody
+    /// does.
+    fn is_to_own(&self, silence: &mut Silence) -> bool {
+        let (wanted, lease, waits) = self.cluster.look(|state| {
+            let known = state.data().channels.get(&self.channel.name);
+            let known = known.filter(|known| known.definition.pushes);
+            let lease = known.and_then(|known| known.owner);
+            let waits = known.is_some_and(|known| !known.is_paused(state.data().now))
+                && has_work(state, &self.channel.name);
+            let lease = lease.map(|owner| (owner.epoch, owner.lease_until));
+            (known.map(|known| known.definition.home), lease, waits)
+        });
+        let Some(wanted) = wanted else { return false };
+        let status = self.cluster.status();
+        if home(&status, wanted) == Some(self.node) {
+            return true;
+        }
+        if silence.lease != lease || !waits {
+            *silence = Silence { lease, since: Instant::now() };
+        }
+        let Some(before) = stands_in(&status, wanted, self.node) else { return false };
+        silence.since.elapsed() >= SILENT + IN_LINE * before
+    }
+
+    /// Returns whether this node still owns the channel, by its own replica.
+    pub(super) fn standing(&self, own: &ChannelLease) -> OwnerStatus {
+        let (wanted, owner) = self.cluster.look(|state| {
+            let known = state.data().channels.get(&self.channel.name);
+            let known = known.filter(|known| known.definition.pushes);
+            (known.map(|known| known.definition.home), known.and_then(|known| known.owner))
+        });
+        let Some(wanted) = wanted else { return OwnerStatus::Gone };
+        match owner {
+            Some(owner) if owner.epoch > own.epoch => OwnerStatus::Gone,
+            Some(owner) if owner.epoch == own.epoch && owner.wanted_by.is_some() => {
+                let at_home = home(&self.cluster.status(), wanted) == Some(self.node);
+                if at_home { OwnerStatus::Owner } else { OwnerStatus::Wanted }
+            }
+            _ => OwnerStatus::Owner,
+        }
+    }
+
+    /// Makes sure that no other node can own the channel. Called right before each call that sets something.
+    pub(super) async fn hold(&self, own: &ChannelLease) -> Result<(), Lost> {
+        while !own.is_held() {
+            self.renew(own).await?;
+        }
+        Ok(())
+    }
+
+    /// Renews the lease, and reports the number of calls made.
+    async fn renew(&self, own: &ChannelLease) -> Result<(), Lost> {
+        let (channel, epoch, calls) =
+            (self.channel.name.clone(), own.epoch, self.pace.take_calls());
+        let asked = Instant::now();
+        match self.propose(&Command::Renew { channel, epoch, calls }).await {
+            Ok((_, Reply::Done)) => {
+                own.renew(asked);
+                return Ok(());
+            }
+            Ok(_) => return Err(Lost),
+            Err(error) => tracing::debug!(%error, "a lease is not renewed yet"),
+        }
+        self.pace.return_calls(calls);
+        tokio::time::sleep(CLAIM_AGAIN).await;
+        Ok(())
+    }
+
+    /// Renews the lease while there is work. Returns once it is lost. Both lanes may wait for long in between.
+    pub(super) async fn keep(&self, own: &ChannelLease) {
+        loop {
+            tokio::time::sleep(RENEW / 2).await;
+            let (works, paused) = self.cluster.look(|state| {
+                let known = state.data().channels.get(&self.channel.name);
+                let paused = known.is_some_and(|known| known.is_paused(state.data().now));
+                (has_work(state, &self.channel.name), paused)
+            });
+            if !paused {
+                self.pace.accepted();
+            }
+            let tells = self.pace.unreported_calls() > 0;
+            if (works && !paused || tells) && own.age() > RENEW && self.renew(own).await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Releases the channel to its home, which waits for it.
+    pub(super) async fn give_back(&self, own: &ChannelLease) {
+        let command = Command::Release { channel: self.channel.name.clone(), epoch: own.epoch };
+        if let Err(error) = self.propose(&command).await {
+            tracing::debug!(%error, "the channel was not given back; its lease runs out");
+        }
+    }
+}
+
+fn has_work(state: &state::State, channel: &str) -> bool {
+    state.due().count(channel) > 0 || state.flights().count(channel) > 0
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // An owner that counted its lease from the reply would push for longer, by the time that its proposal took.
+    #[tokio::test(start_paused = true)]
+    async fn a_lease_is_counted_from_before_it_was_asked_for() {
+        let asked = Instant::now();
+        tokio::time::sleep(Duration::from_secs(4)).await;
+        let own = ChannelLease::new(1, asked);
+        assert!(own.is_held());
+        tokio::time::sleep(Duration::from_secs(6)).await;
+        assert!(!own.is_held());
+        let asked = Instant::now();
+        own.renew(asked);
+        assert!(own.is_held());
+        // A late answer does not make the lease older.
+        own.renew(asked - Duration::from_secs(5));
+        tokio::time::sleep(Duration::from_secs(9)).await;
+        assert!(own.is_held());
+    }
+}

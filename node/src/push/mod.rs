@@ -1,0 +1,374 @@
+//! Pushes quantities to each channel that this node owns. First the intent is committed, then the quantity is sent,
+//! then the outcome is committed.
+//!
+//! Pushing is level-triggered: ten changes of a listing become one push of the newest quantity, which the state
+//! computes when it applies the intent. A listing has one outstanding push at a time, and nothing is sent before its
+//! intent is applied. So an older value can never follow a newer one.
+//!
+//! Two lanes run at once if a channel takes feeds: urgent listings go by single calls, large numbers go by feed, and no
+//! listing is in both. Without feeds, the one lane takes urgent listings first, and the others use the rest of the
+//! rate.
+//!
+//! No sale waits for a feed. The fastest-selling fifth of the listings never goes by feed. If a listing is sold while
+//! its feed is on its way, the sale is pushed at once. No channel says in which order it applies the two, so the feed's
+//! quantity counts as exposed until the feed has ended. Then the listing is read and corrected.
+//!
+//! A call without an answer is repeated only if the channel knows idempotency keys (Shopify). Any other channel would
+//! set the quantity twice, over sales made in between, so the listing is read instead. After several failed readings
+//! the node claims its own channel again: under the new epoch, one listing that cannot be read blocks no others.
+//!
+//! | modules | job |
+//! | --- | --- |
+//! | `home`, `lease` | decide which node pushes; keep its lease |
+//! | `schedule` | chooses what is pushed next |
+//! | `rate_limit`, `permit` | limit the rate of calls; permit the calls of one push |
+//! | `send` | makes the calls, and judges their answers |
+//! | `follow` | adapts rows that a channel found stale, and sends them again |
+//! | `accepted` | reads pushes that were accepted and are not shown yet |
+//! | `retry` | schedules retries |
+
+mod accepted;
+mod follow;
+pub mod home;
+mod lease;
+mod permit;
+mod rate_limit;
+mod retry;
+mod schedule;
+mod send;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use cluster::{ProposeError, codec};
+use futures::FutureExt as _;
+use futures::future::join;
+use state::command::Outcome;
+use state::origin::Lane;
+use state::reply::{Intended, PushStep};
+use state::{Command, Reply};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::metrics::NodeMetrics;
+use crate::planted::{self, Bug};
+use crate::replica::agreed::ClusterView;
+use accepted::AcceptedPush;
+use config::ChannelConfig;
+use connectors::{OfferAddress, QuantityApi, QuantityRow, RowOutcome};
+use lease::{ChannelLease, OwnerStatus};
+use rate_limit::{RateLimiter, Urgency};
+use retry::RetrySchedule;
+use schedule::Tiers;
+use send::ListingTask;
+
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How often a node checks for changes that do not wake it, such as a change of the members.
+const LOOK: Duration = Duration::from_secs(5);
+
+/// Pushes to one channel until `stop`.
+pub async fn run(pusher: Pusher<impl QuantityApi, impl ClusterView>, stop: CancellationToken) {
+    tokio::select! {
+        biased;
+        () = stop.cancelled() => {}
+        () = pusher.work() => {}
+    }
+}
+
+/// Pushes to one channel.
+pub struct Pusher<Q, A> {
+    channel: ChannelConfig,
+    client: Q,
+    node: u64,
+    cluster: A,
+    measures: Arc<NodeMetrics>,
+    pace: Arc<RateLimiter>,
+    tiers: Tiers,
+    again: RetrySchedule,
+    accepted: Mutex<Vec<AcceptedPush>>,
+    /// True if this node has reported that the channel rests because of refused credentials.
+    rests: AtomicBool,
+    /// No feeds are sent before this time. Set when the channel limits feeds, or refused a whole feed without naming
+    /// the row at fault.
+    feeds_from: Mutex<Instant>,
+    /// Rounds for sales since the last round for anything else.
+    sales_in_a_row: AtomicUsize,
+}
+
+/// This node can no longer rely on its epoch: another node has the channel, or it is unknown whether an intent was
+/// committed or a push was carried out. The next epoch finds that out for each listing, beside other work.
+struct Lost;
+
+/// The rows of one intent, each with the revision of its push.
+type Rows = Vec<(QuantityRow, u64)>;
+
+/// Returns true if every row has an outcome.
+fn are_known(rows: &[(QuantityRow, u64)], outcomes: &[Outcome]) -> bool {
+    let known: BTreeSet<&str> = outcomes.iter().map(|outcome| outcome.sku.as_str()).collect();
+    rows.iter().all(|(row, _)| known.contains(row.place.sku.as_str()))
+}
+
+impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
+    /// Creates a pusher that calls the channel's API from node `node`, and proposes intents and outcomes to `cluster`.
+    pub fn new(
+        channel: ChannelConfig,
+        client: Q,
+        node: u64,
+        cluster: A,
+        measures: Arc<NodeMetrics>,
+    ) -> Self {
+        Self {
+            channel,
+            client,
+            node,
+            cluster,
+            measures,
+            pace: Arc::new(RateLimiter::new()),
+            tiers: Tiers::default(),
+            again: RetrySchedule::default(),
+            accepted: Mutex::default(),
+            rests: AtomicBool::new(false),
+            feeds_from: Mutex::new(Instant::now()),
+            sales_in_a_row: AtomicUsize::new(0),
+        }
+    }
+
+    async fn work(&self) {
+        loop {
+            let (own, is_new) = self.own().await;
+            if is_new {
+                self.pace.empty();
+            }
+            self.forget_accepted();
+            let (epoch, own) = (own.epoch, Arc::new(own));
+            tracing::info!(channel = self.channel.name, epoch, "this node pushes to the channel");
+            let pace = Arc::clone(&self.pace);
+            self.measures.allowance(&self.channel.name, Some(Box::new(move || pace.allowed())));
+            // The first of these to end stops all of them. Pushes that are on their way are then read back under the
+            // next epoch.
+            tokio::select! {
+                biased;
+                () = self.keep(&own) => {}
+                () = self.lane(&own, Lane::Urgent) => {}
+                () = self.lane(&own, Lane::Normal) => {}
+            }
+            if self.standing(&own) == OwnerStatus::Wanted {
+                tracing::info!(channel = self.channel.name, "its home pushes to the channel again");
+                self.give_back(&own).await;
+            }
+            self.measures.breaker(&self.channel.name, None);
+            self.measures.allowance(&self.channel.name, None);
+            self.measures.notes.forget_listings(&self.channel.name);
+        }
+    }
+
+    /// Runs the rounds of one lane until another node owns the channel.
+    async fn lane(&self, own: &Arc<ChannelLease>, lane: Lane) {
+        if lane == Lane::Normal && self.client.calls().feed_rows_max == 0 {
+            // This channel takes no feeds.
+            std::future::pending::<()>().await;
+        }
+        while self.standing(own) == OwnerStatus::Owner {
+            let round = match lane {
+                Lane::Urgent => self.round(own).await,
+                Lane::Normal => self.bulk_round(own).await,
+            };
+            if round.is_err() {
+                return;
+            }
+            self.measures.breaker(&self.channel.name, Some(self.pace.breaker()));
+        }
+    }
+
+    /// Commits one intent, sends its quantities and commits the outcomes.
+    async fn round(&self, own: &Arc<ChannelLease>) -> Result<(), Lost> {
+        // Subscribe before looking, so that a sale right after the look is noticed.
+        let changed = self.cluster.watch();
+        let looked_for = self.to_look_for();
+        let due = if looked_for.is_empty() {
+            self.wait_for_a_call(changed).await
+        } else {
+            self.due_now()
+        };
+        let (urgency, skus) =
+            due.map_or((Urgency::Quick, Vec::new()), |urgency| (urgency, self.due(urgency)));
+        if skus.is_empty() && looked_for.is_empty() {
+            return Ok(());
+        }
+        let Some((intent, intended)) = self.intend(own, Lane::Urgent, skus).await? else {
+            self.put_back(looked_for);
+            return Ok(());
+        };
+        let unknown = intended.iter().filter(|next| next.step == PushStep::Observe);
+        let unknown = unknown.map(|next| self.ask(&next.sku, 0));
+        let rows = self.rows(&intended);
+        let pushes = async {
+            let mut outcomes = Vec::new();
+            for rows in rows.chunks(self.client.calls().rows_max.max(1)) {
+                outcomes.extend(self.push(own, rows.to_vec(), urgency).await?);
+            }
+            Ok(outcomes)
+        };
+        // The readings are of other listings, so no push waits for them.
+        let ended = CancellationToken::new();
+        let calls = join(self.read_back(unknown.collect(), urgency), pushes);
+        let calls = calls.inspect(|_| ended.cancel());
+        let (seen, (read, sent)) = join(self.look_beside(looked_for, &ended), calls).await;
+        let outcomes = [seen, read, sent?].concat();
+        let left =
+            |(row, revision): &(QuantityRow, u64)| !self.is_accepted(*revision, &row.place.sku);
+        let rows: Rows = rows.into_iter().filter(left).collect();
+        let known = are_known(&rows, &outcomes);
+        self.settle(own, Lane::Urgent, intent, outcomes).await?;
+        if known { Ok(()) } else { Err(Lost) }
+    }
+
+    /// Sends one feed with as many rows as it takes. They may come from several intents.
+    async fn bulk_round(&self, own: &Arc<ChannelLease>) -> Result<(), Lost> {
+        if self.something_is_due(Lane::Normal, self.cluster.watch()).await.is_none() {
+            return Ok(());
+        }
+        self.pace.ready(Urgency::Slow).await;
+        let mut intents: Vec<(u64, usize)> = Vec::new();
+        let mut rows: Rows = Vec::new();
+        loop {
+            let most = self.client.calls().feed_rows_max.saturating_sub(rows.len());
+            let skus = self.bulk_due(most);
+            if skus.is_empty() {
+                break;
+            }
+            let Some((intent, intended)) = self.intend(own, Lane::Normal, skus).await? else {
+                break;
+            };
+            let some = self.rows(&intended);
+            if some.is_empty() {
+                break;
+            }
+            intents.push((intent, some.len()));
+            rows.extend(some);
+        }
+        if rows.is_empty() {
+            // All listings that are due must be read first, which the other lane does.
+            tokio::time::sleep(LOOK).await;
+            return Ok(());
+        }
+        let results = self.feed(own, &rows).await?;
+        let mut known = true;
+        let mut became = rows.into_iter().zip(results);
+        for (intent, count) in intents {
+            let (mut sent, mut outcomes, mut unread) = (Rows::new(), Vec::new(), Vec::new());
+            for ((row, revision), result) in became.by_ref().take(count) {
+                // A reading does not tell what a feed will still do if it may not have ended.
+                let is_over = result != RowOutcome::Unknown;
+                let asked = ListingTask::of(&row, if is_over { revision } else { 0 });
+                asked.note(result, &mut outcomes, &mut unread);
+                sent.push((row, revision));
+            }
+            outcomes.extend(self.read_all(unread, Urgency::Slow).await);
+            known &= are_known(&sent, &outcomes);
+            self.settle(own, Lane::Normal, intent, outcomes).await?;
+        }
+        if known { Ok(()) } else { Err(Lost) }
+    }
+
+    /// Commits an intent to push these SKUs. Returns `None` if that is not possible now.
+    async fn intend(
+        &self,
+        own: &ChannelLease,
+        lane: Lane,
+        skus: Vec<String>,
+    ) -> Result<Option<(u64, Vec<Intended>)>, Lost> {
+        let (channel, epoch) = (self.channel.name.clone(), own.epoch);
+        let asked = Instant::now();
+        match self.propose(&Command::Intend { channel, epoch, lane, skus }).await {
+            Ok((index, Reply::Intended(intended))) => {
+                own.renew(asked);
+                Ok(Some((index, intended)))
+            }
+            Err(ProposeError::Unknown(_)) if planted::has(Bug::IntentForgotten) => Ok(None),
+            Ok((_, Reply::Fenced)) | Err(ProposeError::Unknown(_)) => Err(Lost),
+            Ok(_) | Err(_) => {
+                // The cluster does not answer, or the channel was paused just now.
+                tokio::time::sleep(Duration::from_millis(200)).await;
+                Ok(None)
+            }
+        }
+    }
+
+    fn rows(&self, intended: &[Intended]) -> Rows {
+        let row = |next: &Intended| match next.step {
+            PushStep::Push { quantity, from, revision } => {
+                let ListingTask { place, revision } = self.ask(&next.sku, revision);
+                Some((QuantityRow { place, quantity, from }, revision))
+            }
+            PushStep::Observe => None,
+        };
+        intended.iter().filter_map(row).collect()
+    }
+
+    async fn settle(
+        &self,
+        own: &ChannelLease,
+        lane: Lane,
+        intent: u64,
+        outcomes: Vec<Outcome>,
+    ) -> Result<(), Lost> {
+        if outcomes.is_empty() {
+            return Ok(());
+        }
+        let (channel, epoch, calls) =
+            (self.channel.name.clone(), own.epoch, self.pace.take_calls());
+        let command = Command::Settle { channel, epoch, lane, intent, calls, outcomes };
+        loop {
+            let asked = Instant::now();
+            match self.propose(&command).await {
+                Ok((_, Reply::Done)) => {
+                    own.renew(asked);
+                    return Ok(());
+                }
+                Ok(_) | Err(ProposeError::TooLarge { .. }) => return Err(Lost),
+                // The state accepts the outcomes of an intent only once, so a repetition is safe.
+                Err(error) => tracing::debug!(%error, "a push is not settled yet"),
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    }
+
+    fn is_paused(&self) -> bool {
+        self.cluster.look(|state| {
+            let known = state.data().channels.get(&self.channel.name);
+            known.is_some_and(|known| known.is_paused(state.data().now))
+        })
+    }
+
+    /// The address of a SKU on the channel: its listing, at the listing's location, or at the channel's if the listing
+    /// has none.
+    fn ask(&self, sku: &str, revision: u64) -> ListingTask {
+        let known = self.cluster.look(|state| state.data().listing(&self.channel.name, sku));
+        let spec = known.map(|listing| listing.spec).unwrap_or_default();
+        let own = || self.channel.api.as_ref().and_then(|api| api.location_id.clone());
+        let location = spec.settings.get("location_id").cloned().or_else(own);
+        let place = OfferAddress {
+            sku: sku.into(),
+            listing: spec.id,
+            location: location.unwrap_or_default(),
+            settings: spec.settings,
+        };
+        ListingTask { place, revision }
+    }
+
+    /// Proposes a command. Returns its log index and reply once it is committed.
+    async fn propose(&self, command: &Command) -> Result<(u64, Reply), ProposeError> {
+        let reply = self.cluster.propose(command, PROPOSE_TIMEOUT).await?;
+        // Due listings are read from this node's own replica. If that were behind, a listing that was just handled
+        // would still be due, and would be proposed again for nothing.
+        self.cluster.applied(reply.index).await;
+        let decoded = codec::decode(&reply.bytes);
+        let decoded = decoded.map_err(|error| ProposeError::Unknown(error.to_string()))?;
+        Ok((reply.index, decoded))
+    }
+}

@@ -1,0 +1,161 @@
+//! Schedules retries of refused rows. Each pause is longer, so that retries take no calls from other listings. If a
+//! whole call failed, one of its listings may be the reason: they are retried in smaller parts, until that one is
+//! alone.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use connectors::RowOutcome;
+
+const PAUSE_MIN: Duration = Duration::from_millis(200);
+/// Longest pause of a listing that the channel refuses while it accepts others. It may accept this one tomorrow.
+const ROW_PAUSE_MAX: Duration = Duration::from_secs(300);
+/// Longest pause while the channel accepts nothing. It may be down, and nothing should wait long once it is back.
+const CALL_PAUSE_MAX: Duration = Duration::from_secs(30);
+
+/// The SKUs whose last call failed or was refused.
+#[derive(Default)]
+pub(super) struct RetrySchedule(Mutex<RetryScheduleInner>);
+
+#[derive(Default)]
+struct RetryScheduleInner {
+    /// By SKU.
+    rests: BTreeMap<String, PausedListing>,
+    /// When the channel last accepted a quantity.
+    took: Option<Instant>,
+    /// True if the last call failed.
+    fails: bool,
+}
+
+struct PausedListing {
+    /// When its first refusal or failure happened.
+    since: Instant,
+    pause: Duration,
+    until: Instant,
+    /// Most SKUs that the next call with this one may have.
+    together: usize,
+}
+
+impl RetrySchedule {
+    fn inner(&self) -> MutexGuard<'_, RetryScheduleInner> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records the channel's answers for rows.
+    pub(super) fn answered<'a>(&self, rows: impl Iterator<Item = (&'a str, &'a RowOutcome)>) {
+        let mut inner = self.inner();
+        let mut recovers = false;
+        for (sku, outcome) in rows {
+            match outcome {
+                RowOutcome::Refused
+                | RowOutcome::Held(_)
+                | RowOutcome::Unknown
+                | RowOutcome::Unclear(_) => {
+                    // A channel may report an outage row by row.
+                    let is_own = inner.took_since(sku);
+                    let most = if is_own { ROW_PAUSE_MAX } else { CALL_PAUSE_MAX };
+                    inner.rest(sku, most, usize::MAX);
+                }
+                RowOutcome::Confirmed
+                | RowOutcome::Followed { .. }
+                | RowOutcome::Accepted
+                | RowOutcome::AcceptedInstead { .. } => {
+                    inner.took = Some(Instant::now());
+                    recovers |= inner.rests.remove(sku).is_some();
+                }
+                // A failed row is no longer due, and the others are retried at once.
+                RowOutcome::Failed(_) | RowOutcome::Stale | RowOutcome::Untouched => {}
+            }
+        }
+        inner.fails = false;
+        if recovers {
+            let others = inner.rests.values_mut();
+            others.for_each(|rest| rest.together = rest.together.saturating_mul(2));
+        }
+    }
+
+    /// Records that a reading shows these quantities, although the channel had not confirmed them.
+    pub(super) fn took<'a>(&self, skus: impl Iterator<Item = &'a str>) {
+        let mut inner = self.inner();
+        for sku in skus {
+            inner.took = Some(Instant::now());
+            inner.rests.remove(sku);
+        }
+    }
+
+    /// Records a failed call for these SKUs. Returns true if the channel may be down. It is not if it accepted other
+    /// SKUs since the first failure of these.
+    pub(super) fn failed<'a>(&self, skus: impl Iterator<Item = &'a str> + Clone) -> bool {
+        let mut inner = self.inner();
+        let is_down = !skus.clone().all(|sku| inner.took_since(sku));
+        let half = (skus.clone().count() / 2).max(1);
+        // Use the shorter pause of an outage: one may have begun with these.
+        skus.for_each(|sku| inner.rest(sku, CALL_PAUSE_MAX, half));
+        inner.fails = true;
+        is_down
+    }
+
+    /// Returns true if the last try of a SKU failed or was refused.
+    pub(super) fn has_failed(&self, sku: &str) -> bool {
+        self.inner().rests.contains_key(sku)
+    }
+
+    /// Returns true while a SKU pauses before its retry.
+    pub(super) fn rests(&self, sku: &str) -> bool {
+        self.inner().rests.get(sku).is_some_and(|rest| Instant::now() < rest.until)
+    }
+
+    /// When the next pause ends.
+    pub(super) fn next(&self) -> Option<Instant> {
+        let now = Instant::now();
+        self.inner().rests.values().map(|rest| rest.until).filter(|until| *until > now).min()
+    }
+
+    /// A SKU with a longer time is pushed after those with a shorter one. Zero unless calls fail: then the SKUs that
+    /// failed least go first, because any of the others may be the reason.
+    pub(super) fn behind(&self, sku: &str) -> Duration {
+        let inner = self.inner();
+        let rest = inner.rests.get(sku).filter(|_| inner.fails);
+        rest.map_or(Duration::ZERO, |rest| rest.pause)
+    }
+
+    /// The number of SKUs for which [`behind`](Self::behind) may be above zero.
+    pub(super) fn count(&self) -> usize {
+        let inner = self.inner();
+        if inner.fails { inner.rests.len() } else { 0 }
+    }
+
+    /// Keeps as many of these SKUs, from the first on, as one call may have.
+    pub(super) fn together(&self, skus: Vec<String>) -> Vec<String> {
+        let inner = self.inner();
+        let (mut most, mut kept) = (usize::MAX, Vec::new());
+        for sku in skus {
+            let own = inner.rests.get(&sku).map_or(usize::MAX, |rest| rest.together);
+            if kept.len() < most.min(own) {
+                most = most.min(own);
+                kept.push(sku);
+            }
+        }
+        kept
+    }
+}
+
+impl RetryScheduleInner {
+    /// Returns true if the channel has accepted any quantity since it first refused this one.
+    fn took_since(&self, sku: &str) -> bool {
+        self.rests.get(sku).is_some_and(|rest| self.took > Some(rest.since))
+    }
+
+    fn rest(&mut self, sku: &str, most: Duration, together: usize) {
+        let now = Instant::now();
+        // A SKU that was not retried by then has nothing left to push.
+        self.rests.retain(|_, rest| now < rest.until + ROW_PAUSE_MAX);
+        let before = self.rests.get(sku).map(|rest| (rest.since, rest.pause * 2));
+        let (since, pause) = before.unwrap_or((now, PAUSE_MIN));
+        let pause = pause.min(most);
+        self.rests.insert(sku.into(), PausedListing { since, pause, until: now + pause, together });
+    }
+}

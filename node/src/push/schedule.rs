@@ -1,0 +1,338 @@
+//! Chooses what is pushed next, and how urgently. Sales come first, and among them SKUs with few units left and those
+//! that sell fastest. Other changes get the rest of the rate and of the day's calls.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
+use std::sync::{Mutex, PoisonError};
+
+use state::State;
+use state::allocation::Exposures;
+use state::limits::{INTENT_SKUS_MAX, WINDOW_SALE_MS};
+use state::listing::{Class, Listing, ListingKey};
+use state::origin::Lane;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::rate_limit::Urgency;
+use super::{LOOK, Pusher};
+use crate::replica::agreed::ClusterView;
+use connectors::QuantityApi;
+
+/// One in this many of a day's calls is reserved for sales.
+const RESERVE: u64 = 5;
+/// After this many rounds for sales, other changes go first once. Sales may never end, and one of them may be stuck.
+const SALES_IN_A_ROW: usize = 4;
+/// Most other changes in a batch of sales. A large batch takes a shop longer.
+const BESIDE_SALES_MAX: usize = 10;
+/// Most sets in one intent, if a call sets few rows at once.
+const SETS_MAX: usize = 4;
+/// SKUs with fewer units left than this go first: the next sale may be one too many.
+const FEW: i64 = 3;
+/// Most SKUs whose sales are counted. Beyond it all counts are halved, and those that reach 0 are dropped.
+const COUNTED_MAX: usize = 10_000;
+/// Most listings that are examined to find one that is not a sale. Later ones follow when these are done.
+const LOOKED_AT_MAX: usize = 1_000;
+/// Sales after which all counts are halved, so that they reflect recent sales.
+const COUNTS_MAX: u64 = 20_000;
+
+/// Counts how often each SKU was recently pushed for a sale, to know which sell fastest.
+#[derive(Default)]
+pub(super) struct Tiers(Mutex<DueCounts>);
+
+#[derive(Default)]
+struct DueCounts {
+    /// Recent pushes for a sale, by SKU.
+    sales: BTreeMap<String, u64>,
+    /// The sum of `sales`.
+    all: u64,
+    /// Smallest count among the fastest-selling fifth.
+    fast: u64,
+}
+
+impl Tiers {
+    fn sold<'a>(&self, skus: impl Iterator<Item = &'a String>) {
+        let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        for sku in skus {
+            *counts.sales.entry(sku.clone()).or_default() += 1;
+            counts.all += 1;
+        }
+        if counts.sales.len() > COUNTED_MAX || counts.all > COUNTS_MAX {
+            counts.sales.retain(|_, count| {
+                *count /= 2;
+                *count > 0
+            });
+            counts.all = counts.sales.values().sum();
+        }
+        let mut sorted: Vec<u64> = counts.sales.values().copied().collect();
+        sorted.sort_unstable();
+        counts.fast = sorted.get(sorted.len() * 4 / 5).copied().unwrap_or(0).max(2);
+    }
+
+    /// Up to `most` of the fastest-selling SKUs that are `wanted`.
+    fn fast(&self, most: usize, wanted: impl Fn(&str) -> bool) -> Vec<String> {
+        let counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let fast = counts.sales.iter().filter(|(_, count)| **count >= counts.fast);
+        fast.map(|(sku, _)| sku).filter(|sku| wanted(sku)).take(most).cloned().collect()
+    }
+
+    fn is_fast(&self, sku: &str) -> bool {
+        let counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        counts.sales.get(sku).is_some_and(|count| *count >= counts.fast)
+    }
+}
+
+impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
+    /// Waits until a lane has something due, until `changed` or a timeout. Returns how urgent it is, if anything is
+    /// due.
+    pub(super) async fn something_is_due(
+        &self,
+        lane: Lane,
+        mut changed: watch::Receiver<u64>,
+    ) -> Option<Urgency> {
+        let found = self.cluster.look(|state| self.next(state, lane));
+        if found.is_some() {
+            return found;
+        }
+        let nexts = self.again.next().into_iter().chain(self.next_look());
+        let until = nexts.fold(Instant::now() + LOOK, Instant::min);
+        // Both a change and the timeout lead to another look.
+        let _ = tokio::time::timeout_at(until, changed.changed()).await;
+        self.cluster.look(|state| self.next(state, lane))
+    }
+
+    /// Waits until the urgent lane has something due and a call is allowed. Quantities are computed only then, so that they
+    /// do not grow old while waiting. `None` if the caller should look again.
+    pub(super) async fn wait_for_a_call(&self, changed: watch::Receiver<u64>) -> Option<Urgency> {
+        let urgency = self.something_is_due(Lane::Urgent, changed).await?;
+        tokio::select! {
+            biased;
+            () = self.sale_is_due(), if urgency == Urgency::Slow => None,
+            () = self.pace.ready(urgency) => Some(urgency),
+        }
+    }
+
+    /// Like [`wait_for_a_call`](Self::wait_for_a_call), without waiting. A sale is due even if its call has to wait.
+    pub(super) fn due_now(&self) -> Option<Urgency> {
+        let urgency = self.cluster.look(|state| self.next(state, Lane::Urgent))?;
+        (urgency == Urgency::Quick || self.pace.closed_until(urgency).is_none()).then_some(urgency)
+    }
+
+    /// Returns when a sale must be pushed to the channel.
+    async fn sale_is_due(&self) {
+        let mut changed = self.cluster.watch();
+        loop {
+            changed.borrow_and_update();
+            let is_due =
+                |state: &State| self.sales(state).next().is_some() || self.accepted_is_sold(state);
+            if self.cluster.look(is_due) {
+                return;
+            }
+            // Both a change and the timeout lead to another look.
+            let _ = tokio::time::timeout(LOOK, changed.changed()).await;
+        }
+    }
+
+    /// Sales that must be pushed to the channel, except those that it has just refused.
+    fn sales<'a>(&'a self, state: &'a State) -> impl Iterator<Item = (u64, &'a str)> {
+        state.urgent().of(&self.channel.name).filter(|(_, sku)| !self.again.rests(sku))
+    }
+
+    fn next(&self, state: &State, lane: Lane) -> Option<Urgency> {
+        let name = self.channel.name.as_str();
+        let known = state.data().channels.get(name)?;
+        let definition = &known.definition;
+        self.pace.allow(definition.rate_milli, definition.burst);
+        let slow = self.left_today(state)? == Urgency::Slow;
+        match lane {
+            Lane::Urgent if self.sales(state).next().is_some() => Some(Urgency::Quick),
+            Lane::Urgent if slow && !self.slow_due(state, 1).is_empty() => Some(Urgency::Slow),
+            Lane::Normal if slow && self.many_are_due(state) => Some(Urgency::Slow),
+            Lane::Urgent | Lane::Normal => None,
+        }
+    }
+
+    /// The pushes that may still use calls today: `Slow` for all, `Quick` for sales only. `None` if no calls are left
+    /// or the channel is paused.
+    pub(super) fn left_today(&self, state: &State) -> Option<Urgency> {
+        let known = state.data().channels.get(&self.channel.name)?;
+        if known.is_paused(state.data().now) {
+            return None;
+        }
+        let per_day = known.definition.per_day;
+        let spent = known.spent(state.data().now).saturating_add(self.pace.unreported_calls());
+        match per_day.saturating_sub(spent) {
+            _ if per_day == 0 => Some(Urgency::Slow),
+            0 => None,
+            left if left > per_day / RESERVE => Some(Urgency::Slow),
+            _ => Some(Urgency::Quick),
+        }
+    }
+
+    /// The SKUs that the urgent lane takes next.
+    pub(super) fn due(&self, urgency: Urgency) -> Vec<String> {
+        let calls = self.client.calls();
+        let (rows, each) = (calls.rows_max.max(1), calls.calls_a_set.max(1));
+        let sales = self.sales_in_a_row.fetch_add(1, Ordering::Relaxed);
+        let is_their_turn = urgency == Urgency::Slow || sales == SALES_IN_A_ROW;
+        if is_their_turn {
+            self.sales_in_a_row.store(0, Ordering::Relaxed);
+        }
+        let others = self.cluster.look(|state| {
+            let room = if is_their_turn {
+                rows.min(INTENT_SKUS_MAX)
+            } else if each < rows {
+                // A further row of a batch costs no call.
+                rows.saturating_sub(state.urgent().count(&self.channel.name)).min(BESIDE_SALES_MAX)
+            } else {
+                0
+            };
+            let may = room > 0 && self.left_today(state) == Some(Urgency::Slow);
+            let mut others = if may { self.slow_due(state, room) } else { Vec::new() };
+            // A row that has failed might make the sales in its call fail too.
+            others.retain(|sku| is_their_turn || !self.again.has_failed(sku));
+            others
+        });
+        if urgency == Urgency::Slow || others.len() == rows {
+            return others;
+        }
+        let most = (rows * (self.pace.at_once() / each).clamp(1, SETS_MAX)).min(INTENT_SKUS_MAX);
+        let mut found = self.cluster.look(|state| {
+            let (data, name) = (state.data(), self.channel.name.as_str());
+            let mut exposures = Exposures::default();
+            let due = self.sales(state).take(2 * most + self.again.count());
+            let ranked = due.map(|(deadline, sku)| {
+                let (key, plain) = ListingKey::parse(name, sku);
+                let allocation = data.listing(name, sku).and_then(|listing| {
+                    data.allocation_of((&key, plain), &listing, &mut exposures)
+                });
+                let left = allocation.map_or(0, |allocation| allocation.available_to_sell);
+                let behind = self.again.behind(sku);
+                (behind, left >= FEW, !self.tiers.is_fast(sku), deadline, sku.to_string())
+            });
+            ranked.collect::<Vec<_>>()
+        });
+        found.sort_unstable();
+        found.truncate(most.saturating_sub(others.len()));
+        let other_count = others.len();
+        let skus = self
+            .again
+            .together(others.into_iter().chain(found.into_iter().map(|(.., sku)| sku)).collect());
+        self.tiers.sold(skus.iter().skip(other_count));
+        skus
+    }
+
+    /// Changes other than sales: overdue ones, those of the fastest-selling SKUs, then the others by their deadline. If a
+    /// feed takes the slower SKUs, the urgent lane only takes those of them that must be read first.
+    fn slow_due(&self, state: &State, most: usize) -> Vec<String> {
+        let name = self.channel.name.as_str();
+        if state.due().count(name) == state.urgent().count(name) {
+            return Vec::new();
+        }
+        let fast = self.tiers.fast(most, |sku| {
+            let due = state.data().listing(name, sku).filter(Listing::is_due);
+            due.and_then(|listing| listing.stale).is_some_and(|stale| stale.class != Class::Sale)
+                && !self.again.rests(sku)
+        });
+        let by_feed = self.many_are_due(state);
+        let due =
+            state.due().of(name).filter(|(_, sku)| !self.again.rests(sku)).take(LOOKED_AT_MAX);
+        let due = due.filter(|(_, sku)| {
+            let by_feed = by_feed && !self.tiers.is_fast(sku);
+            self.stale_class(state, sku).is_some_and(|(sale, known)| !(sale || by_feed && known))
+        });
+        let (deadlines, mut slow): (Vec<u64>, Vec<&str>) =
+            due.take(most + self.again.count()).unzip();
+        let overdue = deadlines.partition_point(|deadline| *deadline < state.data().now);
+        slow.splice(overdue..overdue, fast.iter().map(String::as_str));
+        let mut taken = BTreeSet::new();
+        slow.retain(|sku| taken.insert(*sku));
+        slow.sort_by_key(|sku| self.again.behind(sku));
+        self.again.together(slow.into_iter().take(most).map(ToString::to_string).collect())
+    }
+
+    /// Returns whether a listing waits because of a sale, and whether it can be pushed without a reading first.
+    fn stale_class(&self, state: &State, sku: &str) -> Option<(bool, bool)> {
+        let listing = state.data().listing(&self.channel.name, sku)?;
+        let sale = listing.stale?.class == Class::Sale;
+        let unread = state.must_be_read(sku, &listing);
+        Some((sale, !unread))
+    }
+
+    fn many_are_due(&self, state: &State) -> bool {
+        let name = self.channel.name.as_str();
+        let calls = self.client.calls();
+        let from = *self.feeds_from.lock().unwrap_or_else(PoisonError::into_inner);
+        if Instant::now() < from {
+            return false;
+        }
+        // Do not count listings whose quantity is unknown. They are read first, and rarely need a push afterwards.
+        let slow = || {
+            let due = state
+                .due()
+                .of(name)
+                .filter(|(_, sku)| !self.tiers.is_fast(sku))
+                .take(LOOKED_AT_MAX);
+            let due = due.filter_map(|(_, sku)| state.data().listing(name, sku));
+            let sure = due.filter(|listing| listing.shown.is_some() && !listing.must_read);
+            let slow = sure.filter(|listing| listing.stale.is_some_and(|s| s.class != Class::Sale));
+            slow.take(calls.feed_rows_min).count()
+        };
+        let count = state.due().count(name) - state.urgent().count(name);
+        calls.feed_rows_max > 0
+            && (count >= calls.feed_rows_min && slow() >= calls.feed_rows_min
+                || state.urgent().count(name) > self.in_a_window(state))
+    }
+
+    /// Rows that single calls can set within the time allowed for a sale.
+    fn in_a_window(&self, state: &State) -> usize {
+        let known = state.data().channels.get(&self.channel.name);
+        let rate_milli = known.map_or(0, |known| known.definition.rate_milli);
+        let in_time = usize::try_from(rate_milli.saturating_mul(WINDOW_SALE_MS) / 1_000_000);
+        let calls = self.client.calls();
+        let rows = in_time.unwrap_or(usize::MAX).saturating_mul(calls.rows_max);
+        (rows / calls.calls_a_set.max(1)).max(calls.feed_rows_min)
+    }
+
+    /// The SKUs of the next feed: changes other than sales, and sales that cannot be pushed in time by single calls. The
+    /// fastest-selling SKUs are left to single calls.
+    pub(super) fn bulk_due(&self, most: usize) -> Vec<String> {
+        let most = most.min(INTENT_SKUS_MAX);
+        self.cluster.look(|state| {
+            let name = self.channel.name.as_str();
+            let tail = state.urgent().of(name).skip(self.in_a_window(state)).map(|(_, sku)| sku);
+            let slow = state.due().of(name).map(|(_, sku)| sku);
+            let slow = slow.filter(|sku| {
+                self.stale_class(state, sku).is_some_and(|(sale, known)| !sale && known)
+            });
+            tail.chain(slow)
+                .filter(|sku| !self.tiers.is_fast(sku))
+                .take(most)
+                .map(ToString::to_string)
+                .collect()
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // In a feed with the long tail, the few SKUs that sell every minute would wait.
+    #[test]
+    fn the_fastest_fifth_are_those_that_sold_most_of_late() {
+        let tiers = Tiers::default();
+        let skus: Vec<String> = (0..10).map(|n| format!("SKU-{n}")).collect();
+        tiers.sold(skus.iter());
+        assert!(!skus.iter().any(|sku| tiers.is_fast(sku)));
+        for _ in 0..5 {
+            tiers.sold(skus.iter().take(2));
+        }
+        let fast: Vec<bool> = skus.iter().map(|sku| tiers.is_fast(sku)).collect();
+        assert_eq!(fast.iter().filter(|fast| **fast).count(), 2);
+        assert!(fast.iter().take(2).all(|fast| *fast));
+        // Old sales are forgotten, and the number of counts stays bounded.
+        let many: Vec<String> = (0..=COUNTED_MAX).map(|n| format!("OTHER-{n}")).collect();
+        tiers.sold(many.iter());
+        assert!(tiers.0.lock().unwrap().sales.len() <= COUNTED_MAX);
+    }
+}

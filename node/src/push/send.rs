@@ -1,0 +1,416 @@
+//! Calls that set and read quantities, and what their answers mean for the next call.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use futures::future::join_all;
+use state::Command;
+use state::command::{Outcome, Settled};
+use state::limits::MINUTE_MS;
+use tokio::time::Instant;
+
+use super::lease::ChannelLease;
+use super::permit::{CallPermit, IsNewest};
+use super::rate_limit::Urgency;
+use super::{Lost, Pusher, Rows};
+use crate::metrics;
+use crate::planted::{self, Bug};
+use crate::replica::agreed::ClusterView;
+use connectors::{OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome};
+
+/// The reason shown for a listing without a location.
+const NO_LOCATION: &str =
+    "no location: set location_id in the channel's api or in the SKU's listing";
+/// How often a push without an answer is sent, if the channel recognises repetitions.
+const SEND_TRIES: u32 = 3;
+/// Failed readings in a row, after which unknown outcomes are left to the next epoch.
+const READ_TRIES: u32 = 5;
+/// How long no feed is sent after one was refused as a whole.
+const FEED_AGAIN: Duration = Duration::from_secs(600);
+/// How long a channel rests after it refused our credentials, unless an operator resumes it.
+const UNAUTHORISED_MS: u64 = 5 * MINUTE_MS;
+
+impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
+    /// Reads what the channel shows. Listings without an answer are left out. A listing that makes the whole call fail
+    /// is found by halving.
+    pub(super) async fn read_back(
+        &self,
+        asked: Vec<ListingTask>,
+        urgency: Urgency,
+    ) -> Vec<Outcome> {
+        let mut outcomes = Vec::new();
+        let mut by_location: BTreeMap<String, Vec<ListingTask>> = BTreeMap::new();
+        for asked in asked {
+            by_location.entry(asked.place.location.clone()).or_default().push(asked);
+        }
+        if self.client.calls().located {
+            let nowhere = by_location.remove("").unwrap_or_default().into_iter();
+            outcomes.extend(nowhere.map(|asked| asked.became(Settled::Failed(NO_LOCATION.into()))));
+        }
+        let locations = by_location.into_values().map(|asked| self.read_location(asked, urgency));
+        outcomes.extend(join_all(locations).await.into_iter().flatten());
+        outcomes
+    }
+
+    /// Like [`read_back`](Self::read_back), for listings at one location.
+    async fn read_location(&self, asked: Vec<ListingTask>, urgency: Urgency) -> Vec<Outcome> {
+        let mut outcomes = Vec::new();
+        let parts = asked.chunks(self.client.calls().reads_max.max(1));
+        let mut parts: Vec<Vec<ListingTask>> = parts.map(<[ListingTask]>::to_vec).collect();
+        while let Some(mut part) = parts.pop() {
+            if part.is_empty() {
+                continue;
+            }
+            let places: Vec<OfferAddress> = part.iter().map(|asked| asked.place.clone()).collect();
+            self.pace.take(urgency).await;
+            match CallPermit::reading(&self.pace, urgency).take(self.client.read(&places)).await {
+                Ok(answered) => {
+                    self.answered(answered.wait).await;
+                    let shown = part.into_iter().zip(answered.value);
+                    outcomes.extend(shown.map(|(asked, shown)| asked.shows(shown)));
+                }
+                Err(PushError::Suspect(why)) => match part.pop() {
+                    Some(asked) if part.is_empty() => {
+                        self.count_failure();
+                        self.answered(Duration::ZERO).await;
+                        outcomes.push(asked.became(Settled::Failed(why)));
+                    }
+                    last => {
+                        self.answered(Duration::ZERO).await;
+                        part.extend(last);
+                        parts.push(part.split_off(part.len() / 2));
+                        parts.push(part);
+                    }
+                },
+                Err(error) => self.failed(&error, part.iter().map(|asked| &asked.place)).await,
+            }
+        }
+        outcomes
+    }
+
+    /// Reads until every outcome is known, or until several readings in a row return nothing: one listing that cannot
+    /// be read must not block all others.
+    pub(super) async fn read_all(
+        &self,
+        mut unread: Vec<ListingTask>,
+        urgency: Urgency,
+    ) -> Vec<Outcome> {
+        let mut outcomes = Vec::new();
+        let mut in_vain = 0;
+        while !unread.is_empty() && in_vain < READ_TRIES {
+            let known = self.read_back(unread.clone(), urgency).await;
+            in_vain = if known.is_empty() { in_vain + 1 } else { 0 };
+            unread.retain(|asked| !known.iter().any(|outcome| outcome.sku == asked.place.sku));
+            outcomes.extend(known);
+        }
+        outcomes
+    }
+
+    /// Sends the committed quantities, and reads back listings that showed another quantity than expected.
+    pub(super) async fn push(
+        &self,
+        own: &Arc<ChannelLease>,
+        rows: Rows,
+        urgency: Urgency,
+    ) -> Result<Vec<Outcome>, Lost> {
+        let (mut outcomes, mut unread) = (Vec::new(), Vec::new());
+        let sent = rows.iter().map(|(row, _)| (row.place.sku.clone(), row.quantity));
+        let sent: BTreeMap<String, i64> = sent.collect();
+        let mut parts: Vec<Rows> = vec![rows];
+        while let Some(part) = parts.pop() {
+            if part.is_empty() {
+                continue;
+            }
+            let (before, mut untouched) = (part.len(), Vec::new());
+            // Only the first call is followed up, so that sales of other listings do not wait for many.
+            let results = if before == sent.len() {
+                self.set_following(own, &part, urgency).await?
+            } else {
+                self.set(own, &part, urgency).await?
+            };
+            for ((row, revision), result) in part.into_iter().zip(results) {
+                let asked = ListingTask::of(&row, revision);
+                match result {
+                    RowOutcome::Untouched => untouched.push((row, revision)),
+                    RowOutcome::Accepted => self.accept(row, revision, false),
+                    RowOutcome::AcceptedInstead { read, quantity } => {
+                        self.accept(QuantityRow { from: read, quantity, ..row }, revision, true);
+                    }
+                    other => asked.note(other, &mut outcomes, &mut unread),
+                }
+            }
+            // The other rows are sent again without those at fault. If it is unknown which those are, they are sent in
+            // halves.
+            if untouched.len() == before && before > 1 {
+                parts.push(untouched.split_off(before / 2));
+            } else if untouched.len() == before {
+                let alone = untouched.drain(..).map(|(row, revision)| {
+                    ListingTask::of(&row, revision).became(Settled::Refused)
+                });
+                outcomes.extend(alone);
+            }
+            parts.push(untouched);
+        }
+        let read = self.read_all(unread, urgency).await;
+        // A quantity that is shown was accepted, whatever the channel answered. The next sale of it need not wait.
+        let is_taken = |of: &&Outcome| {
+            sent.get(&of.sku).is_some_and(|sent| of.result == Settled::Observed(*sent))
+        };
+        self.again.took(read.iter().filter(is_taken).map(|of| of.sku.as_str()));
+        outcomes.extend(read);
+        Ok(outcomes)
+    }
+
+    /// Sends rows, and returns one outcome for each. If the channel compares quantities, rows without an answer are
+    /// sent again with the same bytes and key. It then repeats its answer, or refuses if it had accepted them. A
+    /// channel that does not compare would set them twice, over sales made in between.
+    pub(super) async fn set(
+        &self,
+        own: &Arc<ChannelLease>,
+        rows: &[(QuantityRow, u64)],
+        urgency: Urgency,
+    ) -> Result<Vec<RowOutcome>, Lost> {
+        let key = idempotency_key(&self.channel.name, rows);
+        let plain: Vec<QuantityRow> = rows.iter().map(|(row, _)| row.clone()).collect();
+        let all = |outcome: RowOutcome| Ok(vec![outcome; rows.len()]);
+        let tries = if self.compares() { SEND_TRIES } else { 1 };
+        let mut unknown = false;
+        for _ in 0..tries {
+            self.pace.take(urgency).await;
+            self.hold(own).await?;
+            if self.is_paused() {
+                return all(if unknown { RowOutcome::Unknown } else { RowOutcome::Refused });
+            }
+            let turn = CallPermit::setting(&self.pace, urgency, own);
+            match turn.take(self.client.set(&plain, &key)).await {
+                Ok(answered) => {
+                    self.answered(answered.wait).await;
+                    let skus = plain.iter().map(|row| row.place.sku.as_str());
+                    self.again.answered(skus.clone().zip(&answered.value));
+                    for (sku, outcome) in skus.zip(&answered.value) {
+                        let why = match outcome {
+                            RowOutcome::Held(why) | RowOutcome::Unclear(why) => Some(why.as_str()),
+                            _ => None,
+                        };
+                        self.measures.notes.listing(&self.channel.name, sku, why);
+                    }
+                    return Ok(answered.value);
+                }
+                Err(PushError::Suspect(why)) if !unknown => {
+                    self.count_failure();
+                    self.answered(Duration::ZERO).await;
+                    let alone = rows.len() == 1;
+                    return all(if alone {
+                        RowOutcome::Failed(why)
+                    } else {
+                        RowOutcome::Untouched
+                    });
+                }
+                Err(error) => {
+                    self.failed(&error, plain.iter().map(|row| &row.place)).await;
+                    unknown |= matches!(error, PushError::Unknown(_))
+                        && !planted::has(Bug::UnknownIsRefused);
+                    // A refusal proves nothing if an earlier try had no answer.
+                    if !unknown {
+                        return all(RowOutcome::Refused);
+                    }
+                }
+            }
+        }
+        all(RowOutcome::Unknown)
+    }
+
+    /// Sends many rows as one feed, and returns one outcome for each.
+    pub(super) async fn feed(
+        &self,
+        own: &Arc<ChannelLease>,
+        rows: &[(QuantityRow, u64)],
+    ) -> Result<Vec<RowOutcome>, Lost> {
+        let all = |outcome: RowOutcome| Ok(vec![outcome; rows.len()]);
+        self.pace.take(Urgency::Slow).await;
+        self.hold(own).await?;
+        if self.is_paused() {
+            return all(RowOutcome::Refused);
+        }
+        let key = idempotency_key(&self.channel.name, rows);
+        let plain: Vec<QuantityRow> = rows.iter().map(|(row, _)| row.clone()).collect();
+        let turn = CallPermit::feeding(&self.pace, own, self.newest(rows));
+        match turn.take(self.client.feed(&plain, &key)).await {
+            Ok(answered) => {
+                self.answered(Duration::ZERO).await;
+                self.rest_feeds(answered.wait);
+                // If rows lack an outcome, all are unknown.
+                let is_whole = answered.value.len() == rows.len();
+                if is_whole { Ok(answered.value) } else { all(RowOutcome::Unknown) }
+            }
+            // Channels allow few feeds. Single calls need not wait for the next one.
+            Err(PushError::Limited { wait_ms }) => {
+                tracing::warn!(channel = self.channel.name, wait_ms, "the channel limits feeds");
+                self.count_failure();
+                self.pace.lives();
+                self.rest_feeds(Duration::from_millis(wait_ms));
+                all(RowOutcome::Refused)
+            }
+            Err(error) => {
+                self.note(&error).await;
+                if matches!(error, PushError::Suspect(_)) {
+                    // Single calls in the other lane will show which row is at fault.
+                    self.rest_feeds(FEED_AGAIN);
+                }
+                match error {
+                    PushError::Unknown(_) => all(RowOutcome::Unknown),
+                    _ => all(RowOutcome::Refused),
+                }
+            }
+        }
+    }
+
+    /// Sends no feeds for this time.
+    fn rest_feeds(&self, wait: Duration) {
+        let mut from = self.feeds_from.lock().unwrap_or_else(PoisonError::into_inner);
+        *from = Instant::now() + wait;
+    }
+
+    /// Returns a check that a row is still the newest push of its SKU, as far as this node knows. A feed must not set
+    /// an older quantity after a sale was pushed.
+    fn newest(&self, rows: &[(QuantityRow, u64)]) -> IsNewest {
+        let (cluster, channel) = (self.cluster.clone(), self.channel.name.clone());
+        let revision = |(row, revision): &(QuantityRow, u64)| (row.place.sku.clone(), *revision);
+        let revisions: BTreeMap<String, u64> = rows.iter().map(revision).collect();
+        Box::new(move |row| {
+            let listing = cluster.look(|state| state.data().listing(&channel, &row.place.sku));
+            let push = listing.and_then(|listing| listing.in_flight);
+            push.is_some_and(|push| revisions.get(&row.place.sku) == Some(&push.revision))
+        })
+    }
+
+    /// Records an answer: the channel's wish for a pause, and that it accepts our credentials.
+    async fn answered(&self, wait: Duration) {
+        self.pace.succeeded(wait);
+        self.measures.notes.calls(&self.channel.name, None);
+        let resting = self.cluster.look(|state| {
+            let known = state.data().channels.get(&self.channel.name);
+            known.and_then(|known| known.paused.as_ref()).is_some_and(|rest| rest.until.is_some())
+        });
+        if resting || self.rests.swap(false, Ordering::Relaxed) {
+            self.say(Command::Resume { channel: self.channel.name.clone(), owner: true }).await;
+        }
+    }
+
+    /// Records a failed call for these listings.
+    async fn failed(&self, error: &PushError, of: impl Iterator<Item = &OfferAddress> + Clone) {
+        let is_theirs = matches!(error, PushError::Refused(_) | PushError::Unknown(_))
+            && !self.again.failed(of.map(|place| place.sku.as_str()));
+        if is_theirs {
+            tracing::warn!(channel = self.channel.name, %error, "it fails for some listings");
+            let why = format!("calls for some listings fail: {error}");
+            self.measures.notes.calls(&self.channel.name, Some(why));
+            self.count_failure();
+            self.pace.lives();
+        } else {
+            self.note(error).await;
+        }
+    }
+
+    async fn note(&self, error: &PushError) {
+        tracing::warn!(channel = self.channel.name, %error, "a push needs another try");
+        // The pause that follows states the reason for refused credentials.
+        let is_told = matches!(error, PushError::Unauthorised(_));
+        let why = (!is_told).then(|| format!("quantities cannot be set or read: {error}"));
+        self.measures.notes.calls(&self.channel.name, why);
+        self.count_failure();
+        match error {
+            PushError::Limited { wait_ms } => self.pace.limited(Duration::from_millis(*wait_ms)),
+            PushError::Refused(_) | PushError::Suspect(_) | PushError::Unknown(_) => {
+                self.pace.failed();
+            }
+            PushError::Unauthorised(why) => {
+                self.pace.refused(Duration::from_millis(UNAUTHORISED_MS));
+                self.rests.store(true, Ordering::Relaxed);
+                let channel = self.channel.name.clone();
+                let why = format!(
+                    "the channel does not accept our credentials: {why}. They are tried again every 5 \
+                     minutes. New ones are read when the node restarts"
+                );
+                self.say(Command::Pause { channel, why, for_ms: Some(UNAUTHORISED_MS) }).await;
+            }
+        }
+    }
+
+    /// Proposes a command that can be repeated later if this fails.
+    async fn say(&self, command: Command) {
+        if let Err(error) = self.propose(&command).await {
+            tracing::debug!(%error, "that is not agreed on yet");
+        }
+    }
+
+    fn count_failure(&self) {
+        self.measures.push_failures.get_or_create(&metrics::of(&self.channel.name)).inc();
+    }
+
+    /// Returns true if the channel refuses a push when it shows another quantity than expected.
+    pub(super) fn compares(&self) -> bool {
+        self.cluster.look(|state| {
+            let known = state.data().channels.get(&self.channel.name);
+            known.is_some_and(|known| known.definition.compares)
+        })
+    }
+}
+
+/// A listing that is pushed or read.
+#[derive(Clone)]
+pub(super) struct ListingTask {
+    pub(super) place: OfferAddress,
+    /// The revision of the push; 0 for a reading without one.
+    pub(super) revision: u64,
+}
+
+impl ListingTask {
+    pub(super) fn of(row: &QuantityRow, revision: u64) -> Self {
+        Self { place: row.place.clone(), revision }
+    }
+
+    /// Sorts a row's result: final outcomes go to the state at once, and the others must be read back.
+    pub(super) fn note(
+        self,
+        result: RowOutcome,
+        outcomes: &mut Vec<Outcome>,
+        unread: &mut Vec<Self>,
+    ) {
+        let settled = match result {
+            RowOutcome::Confirmed => Settled::Confirmed,
+            RowOutcome::Followed { read, quantity } => Settled::Followed { read, quantity },
+            RowOutcome::Refused | RowOutcome::Held(_) | RowOutcome::Untouched => Settled::Refused,
+            RowOutcome::Failed(why) => Settled::Failed(why),
+            RowOutcome::Stale => {
+                // This push is over, so the reading counts as one without a push.
+                unread.push(Self { revision: 0, ..self.clone() });
+                Settled::Refused
+            }
+            RowOutcome::Accepted
+            | RowOutcome::AcceptedInstead { .. }
+            | RowOutcome::Unknown
+            | RowOutcome::Unclear(_) => return unread.push(self),
+        };
+        outcomes.push(self.became(settled));
+    }
+
+    pub(super) fn became(self, result: Settled) -> Outcome {
+        let Self { place: OfferAddress { sku, listing, .. }, revision } = self;
+        Outcome { sku, listing, revision, result }
+    }
+
+    fn shows(self, shown: Option<i64>) -> Outcome {
+        let unknown = || Settled::Failed("the channel does not know this listing".into());
+        self.became(shown.map_or_else(unknown, Settled::Observed))
+    }
+}
+
+/// An idempotency key that is the same for the same rows of the same intent, so that the channel recognises a
+/// repetition.
+fn idempotency_key(channel: &str, rows: &[(QuantityRow, u64)]) -> String {
+    let text = format!("{channel}/{rows:?}");
+    uuid::Builder::from_custom_bytes(connectors::key(text.as_bytes())).into_uuid().to_string()
+}

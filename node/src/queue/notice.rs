@@ -1,0 +1,81 @@
+//! Notices as JSON, for the API and for messages.
+
+use serde::Serialize;
+use state::notices::{self, NoticeEvent};
+use state::reply::StoredContent;
+use utoipa::ToSchema;
+
+use base::clock::rfc3339;
+
+/// An event that an operator should know, such as a shortage that begins or ends.
+#[derive(Serialize, ToSchema)]
+pub struct OperatorNotice {
+    /// Its position in the log. The newest notice has the greatest id.
+    id: String,
+    time: String,
+    /// `shortfall`: more was sold from a location than is there. `covered`: that shortfall has ended. `low`: the
+    /// available units of all locations fell to the SKU's `low_at`. `drift`: a channel showed a quantity that nothing
+    /// explains.
+    event: &'static str,
+    sku: String,
+    /// For a shortfall and its end: the location.
+    location: Option<String>,
+    /// For a drift: the channel.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    channel: Option<String>,
+    /// For a shortfall: the units that were missing when it began. For a drift: how many units too many the channel
+    /// showed; below zero, too few.
+    units: Option<i64>,
+    /// For low stock: the units available, over all locations.
+    available: Option<i64>,
+    /// For low stock: the quantity at which the SKU counts as low.
+    low_at: Option<i64>,
+}
+
+impl OperatorNotice {
+    /// Converts a notice for the API.
+    pub fn new(id: String, notice: &notices::Notice) -> Self {
+        let (time, sku) = (rfc3339(notice.time), notice.sku.clone());
+        let empty = Self {
+            id,
+            time,
+            event: "covered",
+            sku,
+            location: None,
+            channel: None,
+            units: None,
+            available: None,
+            low_at: None,
+        };
+        match &notice.event {
+            NoticeEvent::Covered { location } => Self { location: Some(location.clone()), ..empty },
+            NoticeEvent::Shortfall { location, units } => Self {
+                event: "shortfall",
+                location: Some(location.clone()),
+                units: Some(*units),
+                ..empty
+            },
+            NoticeEvent::Drift { channel, units } => Self {
+                event: "drift",
+                channel: Some(channel.clone()),
+                units: Some(*units),
+                ..empty
+            },
+            NoticeEvent::Low { available, low_at } => {
+                Self { event: "low", available: Some(*available), low_at: Some(*low_at), ..empty }
+            }
+        }
+    }
+}
+
+/// The body of a message by its log index and number: as it was published or, for a notice, as JSON. `None` if the
+/// record is no message.
+pub fn body_of(kept: StoredContent, (index, n): (u64, u32)) -> Option<Vec<u8>> {
+    match kept {
+        StoredContent::Message { body, .. } => Some(body),
+        StoredContent::Notice(notice) => {
+            serde_json::to_vec(&OperatorNotice::new(format!("{index}.{n}"), &notice)).ok()
+        }
+        StoredContent::Body(_) | StoredContent::Facts(_) => None,
+    }
+}

@@ -1,0 +1,124 @@
+//! The cluster as the acting parts of a node see it: their own replica, and a way to propose commands.
+
+use std::sync::PoisonError;
+use std::time::{Duration, Instant};
+
+use cluster::{NodeStatus, ProposalReply, ProposeError, Raft, codec};
+use prometheus_client::metrics::histogram::Histogram;
+use state::{Command, State};
+use tokio::sync::watch;
+
+use crate::replica::Shared;
+use crate::replica::versions;
+
+/// One node's view of the cluster. Cheap to clone.
+pub trait ClusterView: Clone + Send + Sync + 'static {
+    /// Reads this node's replica, which may be behind the leader's. The replica is locked meanwhile.
+    fn look<T>(&self, look: impl FnOnce(&State) -> T) -> T;
+
+    /// Returns true if the log has only entries of release 0.1, whose rules hold until the first entry of this release.
+    fn is_former(&self) -> bool {
+        false
+    }
+
+    /// Changes whenever something is applied here.
+    fn watch(&self) -> watch::Receiver<u64>;
+
+    /// The cluster's status, as this node knows it.
+    fn status(&self) -> NodeStatus;
+
+    /// Returns once this node has applied the log through an index.
+    fn applied(&self, index: u64) -> impl Future<Output = ()> + Send;
+
+    /// Proposes a command and waits for its commit; see [`Raft::propose`]. A command that some member does not know is
+    /// refused.
+    fn propose(
+        &self,
+        command: &Command,
+        timeout: Duration,
+    ) -> impl Future<Output = Result<ProposalReply, ProposeError>> + Send;
+}
+
+/// This node's Raft part, and its replica.
+#[derive(Clone)]
+pub struct ClusterMember {
+    /// Commits commands.
+    pub raft: Raft,
+    /// The replica.
+    pub replica: Shared,
+    /// Measures the time from a proposal to its commit.
+    pub commit_seconds: Histogram,
+}
+
+impl ClusterView for ClusterMember {
+    fn look<T>(&self, look: impl FnOnce(&State) -> T) -> T {
+        look(self.replica.read().unwrap_or_else(PoisonError::into_inner).state())
+    }
+
+    fn is_former(&self) -> bool {
+        self.replica.read().unwrap_or_else(PoisonError::into_inner).is_former()
+    }
+
+    fn watch(&self) -> watch::Receiver<u64> {
+        self.replica.read().unwrap_or_else(PoisonError::into_inner).watch()
+    }
+
+    fn status(&self) -> NodeStatus {
+        self.raft.status()
+    }
+
+    async fn applied(&self, index: u64) {
+        self.raft.applied(index).await;
+    }
+
+    async fn propose(
+        &self,
+        command: &Command,
+        timeout: Duration,
+    ) -> Result<ProposalReply, ProposeError> {
+        let needed = versions::needed_by(command);
+        if needed > versions::FIRST {
+            let known = self.look(|state| state.data().versions.clone());
+            versions::check(needed, &known, &self.status().members)?;
+        }
+        let began = Instant::now();
+        let reply = self.raft.propose(codec::encode(command), timeout).await?;
+        self.commit_seconds.observe(began.elapsed().as_secs_f64());
+        Ok(reply)
+    }
+}
+
+/// The status of a cluster that applies each proposal at once and whose members all answer.
+#[cfg(test)]
+pub fn status_at_once(
+    id: u64,
+    role: cluster::Role,
+    voters: impl Iterator<Item = u64>,
+) -> NodeStatus {
+    let member = |id: u64| cluster::MemberStatus {
+        member: cluster::Member {
+            id,
+            region: String::new(),
+            peer: String::new(),
+            admin: String::new(),
+        },
+        voter: true,
+        matched: None,
+        lag: None,
+        reachable: true,
+    };
+    NodeStatus {
+        id,
+        region: String::new(),
+        role,
+        leader: (role == cluster::Role::Leader).then_some(id),
+        term: 1,
+        last_log: None,
+        committed: None,
+        applied: None,
+        snapshot: None,
+        purged: None,
+        removed: false,
+        members: voters.map(member).collect(),
+    }
+}

@@ -1,0 +1,512 @@
+//! This node's replica of the committed log: the state in memory, and its history on disk.
+//!
+//! The replica connects the crates. `cluster` passes the commands in order, and `state` decides what they mean. The
+//! effects are written to the [`History`] and counted in the metrics.
+//!
+//! `replay` and `convert` are for data of release 0.1: they apply its log entries by its own rules, and then convert
+//! its state.
+
+use std::collections::BTreeSet;
+use std::io::{Read, Write};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
+
+use cluster::durable::{Db, WriteBatch, sync_dir};
+use cluster::{CommittedCommand, Halt, Snapshot, SnapshotTransfer, StateMachine, Swap, codec};
+use serde::{Deserialize, Serialize};
+use state::{Command, Data, Effects, Stamp, State};
+use tokio::sync::watch;
+
+use crate::metrics::NodeMetrics;
+use digest::Digester;
+use history::{Arrivals, Hash, History};
+use replay::FormerState;
+
+pub mod agreed;
+pub mod audit;
+mod convert;
+pub mod digest;
+pub mod history;
+mod replay;
+mod trail;
+pub mod versions;
+
+/// Prefixes of the directories of histories, and of those that are about to be removed.
+const HISTORY: &str = "history.";
+const GONE: &str = "gone.";
+
+/// The replica, shared by the parts of a node.
+pub type Shared = Arc<RwLock<Replica>>;
+
+/// State and history of one node.
+pub struct Replica {
+    /// The current state. Empty while `former` is set.
+    state: State,
+    /// The state of release 0.1, until the log has the first entry of this release; `None` from then on.
+    former: Option<FormerState>,
+    /// The hash of the newest movement.
+    chain: Hash,
+    /// Log index of the last command.
+    index: u64,
+    /// How often the state was replaced by a snapshot.
+    restores: u64,
+    shelf: Arc<HistoryFolders>,
+    digester: Arc<Mutex<Digester>>,
+    measures: Arc<NodeMetrics>,
+    changed: watch::Sender<u64>,
+    known: watch::Sender<Known>,
+    checkpoint: watch::Sender<Option<Arc<Frozen>>>,
+}
+
+/// The channels; `None` before this node knows any cluster.
+pub type Known = Option<Arc<Channels>>;
+
+/// The names of all channels, and of those that were removed.
+#[derive(Debug)]
+pub struct Channels {
+    pub(crate) there: BTreeSet<String>,
+    pub(crate) former: BTreeSet<String>,
+}
+
+/// The directories of histories, one for each generation. The newest snapshot names the valid one.
+struct HistoryFolders {
+    dir: PathBuf,
+    current: Mutex<(u64, History)>,
+}
+
+/// The first part of a snapshot, before the state.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct StateHeader {
+    generation: u64,
+    chain: Hash,
+    index: u64,
+}
+
+/// A state that no longer changes. Freezing takes no time.
+#[derive(Clone)]
+pub struct Frozen {
+    /// The committed data.
+    pub data: Data,
+    /// The hash of the newest movement.
+    pub chain: Hash,
+    /// Log index of the last command.
+    pub index: u64,
+    /// How often the state had been replaced by a snapshot.
+    pub restores: u64,
+}
+
+impl Frozen {
+    /// The digest of this state.
+    #[must_use]
+    pub fn digest(&self, digester: &Mutex<Digester>) -> Hash {
+        let mut digester = digester.lock().unwrap_or_else(PoisonError::into_inner);
+        digester.digest(&self.data, &self.chain, self.restores)
+    }
+}
+
+impl Replica {
+    /// Creates an empty replica that keeps its history below `dir`. `cluster` restores it from a snapshot and the log.
+    pub fn open(dir: &Path, measures: Arc<NodeMetrics>) -> Result<Self, history::HistoryError> {
+        let history = History::open(&generation_dir(dir, 1))?;
+        let shelf = HistoryFolders { dir: dir.to_path_buf(), current: Mutex::new((1, history)) };
+        if let Err(error) = shelf.remove_gone() {
+            tracing::warn!(%error, "an old history cannot be removed");
+        }
+        Ok(Self {
+            state: State::default(),
+            former: None,
+            chain: Hash::default(),
+            index: 0,
+            restores: 0,
+            shelf: Arc::new(shelf),
+            digester: Arc::default(),
+            measures,
+            changed: watch::Sender::new(0),
+            known: watch::Sender::new(None),
+            checkpoint: watch::Sender::new(None),
+        })
+    }
+
+    /// The state as this node knows it.
+    #[must_use]
+    pub fn state(&self) -> &State {
+        self.former.as_ref().map_or(&self.state, FormerState::converted)
+    }
+
+    /// Returns true if the log only has entries of release 0.1 so far.
+    #[must_use]
+    pub const fn is_former(&self) -> bool {
+        self.former.is_some()
+    }
+
+    /// Log index of the last command.
+    #[must_use]
+    pub const fn index(&self) -> u64 {
+        self.index
+    }
+
+    /// Changes whenever something was applied.
+    #[must_use]
+    pub fn watch(&self) -> watch::Receiver<u64> {
+        self.changed.subscribe()
+    }
+
+    /// The channels, which can be read without waiting for the lock.
+    #[must_use]
+    pub fn known(&self) -> watch::Receiver<Known> {
+        self.known.subscribe()
+    }
+
+    /// The state at the newest checkpoint that this process has applied.
+    #[must_use]
+    pub fn checkpoint(&self) -> watch::Receiver<Option<Arc<Frozen>>> {
+        self.checkpoint.subscribe()
+    }
+
+    /// The history that belongs to this state.
+    #[must_use]
+    pub fn history(&self) -> History {
+        self.shelf.current().1
+    }
+
+    /// Freezes the current state. This only copies pointers.
+    #[must_use]
+    pub fn freeze(&self) -> Frozen {
+        let data = self.state().data().clone();
+        Frozen { data, chain: self.chain, index: self.index, restores: self.restores }
+    }
+
+    /// Computes the digests of frozen states.
+    #[must_use]
+    pub fn digester(&self) -> Arc<Mutex<Digester>> {
+        Arc::clone(&self.digester)
+    }
+
+    /// Notifies tasks that wait for a change, and publishes the channels for readers that must not wait for the lock.
+    fn announce(&self) {
+        self.measures.applied_index.set(self.index);
+        if let Some(former) = &self.former {
+            // Nobody has to act on this state: the leader ends it at once.
+            let data = former.data();
+            return self.tell_channels(data.seeded, data.channels.keys(), &data.former);
+        }
+        let data = self.state.data();
+        self.measures.evicted_keys.set(data.seen.evicted());
+        self.measures.evicted_movements.set(data.booked.evicted());
+        self.tell_channels(data.seeded, data.channels.keys(), &data.former);
+        self.changed.send_replace(self.index);
+    }
+
+    fn tell_channels<'a>(
+        &self,
+        seeded: bool,
+        names: impl Iterator<Item = &'a String> + Clone,
+        removed: &BTreeSet<String>,
+    ) {
+        let is_known =
+            self.known.borrow().as_ref().is_some_and(|known| {
+                known.there.iter().eq(names.clone()) && known.former == *removed
+            });
+        if seeded && !is_known {
+            let known = Channels { there: names.cloned().collect(), former: removed.clone() };
+            self.known.send_replace(Some(Arc::new(known)));
+        }
+    }
+
+    fn keep(
+        &mut self,
+        entry: &CommittedCommand<'_>,
+        now: u64,
+        effects: Effects,
+        batch: &mut WriteBatch,
+    ) {
+        let index = entry.index;
+        history::put_bodies(batch, index, &effects.bodies);
+        self.measures.applied(&effects, now);
+        let Effects { movements, arrived: received, durable_ms, .. } = effects;
+        history::put_arrivals(batch, index, &Arrivals { durable_ms, received });
+        history::put_movements(batch, &mut self.chain, index, movements);
+        self.index = index;
+    }
+
+    /// Applies an entry of release 0.1 by its rules.
+    fn replay(&mut self, entry: &CommittedCommand<'_>) -> Result<(u64, Effects), Halt> {
+        if self.former.is_none() && self.index > 0 {
+            let CommittedCommand { index, .. } = entry;
+            return Err(Halt(format!(
+                "log entry {index} is of release 0.1, and those before it are not"
+            )));
+        }
+        let former = self.former.get_or_insert_default();
+        if let Some(outdated) = former.forget_converted() {
+            self.restores += 1;
+            drop_aside(outdated);
+        }
+        let effects = former.apply(entry).map_err(|error| unreadable(entry, &error))?;
+        Ok((former.data().now, effects))
+    }
+
+    /// Ends the rules of release 0.1, if they still apply.
+    fn end_former_rules(&mut self, index: u64) {
+        if let Some(mut former) = self.former.take() {
+            self.state = former.take_converted();
+            drop_aside(former);
+            tracing::info!(index, "the data of release 0.1 are converted");
+        }
+    }
+}
+
+fn unreadable(entry: &CommittedCommand<'_>, error: &codec::CodecError) -> Halt {
+    Halt(format!("log entry {} cannot be read by this release: {error}", entry.index))
+}
+
+/// Stops a node that does not know the commands in use.
+fn check_version(in_use: u32) -> Result<(), Halt> {
+    let known = versions::known();
+    if in_use <= known {
+        return Ok(());
+    }
+    Err(Halt(format!(
+        "the cluster uses commands of version {in_use}, and this release knows them up to version {known}: install the \
+         release of the other nodes"
+    )))
+}
+
+/// Drops a value on another thread, because freeing millions of entries takes a while.
+fn drop_aside<T: Send + 'static>(old: T) {
+    std::thread::spawn(move || drop(old));
+}
+
+impl StateMachine for Replica {
+    fn apply(&mut self, entries: &[CommittedCommand<'_>]) -> Result<Vec<Vec<u8>>, Halt> {
+        let mut batch = WriteBatch::default();
+        let mut replies = Vec::with_capacity(entries.len());
+        let mut checkpoint = None;
+        let mut dropped = Vec::new();
+        let (has_trail, mut confirmed) = (trail::is_wanted(), Vec::new());
+        for entry in entries {
+            let format = codec::format_of(entry.command).map_err(|e| unreadable(entry, &e))?;
+            if format == codec::FORMER_FORMAT {
+                let (now, mut effects) = self.replay(entry)?;
+                replies.push(Vec::new());
+                dropped.append(&mut effects.dropped);
+                self.keep(entry, now, effects, &mut batch);
+                continue;
+            }
+            self.end_former_rules(entry.index);
+            let command = codec::decode(entry.command).map_err(|e| unreadable(entry, &e))?;
+            if let Command::UseVersion(version) = command {
+                check_version(version)?;
+                tracing::info!(
+                    version,
+                    "all members know these commands: they are used from now on"
+                );
+            }
+            let stamp = Stamp { index: entry.index, now: entry.at_ms };
+            let is_checkpoint = matches!(command, Command::Checkpoint);
+            let (reply, mut effects) = self.state.apply(stamp, command);
+            replies.push(codec::encode(&reply));
+            dropped.append(&mut effects.dropped);
+            if has_trail {
+                trail::applied(entry.index, &effects);
+                confirmed.extend(effects.confirmed.iter().cloned());
+            }
+            self.keep(entry, self.state.data().now, effects, &mut batch);
+            if is_checkpoint {
+                checkpoint = Some(Arc::new(self.freeze()));
+            }
+        }
+        let history = self.history();
+        // The dropped bodies may belong to these entries, so write first.
+        let written = history.write(batch).and_then(|()| history.drop_bodies(dropped));
+        written.map_err(|error| Halt(error.to_string()))?;
+        trail::shown(self.state.data(), &history, &confirmed);
+        self.announce();
+        // The history of the checkpoint was written above.
+        if checkpoint.is_some() {
+            self.checkpoint.send_replace(checkpoint);
+        }
+        Ok(replies)
+    }
+
+    fn beside(&self) -> Option<Db> {
+        Some(self.history().db())
+    }
+
+    fn snapshot(&self) -> Box<dyn Snapshot> {
+        let (generation, history) = self.shelf.current();
+        let header = StateHeader { generation, chain: self.chain, index: self.index };
+        let data = match &self.former {
+            Some(former) => SavedState::Former(Box::new(former.data().clone())),
+            None => SavedState::Current(Box::new(self.state.data().clone())),
+        };
+        Box::new(Local { header, history, data, shelf: Arc::clone(&self.shelf) })
+    }
+
+    fn restore(&self, local: &mut dyn Read) -> Result<Swap<Self>, Halt> {
+        let unreadable = |error: codec::CodecError| Halt(format!("the snapshot: {error}"));
+        let StateHeader { generation, chain, index } =
+            codec::decode_from(local).map_err(unreadable)?;
+        let data = SavedState::read(local).map_err(unreadable)?;
+        let (state, former) = match data {
+            SavedState::Former(data) => (State::default(), Some(FormerState::new(*data))),
+            SavedState::Current(data) => {
+                check_version(data.versions.in_use())?;
+                (State::new(*data), None)
+            }
+        };
+        let history = self.shelf.take(generation).map_err(|error| Halt(error.to_string()))?;
+        Ok(Box::new(move |replica: &mut Self| {
+            let old = std::mem::replace(&mut replica.state, state);
+            let old = (old, std::mem::replace(&mut replica.former, former));
+            (replica.chain, replica.index) = (chain, index);
+            replica.restores += 1;
+            replica.shelf.switch(generation, history);
+            replica.announce();
+            drop_aside(old);
+        }))
+    }
+
+    fn transfer(&self) -> Arc<dyn SnapshotTransfer> {
+        self.shelf.clone()
+    }
+}
+
+/// A snapshot to be written. It is small, because the history has a store of its own.
+struct Local {
+    header: StateHeader,
+    history: History,
+    data: SavedState,
+    shelf: Arc<HistoryFolders>,
+}
+
+/// The state in a snapshot, of release 0.1 or of this one. The format byte distinguishes them.
+enum SavedState {
+    Former(Box<former::DataV1>),
+    Current(Box<Data>),
+}
+
+impl SavedState {
+    fn read(from: &mut dyn Read) -> Result<Self, codec::CodecError> {
+        let mut format = [0];
+        from.read_exact(&mut format)?;
+        let mut whole = format.as_slice().chain(from);
+        if codec::format_of(&format)? == codec::FORMER_FORMAT {
+            return Ok(Self::Former(codec::decode_from(&mut whole)?));
+        }
+        Ok(Self::Current(codec::decode_from(&mut whole)?))
+    }
+
+    fn write(&self, to: &mut dyn Write) -> Result<(), codec::CodecError> {
+        match self {
+            Self::Former(data) => codec::encode_former(data, to),
+            Self::Current(data) => codec::encode_into(data, to),
+        }
+    }
+}
+
+impl Snapshot for Local {
+    fn write(self: Box<Self>, to: &mut dyn Write) -> Result<(), Halt> {
+        // The log is purged behind a snapshot, so the history could not be written again.
+        let durable = self.history.make_durable();
+        // If a newer snapshot was installed in the meantime, this one is not used, and its history may be gone.
+        if self.shelf.current().0 == self.header.generation {
+            durable.map_err(|error| Halt(error.to_string()))?;
+        }
+        let written = codec::encode_into(&self.header, to).and_then(|()| self.data.write(to));
+        written.map_err(|error| Halt(format!("cannot write the snapshot: {error}")))
+    }
+}
+
+impl HistoryFolders {
+    fn current(&self) -> (u64, History) {
+        self.current.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Opens a generation, unless it is the one in use.
+    fn take(&self, generation: u64) -> Result<History, history::HistoryError> {
+        let (current, history) = self.current();
+        if current == generation {
+            return Ok(history);
+        }
+        History::open(&generation_dir(&self.dir, generation))
+    }
+
+    /// Makes a generation the valid one, and removes all others.
+    fn switch(&self, generation: u64, history: History) {
+        *self.current.lock().unwrap_or_else(PoisonError::into_inner) = (generation, history);
+        if let Err(error) = self.remove_all_but(generation) {
+            // The next start tries again.
+            tracing::warn!(%error, "an old history cannot be removed");
+        }
+    }
+
+    fn remove_all_but(&self, generation: u64) -> Result<(), std::io::Error> {
+        self.remove_gone()?;
+        for other in self.numbers(HISTORY)?.into_iter().filter(|other| *other != generation) {
+            // Rename first: a partly removed history under its own name would keep the node from starting.
+            std::fs::rename(
+                generation_dir(&self.dir, other),
+                self.dir.join(format!("{GONE}{other}")),
+            )?;
+        }
+        sync_dir(&self.dir)?;
+        self.remove_gone()
+    }
+
+    fn remove_gone(&self) -> Result<(), std::io::Error> {
+        let mut gone = self.numbers(GONE)?.into_iter();
+        gone.try_for_each(|number| {
+            std::fs::remove_dir_all(self.dir.join(format!("{GONE}{number}")))
+        })
+    }
+
+    /// The numbers of the directories with this prefix.
+    fn numbers(&self, prefix: &str) -> Result<Vec<u64>, std::io::Error> {
+        let mut found = Vec::new();
+        for entry in std::fs::read_dir(&self.dir)? {
+            let name = entry?.file_name();
+            let number = name.to_string_lossy().strip_prefix(prefix).map(str::parse::<u64>);
+            found.extend(number.and_then(Result::ok));
+        }
+        Ok(found)
+    }
+}
+
+impl SnapshotTransfer for HistoryFolders {
+    fn export(&self, local: &mut dyn Read, to: &mut dyn Write) -> Result<(), Halt> {
+        let export =
+            |local: &mut dyn Read, to: &mut dyn Write| -> Result<(), history::HistoryError> {
+                let header: StateHeader = codec::decode_from(local)?;
+                codec::encode_into(&header, to)?;
+                self.current().1.export(header.index, to)?;
+                std::io::copy(local, to)?;
+                Ok(())
+            };
+        export(local, to).map_err(|error| Halt(format!("cannot send a snapshot: {error}")))
+    }
+
+    fn import(&self, from: &mut dyn Read, local: &mut dyn Write) -> Result<(), Halt> {
+        let import =
+            |from: &mut dyn Read, local: &mut dyn Write| -> Result<(), history::HistoryError> {
+                let header: StateHeader = codec::decode_from(from)?;
+                // Remove what a failed import left behind. There is only one import at a time.
+                let (current, _) = self.current();
+                self.remove_all_but(current)?;
+                let generation = current + 1;
+                // Close it again before the state that names it is restored.
+                History::open(&generation_dir(&self.dir, generation))?.import(from)?;
+                codec::encode_into(&StateHeader { generation, ..header }, local)?;
+                std::io::copy(from, local)?;
+                Ok(())
+            };
+        import(from, local).map_err(|error| Halt(format!("cannot take a snapshot in: {error}")))
+    }
+}
+
+fn generation_dir(dir: &Path, generation: u64) -> PathBuf {
+    dir.join(format!("{HISTORY}{generation}"))
+}
+
+#[cfg(test)]
+mod tests;

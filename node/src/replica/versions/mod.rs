@@ -1,0 +1,85 @@
+//! Lets a cluster use newer commands once all of its members know them; see [`state::versions`].
+
+use std::time::Duration;
+
+use cluster::{MemberStatus, ProposeError, Role};
+use state::versions::{KNOWN, Versions};
+use state::{Command, NodeId};
+use tokio_util::sync::CancellationToken;
+
+use crate::planted::{self, Bug};
+use crate::replica::agreed::ClusterView;
+
+pub(crate) use state::versions::FIRST;
+
+/// How often a node checks the reported versions.
+const LOOK: Duration = Duration::from_secs(1);
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The latest version of commands that this node knows.
+pub(crate) fn known() -> u32 {
+    KNOWN + u32::from(planted::has(Bug::NextRelease))
+}
+
+/// The version that all members must know before this command is proposed.
+pub(crate) fn needed_by(command: &Command) -> u32 {
+    let is_newer = matches!(command, Command::PutLocations(_)) && planted::has(Bug::NextRelease);
+    command.version() + u32::from(is_newer)
+}
+
+/// Refuses a command of a version that the cluster does not use yet.
+pub(crate) fn check(
+    needed: u32,
+    versions: &Versions,
+    members: &[MemberStatus],
+) -> Result<(), ProposeError> {
+    if needed <= versions.in_use() {
+        return Ok(());
+    }
+    let older = members.iter().filter(|known| versions.of(known.member.id) < needed);
+    let older: Vec<String> = older.map(|known| known.member.to_string()).collect();
+    Err(ProposeError::Unavailable(if older.is_empty() {
+        "the last member was upgraded a moment ago; try again in a few seconds".to_owned()
+    } else {
+        format!(
+            "not all members know this yet: install the release of this node on {}, then try again",
+            older.join(" and ")
+        )
+    }))
+}
+
+/// Reports the version that this node knows. While it leads, it also lets the cluster use the version that all members
+/// know. Runs until `stop`.
+pub async fn run(node: NodeId, cluster: impl ClusterView, stop: CancellationToken) {
+    let work = async {
+        loop {
+            tokio::time::sleep(LOOK).await;
+            let Some(command) = next(node, &cluster) else { continue };
+            if let Err(error) = cluster.propose(&command, PROPOSE_TIMEOUT).await {
+                tracing::debug!(%error, "a version of commands has to wait");
+            }
+        }
+    };
+    stop.run_until_cancelled(work).await;
+}
+
+fn next(node: NodeId, cluster: &impl ClusterView) -> Option<Command> {
+    // Any command would end the rules of release 0.1, and that is left to the leader.
+    if cluster.is_former() {
+        return None;
+    }
+    let status = cluster.status();
+    let is_member = status.members.iter().any(|known| known.member.id == node);
+    cluster.look(|state| {
+        let versions = &state.data().versions;
+        if is_member && versions.of(node) != known() {
+            return Some(Command::ReportVersion { node, version: known() });
+        }
+        let of_all = status.members.iter().map(|known| versions.of(known.member.id)).min()?;
+        let is_due = status.role == Role::Leader && of_all > versions.in_use();
+        is_due.then_some(Command::UseVersion(of_all))
+    })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,82 @@
+//! The quantity that a channel shows after a shipment. Tests the node's own poller and pusher with a simulated Walmart.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use cluster::durable::{Db, RecordSize};
+use state::origin::Origin;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::nodes::{Shop, founded, push};
+use super::*;
+use crate::inbox::accept::Intake;
+use crate::inbox::{Inbox, InboxLimits};
+use crate::metrics::NodeMetrics;
+use crate::poll::{self, Poller};
+use base::clock;
+use config::IngestConfig;
+use connectors::source::ChannelSource;
+
+const PATIENCE: Duration = Duration::from_secs(30);
+
+// Walmart stores the quantity of the last push and subtracts only open orders. So the last unit is sold, shipped, and
+// on sale again. Without this check, nothing would be pushed before the SKU changes for another reason.
+#[tokio::test]
+async fn what_walmart_shipped_is_not_sold_again() {
+    let market = Shop::open(ShopKind::Walmart, &["TEE"]).await;
+    let rate = "rate = { per_second = 10000, burst = 10000 }\npoll = { every = \"1s\" }\n";
+    let mut channel = channel(&format!("{rate}{}", market.config()));
+    channel.location = "main".into();
+    let log = founded(&market, &channel, &["TEE"]);
+    log.adjust(1, "TEE", 5 - 1_000);
+    let stop = CancellationToken::new();
+    let pushing = push(&log, &channel, 1, &stop);
+    let shows = async |wanted: i64| {
+        let shown = async {
+            while log.settled().is_none() || market.available("TEE") != Some(wanted) {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        };
+        // The caller checks the quantity in any case.
+        let _ = tokio::time::timeout(PATIENCE, shown).await;
+        market.available("TEE")
+    };
+    assert_eq!(shows(5).await, Some(5));
+
+    let order = market.sell(&[("TEE", 2)]).unwrap();
+    log.sold("shop", "TEE", 2);
+    assert_eq!(shows(3).await, Some(3));
+    market.ship(order).unwrap();
+    assert_eq!(
+        market.available("TEE"),
+        Some(5),
+        "the simulated Walmart is kinder than the real one"
+    );
+
+    let dir = tempfile::tempdir().unwrap();
+    let (measures, clock): (_, cluster::Clock) =
+        (Arc::new(NodeMetrics::new()), Arc::new(clock::now_ms));
+    let bounds = InboxLimits { waiting_bytes: 1 << 20, keep_ms: 1 << 20, free_disk: 0 };
+    let db = Db::open(dir.path(), RecordSize::Medium).unwrap();
+    let origin = Origin { node: 1, incarnation: 1 };
+    let opened = Inbox::over(db, origin, bounds, Arc::clone(&clock), Arc::clone(&measures));
+    let (inbox, writer) = opened.unwrap();
+    let writing = tokio::spawn(writer.write_all());
+    let poller = Poller {
+        source: ChannelSource::new(&channel).unwrap(),
+        channel,
+        node: log.home.load(Ordering::SeqCst),
+        cluster: log.clone(),
+        intake: Intake::new(inbox, &IngestConfig::default(), watch::channel(false).1),
+        clock,
+        measures,
+    };
+    let polling = tokio::spawn(poll::run(poller, stop.clone()));
+    assert_eq!(shows(3).await, Some(3));
+    stop.cancel();
+    pushing.await.unwrap();
+    polling.await.unwrap();
+    writing.abort();
+    market.shutdown().await;
+}

@@ -1,0 +1,162 @@
+//! The issuers of the public keys that some channels sign with: eBay's API, and the hosts of SNS. Their keys are cached
+//! in keyrings.
+//!
+//! Only URLs and ids that `channels::signature::wanted` allowed are fetched, and no redirect is followed.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use bytes::Bytes;
+use channels::signature::{EbayKey, Key, MissingKey, SnsCertificates};
+
+use crate::webhook::keyring::{Fetch, KeyLookup, KeyNames, Keyring, KeyringLimits};
+use base::clock;
+use config::{ChannelConfig, ChannelKind};
+use connectors::api::{ApiCall, ChannelApi};
+use connectors::ebay::{self, Ebay};
+
+/// How long eBay's keys are used before they are fetched again. eBay asks for an hour.
+const EBAY_LIFE: Duration = Duration::from_secs(3600);
+/// How long SNS's certificates are used before they are fetched again.
+const SNS_LIFE: Duration = Duration::from_secs(24 * 3600);
+/// Most bytes of a certificate, or of a chain of them.
+const FILE_BYTES_MAX: usize = 64 << 10;
+
+/// All issuers of keys.
+pub struct Issuers {
+    /// By channel, because an application requests keys under its own name.
+    ebay: BTreeMap<String, Keyring<Key, Ebay>>,
+    sns: Keyring<Key, SnsHosts>,
+}
+
+impl Issuers {
+    /// Creates the issuers that these channels need. `dir` holds the names of their keys.
+    #[must_use]
+    pub fn new(channels: &[ChannelConfig], dir: &Path) -> Self {
+        let names = |whose: &str| KeyNames::open(dir.join(format!("keys-{whose}")));
+        let ebay = channels.iter().filter(|channel| channel.kind == ChannelKind::Ebay);
+        let keyring = |channel: &ChannelConfig| {
+            let ebay = Ebay::new(&ebay::EbaySettings::of(channel.api.as_ref()?)?).ok()?;
+            Some((
+                channel.name.clone(),
+                Keyring::new(
+                    ebay,
+                    KeyringLimits::living(EBAY_LIFE),
+                    names(&format!("ebay-{}", channel.name)),
+                ),
+            ))
+        };
+        let sns = Keyring::new(SnsHosts, KeyringLimits::living(SNS_LIFE), names("sns"));
+        Self { ebay: ebay.filter_map(keyring).collect(), sns }
+    }
+
+    /// The key that a request to this channel names.
+    pub async fn find(&self, channel: &str, wanted: &MissingKey) -> KeyLookup<Key> {
+        match wanted {
+            MissingKey::Ebay(id) => match self.ebay.get(channel) {
+                Some(keyring) => keyring.get(id).await,
+                None => KeyLookup::Unavailable,
+            },
+            MissingKey::Sns(url) => self.sns.get(url).await,
+        }
+    }
+
+    /// Confirms a subscription by a request to this URL, which was checked to be one of SNS.
+    pub async fn confirm(&self, url: &str) -> Result<(), String> {
+        let (at, query) = url.split_once('?').ok_or("the URL asks for nothing")?;
+        let call = ApiCall::get("/").ready_query(query);
+        let known = file(ChannelApi::new(at)?, call).await?;
+        known.map(|_| ()).ok_or_else(|| "SNS does not know the subscription any more".into())
+    }
+}
+
+impl Fetch<Key> for Ebay {
+    async fn fetch(&self, id: &str) -> Result<Option<Key>, String> {
+        let record = self.public_key(id).await.map_err(|error| error.to_string())?;
+        record.map(|record| EbayKey::parse(&record).map(Key::Ebay)).transpose()
+    }
+}
+
+/// The hosts of SNS, which serve its signing certificates.
+struct SnsHosts;
+
+impl Fetch<Key> for SnsHosts {
+    /// Fetches a certificate that leads to a root that browsers trust. AWS serves only the leaf, so the intermediate
+    /// certificate may have to be fetched too, from Amazon's own authority.
+    async fn fetch(&self, url: &str) -> Result<Option<Key>, String> {
+        let Some(pem) = file(ChannelApi::new(url)?, ApiCall::get("")).await? else {
+            return Ok(None);
+        };
+        let certificates = SnsCertificates::parse(&pem)?;
+        let roots = webpki_roots::TLS_SERVER_ROOTS;
+        let now = clock::now_ms();
+        if certificates.check(&[], roots, now).is_err() {
+            let above = certificates.issuer_url().ok_or("the certificate names no issuer")?;
+            // Authorities serve theirs by plain HTTP, and a root vouches for it. An attacker in between can only
+            // withhold it.
+            let above = file(ChannelApi::without_credentials(above)?, ApiCall::get("")).await?;
+            let above = above.ok_or("the issuer's certificate is gone")?;
+            certificates.check(&[above.to_vec().into()], roots, now)?;
+        }
+        Ok(Some(Key::Sns(certificates.key())))
+    }
+}
+
+/// Fetches a small file; `None` if its host says that there is none. The error gives the reason why that is unknown.
+async fn file(api: ChannelApi, call: ApiCall) -> Result<Option<Bytes>, String> {
+    let answer = api.bounded(FILE_BYTES_MAX).send(call).await.map_err(|error| error.to_string())?;
+    match answer.status.as_u16() {
+        // 403 is not among these: S3 may answer it for a missing file and for a fault of its own, which must not
+        // discard a cached key.
+        404 | 410 => Ok(None),
+        _ => answer.success().map(Some).map_err(|error| error.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
+
+    use super::*;
+    use marketplace::fake::Fake;
+
+    async fn small_file(fake: &Fake) -> Result<Option<Bytes>, String> {
+        file(ChannelApi::new(&format!("{}/a.pem", fake.url))?, ApiCall::get("")).await
+    }
+
+    /// An endless certificate would fill the memory. One behind a redirect would come from a host that was not checked.
+    #[tokio::test]
+    async fn a_certificate_is_small_and_where_it_was_named() {
+        let there = Fake::always(200, "pem").await;
+        assert_eq!(small_file(&there).await.unwrap().unwrap(), "pem");
+        assert_eq!(there.asked()[0].target, "/a.pem");
+        let long: &'static str = Box::leak("x".repeat(FILE_BYTES_MAX + 1).into_boxed_str());
+        assert!(small_file(&Fake::always(200, long).await).await.is_err());
+        assert_eq!(small_file(&Fake::always(404, "").await).await.unwrap(), None);
+        assert!(small_file(&Fake::always(403, "").await).await.is_err());
+        assert!(small_file(&Fake::always(302, "").await).await.is_err());
+        assert!(small_file(&Fake::always(500, "").await).await.is_err());
+    }
+
+    /// An attacker on the way can replace a certificate that comes by plain HTTP.
+    #[tokio::test]
+    async fn a_signing_certificate_comes_by_https_alone() {
+        let why = SnsHosts.fetch("http://sns.eu-west-1.amazonaws.com/a.pem").await.unwrap_err();
+        assert!(why.contains("https://"), "{why}");
+    }
+
+    /// If the token of a subscription is lost on the way, it is never confirmed, and nothing is delivered.
+    #[tokio::test]
+    async fn a_subscription_is_confirmed_by_the_whole_url() {
+        let (there, issuers) = (Fake::always(200, "<ok/>").await, Issuers::new(&[], Path::new("")));
+        let url = format!("{}/?Action=ConfirmSubscription&TopicArn=arn:a&Token=2f%3D", there.url);
+        issuers.confirm(&url).await.unwrap();
+        assert_eq!(
+            there.asked()[0].target,
+            "/?Action=ConfirmSubscription&TopicArn=arn:a&Token=2f%3D"
+        );
+        let gone = Fake::always(404, "").await;
+        assert!(issuers.confirm(&format!("{}/?Action=a", gone.url)).await.is_err());
+    }
+}

@@ -1,0 +1,274 @@
+//! The public listener. It bounds, verifies and parses each webhook, stores it on disk, and answers.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Instant;
+
+use bytes::Bytes;
+use channels::signature::{self, Scheme, SignatureVerdict};
+use http_body_util::Full;
+use hyper::body::{Body, Incoming};
+use hyper::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, RETRY_AFTER};
+use hyper::http::request::Parts;
+use hyper::service::service_fn;
+use hyper::{Method, Request, Response, StatusCode, Uri};
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use crate::inbox::accept::Intake;
+use crate::inbox::delivery::{WebhookAction, deliver};
+use crate::listen;
+use crate::listen::Caller;
+use crate::metrics::NodeMetrics;
+use crate::replica::Known;
+use crate::webhook::issuers::Issuers;
+use crate::webhook::keyring::KeyLookup;
+use base::clock;
+use config::{ChannelConfig, ChannelKind, Config};
+
+mod body;
+pub mod issuers;
+pub mod keyring;
+
+/// The header of an answer that names the delivery.
+const DELIVERY: &str = "stockraft-delivery";
+/// What a sender that must come back is told to wait, in seconds.
+const RETRY_AFTER_S: &str = "5";
+
+/// The state of the public listener.
+pub struct WebhookServer {
+    /// The node's config, with the secrets of its channels.
+    pub config: Arc<Config>,
+    /// Makes deliveries durable.
+    pub intake: Intake,
+    /// The channels that the cluster knows.
+    pub known: watch::Receiver<Known>,
+    /// Fetches and caches the public keys that some channels sign with.
+    pub issuers: Arc<Issuers>,
+    /// The node's metrics.
+    pub measures: Arc<NodeMetrics>,
+}
+
+/// Serves webhooks until `stop`, then finishes what is in progress. Each is answered by the newest `server`.
+pub async fn serve(
+    listener: TcpListener,
+    server: watch::Receiver<Arc<WebhookServer>>,
+    stop: CancellationToken,
+) {
+    let wanted = server.borrow().config.ingest.max_connections;
+    let connections_max = listen::room("webhooks", wanted, 2);
+    let service = service_fn(move |request| {
+        let server = Arc::clone(&server.borrow());
+        async move { Ok::<_, Infallible>(server.answer(request).await) }
+    });
+    listen::serve("webhooks", listener, connections_max, service, stop).await;
+}
+
+/// An answer to a webhook's sender.
+type Answer = (StatusCode, Value);
+
+impl WebhookServer {
+    async fn answer(&self, request: Request<Incoming>) -> Response<Full<Bytes>> {
+        let began = Instant::now();
+        if request.uri().path() == "/healthz" {
+            return respond((StatusCode::OK, json!({ "ok": true })));
+        }
+        let known = channel_name(request.uri()).and_then(|name| self.config.channel(name));
+        let label = known.map_or("unknown", |channel| &channel.name).to_string();
+        let kind = known.map(|channel| channel.kind);
+        let answer = self.webhook(request).await.unwrap_or_else(|refusal| refusal);
+        let answer = if kind == Some(ChannelKind::Amazon) { for_sns(answer) } else { answer };
+        self.measures.answered(&label, answer.0.as_u16());
+        if answer.0 == StatusCode::OK {
+            self.measures.ack_seconds.observe(began.elapsed().as_secs_f64());
+        }
+        respond(answer)
+    }
+
+    /// Checks a webhook. Senders may rely on the order of the checks.
+    async fn webhook(&self, request: Request<Incoming>) -> Result<Answer, Answer> {
+        let received_ms = clock::now_ms();
+        let nothing = || refuse(StatusCode::NOT_FOUND, "there is nothing here");
+        let name = channel_name(request.uri()).ok_or_else(nothing)?.to_string();
+        if request.method() == Method::GET
+            && let Some(answer) = self.challenge(&name, request.uri())
+        {
+            return Ok(answer);
+        }
+        if request.method() != Method::POST {
+            return Err(refuse(StatusCode::METHOD_NOT_ALLOWED, "webhooks are sent by POST"));
+        }
+        let channel = self.channel(&name)?;
+        let (head, body) = request.into_parts();
+        let whole = self.body(&head, body).await?;
+        let body = &whole.bytes;
+        let request = channels::SignedRequest {
+            method: &head.method,
+            target: head.uri.path_and_query().map_or("/", |target| target.as_str()),
+            headers: &head.headers,
+            body,
+            now_ms: received_ms,
+        };
+        let parsed = match self.judge(channel, &request).await? {
+            SignatureVerdict::Ping => return Ok(ignored("an activation ping")),
+            SignatureVerdict::Genuine(verified) => {
+                Caller::prove(&head.extensions);
+                connectors::parse(channel, &head.headers, verified)
+            }
+        };
+        let router = self.intake.router();
+        match deliver(router, &channel.name, parsed, body, received_ms) {
+            WebhookAction::Ignored(why) => Ok(ignored(&why)),
+            WebhookAction::Confirm(url) => self.confirm(&channel.name, &url).await,
+            WebhookAction::Delivery(delivery, dead) => {
+                let id = delivery.id.clone();
+                self.intake.keep(*delivery).await.map_err(|later| {
+                    tracing::warn!(%later, "a webhook was sent back");
+                    come_back(&later.to_string())
+                })?;
+                tracing::debug!(delivery = id, dead, "a webhook was taken");
+                Ok(accepted(&id, dead))
+            }
+        }
+    }
+
+    /// Reads the body. Refuses one that is too large, too slow or compressed.
+    async fn body(&self, head: &Parts, body: Incoming) -> Result<body::WholeBody, Answer> {
+        let max_body = self.config.ingest.max_body.as_len();
+        let too_large =
+            || refuse(StatusCode::PAYLOAD_TOO_LARGE, &format!("the limit is {max_body} bytes"));
+        if body.size_hint().lower() > self.config.ingest.max_body.0 {
+            return Err(too_large());
+        }
+        let mut encodings = head.headers.get_all(CONTENT_ENCODING).iter();
+        if encodings.any(|encoding| !encoding.as_bytes().eq_ignore_ascii_case(b"identity")) {
+            let message = "send the body as it was signed, without content-encoding";
+            return Err(refuse(StatusCode::UNSUPPORTED_MEDIA_TYPE, message));
+        }
+        let limit = self.config.ingest.request_timeout.duration();
+        let read = tokio::time::timeout(limit, body::read(body, max_body)).await;
+        let late = |_| refuse(StatusCode::REQUEST_TIMEOUT, "the body took too long");
+        read.map_err(late)?.map_err(|fault| match fault {
+            body::BodyError::TooLarge => too_large(),
+            body::BodyError::BrokeOff => refuse(StatusCode::BAD_REQUEST, "the body broke off"),
+            body::BodyError::NoRoom => come_back("there are too many bodies at once"),
+        })
+    }
+
+    /// Verifies the signature. This may first fetch the issuer's public key.
+    async fn judge<'a>(
+        &self,
+        channel: &ChannelConfig,
+        request: &channels::SignedRequest<'a>,
+    ) -> Result<SignatureVerdict<'a>, Answer> {
+        let refused = |refused: channels::BadSignature| {
+            refuse(StatusCode::UNAUTHORIZED, &refused.to_string())
+        };
+        let scheme: &Scheme =
+            channel.scheme.as_deref().ok_or(channels::BadSignature).map_err(refused)?;
+        let wanted = signature::wanted(scheme, request).map_err(refused)?;
+        let key = match wanted {
+            None => None,
+            Some(wanted) => match self.issuers.find(&channel.name, &wanted).await {
+                KeyLookup::Known(key) => Some(key),
+                KeyLookup::Unknown => return Err(refused(channels::BadSignature)),
+                KeyLookup::Unavailable => {
+                    return Err(come_back("the signer's key cannot be had now"));
+                }
+            },
+        };
+        signature::verify(scheme, request, key.as_deref()).map_err(refused)
+    }
+
+    /// Answers eBay's challenge. eBay sends it before any notification, to check that the endpoint is ours.
+    fn challenge(&self, name: &str, uri: &Uri) -> Option<Answer> {
+        let channel =
+            self.config.channel(name).filter(|channel| channel.kind == ChannelKind::Ebay)?;
+        let code = uri.query()?.split('&').find_map(|pair| pair.strip_prefix("challenge_code="))?;
+        let (token, endpoint) = (channel.secrets.first()?, channel.endpoint.as_deref()?);
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | '~');
+        if code.is_empty() || code.len() > 256 || !code.chars().all(is_plain) {
+            return None;
+        }
+        let response = signature::ebay::challenge(code, token.expose(), endpoint);
+        Some((StatusCode::OK, json!({ "challengeResponse": response })))
+    }
+
+    /// Confirms a subscription to an allowed SNS topic by a request to its URL.
+    async fn confirm(&self, channel: &str, url: &str) -> Result<Answer, Answer> {
+        self.issuers.confirm(url).await.map_err(|why| {
+            tracing::warn!(channel, why, "a subscription could not be confirmed");
+            come_back("the subscription could not be confirmed now")
+        })?;
+        tracing::info!(channel, "a subscription was confirmed");
+        Ok(ignored("a subscription that is confirmed now"))
+    }
+
+    /// Returns the channel with its secrets, if the cluster knows it and this node can verify it.
+    fn channel(&self, name: &str) -> Result<&ChannelConfig, Answer> {
+        let known = self.known.borrow().clone();
+        let Some(known) = known else {
+            return Err(come_back("this node is not part of a cluster yet"));
+        };
+        match (known.there.contains(name), self.config.channel(name)) {
+            (true, Some(channel)) => Ok(channel),
+            (true, None) => Err(come_back("this node has no secret of this channel")),
+            // The config file may name a channel before the cluster knows it, and after its removal.
+            (false, Some(_)) if !known.former.contains(name) => {
+                Err(come_back("the cluster does not know this channel yet"))
+            }
+            (false, _) => Err(refuse(StatusCode::NOT_FOUND, "there is no such channel")),
+        }
+    }
+}
+
+/// The channel that a path names: `/webhooks/{channel}`, with or without a slash or a secret after it.
+fn channel_name(uri: &Uri) -> Option<&str> {
+    let rest = uri.path().strip_prefix("/webhooks/")?;
+    Some(rest.split_once('/').map_or(rest, |(name, _)| name))
+}
+
+/// Turns errors that may pass into a 503. SNS takes any 4xx for a final answer and drops the message.
+fn for_sns((status, body): Answer) -> Answer {
+    match status {
+        StatusCode::REQUEST_TIMEOUT | StatusCode::BAD_REQUEST => {
+            (StatusCode::SERVICE_UNAVAILABLE, body)
+        }
+        status => (status, body),
+    }
+}
+
+fn accepted(id: &str, dead: Option<String>) -> Answer {
+    match dead {
+        None => (StatusCode::OK, json!({ "accepted": true, "id": id })),
+        Some(reason) => {
+            (StatusCode::ACCEPTED, json!({ "accepted": true, "id": id, "dead_letter": reason }))
+        }
+    }
+}
+
+fn ignored(why: &str) -> Answer {
+    (StatusCode::OK, json!({ "accepted": true, "ignored": why }))
+}
+
+fn refuse(status: StatusCode, message: &str) -> Answer {
+    (status, json!({ "accepted": false, "error": message }))
+}
+
+fn come_back(message: &str) -> Answer {
+    refuse(StatusCode::SERVICE_UNAVAILABLE, message)
+}
+
+fn respond((status, body): Answer) -> Response<Full<Bytes>> {
+    let mut response = Response::builder().status(status).header(CONTENT_TYPE, "application/json");
+    if status == StatusCode::SERVICE_UNAVAILABLE {
+        response = response.header(RETRY_AFTER, RETRY_AFTER_S);
+    }
+    // Senders often log the headers of an answer and not its body.
+    if let Some(Ok(id)) = body.get("id").and_then(Value::as_str).map(HeaderValue::from_str) {
+        response = response.header(DELIVERY, id);
+    }
+    response.body(Full::from(body.to_string())).unwrap_or_default()
+}

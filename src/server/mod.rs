@@ -1,0 +1,451 @@
+//! One node: it opens its stores, listens, and connects the parts with each other.
+
+mod parts;
+
+use std::net::SocketAddr;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
+
+use cluster::durable;
+use cluster::{Clock, PeerTls, Raft, Role, Timing};
+use serde::{Deserialize, Serialize};
+use state::packed::Packed;
+use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use api::AdminApi;
+use base::clock;
+use base::task;
+use config::{ChannelConfig, Config, Millis};
+use connectors::PushTarget;
+use connectors::shopify::orders::HasPlaces;
+use connectors::source::{self, ChannelSource, Since};
+use node::escrow::{self, Escrow};
+use node::inbox::accept::Intake;
+use node::inbox::delivery::{WebhookAction, deliver};
+use node::inbox::submit;
+use node::inbox::{self, Inbox};
+use node::listen;
+use node::members;
+use node::metrics::NodeMetrics;
+use node::poll::{self, Poller};
+use node::push::{self, Pusher};
+use node::queue::client::TopicsClient;
+use node::queue::route::Router;
+use node::replica::agreed;
+use node::replica::agreed::ClusterView as _;
+use node::replica::audit;
+use node::replica::history;
+use node::replica::versions;
+use node::replica::{Replica, Shared};
+use node::sqs::{self, Consumer, MessageHandler, MessageResult};
+
+pub use parts::NodeParts;
+
+/// How long requests and tasks in progress may take at a stop. Leadership is handed over in any case.
+const STOP: Duration = Duration::from_secs(10);
+const _: () = assert!(
+    STOP.as_secs() > listen::DRAIN.as_secs(),
+    "answers in progress would be cut off without a word"
+);
+/// How long the handover of leadership may take.
+const HAND_OVER: Duration = Duration::from_secs(2);
+/// The file that says to which node a data directory belongs.
+const IDENTITY: &str = "identity.json";
+const IDENTITY_NEW: &str = "identity.json.new";
+
+/// A running node.
+pub struct Node {
+    /// Address of the public listener, which takes webhooks.
+    pub public: SocketAddr,
+    /// Address of the API.
+    pub admin: SocketAddr,
+    raft: Raft,
+    tasks: TaskTracker,
+    stop: CancellationToken,
+    parts: Arc<NodeParts>,
+    is_stopping: Arc<AtomicBool>,
+}
+
+/// Why a node did not start. One line that says what to check.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// The node cannot listen on an address.
+    #[error("cannot listen for {what} on {address}: {source}")]
+    Listen {
+        /// Webhooks or the API.
+        what: &'static str,
+        /// The address.
+        address: SocketAddr,
+        /// The error of the system.
+        source: std::io::Error,
+    },
+    /// The data directory cannot be used.
+    #[error("data_dir {dir}: {why}")]
+    DataDir {
+        /// The directory.
+        dir: String,
+        /// The reason.
+        why: String,
+    },
+    /// A certificate cannot be read.
+    #[error("peer_tls: cannot read {file}: {source}")]
+    Certificate {
+        /// The file.
+        file: String,
+        /// The error of the system.
+        source: std::io::Error,
+    },
+    /// The inbox cannot be opened.
+    #[error("the inbox: {0}")]
+    Inbox(#[from] durable::DbError),
+    /// The history cannot be opened.
+    #[error("the history: {0}")]
+    History(#[from] history::HistoryError),
+    /// The node's Raft part does not start.
+    #[error(transparent)]
+    Cluster(#[from] cluster::NodeStartError),
+}
+
+/// The node and the cluster to which a data directory belongs.
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
+struct Identity {
+    node: u64,
+    cluster: String,
+}
+
+impl Node {
+    /// Starts a node. It answers webhooks with 503 until it is part of a cluster.
+    pub async fn start(config: Config) -> Result<Self, StartError> {
+        let config = Arc::new(config);
+        let dir = &config.node.data_dir;
+        own_dir(dir, &config)?;
+        let public = listen("webhooks", config.listen.public)?;
+        let api = listen("the API", config.listen.admin)?;
+        let measures = Arc::new(NodeMetrics::new());
+        let bounds = bounds(&config.ingest);
+        let inbox = Inbox::open(&dir.join("inbox"), config.node.id, bounds, Arc::clone(&measures))?;
+        let replica: Shared =
+            Arc::new(RwLock::new(Replica::open(&dir.join("state"), Arc::clone(&measures))?));
+        let raft = take_part(&config, &replica, &measures).await?;
+        let addresses = (public.local_addr(), api.local_addr());
+        let (tasks, stopping) = (TaskTracker::new(), CancellationToken::new());
+        let stop = || stopping.child_token();
+        let (id, outstanding) = (config.node.id, config.raft.segments_outstanding);
+        let member = agreed::ClusterMember {
+            raft: raft.clone(),
+            replica: Arc::clone(&replica),
+            commit_seconds: measures.commit_seconds.clone(),
+        };
+        let clock: Clock = Arc::new(clock::now_ms);
+        task::spawn_in(&tasks, submit::run(inbox.clone(), member.clone(), outstanding, stop()));
+        task::spawn_in(&tasks, audit::run(id, member.clone(), stop()));
+        task::spawn_in(&tasks, versions::run(id, member.clone(), stop()));
+        task::spawn_in(&tasks, members::run(raft.clone(), Arc::clone(&measures), stop()));
+        task::spawn_in(&tasks, escrow::grants::run(member.clone(), stop()));
+        let (on_time, removed) = (Arc::clone(&clock), raft.removed());
+        let escrow =
+            Escrow::new(member.clone(), inbox.clone(), on_time, removed, Arc::clone(&measures));
+        task::spawn_in(&tasks, escrow.clone().run(stop()));
+        let admin = AdminApi {
+            config: Arc::clone(&config),
+            replica,
+            raft: raft.clone(),
+            inbox,
+            escrow,
+            measures,
+            topics: TopicsClient::start(member, &tasks, stop()),
+            turns: api::Turns::default(),
+            is_stopping: Arc::default(),
+        };
+        let is_stopping = Arc::clone(&admin.is_stopping);
+        let parts = NodeParts::start(admin, clock, public, api, tasks.clone(), stop()).await;
+        tasks.close();
+        Ok(Self {
+            public: addresses.0.unwrap_or(config.listen.public),
+            admin: addresses.1.unwrap_or(config.listen.admin),
+            raft,
+            tasks,
+            stop: stopping,
+            parts: Arc::new(parts),
+            is_stopping,
+        })
+    }
+
+    /// The parts of the node that read its config.
+    #[must_use]
+    pub fn parts(&self) -> Arc<NodeParts> {
+        Arc::clone(&self.parts)
+    }
+
+    /// The node's Raft part.
+    #[must_use]
+    pub const fn raft(&self) -> &Raft {
+        &self.raft
+    }
+
+    /// Runs until `shutdown`, then stops in order: it accepts no new connections, finishes answers in progress and
+    /// makes everything durable. Returns an error if the node could not continue by itself.
+    pub async fn run(self, shutdown: impl Future<Output = ()>) -> Result<(), String> {
+        let fatal = tokio::select! {
+            () = shutdown => None,
+            why = self.raft.fatal() => Some(why),
+        };
+        let stop_delay = self.parts.stop_delay();
+        if fatal.is_none() && !stop_delay.is_zero() {
+            self.is_stopping.store(true, Relaxed);
+            tracing::info!(seconds = stop_delay.as_secs_f64(), "stopping after a delay");
+            tokio::time::sleep(stop_delay).await;
+        }
+        self.stop.cancel();
+        if tokio::time::timeout(STOP, self.tasks.wait()).await.is_err() {
+            tracing::warn!("some work was still going on after {} s", STOP.as_secs());
+        }
+        self.hand_over().await;
+        self.raft.shutdown().await;
+        fatal.map_or(Ok(()), Err)
+    }
+}
+
+/// The shared parts of all tasks that talk to a channel.
+struct Sources<'a> {
+    node: u64,
+    member: &'a agreed::ClusterMember,
+    clock: &'a Clock,
+    intake: &'a Intake,
+    measures: &'a Arc<NodeMetrics>,
+}
+
+impl Sources<'_> {
+    /// Starts the tasks that push to a channel, poll it and read its queue.
+    fn start(
+        &self,
+        channel: &ChannelConfig,
+        tasks: &TaskTracker,
+        stop: &impl Fn() -> CancellationToken,
+    ) {
+        // The committed definition decides at any time whether anything is pushed.
+        if channel.can_push() {
+            self.push(channel, tasks, stop());
+        }
+        if let Some(source) = ChannelSource::new(channel) {
+            let poller = Poller {
+                channel: channel.clone(),
+                source: source
+                    .counting(self.since(&channel.name))
+                    .placed(self.has_places(&channel.name)),
+                node: self.node,
+                cluster: self.member.clone(),
+                intake: self.intake.clone(),
+                clock: Arc::clone(self.clock),
+                measures: Arc::clone(self.measures),
+            };
+            task::spawn_in(tasks, poll::run(poller, stop()));
+        }
+        if let Some(sqs) = &channel.sqs {
+            let keeper = Keeper { channel: channel.name.clone(), intake: self.intake.clone() };
+            let settings = sqs::SqsSettings::of(&channel.name, sqs);
+            match Consumer::new(settings, keeper, self.measures.queue(&channel.name)) {
+                Ok(consumer) => {
+                    let stop = stop();
+                    task::spawn_in(tasks, async move { consumer.run(&stop).await });
+                }
+                Err(why) => {
+                    tracing::error!(channel = channel.name, why, "its queue cannot be used");
+                }
+            }
+        }
+    }
+}
+
+impl Sources<'_> {
+    /// Returns a function that says since when the ledger counts an order of a channel, by this node's replica.
+    fn since(&self, channel: &str) -> Since {
+        let (member, channel) = (self.member.clone(), channel.to_string());
+        Arc::new(move |order| member.look(|state| source::since(state, &channel, order)))
+    }
+
+    /// Returns a function that says whether a channel has several places, by this node's replica.
+    fn has_places(&self, channel: &str) -> HasPlaces {
+        let (member, channel) = (self.member.clone(), channel.to_string());
+        Arc::new(move || {
+            let has_places = |known: &state::channel::Channel| !known.places.known.is_empty();
+            member.look(|state| state.data().channels.get(&channel).is_some_and(has_places))
+        })
+    }
+
+    fn push(&self, channel: &ChannelConfig, tasks: &TaskTracker, stop: CancellationToken) {
+        let Some(client) = PushTarget::new(channel) else {
+            tracing::warn!(channel = channel.name, "nothing is pushed: its API cannot be asked");
+            return;
+        };
+        let measures = Arc::clone(self.measures);
+        let pusher = Pusher::new(channel.clone(), client, self.node, self.member.clone(), measures);
+        task::spawn_in(tasks, push::run(pusher, stop));
+    }
+}
+
+/// Stores the messages of a channel's queue: Amazon's notifications.
+struct Keeper {
+    channel: String,
+    intake: Intake,
+}
+
+impl MessageHandler for Keeper {
+    async fn take(&self, body: &str) -> MessageResult {
+        let raw = body.as_bytes();
+        let parsed = channels::amazon::notification(raw);
+        let router = self.intake.router();
+        match deliver(router, &self.channel, parsed, raw, clock::now_ms()) {
+            WebhookAction::Ignored(_) | WebhookAction::Confirm(_) => MessageResult::Durable,
+            WebhookAction::Delivery(delivery, _) => match self.intake.keep(*delivery).await {
+                Ok(()) => MessageResult::Durable,
+                Err(later) => {
+                    tracing::warn!(channel = self.channel, %later, "a message stays in its queue");
+                    MessageResult::Busy
+                }
+            },
+        }
+    }
+}
+
+impl Node {
+    /// A leader that stops hands leadership to another voter, so that nobody waits for an election.
+    async fn hand_over(&self) {
+        let status = self.raft.status();
+        let others = status.members.iter().filter(|known| known.voter && known.reachable);
+        let heir = others.filter(|known| known.member.id != status.id).max_by_key(|k| k.matched);
+        if let Some(heir) = heir.filter(|_| status.role == Role::Leader) {
+            let handed = self.raft.transfer_leadership(heir.member.id);
+            if !matches!(tokio::time::timeout(HAND_OVER, handed).await, Ok(Ok(()))) {
+                tracing::info!("the others will elect a leader by themselves");
+            }
+        }
+    }
+}
+
+/// How much of the disk the inbox may use.
+const fn bounds(ingest: &config::IngestConfig) -> inbox::InboxLimits {
+    inbox::InboxLimits {
+        waiting_bytes: ingest.inbox_max.0,
+        keep_ms: ingest.inbox_keep.0,
+        free_disk: ingest.min_free_disk.0,
+    }
+}
+
+/// Starts the node's Raft part, and returns once its replica can be read without waiting.
+async fn take_part(
+    config: &Config,
+    replica: &Shared,
+    measures: &NodeMetrics,
+) -> Result<Raft, StartError> {
+    let on_sync = Some(measures.syncs("log"));
+    let cluster_config = cluster::ClusterConfig { on_sync, ..cluster_config(config)? };
+    let raft = Raft::start(cluster_config, Arc::clone(replica)).await?;
+    let replica = Arc::clone(replica);
+    // The first reader of data of release 0.1 converts them, which takes seconds for a million SKUs.
+    let convert = move || {
+        let replica = replica.read().unwrap_or_else(PoisonError::into_inner);
+        replica.state().data().now
+    };
+    // If it failed, the next reader tries again.
+    let _ = tokio::task::spawn_blocking(convert).await;
+    Ok(raft)
+}
+
+/// Creates the router, which decides what messages deliveries publish. It looks up orders in this node's replica.
+fn router(config: &Config, replica: &Shared) -> Router {
+    let replica = Arc::clone(replica);
+    Router::new(config, move |channel, order| {
+        let replica = replica.read().unwrap_or_else(PoisonError::into_inner);
+        let place = (channel.into(), order.into());
+        replica.state().data().orders.get(&place).map(Packed::get)
+    })
+}
+
+fn listen(what: &'static str, address: SocketAddr) -> Result<TcpListener, StartError> {
+    listen::on(address).map_err(|source| StartError::Listen { what, address, source })
+}
+
+/// Claims the data directory for this node, or refuses one that belongs to another.
+fn own_dir(dir: &Path, config: &Config) -> Result<(), StartError> {
+    let failed = |why: String| StartError::DataDir { dir: dir.display().to_string(), why };
+    let io = |what: &str, error: std::io::Error| failed(format!("{what}: {error}"));
+    let is_new = !dir.exists();
+    durable::create_dir(dir).map_err(|error| io("cannot create it", error))?;
+    if is_new {
+        // Only the owner may read it, since it holds customers' orders.
+        std::fs::set_permissions(dir, std::fs::Permissions::from_mode(0o700))
+            .map_err(|error| io("cannot make it private", error))?;
+    }
+    let path = dir.join(IDENTITY);
+    let this = Identity { node: config.node.id, cluster: config.node.cluster.clone() };
+    match std::fs::read(&path) {
+        Ok(bytes) => {
+            let found: Identity = serde_json::from_slice(&bytes)
+                .map_err(|error| failed(format!("{IDENTITY} cannot be read: {error}")))?;
+            if found == this {
+                return Ok(());
+            }
+            Err(failed(format!(
+                "it belongs to node {} of cluster {:?}, this is node {} of cluster {:?}",
+                found.node, found.cluster, this.node, this.cluster
+            )))
+        }
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+            let text = serde_json::to_vec(&this).map_err(|error| failed(error.to_string()))?;
+            // Written to a new file first, because a start that is interrupted must not leave an empty one behind.
+            let new = dir.join(IDENTITY_NEW);
+            let written = std::fs::write(&new, text)
+                .and_then(|()| std::fs::File::open(&new)?.sync_all())
+                .and_then(|()| std::fs::rename(&new, &path))
+                .and_then(|()| durable::sync_dir(dir));
+            written.map_err(|error| io("cannot write it", error))
+        }
+        Err(error) => Err(io("cannot read it", error)),
+    }
+}
+
+/// The certificates in a config.
+fn peer_tls(config: &Config) -> Result<Option<PeerTls>, StartError> {
+    let Some(files) = &config.peer_tls else { return Ok(None) };
+    let read = |path: &Path| {
+        let file = path.display().to_string();
+        std::fs::read(path).map_err(|source| StartError::Certificate { file, source })
+    };
+    let (ca, cert, key) = (read(&files.ca)?, read(&files.cert)?, read(&files.key)?);
+    Ok(Some(PeerTls { ca, cert, key }))
+}
+
+/// The time after which a silent leader is replaced. Without a setting, it is about two seconds with the default
+/// heartbeat, and longer if the leader is far away.
+fn timing(raft: &config::RaftConfig) -> Timing {
+    let heartbeat_ms = raft.heartbeat.0;
+    let (election_ms_min, election_ms_max) = match raft.election {
+        Some(Millis(set)) => (set, set.saturating_mul(2)),
+        // With shorter times, a busy machine would cause elections.
+        None => ((heartbeat_ms + heartbeat_ms / 5).max(600), (2 * heartbeat_ms).max(1_000)),
+    };
+    Timing { heartbeat_ms, election_ms_min, election_ms_max }
+}
+
+fn cluster_config(config: &Config) -> Result<cluster::ClusterConfig, StartError> {
+    let raft = &config.raft;
+    Ok(cluster::ClusterConfig {
+        tls: peer_tls(config)?,
+        timing: timing(raft),
+        snapshot_every: raft.snapshot_every,
+        keep_log: raft.keep_log,
+        append_window_bytes: raft.append_window.as_len(),
+        ..cluster::ClusterConfig::new(
+            config.member(),
+            config.node.data_dir.join("raft"),
+            config.listen.peer,
+            Arc::new(clock::now_ms),
+        )
+    })
+}

@@ -1,0 +1,256 @@
+//! The parts of a node that read its config. They can switch to another config while the node runs.
+//!
+//! A part whose settings changed is stopped and started again, as in a restart of the node, so it cannot rely on data
+//! in memory. The listeners stay open, and use the new config for their next request.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::Clock;
+use tokio::net::TcpListener;
+use tokio::sync::{Mutex, watch};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use super::{STOP, Sources, peer_tls, router};
+use api::AdminApi;
+use base::task;
+use config::{Config, SettingScope, WrittenSettings};
+use node::backup;
+use node::inbox::accept::Intake;
+use node::leader::chores;
+use node::leader::velocity;
+use node::queue::endpoint::{self, Endpoint};
+use node::webhook::issuers::Issuers;
+use node::webhook::{self, WebhookServer};
+
+/// All parts of a node that depend on its config.
+pub struct NodeParts {
+    /// The shared state of the API, which also has everything that the parts need.
+    admin: AdminApi,
+    clock: Clock,
+    tasks: TaskTracker,
+    stop: CancellationToken,
+    webhooks: watch::Sender<Arc<WebhookServer>>,
+    api: watch::Sender<api::Api>,
+    running: Mutex<RunningParts>,
+}
+
+struct RunningParts {
+    config: Arc<Config>,
+    /// The settings with which the node started.
+    started: WrittenSettings,
+    parts: BTreeMap<PartName, RunningPart>,
+}
+
+/// A part that can be started and stopped separately.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum PartName {
+    Channel(String),
+    Endpoint(String),
+    Chores,
+    Velocities,
+    Backups,
+}
+
+struct RunningPart {
+    /// The settings with which it was started.
+    settings: WrittenSettings,
+    stop: CancellationToken,
+    tasks: TaskTracker,
+}
+
+impl PartName {
+    /// The parts for a config, each with the settings that it reads.
+    fn all(config: &Config) -> BTreeMap<Self, WrittenSettings> {
+        let settings = |sections: &[&str]| config.written.sections(sections);
+        let channels = config.channels.iter().map(|channel| {
+            let own = format!("channel.{}", channel.name);
+            // These sections decide how deliveries of the channel are stored and published.
+            let settings = settings(&[&own, "ingest", "queue", "route"]);
+            (Self::Channel(channel.name.clone()), settings)
+        });
+        let endpoints = config.endpoints.iter().map(|endpoint| {
+            let own = format!("endpoint.{}", endpoint.name);
+            (Self::Endpoint(endpoint.name.clone()), settings(&[&own]))
+        });
+        let seeds = ["allocation", "topic", "channel", "policy", "ledger", "ingest"];
+        let others = [
+            (Self::Chores, settings(&seeds)),
+            (Self::Velocities, settings(&["allocation"])),
+            (Self::Backups, settings(&["backup"])),
+        ];
+        channels.chain(endpoints).chain(others).collect()
+    }
+}
+
+impl NodeParts {
+    /// Starts all parts and the listeners.
+    pub(super) async fn start(
+        admin: AdminApi,
+        clock: Clock,
+        public: TcpListener,
+        api: TcpListener,
+        tasks: TaskTracker,
+        stop: CancellationToken,
+    ) -> Self {
+        let config = Arc::clone(&admin.config);
+        let issuers = Arc::new(Issuers::new(&config.channels, &config.node.data_dir));
+        let webhooks = watch::Sender::new(Arc::new(webhooks(&admin, issuers)));
+        let apis = watch::Sender::new(api::api(admin.clone()));
+        task::spawn_in(&tasks, webhook::serve(public, webhooks.subscribe(), stop.child_token()));
+        task::spawn_in(&tasks, api::serve(api, apis.subscribe(), stop.child_token()));
+        let started = config.written.clone();
+        let running = RunningParts { config, started, parts: BTreeMap::new() };
+        let running = Mutex::new(running);
+        let parts = Self { admin, clock, tasks, stop, webhooks, api: apis, running };
+        parts.follow(&mut *parts.running.lock().await).await;
+        parts
+    }
+
+    /// How long the node continues after a signal to stop, while `/readyz` answers 503.
+    pub(super) fn stop_delay(&self) -> Duration {
+        self.webhooks.borrow().config.ready.stop_delay.duration()
+    }
+
+    /// Switches to another config, and logs which settings need a restart or the API. After an error, the old config
+    /// stays in use.
+    pub async fn reload(&self, mut config: Config) -> Result<(), String> {
+        let mut running = self.running.lock().await;
+        let before = Arc::clone(&running.config);
+        let has_tls = before.peer_tls.is_some();
+        if has_tls && let Some(pem) = peer_tls(&config).map_err(|error| error.to_string())? {
+            self.admin.raft.renew_certificates(&pem).map_err(|error| error.to_string())?;
+        }
+        let keys = |changed: BTreeSet<String>, scope| {
+            let keys = changed.into_iter().filter(|key| scope_of(key, has_tls, &config) == scope);
+            keys.collect::<Vec<_>>().join(", ")
+        };
+        let changed = || before.written.changed(&config.written);
+        let running_keys = keys(changed(), SettingScope::Running);
+        tracing::info!(changed = running_keys, "the config was read again");
+        let cluster_keys = keys(changed(), SettingScope::Cluster);
+        if !cluster_keys.is_empty() {
+            tracing::warn!(
+                keys = cluster_keys,
+                "these settings belong to the cluster: the API changes them, not the file"
+            );
+        }
+        let start_keys = keys(running.started.changed(&config.written), SettingScope::Start);
+        if !start_keys.is_empty() {
+            tracing::warn!(keys = start_keys, "these settings need a restart of this node");
+        }
+        (config.node, config.listen) = (before.node.clone(), before.listen.clone());
+        config.raft = before.raft.clone();
+        if has_tls != config.peer_tls.is_some() {
+            config.peer_tls.clone_from(&before.peer_tls);
+        }
+        running.config = Arc::new(config);
+        let admin = AdminApi { config: Arc::clone(&running.config), ..self.admin.clone() };
+        let channels = |config: &Config| config.written.sections(&["channel"]);
+        let issuers = if channels(&before) == channels(&running.config) {
+            Arc::clone(&self.webhooks.borrow().issuers)
+        } else {
+            Arc::new(Issuers::new(&admin.config.channels, &admin.config.node.data_dir))
+        };
+        // Both are created before either is replaced, so that secrets and tokens change together.
+        let (webhooks, api) = (webhooks(&admin, issuers), api::api(admin));
+        self.webhooks.send_replace(Arc::new(webhooks));
+        self.api.send_replace(api);
+        self.follow(&mut running).await;
+        Ok(())
+    }
+
+    /// Stops the parts whose settings changed or are gone, and starts the missing ones.
+    async fn follow(&self, running: &mut RunningParts) {
+        let wanted = PartName::all(&running.config);
+        let is_outdated =
+            |(name, part): &(&PartName, &RunningPart)| wanted.get(name) != Some(&part.settings);
+        let outdated: Vec<_> =
+            running.parts.iter().filter(is_outdated).map(|(name, _)| name.clone()).collect();
+        for name in &outdated {
+            if let Some(part) = running.parts.get(name) {
+                part.stop.cancel();
+            }
+        }
+        for name in outdated {
+            let Some(part) = running.parts.remove(&name) else { continue };
+            if tokio::time::timeout(STOP, part.tasks.wait()).await.is_err() {
+                tracing::warn!(part = ?name, "it still works by the old config");
+            }
+        }
+        for (name, settings) in wanted {
+            if !running.parts.contains_key(&name) {
+                let (stop, tasks) = (self.stop.child_token(), TaskTracker::new());
+                self.start_part(&name, &running.config, &tasks, &stop);
+                tasks.close();
+                let ended = tasks.clone();
+                task::spawn_in(&self.tasks, async move { ended.wait().await });
+                running.parts.insert(name, RunningPart { settings, stop, tasks });
+            }
+        }
+    }
+
+    fn start_part(
+        &self,
+        name: &PartName,
+        config: &Arc<Config>,
+        tasks: &TaskTracker,
+        stop: &CancellationToken,
+    ) {
+        let AdminApi { raft, measures, topics, .. } = &self.admin;
+        let member = self.admin.member();
+        let (node, stop) = (config.node.id, || stop.child_token());
+        let (clock, measures) = (Arc::clone(&self.clock), Arc::clone(measures));
+        match name {
+            PartName::Channel(name) => {
+                let Some(channel) = config.channel(name) else { return };
+                let intake = &self.webhooks.borrow().intake.clone();
+                let (member, clock, measures) = (&member, &clock, &measures);
+                Sources { node, member, clock, intake, measures }.start(channel, tasks, &stop);
+            }
+            PartName::Endpoint(name) => {
+                let known = config.endpoints.iter().find(|endpoint| endpoint.name == *name);
+                let Some(endpoint) = known else { return };
+                let (config, topics) = (endpoint.clone(), topics.clone());
+                let endpoint = Endpoint { config, node, cluster: member, topics, clock, measures };
+                task::spawn_in(tasks, endpoint::run(endpoint, stop()));
+            }
+            PartName::Chores => {
+                task::spawn_in(tasks, chores::run(Arc::clone(config), member, clock, stop()));
+            }
+            PartName::Velocities => {
+                let eyes = (clock, measures);
+                task::spawn_in(tasks, velocity::run(node, config.allocation, member, eyes, stop()));
+            }
+            PartName::Backups => {
+                task::spawn_in(
+                    tasks,
+                    backup::run(Arc::clone(config), raft.clone(), clock, measures, stop()),
+                );
+            }
+        }
+    }
+}
+
+/// The time from which a changed key applies. A node decides only at its start whether it uses TLS between peers.
+fn scope_of(key: &str, has_tls: bool, config: &Config) -> SettingScope {
+    if key.starts_with("peer_tls.") && has_tls != config.peer_tls.is_some() {
+        return SettingScope::Start;
+    }
+    SettingScope::of(key)
+}
+
+/// The server for webhooks, with the config in `admin`.
+fn webhooks(admin: &AdminApi, issuers: Arc<Issuers>) -> WebhookServer {
+    let AdminApi { config, raft, replica, inbox, measures, .. } = admin;
+    let intake = Intake::new(inbox.clone(), &config.ingest, raft.removed());
+    WebhookServer {
+        config: Arc::clone(config),
+        intake: intake.publishing(router(config, replica)),
+        known: admin.read().known(),
+        issuers,
+        measures: Arc::clone(measures),
+    }
+}
