@@ -128,6 +128,7 @@ impl Default for Turns {
 }
 
 impl AdminApi {
+    /// Locks this node's replica for reading.
     pub fn read(&self) -> RwLockReadGuard<'_, Replica> {
         self.replica.read().unwrap_or_else(PoisonError::into_inner)
     }
@@ -152,6 +153,7 @@ impl AdminApi {
     }
 
     /// This node as a member of its cluster.
+    #[must_use]
     pub fn member(&self) -> ClusterMember {
         ClusterMember {
             raft: self.raft.clone(),

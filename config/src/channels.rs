@@ -241,6 +241,8 @@ impl ChannelConfig {
 /// The rule for the names of channels.
 pub const CHANNEL_NAME_RULE: &str = "a name has 1 to 64 letters, digits, - and _";
 
+/// Returns true if a name keeps [`CHANNEL_NAME_RULE`].
+#[must_use]
 pub fn is_channel_name(name: &str) -> bool {
     let plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     (1..=64).contains(&name.len()) && name.chars().all(plain)

@@ -140,6 +140,7 @@ fn percent(text: &str) -> Option<Ppm> {
 }
 
 /// Millionths in percent.
+#[must_use]
 pub fn in_percent(ppm: Ppm) -> String {
     let text = format!("{}.{:04}", ppm / 10_000, ppm % 10_000);
     format!("{}%", text.trim_end_matches('0').trim_end_matches('.'))

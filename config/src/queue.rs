@@ -215,6 +215,7 @@ fn once(at: &mut At<'_>, what: &str, name: &str, names: &mut BTreeSet<String>) {
 
 impl EndpointConfig {
     /// The signing key in its secret. The specification of Standard Webhooks requires 24 to 64 bytes.
+    #[must_use]
     pub fn key(&self) -> Option<Vec<u8>> {
         let key = STANDARD.decode(self.secret.expose().strip_prefix("whsec_")?).ok()?;
         (24..=64).contains(&key.len()).then_some(key)

@@ -48,6 +48,7 @@ const NAMES: [(&str, Bug); 11] = [
 ];
 
 /// Plants a bug in this process. Returns true if there is one of this name.
+#[must_use]
 pub fn plant(name: &str) -> bool {
     let found = NAMES.iter().find(|(known, _)| *known == name);
     found.is_some_and(|(_, bug)| PLANTED.set(*bug).is_ok())

@@ -44,6 +44,7 @@ pub async fn pass() -> Result<Option<u64>, NoAnswer> {
 
 /// Returns true if a row is still the newest push of its SKU. A client that makes calls for minutes before it submits
 /// quantities checks this right before.
+#[must_use]
 pub fn is_newest(row: &QuantityRow) -> bool {
     GATE.try_with(|gate| gate.is_newest(row)).unwrap_or(true)
 }

@@ -18,17 +18,25 @@ use tokio::time::Instant;
 /// A request.
 #[derive(Clone, Debug)]
 pub struct FakeRequest {
+    /// The method.
     pub method: Method,
+    /// The path and the query.
     pub target: String,
+    /// The headers.
     pub headers: HeaderMap,
+    /// The body.
     pub body: Bytes,
 }
 
 impl FakeRequest {
+    /// The value of a header; empty if there is none.
+    #[must_use]
     pub fn header(&self, name: &str) -> &str {
         self.headers.get(name).map_or("", |value| value.to_str().unwrap())
     }
 
+    /// The body as JSON.
+    #[must_use]
     pub fn json(&self) -> serde_json::Value {
         serde_json::from_slice(&self.body).unwrap()
     }
@@ -36,6 +44,7 @@ impl FakeRequest {
 
 /// The server. It ends when it is dropped.
 pub struct Fake {
+    /// Its address.
     pub url: String,
     asked: Arc<Mutex<Vec<FakeRequest>>>,
     _server: JoinSet<()>,
@@ -62,6 +71,7 @@ impl Fake {
     }
 
     /// All requests, in order.
+    #[must_use]
     pub fn asked(&self) -> Vec<FakeRequest> {
         self.asked.lock().unwrap().clone()
     }

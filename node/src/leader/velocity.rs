@@ -205,6 +205,7 @@ fn auto_buffer(data: &Data, policy: &Policy, channel: &str, sold: &impl Fn(bool)
 }
 
 /// A channel's lag in milliseconds, and whether it was measured. Before that, it is the promised one.
+#[must_use]
 pub fn lag_of(data: &Data, channel: &str) -> (u64, bool) {
     let lag = data.channels.get(channel).and_then(|channel| channel.lag);
     lag.map_or((WINDOW_SALE_MS, false), |lag| (lag.p99_ms, true))

@@ -34,6 +34,7 @@ pub struct OperatorNotice {
 
 impl OperatorNotice {
     /// Converts a notice for the API.
+    #[must_use]
     pub fn new(id: String, notice: &notices::Notice) -> Self {
         let (time, sku) = (rfc3339(notice.time), notice.sku.clone());
         let empty = Self {
@@ -70,6 +71,7 @@ impl OperatorNotice {
 
 /// The body of a message by its log index and number: as it was published or, for a notice, as JSON. `None` if the
 /// record is no message.
+#[must_use]
 pub fn body_of(kept: StoredContent, (index, n): (u64, u32)) -> Option<Vec<u8>> {
     match kept {
         StoredContent::Message { body, .. } => Some(body),
