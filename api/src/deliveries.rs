@@ -22,6 +22,7 @@ use super::view::{self, ListPage, Paging};
 use super::{AdminApi, Problem, propose};
 use base::clock::rfc3339;
 use connectors::parse_again;
+use node::escrow::Requester;
 use node::replica::Frozen;
 use node::replica::history::{Bodies, History};
 
@@ -287,7 +288,7 @@ async fn concerned(
     letters: Vec<Letter>,
 ) -> Result<RetryResult, Problem> {
     let idempotency = once.map(|once| propose::of_topic(once, TOPIC, "redrive"));
-    match admin.asked(idempotency, ApiRequest::Letters(letters)).await? {
+    match admin.asked(Requester { idempotency, token: None }, ApiRequest::Letters(letters)).await? {
         ((here, first), AnsweredRequest::Queue(QueueAnswer::Count(count))) if here == first => {
             Ok(RetryResult::Done(count))
         }

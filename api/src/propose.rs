@@ -6,10 +6,12 @@ use state::command::{ApiRequest, RequestedChange};
 use state::limits::NAME_LEN_MAX;
 use state::queue::ask::QueueAnswer;
 use state::reply::{AnsweredRequest, Lacking, RequestRefusal};
+use state::versions::Feature;
 use state::{Command, Key, Reply};
 
 use super::{AdminApi, Problem, access};
 use connectors::key;
+use node::escrow::Requester;
 
 impl AdminApi {
     /// Sends a request to the cluster. With an `Idempotency-Key`, the first answer is repeated for 24 hours, with the
@@ -20,18 +22,19 @@ impl AdminApi {
         body: &[u8],
         asked: ApiRequest,
     ) -> Result<(u64, AnsweredRequest), Problem> {
-        let ((_, first), answer) = self.asked(idempotency(headers, body)?, asked).await?;
+        let ((_, first), answer) = self.asked(requester(headers, body)?, asked).await?;
         Ok((first, answer))
     }
 
-    /// Like [`ask`](Self::ask), with the hashes of an idempotency key. Returns the log indices of this time and of the
-    /// first one.
+    /// Like [`ask`](Self::ask), for a known sender. Returns the log indices of this time and of the first one.
     pub(super) async fn asked(
         &self,
-        idempotency: Option<(Key, Key)>,
+        Requester { idempotency, token }: Requester<'_>,
         asked: ApiRequest,
     ) -> Result<((u64, u64), AnsweredRequest), Problem> {
-        let (here, reply) = self.propose(&Command::Request { idempotency, asked }).await?;
+        // Before the switch, the cluster would refuse a command that names the token.
+        let token = token.filter(|_| self.read().state().uses(Feature::Bookers)).map(Into::into);
+        let (here, reply) = self.propose(&Command::Request { idempotency, asked, token }).await?;
         // The next request at this node must see the change.
         self.caught_up(here).await?;
         match reply {
@@ -46,7 +49,7 @@ impl AdminApi {
 }
 
 impl AdminApi {
-    /// Makes a change that has no result. With an `Idempotency-Key` it is made only once. `said` identifies the
+    /// Makes a change that has no result. With an `Idempotency-Key` it is made only once. `content` identifies the
     /// request, by its path and content.
     pub(super) async fn change_once(
         &self,
@@ -54,11 +57,7 @@ impl AdminApi {
         content: &[&[u8]],
         change: RequestedChange,
     ) -> Result<(), Problem> {
-        let content = content.join(&0);
-        if idempotency(headers, &content)?.is_none() {
-            return self.change(&change.into()).await;
-        }
-        match self.ask(headers, &content, ApiRequest::Change(change)).await?.1 {
+        match self.ask(headers, &content.join(&0), ApiRequest::Change(change)).await?.1 {
             AnsweredRequest::Changed(Ok(())) => Ok(()),
             AnsweredRequest::Changed(Err(why)) => Err(Problem::unprocessable("rejected", why)),
             other => Err(Problem::internal(format!("unexpected answer {other:?}"))),
@@ -87,7 +86,9 @@ impl AdminApi {
         done.await?;
         let (idempotency, asked) =
             (Some((key, content)), ApiRequest::Change(RequestedChange::Noted));
-        if let Err(problem) = self.propose(&Command::Request { idempotency, asked }).await {
+        if let Err(problem) =
+            self.propose(&Command::Request { idempotency, asked, token: None }).await
+        {
             tracing::warn!(?problem, "what was done could not be noted under its Idempotency-Key");
         }
         Ok(())
@@ -164,10 +165,17 @@ impl AdminApi {
     pub(super) async fn end(&self, pieces: RedrivePieces<'_>) -> Result<u64, Problem> {
         if let Some(idempotency) = pieces.kept().filter(|_| !pieces.ended) {
             let asked = ApiRequest::Change(RequestedChange::Noted);
-            self.propose(&Command::Request { idempotency: Some(idempotency), asked }).await?;
+            self.propose(&Command::Request { idempotency: Some(idempotency), asked, token: None })
+                .await?;
         }
         Ok(pieces.count)
     }
+}
+
+/// The sender of a request with this content.
+pub(super) fn requester<'a>(headers: &'a HeaderMap, body: &[u8]) -> Result<Requester<'a>, Problem> {
+    let token = headers.get(access::ASKER).and_then(|name| str::from_utf8(name.as_bytes()).ok());
+    Ok(Requester { idempotency: idempotency(headers, body)?, token })
 }
 
 /// Hashes of the client's key and of the content that was sent with it. A key belongs to a token's name, not to its

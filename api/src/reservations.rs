@@ -206,8 +206,7 @@ async fn change(
     content: &[u8],
     change: ReservationChange,
 ) -> Result<Json<ReservationDetails>, Problem> {
-    let key = propose::idempotency(headers, content)?;
-    match admin.escrow.change(&change, key).await? {
+    match admin.escrow.change(&change, propose::requester(headers, content)?).await? {
         LocalAnswer::Elsewhere | LocalAnswer::Beyond(_) => {
             let asked = match change {
                 ReservationChange::Confirm(asked) => ApiRequest::Confirm(asked),
@@ -254,8 +253,7 @@ pub(super) async fn post(
     body: RequestBody,
 ) -> Result<Response, Problem> {
     let hold = body.json::<ReserveRequest>()?.check()?;
-    let key = propose::idempotency(&headers, &body.0)?;
-    let granted = match admin.escrow.hold(&hold, key).await? {
+    let granted = match admin.escrow.hold(&hold, propose::requester(&headers, &body.0)?).await? {
         LocalAnswer::Elsewhere => agree(&admin, &headers, &body.0, ApiRequest::Hold(hold)).await,
         LocalAnswer::Beyond(lacking) => beyond(&admin, &headers, &body.0, (hold, lacking)).await,
         local => shown(local),

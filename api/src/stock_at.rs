@@ -122,7 +122,7 @@ mod tests {
             );
             let asked =
                 ApiRequest::Movements(Movements { atomic: false, movements: vec![request] });
-            let command = Command::Request { idempotency: None, asked };
+            let command = Command::Request { idempotency: None, asked, token: None };
             let (_, effects) = state.apply(Stamp { index, now: index }, command);
             put_movements(&mut batch, &mut chain, index, effects.movements);
         }

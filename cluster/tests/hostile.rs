@@ -253,7 +253,10 @@ fn snapshots(node: &Node) -> Vec<(&'static str, Sent)> {
         ("a claim of 2^40 bytes", Sent { body: huge(), ..good() }),
         ("a state that is none", Sent { body: Sent::state(&[0x5a; 300]), ..good() }),
         ("a state that claims 2^31 counts", Sent { body: Sent::state(&claims), ..good() }),
-        ("a state of a later release", Sent { body: Sent::state(&[codec::FORMAT + 1]), ..good() }),
+        (
+            "a state of a later release",
+            Sent { body: Sent::state(&[codec::NEWEST_FORMAT + 1]), ..good() },
+        ),
     ]
 }
 

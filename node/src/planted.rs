@@ -27,7 +27,7 @@ pub(crate) enum Bug {
     SpentIsLeft,
     /// A failed proposal is retried an hour later.
     RetryIsLate,
-    /// No bug: the node acts as one of the next release, which has a command that others do not know.
+    /// No bug: the node acts as one of the next release, with a command and a kind of fact that others lack.
     NextRelease,
 }
 

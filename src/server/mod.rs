@@ -1,9 +1,9 @@
 //! One node: it opens its stores, listens, and connects the parts with each other.
 
+mod data_dir;
 mod parts;
 
 use std::net::SocketAddr;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use cluster::durable;
 use cluster::{Clock, PeerTls, Raft, Role, Timing};
-use serde::{Deserialize, Serialize};
 use state::packed::Packed;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -44,6 +43,7 @@ use node::replica::versions;
 use node::replica::{Replica, Shared};
 use node::sqs::{self, Consumer, MessageHandler, MessageResult};
 
+use data_dir::DataDir;
 pub use parts::NodeParts;
 
 /// How long requests and tasks in progress may take at a stop. Leadership is handed over in any case.
@@ -54,9 +54,6 @@ const _: () = assert!(
 );
 /// How long the handover of leadership may take.
 const HAND_OVER: Duration = Duration::from_secs(2);
-/// The file that says to which node a data directory belongs.
-const IDENTITY: &str = "identity.json";
-const IDENTITY_NEW: &str = "identity.json.new";
 
 /// A running node.
 pub struct Node {
@@ -111,19 +108,12 @@ pub enum StartError {
     Cluster(#[from] cluster::NodeStartError),
 }
 
-/// The node and the cluster to which a data directory belongs.
-#[derive(PartialEq, Eq, Serialize, Deserialize)]
-struct Identity {
-    node: u64,
-    cluster: String,
-}
-
 impl Node {
     /// Starts a node. It answers webhooks with 503 until it is part of a cluster.
     pub async fn start(config: Config) -> Result<Self, StartError> {
         let config = Arc::new(config);
         let dir = &config.node.data_dir;
-        own_dir(dir, &config)?;
+        let data_dir = DataDir::claim(&config)?;
         let public = listen("webhooks", config.listen.public)?;
         let api = listen("the API", config.listen.admin)?;
         let measures = Arc::new(NodeMetrics::new());
@@ -145,6 +135,9 @@ impl Node {
         task::spawn_in(&tasks, submit::run(inbox.clone(), member.clone(), outstanding, stop()));
         task::spawn_in(&tasks, audit::run(id, member.clone(), stop()));
         task::spawn_in(&tasks, versions::run(id, member.clone(), stop()));
+        let follow = data_dir.follow_version(member.clone(), inbox.clone());
+        task::spawn_in(&tasks, stop().run_until_cancelled_owned(follow));
+        task::spawn_in(&tasks, inbox::deferred::run(inbox.clone(), member.clone(), stop()));
         task::spawn_in(&tasks, members::run(raft.clone(), Arc::clone(&measures), stop()));
         task::spawn_in(&tasks, escrow::grants::run(member.clone(), stop()));
         let (on_time, removed) = (Arc::clone(&clock), raft.removed());
@@ -369,45 +362,6 @@ fn router(config: &Config, replica: &Shared) -> Router {
 
 fn listen(what: &'static str, address: SocketAddr) -> Result<TcpListener, StartError> {
     listen::on(address).map_err(|source| StartError::Listen { what, address, source })
-}
-
-/// Claims the data directory for this node, or refuses one that belongs to another.
-fn own_dir(dir: &Path, config: &Config) -> Result<(), StartError> {
-    let failed = |why: String| StartError::DataDir { dir: dir.display().to_string(), why };
-    let io = |what: &str, error: std::io::Error| failed(format!("{what}: {error}"));
-    let is_new = !dir.exists();
-    durable::create_dir(dir).map_err(|error| io("cannot create it", error))?;
-    if is_new {
-        // Only the owner may read it, since it holds customers' orders.
-        std::fs::set_permissions(dir, std::fs::Permissions::from_mode(0o700))
-            .map_err(|error| io("cannot make it private", error))?;
-    }
-    let path = dir.join(IDENTITY);
-    let this = Identity { node: config.node.id, cluster: config.node.cluster.clone() };
-    match std::fs::read(&path) {
-        Ok(bytes) => {
-            let found: Identity = serde_json::from_slice(&bytes)
-                .map_err(|error| failed(format!("{IDENTITY} cannot be read: {error}")))?;
-            if found == this {
-                return Ok(());
-            }
-            Err(failed(format!(
-                "it belongs to node {} of cluster {:?}, this is node {} of cluster {:?}",
-                found.node, found.cluster, this.node, this.cluster
-            )))
-        }
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            let text = serde_json::to_vec(&this).map_err(|error| failed(error.to_string()))?;
-            // Written to a new file first, because a start that is interrupted must not leave an empty one behind.
-            let new = dir.join(IDENTITY_NEW);
-            let written = std::fs::write(&new, text)
-                .and_then(|()| std::fs::File::open(&new)?.sync_all())
-                .and_then(|()| std::fs::rename(&new, &path))
-                .and_then(|()| durable::sync_dir(dir));
-            written.map_err(|error| io("cannot write it", error))
-        }
-        Err(error) => Err(io("cannot read it", error)),
-    }
 }
 
 /// The certificates in a config.

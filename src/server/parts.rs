@@ -22,6 +22,7 @@ use node::inbox::accept::Intake;
 use node::leader::chores;
 use node::leader::velocity;
 use node::queue::endpoint::{self, Endpoint};
+use node::replica::versions;
 use node::webhook::issuers::Issuers;
 use node::webhook::{self, WebhookServer};
 
@@ -218,7 +219,8 @@ impl NodeParts {
                 task::spawn_in(tasks, endpoint::run(endpoint, stop()));
             }
             PartName::Chores => {
-                task::spawn_in(tasks, chores::run(Arc::clone(config), member, clock, stop()));
+                let (config, version) = (Arc::clone(config), versions::known());
+                task::spawn_in(tasks, chores::run(config, member, clock, version, stop()));
             }
             PartName::Velocities => {
                 let eyes = (clock, measures);

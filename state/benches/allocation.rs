@@ -112,7 +112,7 @@ impl Bench {
             let movements = some.iter().map(|n| self.receipt(*n, units)).collect();
             let asked = ApiRequest::Movements(Movements { atomic: false, movements });
             let began = Instant::now();
-            self.apply(Command::Request { idempotency: None, asked });
+            self.apply(Command::Request { idempotency: None, asked, token: None });
             let took = began.elapsed();
             sum += took;
             slowest = slowest.max(took);

@@ -4,10 +4,11 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use crate::ledger::{BookingRefusal, Movement, MovementKind, Stock};
+use crate::ledger::{Booker, BookingRefusal, Movement, MovementKind, Stock};
 use crate::listing::{Listing, ListingKey, Place, Stale};
 use crate::machine::{Stamp, State, Work};
 use crate::notices::shortfalls;
+use crate::versions::Feature;
 use crate::{Millis, Packed};
 
 /// A movement that is about to be booked.
@@ -20,6 +21,8 @@ pub(crate) struct Booking<'a> {
     pub(crate) location: &'a str,
     pub(crate) to_location: Option<&'a str>,
     pub(crate) channel: Option<&'a str>,
+    /// True if the channel reported it. Otherwise it follows from a request, or from the passing of time.
+    pub(crate) is_reported: bool,
     /// The channel's id of the item, if it names one.
     pub(crate) listing: Option<&'a str>,
     /// The id of the delivery or request behind it.
@@ -47,6 +50,7 @@ impl Booking<'_> {
         stamp: Stamp,
         stock: &mut Stock,
         (sku, quantity): (&str, i64),
+        booked_by: Option<Booker>,
     ) -> Result<Movement, BookingRefusal> {
         let Booking { kind, location, .. } = *self;
         let reference = self.reference.as_deref();
@@ -73,6 +77,7 @@ impl Booking<'_> {
             previous,
             kit: (!self.parts.is_empty()).then(|| (self.sku.to_string(), self.quantity)),
             arrived,
+            booked_by,
         })
     }
 }
@@ -91,7 +96,8 @@ impl State {
         for (sku, quantity) in booking.moves() {
             let mut stock = self.data.stock.get(sku).cloned().unwrap_or_default();
             let stock_mut = Arc::make_mut(&mut stock);
-            let movement = booking.write(work.stamp, stock_mut, (sku, quantity))?;
+            let booker = self.booker(work, booking);
+            let movement = booking.write(work.stamp, stock_mut, (sku, quantity), booker)?;
             booked.push((stock, movement));
         }
         self.note_share(work, booking);
@@ -106,6 +112,16 @@ impl State {
             work.effects.movements.push(movement);
         }
         Ok(())
+    }
+
+    fn booker(&self, work: &Work, booking: &Booking<'_>) -> Option<Booker> {
+        if !self.uses(Feature::Bookers) {
+            return None;
+        }
+        match booking.channel {
+            Some(channel) if booking.is_reported => Some(Booker::Channel(channel.into())),
+            _ => work.token.clone().map(Booker::Token),
+        }
     }
 
     /// Replaces a SKU's levels.
@@ -195,7 +211,7 @@ impl State {
         }
     }
 
-    /// The listings of which a channel takes units off sale itself, with their numbers. Units that it sold at another
+    /// The listings that the channel lowers itself, and by how many units. Units that it sold at another
     /// location, such as a shop, are not in these quantities.
     fn moved_by(&self, channel: &str, booking: &Booking<'_>) -> Vec<(Place, i64)> {
         // A channel that knows the components of a kit takes them off sale too.

@@ -191,7 +191,7 @@ impl Places {
 }
 
 /// How far a reading of all listings of a channel has come.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reading {
     /// The next bucket in the map of all SKUs.
     pub bucket: usize,

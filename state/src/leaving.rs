@@ -117,7 +117,7 @@ impl State {
     }
 
     /// Removes those listings of a SKU that are leaving and from which nothing can be sold any more.
-    pub(crate) fn part_with(&mut self, sku: &str) {
+    pub(crate) fn remove_leaving_listings(&mut self, sku: &str) {
         let leaving = |name: &str| self.data.channels.get(name)?.leaving;
         let of_channels = self.data.channels.values().any(|channel| channel.leaving.is_some());
         if self.dues.leaving == 0 && !of_channels {

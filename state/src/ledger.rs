@@ -209,6 +209,18 @@ pub struct Movement {
     pub kit: Option<(String, i64)>,
     /// The incoming units of its reference that arrived with a receipt.
     pub arrived: i64,
+    /// Who booked it. `None` if the cluster did so by itself, as when a reservation expires, or before release 0.3.
+    #[serde(with = "formats::since_3")]
+    pub booked_by: Option<Booker>,
+}
+
+/// The origin of a movement.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Booker {
+    /// A request through the API, by the name of its token.
+    Token(String),
+    /// A channel, which reported it by a webhook, a poll or a reading.
+    Channel(String),
 }
 
 /// Why a movement cannot be booked.

@@ -51,6 +51,8 @@ pub struct State {
 pub(crate) struct Work {
     pub(crate) stamp: Stamp,
     pub(crate) effects: Effects,
+    /// The name of the token whose request is being carried out.
+    pub(crate) token: Option<String>,
     /// The changed SKUs, each with the change that its channels have to show: see [`touch`](Self::touch).
     touched: BTreeMap<String, Option<Stale>>,
     /// The changed SKUs as they were before the command.
@@ -70,6 +72,18 @@ pub(crate) struct Work {
 }
 
 impl Work {
+    /// Carries out the request of a token, so that its movements name the token.
+    pub(crate) fn with_token<T>(
+        &mut self,
+        token: Option<String>,
+        request: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        let outer = core::mem::replace(&mut self.token, token);
+        let result = request(self);
+        self.token = outer;
+        result
+    }
+
     /// Marks a SKU as changed, so that its shares and listings are updated at the end of the command. `cause` is the
     /// change that its channels have to show. Several causes are merged into the most urgent one.
     pub(crate) fn touch(&mut self, sku: &str, cause: Option<Stale>) {
@@ -241,6 +255,7 @@ impl State {
         let mut work = Work {
             stamp,
             effects: Effects::default(),
+            token: None,
             touched: BTreeMap::new(),
             before: BTreeMap::new(),
             shares: PendingShares::default(),
@@ -260,7 +275,9 @@ impl State {
         let now = work.stamp.now;
         match command {
             Command::Segment(segment) => self.segment(work, segment),
-            Command::Request { idempotency, asked } => self.request(work, idempotency, asked),
+            Command::Request { idempotency, asked, token } => {
+                work.with_token(token, |work| self.request(work, idempotency, asked))
+            }
             Command::Seed { channels, policies, locations } => {
                 self.seed(work, channels, policies, locations)
             }
@@ -311,7 +328,8 @@ impl State {
 
     /// Continues work that was too much for one command: one piece of it with each tick.
     fn go_on(&mut self, work: &mut Work) {
-        let _ = self.come_back(work) || self.walk_on(work) || self.read_on(work);
+        let _ =
+            self.return_quotas(work) || self.continue_sku_walk(work) || self.continue_reading(work);
     }
 
     /// Updates what depends on the changed SKUs: shares, stale listings and notices.
@@ -320,7 +338,7 @@ impl State {
         self.touch_related(work);
         let touched = core::mem::take(&mut work.touched);
         for sku in touched.keys() {
-            self.part_with(sku);
+            self.remove_leaving_listings(sku);
             self.share_out(work, sku);
         }
         // Exposures (units that listings may still sell) do not change below, so they are added up once. The quantities

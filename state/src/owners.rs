@@ -100,7 +100,7 @@ impl State {
             !places.is_empty()
         } else if listed {
             known.reading = Some(Reading { bucket: 0, known_by: None });
-            self.read_on(work)
+            self.continue_reading(work)
         } else {
             false
         };
@@ -149,7 +149,7 @@ impl State {
 
     /// Continues the reading of all listings of a channel. It takes whole buckets, so a few more SKUs than the limit.
     /// Returns false if there was none to continue.
-    pub(crate) fn read_on(&mut self, work: &mut Work) -> bool {
+    pub(crate) fn continue_reading(&mut self, work: &mut Work) -> bool {
         let next = self.goes_on_reading().map(|(name, reading)| (name.to_string(), reading));
         let Some((channel, reading)) = next else { return false };
         let mut bucket = reading.bucket;

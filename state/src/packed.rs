@@ -4,6 +4,7 @@ use alloc::sync::Arc;
 use core::fmt;
 use core::marker::PhantomData;
 
+use postcard::ser_flavors::Size;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -37,9 +38,18 @@ impl<T: Serialize + DeserializeOwned> Packed<T> {
         postcard::from_bytes(&self.bytes).expect("what was packed can be unpacked")
     }
 
-    /// Its size in bytes.
+    /// Its size in bytes, in the oldest format that holds it. Rules depend on the size, so a field that a later release
+    /// adds must not change it for as long as the field is not used.
     pub(crate) fn size(&self) -> u64 {
-        u64::try_from(self.bytes.len()).unwrap_or(u64::MAX)
+        let (value, mut format) = (self.get(), formats::BASE);
+        loop {
+            let writer = formats::Writer::new(format);
+            let size = postcard::serialize_with_flavor(&writer.of(&value), Size::default());
+            if writer.needed() <= format {
+                return size.ok().and_then(|size| u64::try_from(size).ok()).unwrap_or(u64::MAX);
+            }
+            format = writer.needed();
+        }
     }
 }
 
@@ -78,5 +88,25 @@ impl<T: Serialize + DeserializeOwned> Serialize for Packed<T> {
 impl<'de, T: Serialize + DeserializeOwned> Deserialize<'de> for Packed<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         T::deserialize(deserializer).map(|value| Self::new(&value))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[derive(Serialize, Deserialize)]
+    struct Grown {
+        units: u8,
+        #[serde(with = "formats::since_3")]
+        note: Option<u8>,
+    }
+
+    // A node of the later release would forget stored answers sooner than the others, and its state would differ.
+    #[test]
+    fn a_field_that_is_not_used_has_no_size() {
+        assert_eq!(Packed::new(&Grown { units: 7, note: None }).size(), 1);
+        let used = Packed::new(&Grown { units: 7, note: Some(9) });
+        assert_eq!((used.size(), used.get().note), (3, Some(9)));
     }
 }

@@ -177,6 +177,7 @@ impl State {
             location: &request.location,
             to_location: request.to_location.as_deref(),
             channel: request.channel.as_deref(),
+            is_reported: false,
             listing: None,
             cause: &request.id,
             reference: request.reference.clone(),

@@ -281,6 +281,7 @@ impl State {
             location: &line.location,
             to_location: None,
             channel: of.channel.as_deref(),
+            is_reported: false,
             listing: None,
             cause: id,
             reference: of.reference.clone(),

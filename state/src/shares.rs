@@ -55,7 +55,7 @@ pub(crate) struct PendingShares {
 }
 
 /// A walk over all SKUs after a change that concerns all of them. Each command does a part.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SkuWalk {
     /// The next bucket in the map of all SKUs.
     pub bucket: usize,
@@ -206,12 +206,12 @@ impl State {
     /// Starts a walk over all SKUs, and does its first part.
     pub(crate) fn walk(&mut self, work: &mut Work) {
         self.data.walk = Some(SkuWalk { bucket: 0, began: work.stamp.now });
-        self.walk_on(work);
+        self.continue_sku_walk(work);
     }
 
     /// Does the next part of a walk. It takes whole buckets, so a few more SKUs than [`limits::WALKED_SKUS_MAX`].
     /// Returns false if there was no walk.
-    pub(crate) fn walk_on(&mut self, work: &mut Work) -> bool {
+    pub(crate) fn continue_sku_walk(&mut self, work: &mut Work) -> bool {
         let Some(mut walk) = self.data.walk else { return false };
         let mut count = 0;
         while count < limits::WALKED_SKUS_MAX {

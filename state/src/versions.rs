@@ -1,25 +1,73 @@
 //! Versions of commands, so that the nodes of a cluster can be upgraded one after another.
+//! `docs/develop/stored-state.md` is the manual.
 //!
-//! A node cannot apply a command that its release does not know. So each node that knows a later version than the
-//! cluster uses reports it. Once every member does, the leader commits [`Command::UseVersion`]. A newer command is
-//! proposed only by nodes that have applied that entry, so it stands behind the entry in every log. A node of an older
-//! release stops at the entry, and says why.
+//! Each node that knows a later version than the cluster uses reports it. Once every member does, the leader commits
+//! [`Command::UseVersion`](crate::Command::UseVersion): the switch. A node of an older release stops at that entry, and
+//! says why.
 //!
-//! A release that adds a command, or a variant anywhere in one, raises [`KNOWN`] and names it in [`Command::version`].
-//! One that changes what a command does, or how [`Data`](crate::Data) is laid out, keeps the former way until
-//! [`Versions::in_use`] says that all nodes know the new one.
+//! Up to the switch, a release must do exactly what the former one did. So a changed rule is a branch on
+//! [`State::uses`], and only its new side may set a field that [`formats`] marks as later. The old side stays for good,
+//! because old logs must replay.
 
 use alloc::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::command::Command;
 use crate::{NodeId, Reply, State, limits};
+
+/// A release, with the version of its commands and the newest format that they may use.
+struct Release {
+    name: &'static str,
+    version: u32,
+    format: u8,
+}
+
+/// The releases that can be members of one cluster, oldest first.
+const RELEASES: [Release; 2] = [
+    Release { name: "0.2", version: FIRST, format: formats::BASE },
+    Release { name: "0.3", version: KNOWN, format: formats::NEWEST },
+];
 
 /// The first version. Every node that can talk to a node of this release knows it.
 pub const FIRST: u32 = 1;
 /// The latest version that this release knows.
-pub const KNOWN: u32 = FIRST;
+pub const KNOWN: u32 = 2;
+
+/// A rule that a release changed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Feature {
+    /// A movement records who booked it.
+    Bookers,
+}
+
+impl Feature {
+    /// The first version that has the rule. It never changes once it is released.
+    const fn since(self) -> u32 {
+        match self {
+            Self::Bookers => 2,
+        }
+    }
+}
+
+/// The release whose latest version this is; `None` for one after this release.
+#[must_use]
+pub fn release(version: u32) -> Option<&'static str> {
+    RELEASES.iter().find(|release| release.version == version).map(|release| release.name)
+}
+
+/// The newest format that may be written while a version is in use.
+#[must_use]
+pub fn format_of(version: u32) -> u8 {
+    let known = RELEASES.iter().rfind(|release| release.version <= version);
+    known.map_or(formats::BASE, |release| release.format)
+}
+
+/// The first version under which a format may be written.
+#[must_use]
+pub fn needed_for(format: u8) -> u32 {
+    let first = RELEASES.iter().find(|release| release.format >= format);
+    first.map_or(KNOWN, |release| release.version)
+}
 
 /// The version that the cluster uses, and the nodes that know a later one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,47 +97,13 @@ impl Versions {
     }
 }
 
-impl Command {
-    /// The first version that has this command.
-    #[must_use]
-    pub const fn version(&self) -> u32 {
-        match self {
-            Self::Segment(_)
-            | Self::Request { .. }
-            | Self::Seed { .. }
-            | Self::PutChannel { .. }
-            | Self::PutPolicies { .. }
-            | Self::Map { .. }
-            | Self::Claim { .. }
-            | Self::Intend { .. }
-            | Self::Settle { .. }
-            | Self::Tick
-            | Self::List(_)
-            | Self::PutLocations(_)
-            | Self::Checkpoint
-            | Self::Report { .. }
-            | Self::Queue(_)
-            | Self::Rebalance(_)
-            | Self::RemoveChannel { .. }
-            | Self::Measured(_)
-            | Self::Lagged { .. }
-            | Self::Grant(_)
-            | Self::Destroyed { .. }
-            | Self::Renew { .. }
-            | Self::Release { .. }
-            | Self::Pause { .. }
-            | Self::Resume { .. }
-            | Self::PushNow { .. }
-            | Self::Reconcile { .. }
-            | Self::Decide { .. }
-            | Self::ReportVersion { .. }
-            | Self::UseVersion(_)
-            | Self::PutPlaces { .. } => FIRST,
-        }
-    }
-}
-
 impl State {
+    /// Returns true if the cluster has switched to a rule.
+    #[must_use]
+    pub const fn uses(&self, feature: Feature) -> bool {
+        self.data.versions.in_use >= feature.since()
+    }
+
     /// Notes the latest version that a node knows. It can fall when a node returns to an older release.
     pub(crate) fn report_version(&mut self, node: NodeId, version: u32) -> Reply {
         let Versions { in_use, later } = &mut self.data.versions;

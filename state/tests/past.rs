@@ -63,6 +63,7 @@ fn movement() -> impl Strategy<Value = Movement> {
         previous: 0,
         kit: None,
         arrived: 0,
+        booked_by: None,
     })
 }
 

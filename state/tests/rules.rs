@@ -219,7 +219,7 @@ fn a_dead_letter_says_how_often_it_was_tried() {
     let place = letters(&node)[0].0;
     assert_eq!(letters(&node), [(place, 1)]);
     let asked = ApiRequest::Letters(vec![(place, Some(facts))]);
-    let again = Command::Request { idempotency: None, asked };
+    let again = Command::Request { idempotency: None, asked, token: None };
     let count = |reply: Reply| match reply {
         Reply::Answered { answer: AnsweredRequest::Queue(QueueAnswer::Count(count)), .. } => count,
         other => panic!("{other:?}"),
@@ -390,7 +390,7 @@ fn what_a_destroyed_node_had_comes_back_piece_by_piece() {
     let mut serial = 0;
     let mut tell = |node: &mut Node, what: QuotaEventKind| {
         serial += 1;
-        let told = QuotaEvent { holder, serial, at: START, idempotency: None, what };
+        let told = QuotaEvent { holder, serial, at: START, idempotency: None, what, token: None };
         let of = format!("told {serial}");
         let deliveries = vec![delivery(&of, "", START, vec![Fact::Escrow(told)])];
         node.apply(Command::Segment(segment(1, serial, deliveries)));
@@ -456,7 +456,8 @@ fn a_change_is_made_once_under_a_key() {
     let mut node = shop(true);
     let ask = |node: &mut Node, name: &str, change: RequestedChange| {
         let idempotency = Some((key(name), key(&format!("{change:?}"))));
-        node.apply(Command::Request { idempotency, asked: ApiRequest::Change(change) }).0
+        node.apply(Command::Request { idempotency, asked: ApiRequest::Change(change), token: None })
+            .0
     };
     let changed = |reply: Reply| match reply {
         Reply::Answered { answer: AnsweredRequest::Changed(done), .. } => done,

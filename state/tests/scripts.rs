@@ -456,7 +456,7 @@ impl Player {
         let serial = option(rest, "serial").map_or(next, number);
         let idempotency = option(rest, "key").map(|name| (key(name), key("body")));
         let at = self.node.now - option(rest, "ago").map_or(0, duration);
-        let told = QuotaEvent { holder, serial, at, idempotency, what: what(rest) };
+        let told = QuotaEvent { holder, serial, at, idempotency, what: what(rest), token: None };
         let origin = Origin { node: holder.node, incarnation: 1 };
         let sequence = self.node.state.data().origins.last(origin, Lane::Urgent) + 1;
         let id = format!("escrow {of} {serial} {}", rest.join(" "));
@@ -506,7 +506,7 @@ impl Player {
             }
         }
         let asked = ApiRequest::Movements(Movements { atomic, movements });
-        Command::Request { idempotency, asked }
+        Command::Request { idempotency, asked, token: None }
     }
 
     fn cursor(&self, channel: &str) -> String {

@@ -119,6 +119,7 @@ fn movement(previous: u64) -> Movement {
         previous,
         kit: None,
         arrived: 0,
+        booked_by: None,
     }
 }
 
@@ -137,7 +138,7 @@ fn a_damaged_line_of_the_history_is_an_error_and_not_its_end() {
     history.write(batch).unwrap();
     assert_eq!(history.of_sku("MUG", 3).flatten().count(), 3);
     drop(history);
-    for bytes in [huge(&[]), vec![codec::FORMAT + 1], Vec::new(), codec::encode(&7_u64)] {
+    for bytes in [huge(&[]), vec![codec::NEWEST_FORMAT + 1], Vec::new(), codec::encode(&7_u64)] {
         put(&dir, &key_of(2), &bytes);
         let history = unlocked(|| History::open(&dir)).unwrap();
         let read: Vec<bool> = history.of_sku("MUG", 3).map(|line| line.is_ok()).collect();

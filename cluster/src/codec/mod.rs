@@ -1,28 +1,34 @@
 //! Encodes values for the disk and for peers. This is the only file that names bincode.
 //!
-//! Every encoded value begins with [`FORMAT`]. A release that changes the layout of values raises the number and
-//! still reads the previous format. An unknown format byte is refused, never guessed at.
+//! Every encoded value begins with its format: the oldest one that holds it. A value that uses no field or variant
+//! of a later release is of [`FORMAT`], byte for byte as release 0.2 writes it; [`formats`] says how later ones are
+//! marked. So older nodes read and hash everything alike for as long as nobody uses what they lack. An unknown format
+//! is refused, never guessed at.
 //!
 //! Formats 1 and 2 lay out all values of this crate in the same way, but the replicated state and its rules differ.
 //! So the state machine asks for the format of a command or a snapshot by [`format_of`].
 
 use std::io::{Read, Write};
+use std::marker::PhantomData;
 
 use bincode::config::{Configuration, Limit, standard};
 use bincode::de::read::Reader;
 use bincode::error::{DecodeError, EncodeError};
 use bincode::serde::{self as binary, OwnedSerdeDecoder};
+use formats::Writer;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 // The path is given because the fuzz targets include this file from another folder.
-#[path = "bounded.rs"]
-mod bounded;
+#[path = "reader.rs"]
+mod reader;
 
-use bounded::{Bounded, BoundedStream};
+use reader::{BoundedStream, Reading, Source};
 
-/// The first byte of every encoded value.
-pub const FORMAT: u8 = 2;
+/// The first byte of a value that uses nothing of a later format.
+pub const FORMAT: u8 = formats::BASE;
+/// The newest format that this release knows.
+pub const NEWEST_FORMAT: u8 = formats::NEWEST;
 /// The first byte of values of release 0.1, which are still read.
 pub const FORMER_FORMAT: u8 = 1;
 
@@ -39,11 +45,20 @@ pub enum CodecError {
     Empty,
     /// The value was written in a format that this release does not know.
     #[error(
-        "format {found} is not known to this release, which reads formats {FORMER_FORMAT} and {FORMAT}"
+        "format {found} is not known to this release, which reads formats {FORMER_FORMAT} to {NEWEST_FORMAT}: if a \
+         later release wrote it, install that one"
     )]
     Format {
         /// The format byte that was found.
         found: u8,
+    },
+    /// The value uses a field or a variant that the format lacks.
+    #[error("the value needs format {needed}, and format {format} is in use")]
+    Lossy {
+        /// The format that was asked for.
+        format: u8,
+        /// The oldest format that holds the value.
+        needed: u8,
     },
     /// More bytes follow than the value needs, so it is probably a value of another type.
     #[error("{count} bytes follow the end of the value")]
@@ -62,16 +77,30 @@ pub enum CodecError {
     Io(#[from] std::io::Error),
 }
 
-/// Encodes a value, format byte first.
+/// Encodes a value in the oldest format that holds it, format byte first.
 ///
 /// # Panics
 /// If the type has no encoding: a sequence whose length serde does not know beforehand, or a `Serialize` that fails
 /// by itself. Derived types never do this. So it is a bug, which the first test that encodes the type finds.
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(64);
-    encode_into(value, &mut bytes)
-        .expect("derived types can be encoded, and memory takes the bytes");
+    let (mut bytes, written) = encode_lossy(NEWEST_FORMAT, value);
+    if written.needed() < written.marked() {
+        // Some fields have their defaults, and are left out.
+        return encode_lossy(written.needed(), value).0;
+    }
+    if let Some(format) = bytes.first_mut() {
+        *format = written.needed();
+    }
     bytes
+}
+
+/// The value as an older format has it: later fields have their defaults. `None` if it has a later variant.
+pub fn downgrade<T: Serialize + DeserializeOwned>(format: u8, value: T) -> Option<T> {
+    let (bytes, written) = encode_lossy(format, &value);
+    if written.needed() <= format {
+        return Some(value);
+    }
+    decode(&bytes).ok().filter(|_| written.needed_by_variants() <= format)
 }
 
 /// The format in which a value was written.
@@ -85,15 +114,16 @@ pub fn format_of(bytes: &[u8]) -> Result<u8, CodecError> {
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
     let (&format, rest) = bytes.split_first().ok_or(CodecError::Empty)?;
     check_format(format)?;
+    let seed = Reading { inner: PhantomData, source: &Source { format, stream: None } };
     let (value, used) =
-        binary::decode_from_slice(rest, bounded()).map_err(CodecError::Malformed)?;
+        binary::seed_decode_from_slice(seed, rest, bounded()).map_err(CodecError::Malformed)?;
     match rest.len().saturating_sub(used) {
         0 => Ok(value),
         count => Err(CodecError::Trailing { count }),
     }
 }
 
-/// Encodes a value into a stream, format byte first. The size is not limited.
+/// Encodes a value of [`FORMAT`] into a stream, format byte first. The size is not limited.
 pub fn encode_into<T: Serialize + ?Sized>(value: &T, to: &mut dyn Write) -> Result<(), CodecError> {
     encode_as(FORMAT, value, to)
 }
@@ -106,14 +136,34 @@ pub fn encode_former<T: Serialize + ?Sized>(
     encode_as(FORMER_FORMAT, value, to)
 }
 
-fn encode_as<T: Serialize + ?Sized>(
+/// Encodes a value into a stream in a given format. Fails if that format does not hold all of the value.
+pub fn encode_as<T: Serialize + ?Sized>(
+    format: u8,
+    value: &T,
+    to: &mut dyn Write,
+) -> Result<(), CodecError> {
+    let needed = write(format, value, to)?.needed();
+    if needed > format.max(FORMAT) { Err(CodecError::Lossy { format, needed }) } else { Ok(()) }
+}
+
+fn encode_lossy<T: Serialize + ?Sized>(format: u8, value: &T) -> (Vec<u8>, Writer) {
+    let mut bytes = Vec::with_capacity(64);
+    let written = write(format, value, &mut bytes)
+        .expect("derived types can be encoded, and memory takes the bytes");
+    (bytes, written)
+}
+
+/// Writes a value without the fields that came after a format. Returns the writer, which knows what was left out.
+fn write<T: Serialize + ?Sized>(
     format: u8,
     value: &T,
     mut to: &mut dyn Write,
-) -> Result<(), CodecError> {
+) -> Result<Writer, CodecError> {
     to.write_all(&[format])?;
-    match binary::encode_into_std_write(value, &mut to, standard()) {
-        Ok(_) => Ok(()),
+    let writer = Writer::new(format);
+    let written = binary::encode_into_std_write(writer.of(value), &mut to, standard());
+    match written {
+        Ok(_) => Ok(writer),
         Err(EncodeError::Io { inner, .. }) => Err(CodecError::Io(inner)),
         Err(error) => Err(CodecError::Unencodable(error)),
     }
@@ -128,9 +178,10 @@ pub fn decode_from<T: DeserializeOwned>(from: &mut dyn Read) -> Result<T, CodecE
     from.read_exact(&mut format)?;
     let [format] = format;
     check_format(format)?;
-    let tap = BoundedStream::new(from);
-    let mut decoder = OwnedSerdeDecoder::from_reader(&tap, standard());
-    match T::deserialize(Bounded { inner: decoder.as_deserializer(), tap: &tap }) {
+    let stream = BoundedStream::new(from);
+    let mut decoder = OwnedSerdeDecoder::from_reader(&stream, standard());
+    let source = Source { format, stream: Some(&stream) };
+    match T::deserialize(Reading { inner: decoder.as_deserializer(), source: &source }) {
         Ok(value) => Ok(value),
         Err(DecodeError::Io { inner, .. }) => Err(CodecError::Io(inner)),
         Err(error) => Err(CodecError::Malformed(error)),
@@ -145,7 +196,11 @@ impl Reader for &BoundedStream<'_> {
 }
 
 fn check_format(found: u8) -> Result<(), CodecError> {
-    if matches!(found, FORMER_FORMAT | FORMAT) { Ok(()) } else { Err(CodecError::Format { found }) }
+    if (FORMER_FORMAT..=NEWEST_FORMAT).contains(&found) {
+        Ok(())
+    } else {
+        Err(CodecError::Format { found })
+    }
 }
 
 fn bounded() -> Configuration<bincode::config::LittleEndian, bincode::config::Varint, Limit<LIMIT>>
@@ -157,6 +212,63 @@ fn bounded() -> Configuration<bincode::config::LittleEndian, bincode::config::Va
 mod tests {
     use super::*;
 
+    /// A type of release 0.2, and what later became of it.
+    #[derive(Clone, Debug, PartialEq, Serialize, serde::Deserialize)]
+    enum Before {
+        Line { units: u64, sku: String },
+    }
+    #[derive(Clone, Debug, PartialEq, Serialize, serde::Deserialize)]
+    enum Grown {
+        Line {
+            units: u64,
+            #[serde(with = "formats::since_3")]
+            note: Option<String>,
+            sku: String,
+        },
+        #[serde(rename = "since 3: Closed")]
+        Closed,
+    }
+
+    /// A value within each kind of container.
+    type Nested<T> = (Vec<T>, std::collections::BTreeMap<u8, Option<Result<T, ()>>>);
+
+    fn nested<T>(first: T, second: T) -> Nested<T> {
+        (vec![first], [(1, Some(Ok(second)))].into())
+    }
+
+    fn line(note: Option<&str>) -> Grown {
+        Grown::Line { units: 300, note: note.map(Into::into), sku: "MUG".into() }
+    }
+
+    // Older nodes could not read a type that has grown, would hash it differently, and their data could not be read.
+    #[test]
+    fn a_field_that_is_not_used_changes_no_byte() {
+        let before = Before::Line { units: 300, sku: "MUG".into() };
+        let bytes = encode(&nested(before.clone(), before));
+        let grown = nested(line(None), line(None));
+        assert_eq!(encode(&grown), bytes);
+        assert_eq!(decode::<Nested<Grown>>(&bytes).unwrap(), grown);
+        assert_eq!(decode_from::<Nested<Grown>>(&mut bytes.as_slice()).unwrap(), grown);
+    }
+
+    // A field that was dropped on one node would make its state differ from the others.
+    #[test]
+    fn a_later_field_or_variant_raises_the_format_and_is_never_lost() {
+        for later in [line(Some("chipped")), Grown::Closed] {
+            for value in [nested(line(None), later.clone()), nested(later.clone(), line(None))] {
+                let bytes = encode(&value);
+                assert_eq!(format_of(&bytes).unwrap(), 3);
+                assert_eq!(decode::<Nested<Grown>>(&bytes).unwrap(), value);
+                assert_eq!(decode_from::<Nested<Grown>>(&mut bytes.as_slice()).unwrap(), value);
+                let refused = encode_into(&value, &mut Vec::new());
+                assert!(matches!(refused, Err(CodecError::Lossy { format: 2, needed: 3 })));
+            }
+        }
+        assert_eq!(downgrade(FORMAT, line(Some("chipped"))), Some(line(None)));
+        assert_eq!(downgrade(FORMAT, Grown::Closed), None);
+        assert_eq!(downgrade(3, Grown::Closed), Some(Grown::Closed));
+    }
+
     // A decoder that guesses would read a future format as today's, or a longer value as a shorter one.
     #[test]
     fn refuses_what_it_did_not_write() {
@@ -166,8 +278,8 @@ mod tests {
 
         assert!(matches!(decode::<u64>(&[]), Err(CodecError::Empty)));
         let mut newer = bytes.clone();
-        newer[0] = FORMAT + 1;
-        assert!(matches!(decode::<(u64, String)>(&newer), Err(CodecError::Format { found: 3 })));
+        newer[0] = NEWEST_FORMAT + 1;
+        assert!(matches!(decode::<(u64, String)>(&newer), Err(CodecError::Format { found: 4 })));
         let mut longer = bytes.clone();
         longer.push(0);
         assert!(matches!(decode::<(u64, String)>(&longer), Err(CodecError::Trailing { count: 1 })));

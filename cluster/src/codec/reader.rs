@@ -1,9 +1,12 @@
-//! Reads from a stream without trusting the lengths in it.
+//! A wrapper of the decoder with two jobs. It passes everything else on.
 //!
-//! The bincode decoder allocates the claimed length of a string or byte array before it has read any of it, so a few
-//! bytes could exhaust the memory. A limit does not help, because a snapshot may be larger than any limit. This
-//! wrapper reads strings and bytes itself, in pieces, so that memory is allocated only for bytes that have arrived.
-//! It passes everything else on to the decoder.
+//! It leaves out the fields that came after the value's format: see [`formats`].
+//!
+//! It reads from a stream without trusting the lengths in it. The bincode decoder allocates the claimed length of a
+//! string or byte array before it has read any of it, so a few bytes could exhaust the memory. A limit does not help,
+//! because a snapshot may be larger than any limit. This wrapper reads strings and bytes itself, in pieces, so that
+//! memory is allocated only for bytes that have arrived.
+#![expect(clippy::inline_always, reason = "unoptimised builds would pay a call for each field")]
 
 use std::cell::RefCell;
 use std::fmt;
@@ -43,36 +46,46 @@ impl<'r> BoundedStream<'r> {
     }
 }
 
-/// A part of the decoder or a visitor, together with the stream.
-pub(super) struct Bounded<'t, 'r, T> {
-    pub(super) inner: T,
-    pub(super) tap: &'t BoundedStream<'r>,
+/// The value that is being read.
+pub(super) struct Source<'s, 'r> {
+    pub(super) format: u8,
+    /// The stream; `None` for a slice, whose decoder checks lengths itself.
+    pub(super) stream: Option<&'s BoundedStream<'r>>,
 }
 
-impl<'t, 'r, T> Bounded<'t, 'r, T> {
-    fn with<U>(&self, inner: U) -> Bounded<'t, 'r, U> {
-        Bounded { inner, tap: self.tap }
+/// A part of the decoder or a visitor, together with the source.
+pub(super) struct Reading<'t, 'r, T> {
+    pub(super) inner: T,
+    pub(super) source: &'t Source<'t, 'r>,
+}
+
+impl<'t, 'r, T> Reading<'t, 'r, T> {
+    #[inline(always)]
+    fn with<U>(&self, inner: U) -> Reading<'t, 'r, U> {
+        Reading { inner, source: self.source }
     }
 }
 
 /// Passes types that hold no string on to the decoder unchanged.
 macro_rules! plain {
     ($($name:ident)*) => {$(
+        #[inline(always)]
         fn $name<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
             self.inner.$name(visitor)
         }
     )*};
 }
 
-impl<'de, D: Deserializer<'de>> Bounded<'_, '_, D> {
-    fn bytes(self) -> Result<Vec<u8>, D::Error> {
-        let tap = self.tap;
-        let length = u64::deserialize(self.inner)?;
-        tap.bytes(length).map_err(|error| D::Error::custom(format!("{length} bytes: {error}")))
-    }
+/// Reads a length by the decoder, and then so many bytes from the stream.
+fn bytes<'de, D: Deserializer<'de>>(
+    from: D,
+    stream: &BoundedStream<'_>,
+) -> Result<Vec<u8>, D::Error> {
+    let length = u64::deserialize(from)?;
+    stream.bytes(length).map_err(|error| D::Error::custom(format!("{length} bytes: {error}")))
 }
 
-impl<'de, D: Deserializer<'de>> Deserializer<'de> for Bounded<'_, '_, D> {
+impl<'de, D: Deserializer<'de>> Deserializer<'de> for Reading<'_, '_, D> {
     type Error = D::Error;
 
     plain! {
@@ -87,7 +100,8 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Bounded<'_, '_, D> {
     }
 
     fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        let text = String::from_utf8(self.bytes()?).map_err(D::Error::custom)?;
+        let Some(stream) = self.source.stream else { return self.inner.deserialize_str(visitor) };
+        let text = String::from_utf8(bytes(self.inner, stream)?).map_err(D::Error::custom)?;
         visitor.visit_string(text)
     }
 
@@ -96,7 +110,8 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Bounded<'_, '_, D> {
     }
 
     fn deserialize_byte_buf<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        visitor.visit_byte_buf(self.bytes()?)
+        let Some(stream) = self.source.stream else { return self.inner.deserialize_bytes(visitor) };
+        visitor.visit_byte_buf(bytes(self.inner, stream)?)
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
@@ -117,6 +132,9 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Bounded<'_, '_, D> {
         name: &'static str,
         visitor: V,
     ) -> Result<V::Value, D::Error> {
+        if formats::since(name).is_some_and(|added| added > self.source.format) {
+            return visitor.visit_unit();
+        }
         let visitor = self.with(visitor);
         self.inner.deserialize_newtype_struct(name, visitor)
     }
@@ -175,7 +193,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Bounded<'_, '_, D> {
     }
 }
 
-impl<'de, V: Visitor<'de>> Visitor<'de> for Bounded<'_, '_, V> {
+impl<'de, V: Visitor<'de>> Visitor<'de> for Reading<'_, '_, V> {
     type Value = V::Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -212,18 +230,20 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Bounded<'_, '_, V> {
     }
 }
 
-impl<'de, S: DeserializeSeed<'de>> DeserializeSeed<'de> for Bounded<'_, '_, S> {
+impl<'de, S: DeserializeSeed<'de>> DeserializeSeed<'de> for Reading<'_, '_, S> {
     type Value = S::Value;
 
+    #[inline(always)]
     fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<S::Value, D::Error> {
         let from = self.with(from);
         self.inner.deserialize(from)
     }
 }
 
-impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Bounded<'_, '_, A> {
+impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Reading<'_, '_, A> {
     type Error = A::Error;
 
+    #[inline(always)]
     fn next_element_seed<S: DeserializeSeed<'de>>(
         &mut self,
         seed: S,
@@ -237,7 +257,7 @@ impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Bounded<'_, '_, A> {
     }
 }
 
-impl<'de, A: MapAccess<'de>> MapAccess<'de> for Bounded<'_, '_, A> {
+impl<'de, A: MapAccess<'de>> MapAccess<'de> for Reading<'_, '_, A> {
     type Error = A::Error;
 
     fn next_key_seed<S: DeserializeSeed<'de>>(
@@ -258,21 +278,21 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for Bounded<'_, '_, A> {
     }
 }
 
-impl<'de, 't, 'r, A: EnumAccess<'de>> EnumAccess<'de> for Bounded<'t, 'r, A> {
+impl<'de, 't, 'r, A: EnumAccess<'de>> EnumAccess<'de> for Reading<'t, 'r, A> {
     type Error = A::Error;
-    type Variant = Bounded<'t, 'r, A::Variant>;
+    type Variant = Reading<'t, 'r, A::Variant>;
 
     fn variant_seed<S: DeserializeSeed<'de>>(
         self,
         seed: S,
     ) -> Result<(S::Value, Self::Variant), A::Error> {
-        let tap = self.tap;
+        let source = self.source;
         let (which, variant) = self.inner.variant_seed(seed)?;
-        Ok((which, Bounded { inner: variant, tap }))
+        Ok((which, Reading { inner: variant, source }))
     }
 }
 
-impl<'de, A: VariantAccess<'de>> VariantAccess<'de> for Bounded<'_, '_, A> {
+impl<'de, A: VariantAccess<'de>> VariantAccess<'de> for Reading<'_, '_, A> {
     type Error = A::Error;
 
     fn unit_variant(self) -> Result<(), A::Error> {

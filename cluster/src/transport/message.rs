@@ -1,5 +1,5 @@
-//! The messages between peers. Fields and variants may only be appended. A release that must change them raises
-//! [`PROTOCOL`] and still speaks the previous protocol.
+//! The messages between peers. A new field or variant needs a mark of its format ([`formats`]), and is sent only once
+//! all members know it.
 //!
 //! Protocol 2 has the same messages as protocol 1. But its nodes apply log entries by other rules than those of
 //! release 0.1, so nodes of the two protocols refuse each other.

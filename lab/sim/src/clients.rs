@@ -27,7 +27,7 @@ const LONGER_MS: u64 = 600_000;
 pub(super) async fn ask(sim: &Sim, id: &str, asked: ApiRequest) -> Option<AnsweredRequest> {
     let body = key(format!("{asked:?}").as_bytes());
     let idempotency = Some((key(id.as_bytes()), body));
-    let command = codec::encode(&Command::Request { idempotency, asked });
+    let command = codec::encode(&Command::Request { idempotency, asked, token: None });
     loop {
         let n = sim.with(|world| world.any(NODES));
         if sim.with(|world| world.node(n).up)
@@ -246,5 +246,5 @@ pub(super) fn opening(sku: &str, location: &str, units: i64) -> Vec<u8> {
     let counted = MovementRequest { count, ..request("count", MovementKind::Adjustment, 0) };
     let movements = vec![request("opening", MovementKind::Receipt, units), counted];
     let asked = ApiRequest::Movements(Movements { atomic: false, movements });
-    codec::encode(&Command::Request { idempotency: None, asked })
+    codec::encode(&Command::Request { idempotency: None, asked, token: None })
 }

@@ -16,7 +16,7 @@ use super::consensus;
 use super::world::{NODES, Sim, World};
 use super::{LOCATION, RESERVED_SKU};
 use connectors::key;
-use node::escrow::{LocalAnswer, ReservationChange};
+use node::escrow::{LocalAnswer, Requester, ReservationChange};
 
 const LIMIT: Duration = Duration::from_secs(10);
 /// How often a client tries before it gives up on a node.
@@ -146,7 +146,7 @@ async fn granted(
     for _ in 0..TRIES {
         let (escrow, boot) = sim.with(|world| (world.node(n).escrow.clone(), world.node(n).boot));
         if let Some(escrow) = escrow {
-            match escrow.hold(asked, Some(key)).await {
+            match escrow.hold(asked, Requester { idempotency: Some(key), token: None }).await {
                 // An answer from a disk that was destroyed in the meantime is void.
                 Ok(LocalAnswer::Reservation(id, _)) => {
                     let same = sim.with(|world| world.node(n).boot == boot);
@@ -168,7 +168,7 @@ async fn change(sim: &Sim, n: usize, change: &ReservationChange) -> Option<(bool
     let key = any_key(sim);
     for _ in 0..TRIES {
         if let Some(escrow) = sim.with(|world| world.node(n).escrow.clone()) {
-            match escrow.change(change, Some(key)).await {
+            match escrow.change(change, Requester { idempotency: Some(key), token: None }).await {
                 Ok(LocalAnswer::Reservation(..)) => return Some((true, true)),
                 Ok(LocalAnswer::Elsewhere) => break,
                 Ok(_) => return Some((false, true)),

@@ -139,6 +139,8 @@ struct SimPlan {
     distance_ms: u64,
     /// Sales in a region during each cut.
     backlog: u64,
+    /// True if the cluster switches to the newest version of commands in the middle of the run.
+    upgrade: bool,
     /// Events that are left out.
     without: BTreeSet<u64>,
     /// True if the events are written down.
@@ -225,6 +227,9 @@ async fn whole(plan: &SimPlan, config: Config, markets: Vec<Market>) -> RunResul
         if is_broken() {
             break;
         }
+        if plan.upgrade && event > plan.events / 2 {
+            sim.with(switch_version);
+        }
         customers::act(&sim, plan.seed, event);
         workers::act(&sim, plan.seed, event);
     }
@@ -244,6 +249,14 @@ async fn whole(plan: &SimPlan, config: Config, markets: Vec<Market>) -> RunResul
         story: world.story.take().unwrap_or_default(),
         oversold: world.log.truth.oversold.iter().map(|(cause, units)| (*cause, *units)).collect(),
     })
+}
+
+/// Lets the cluster use the newest version of commands, unless it does so already.
+fn switch_version(world: &mut world::World) {
+    if world.log.head.state.data().versions.in_use() < state::versions::KNOWN {
+        let at_ms = world.now;
+        world.commit(at_ms, codec::encode(&Command::UseVersion(state::versions::KNOWN)));
+    }
 }
 
 /// Starts the cluster, and gives it stock to sell.

@@ -179,7 +179,13 @@ impl SimProcess<'_> {
         let (sim, n, config) = (self.sim, self.n, self.sim.config());
         let (peer, stop) = (|| SimPeer::new(sim, n), || self.stop.clone());
         let outstanding = config.raft.segments_outstanding;
-        let chores = chores::run(Arc::clone(&config), peer(), Arc::clone(&self.clock), stop());
+        let chores = chores::run(
+            Arc::clone(&config),
+            peer(),
+            Arc::clone(&self.clock),
+            state::versions::FIRST,
+            stop(),
+        );
         let eyes = (Arc::clone(&self.clock), Arc::clone(&self.measures));
         let measuring = velocity::run(self.id, config.allocation, peer(), eyes, stop());
         let mut tasks = vec![

@@ -29,6 +29,9 @@ pub struct SimOptions {
     #[arg(long, default_value_t = 0, conflicts_with = "offers",
         value_parser = clap::value_parser!(u64).range(..=2_000))]
     backlog: u64,
+    /// Switch from the rules of release 0.2 to those of this release in the middle of the run.
+    #[arg(long, conflicts_with = "offers")]
+    upgrade: bool,
     /// Kinds of fault, or the beginning of their names. All by default; `none` for none.
     #[arg(long, value_delimiter = ',', value_parser = super::faults::known)]
     faults: Vec<String>,
@@ -114,6 +117,7 @@ impl SimOptions {
             kinds,
             distance_ms: self.distance,
             backlog: self.backlog,
+            upgrade: self.upgrade,
             without,
             telling: false,
         }
@@ -144,6 +148,9 @@ impl SimPlan {
             if value > 0 {
                 command.extend([" --", option, " ", &value.to_string()]);
             }
+        }
+        if self.upgrade {
+            command.push_str(" --upgrade");
         }
         for (option, values) in
             [("faults", self.kinds.names()), ("without", ranges(self.without.iter().copied()))]

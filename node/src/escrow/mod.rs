@@ -101,6 +101,15 @@ impl ReservationChange {
     }
 }
 
+/// The sender of a request.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Requester<'a> {
+    /// Hashes of the `Idempotency-Key` and of the request, if it has a key.
+    pub idempotency: Option<(Key, Key)>,
+    /// The name of its token.
+    pub token: Option<&'a str>,
+}
+
 /// An answer, and when it may be sent.
 enum Begun {
     Ready(LocalAnswer),
@@ -143,18 +152,18 @@ impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
     pub async fn hold(
         &self,
         asked: &UnitsToHold,
-        key: Option<(Key, Key)>,
+        requester: Requester<'_>,
     ) -> Result<LocalAnswer, InboxError> {
-        finish(self.begin(asked, key)).await
+        finish(self.begin(asked, requester)).await
     }
 
     /// Changes a reservation that this node granted and still manages.
     pub async fn change(
         &self,
         asked: &ReservationChange,
-        key: Option<(Key, Key)>,
+        requester: Requester<'_>,
     ) -> Result<LocalAnswer, InboxError> {
-        finish(self.begin_change(asked, key)).await
+        finish(self.begin_change(asked, requester)).await
     }
 
     /// A reservation that this node manages.
@@ -175,7 +184,8 @@ impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
         }
     }
 
-    fn begin(&self, asked: &UnitsToHold, key: Option<(Key, Key)>) -> Begun {
+    fn begin(&self, asked: &UnitsToHold, requester: Requester<'_>) -> Begun {
+        let key = requester.idempotency;
         if *self.0.removed.borrow() {
             return Begun::Ready(LocalAnswer::Elsewhere);
         }
@@ -209,10 +219,11 @@ impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
             reference: asked.reference.clone(),
         };
         let reservation = Reservation::of(self.0.holder, &held, at);
-        self.tell(&mut book, at, key, QuotaEventKind::Held(held), reservation)
+        self.tell(&mut book, at, requester, QuotaEventKind::Held(held), reservation)
     }
 
-    fn begin_change(&self, asked: &ReservationChange, key: Option<(Key, Key)>) -> Begun {
+    fn begin_change(&self, asked: &ReservationChange, requester: Requester<'_>) -> Begun {
+        let key = requester.idempotency;
         if *self.0.removed.borrow() {
             return Begun::Ready(LocalAnswer::Elsewhere);
         }
@@ -255,7 +266,7 @@ impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
         match what {
             Ok(what) => {
                 known.tell(&what, at);
-                self.tell(&mut book, at, key, what, known)
+                self.tell(&mut book, at, requester, what, known)
             }
             Err(refused) => Begun::Ready(LocalAnswer::Refused(refused)),
         }
@@ -266,13 +277,13 @@ impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
         &self,
         book: &mut QuotaJournal,
         at: Millis,
-        key: Option<(Key, Key)>,
+        requester: Requester<'_>,
         what: QuotaEventKind,
         reservation: Reservation,
     ) -> Begun {
         let held = matches!(what, QuotaEventKind::Held(_));
         let id = what.id().map(ToString::to_string).unwrap_or_default();
-        let Ok(event) = self.put(book, at, key, what) else {
+        let Ok(event) = self.put(book, at, requester, what) else {
             // The disk takes nothing, but the cluster may still answer.
             return Begun::Ready(LocalAnswer::Elsewhere);
         };
@@ -291,11 +302,12 @@ impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
         &self,
         book: &mut QuotaJournal,
         at: Millis,
-        idempotency: Option<(Key, Key)>,
+        requester: Requester<'_>,
         what: QuotaEventKind,
     ) -> Result<oneshot::Receiver<()>, InboxError> {
         let serial = book.next_serial();
-        let event = QuotaEvent { holder: self.0.holder, serial, at, idempotency, what };
+        let (idempotency, token) = (requester.idempotency, requester.token.map(Into::into));
+        let event = QuotaEvent { holder: self.0.holder, serial, at, idempotency, what, token };
         let written = self.0.inbox.put(Lane::Urgent, delivery(&event))?;
         let durable = book.push(event);
         let this = self.clone();
@@ -377,7 +389,7 @@ impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
         for what in due {
             let expired = matches!(what, QuotaEventKind::Expired(_));
             let about = what.id().and_then(|id| Some((id.to_string(), book.held(id)?.clone())));
-            if self.put(&mut book, at, None, what.clone()).is_err() {
+            if self.put(&mut book, at, Requester::default(), what.clone()).is_err() {
                 // The inbox takes nothing now, so it stays due.
                 return Some(now + PAUSE);
             }

@@ -11,9 +11,11 @@
 //! | `writer` | writes deliveries to the disk, and answers |
 //! | `record`, `store` | the form of a segment on the disk, and the interface to the disk |
 //! | `submit` | proposes segments to the cluster, in order |
+//! | `deferred` | sets facts aside until all members know their kind |
 //! | `found` | reads what the last process left |
 
 pub mod accept;
+pub mod deferred;
 pub mod delivery;
 mod found;
 mod record;
@@ -23,6 +25,7 @@ pub(crate) mod writer;
 
 use std::collections::VecDeque;
 use std::path::Path;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use cluster::Clock;
@@ -120,6 +123,8 @@ struct InboxShared<S> {
     changed: watch::Sender<u64>,
     /// Wakes the writer when segments were committed.
     marked: Notify,
+    /// The version of commands that deliveries are made to fit.
+    version: AtomicU32,
     clock: Clock,
     measures: Arc<NodeMetrics>,
 }
@@ -250,6 +255,7 @@ impl<S: RecordStore> Inbox<S> {
             queue,
             changed,
             marked: Notify::new(),
+            version: AtomicU32::new(state::versions::FIRST),
             clock,
             measures,
         });
@@ -261,6 +267,15 @@ impl<S: RecordStore> Inbox<S> {
     #[must_use]
     pub const fn origin(&self) -> Origin {
         self.origin
+    }
+
+    /// Takes facts of this version of commands from now on. The cluster must have switched to it.
+    pub fn use_version(&self, version: u32) {
+        self.shared.version.store(version, Ordering::Relaxed);
+    }
+
+    fn version(&self) -> u32 {
+        self.shared.version.load(Ordering::Relaxed)
     }
 
     /// The name of this disk's quota journal.
@@ -291,6 +306,7 @@ impl<S: RecordStore> Inbox<S> {
         delivery: Delivery,
     ) -> Result<oneshot::Receiver<Result<InboxPosition, InboxError>>, InboxError> {
         self.ready()?;
+        let delivery = deferred::fit(delivery, self.version());
         let (answer, answered) = oneshot::channel();
         let waiting = WaitingDelivery { lane, delivery, answer };
         self.writer.try_send(waiting).map_err(|error| match error {

@@ -76,13 +76,14 @@ impl ClusterView for ClusterMember {
         command: &Command,
         timeout: Duration,
     ) -> Result<ProposalReply, ProposeError> {
-        let needed = versions::needed_by(command);
+        let encoded = codec::encode(command);
+        let needed = versions::needed_by(command, &encoded);
         if needed > versions::FIRST {
             let known = self.look(|state| state.data().versions.clone());
             versions::check(needed, &known, &self.status().members)?;
         }
         let began = Instant::now();
-        let reply = self.raft.propose(codec::encode(command), timeout).await?;
+        let reply = self.raft.propose(encoded, timeout).await?;
         self.commit_seconds.observe(began.elapsed().as_secs_f64());
         Ok(reply)
     }

@@ -1,6 +1,11 @@
 //! The state of release 0.1 as a state of this release.
 //!
-//! All nodes convert at the same log index, so the result must only depend on the former state.
+//! All nodes convert at the same log index, so the result must only depend on the former state. It must also stay
+//! what release 0.2 made of it, because some nodes of a cluster may have converted with that release.
+//!
+//! Today's types may grow without a change here. Values are copied through the layout of format 2, which lacks all later
+//! fields, or are built on their defaults.
+#![allow(clippy::needless_update, reason = "a type that grows needs no change here")]
 
 use std::collections::BTreeMap;
 use std::io::{self, BufReader, BufWriter, Cursor, Read, Write};
@@ -18,7 +23,6 @@ use state::listing::{InFlight, Listing, ListingKey, Unanswered, Unexplained};
 use state::order::{Order, OrderLine};
 use state::reply::{BodyToKeep, Confirmed};
 use state::shares::SkuWalk;
-use state::versions::Versions;
 use state::{Data, Effects, Id, Millis, Packed};
 
 /// Most pieces of a large value that are in memory at a time, and the bytes of each.
@@ -36,7 +40,7 @@ pub(super) fn data(former: &former::DataV1) -> Data {
     }
     // A channel that shows the stock on hand gives its shares to the others.
     let has_shares = |known: &Channel| known.definition.shows_on_hand();
-    let walk = SkuWalk { bucket: 0, began: former.now };
+    let walk = SkuWalk { bucket: 0, began: former.now, ..SkuWalk::default() };
     let walk = channels.values().any(has_shares).then_some(walk);
     Data {
         now: former.now,
@@ -65,7 +69,7 @@ pub(super) fn data(former: &former::DataV1) -> Data {
         seeded: former.seeded,
         escrow: large(&former.escrow),
         former: former.former.clone(),
-        versions: Versions::default(),
+        ..Data::default()
     }
 }
 
@@ -84,6 +88,7 @@ fn stock(former: &former::StockV1, channels: &BTreeMap<String, Channel>, now: Mi
         // Release 0.1 did not distinguish a count from a receipt. An operator who has counted must not have to do it
         // again.
         is_counted: former.counted > 0 || is_pushed,
+        ..Level::default()
     };
     let levels = former.levels.iter().map(|(location, known)| (location.clone(), level(known)));
     let listings = listings.into_iter().map(|(channel, known)| {
@@ -102,6 +107,7 @@ fn stock(former: &former::StockV1, channels: &BTreeMap<String, Channel>, now: Mi
         backorder: former.backorder,
         low_at: former.low_at,
         overlap: former.overlap,
+        ..Stock::default()
     }
 }
 
@@ -129,13 +135,9 @@ fn listing_on_hand(former: &former::ListingV1) -> Listing {
 /// former rules were uncertain.
 fn listing(former: former::ListingV1, is_counted: bool, now: Millis) -> Listing {
     let is_pushed = is_pushed(&former);
-    let in_flight = former.in_flight.map(|push| InFlight {
-        quantity: push.quantity,
-        from: push.from,
-        revision: push.revision,
-        stale: same(&push.stale),
-        fed: push.fed,
-    });
+    let in_flight: Option<InFlight> = former
+        .in_flight
+        .map(|push| same(&(push.quantity, push.from, push.revision, push.stale, push.fed)));
     let missing = former.unheard(now);
     let may_have_landed = former.shown.unwrap_or(0).max(0) + former.unresolved(now);
     let unanswered = former.overtaken.map(|feed| Unanswered {
@@ -171,7 +173,7 @@ fn listing(former: former::ListingV1, is_counted: bool, now: Millis) -> Listing 
 fn channel(former: &former::channel::ChannelV1, now: Millis) -> Channel {
     // The new field for its places is the last one.
     let channel: Channel = same(&(former, Places::default()));
-    let reading = Reading { bucket: 0, known_by: Some(now) };
+    let reading = Reading { bucket: 0, known_by: Some(now), ..Reading::default() };
     Channel { reading: channel.definition.pushes.then_some(reading), ..channel }
 }
 
@@ -198,8 +200,8 @@ impl<'de> Deserialize<'de> for ConvertedOrder {
         }
         let Former { lines, whole, whole_before, touched, since, letters } =
             Former::deserialize(deserializer)?;
-        let places = BTreeMap::new();
-        let order = Order { lines, whole, whole_before, touched, since, letters, places };
+        let order =
+            Order { lines, whole, whole_before, touched, since, letters, ..Order::default() };
         Ok(Self(Packed::new(&order)))
     }
 }
@@ -223,15 +225,16 @@ pub(super) fn effects(former: former::EffectsV1) -> Effects {
         durable_ms: former.durable_ms,
         duplicates: former.duplicates,
         applied: former.applied,
+        ..Effects::default()
     }
 }
 
-/// Copies a small value whose layout did not change. It may not exceed [`codec::LIMIT`].
+/// Copies a small value that format 2 lays out as format 1 did. It may not exceed [`codec::LIMIT`].
 fn same<Former: Serialize, Current: DeserializeOwned>(former: &Former) -> Current {
-    codec::decode(&codec::encode(former)).expect("the layout did not change")
+    codec::decode(&codec::encode(former)).expect("format 2 has the layout of format 1 here")
 }
 
-/// Copies a large value whose layout did not change. One thread writes it and this one reads, so that it is never in
+/// Copies a large value that format 2 lays out as format 1 did. One thread writes it and this one reads, so that it is never in
 /// memory as a whole.
 fn large<Former: Serialize + Sync, Current: DeserializeOwned>(former: &Former) -> Current {
     let (to, pieces) = sync_channel(PIECES);
@@ -242,7 +245,7 @@ fn large<Former: Serialize + Sync, Current: DeserializeOwned>(former: &Former) -
             let _ = codec::encode_into(former, &mut to).map(|()| to.flush());
         });
         let mut from = BufReader::new(ByteReader { pieces, piece: Cursor::default() });
-        codec::decode_from(&mut from).expect("the layout did not change")
+        codec::decode_from(&mut from).expect("format 2 has the layout of format 1 here")
     })
 }
 

@@ -21,6 +21,7 @@ use crate::metrics::NodeMetrics;
 use digest::Digester;
 use history::{Arrivals, Hash, History};
 use replay::FormerState;
+use saved::SavedState;
 
 pub mod agreed;
 pub mod audit;
@@ -28,6 +29,7 @@ mod convert;
 pub mod digest;
 pub mod history;
 mod replay;
+mod saved;
 mod trail;
 pub mod versions;
 
@@ -260,18 +262,6 @@ fn unreadable(entry: &CommittedCommand<'_>, error: &codec::CodecError) -> Halt {
     Halt(format!("log entry {} cannot be read by this release: {error}", entry.index))
 }
 
-/// Stops a node that does not know the commands in use.
-fn check_version(in_use: u32) -> Result<(), Halt> {
-    let known = versions::known();
-    if in_use <= known {
-        return Ok(());
-    }
-    Err(Halt(format!(
-        "the cluster uses commands of version {in_use}, and this release knows them up to version {known}: install the \
-         release of the other nodes"
-    )))
-}
-
 /// Drops a value on another thread, because freeing millions of entries takes a while.
 fn drop_aside<T: Send + 'static>(old: T) {
     std::thread::spawn(move || drop(old));
@@ -296,7 +286,7 @@ impl StateMachine for Replica {
             self.end_former_rules(entry.index);
             let command = codec::decode(entry.command).map_err(|e| unreadable(entry, &e))?;
             if let Command::UseVersion(version) = command {
-                check_version(version)?;
+                versions::check_known(version).map_err(Halt)?;
                 tracing::info!(
                     version,
                     "all members know these commands: they are used from now on"
@@ -344,16 +334,11 @@ impl StateMachine for Replica {
     }
 
     fn restore(&self, local: &mut dyn Read) -> Result<Swap<Self>, Halt> {
-        let unreadable = |error: codec::CodecError| Halt(format!("the snapshot: {error}"));
         let StateHeader { generation, chain, index } =
-            codec::decode_from(local).map_err(unreadable)?;
-        let data = SavedState::read(local).map_err(unreadable)?;
-        let (state, former) = match data {
+            codec::decode_from(local).map_err(|error| saved::unreadable(&error))?;
+        let (state, former) = match SavedState::read(local)? {
             SavedState::Former(data) => (State::default(), Some(FormerState::new(*data))),
-            SavedState::Current(data) => {
-                check_version(data.versions.in_use())?;
-                (State::new(*data), None)
-            }
+            SavedState::Current(data) => (State::new(*data), None),
         };
         let history = self.shelf.take(generation).map_err(|error| Halt(error.to_string()))?;
         Ok(Box::new(move |replica: &mut Self| {
@@ -378,31 +363,6 @@ struct Local {
     history: History,
     data: SavedState,
     shelf: Arc<HistoryFolders>,
-}
-
-/// The state in a snapshot, of release 0.1 or of this one. The format byte distinguishes them.
-enum SavedState {
-    Former(Box<former::DataV1>),
-    Current(Box<Data>),
-}
-
-impl SavedState {
-    fn read(from: &mut dyn Read) -> Result<Self, codec::CodecError> {
-        let mut format = [0];
-        from.read_exact(&mut format)?;
-        let mut whole = format.as_slice().chain(from);
-        if codec::format_of(&format)? == codec::FORMER_FORMAT {
-            return Ok(Self::Former(codec::decode_from(&mut whole)?));
-        }
-        Ok(Self::Current(codec::decode_from(&mut whole)?))
-    }
-
-    fn write(&self, to: &mut dyn Write) -> Result<(), codec::CodecError> {
-        match self {
-            Self::Former(data) => codec::encode_former(data, to),
-            Self::Current(data) => codec::encode_into(data, to),
-        }
-    }
 }
 
 impl Snapshot for Local {

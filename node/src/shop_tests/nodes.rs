@@ -88,7 +88,7 @@ impl Log {
 
     fn ask(&self, movement: MovementRequest) {
         let asked = ApiRequest::Movements(Movements { atomic: false, movements: vec![movement] });
-        let (_, reply) = self.apply(Command::Request { idempotency: None, asked });
+        let (_, reply) = self.apply(Command::Request { idempotency: None, asked, token: None });
         assert!(matches!(reply, state::Reply::Answered { .. }), "{reply:?}");
     }
 

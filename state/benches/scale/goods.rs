@@ -28,7 +28,11 @@ impl Goods {
             let places = |n| (0..).zip(LOCATIONS).map(move |place| receipt(n, place));
             let movements = skus.flat_map(places);
             let movements = Movements { atomic: false, movements: movements.collect() };
-            Command::Request { idempotency: None, asked: ApiRequest::Movements(movements) }
+            Command::Request {
+                idempotency: None,
+                asked: ApiRequest::Movements(movements),
+                token: None,
+            }
         })
     }
 

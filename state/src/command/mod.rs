@@ -1,4 +1,5 @@
-//! The commands of the log. Variants are only ever appended, because their order is their encoding.
+//! The commands of the log. Variants are only ever appended, because their order is their encoding. A new field or
+//! variant needs a mark of its format: see [`formats`].
 //!
 //! `movements` has movements of stock. `change` has the other changes that a client can request under an
 //! `Idempotency-Key`.
@@ -37,6 +38,9 @@ pub enum Command {
         idempotency: Option<(Key, Key)>,
         /// The request.
         asked: ApiRequest,
+        /// The name of the token that it was sent with.
+        #[serde(with = "formats::since_3")]
+        token: Option<String>,
     },
     /// The channels and policies from the config file of the node that initialised the cluster. Only the first seed has
     /// an effect.
@@ -437,7 +441,6 @@ pub enum Fact {
         began: Millis,
     },
     /// The channel's places that the next facts of this delivery are about, by the ids of their lines and removals.
-    /// They are a separate fact, because facts in inboxes and dead letters keep the layout of the first release.
     Places(Vec<(String, String)>),
     /// From which of the channel's places lines of an order are shipped, also those that have left already.
     Assigned {

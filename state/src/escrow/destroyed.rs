@@ -29,13 +29,13 @@ impl State {
             standing.closed |= holder.node == node && standing.opened < before;
         }
         escrow.comes_back = Some(0);
-        self.come_back(work);
+        self.return_quotas(work);
         Reply::Done
     }
 
     /// Returns the next part of the reservations and quotas of closed holders. Reservations come first, because their
     /// time starts again when they are returned. Returns false if there was nothing to do.
-    pub(crate) fn come_back(&mut self, work: &mut Work) -> bool {
+    pub(crate) fn return_quotas(&mut self, work: &mut Work) -> bool {
         let Some(mut bucket) = self.data.escrow.comes_back else { return false };
         let holders = self.data.escrow.holders.iter();
         let closed: Vec<Holder> =

@@ -28,6 +28,9 @@ pub struct QuotaEvent {
     pub idempotency: Option<(Key, Key)>,
     /// The kind of event.
     pub what: QuotaEventKind,
+    /// The name of the token of the request; `None` if the holder acted by itself.
+    #[serde(with = "formats::since_3")]
+    pub token: Option<String>,
 }
 
 /// The kinds of events.

@@ -324,6 +324,7 @@ impl State {
             location,
             to_location: None,
             channel,
+            is_reported: false,
             listing: None,
             cause: &alloc::format!("escrow/{}", holder.node),
             reference: None,

@@ -133,7 +133,9 @@ impl State {
             return Err(NotApplied::Dead(reason.clone()));
         }
         if let Fact::Escrow(event) = fact {
-            return self.quota_event(work, event).map_err(NotApplied::Dead);
+            let recorded =
+                work.with_token(event.token.clone(), |work| self.quota_event(work, event));
+            return recorded.map_err(NotApplied::Dead);
         }
         if !self.data.channels.contains_key(cause.channel) {
             return Err("the channel is unknown".into());

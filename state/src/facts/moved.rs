@@ -79,6 +79,7 @@ impl State {
             location: moved.location.as_deref().unwrap_or(&own),
             to_location: moved.to_location.as_deref(),
             channel: Some(cause.channel),
+            is_reported: true,
             listing,
             cause: cause.delivery,
             reference: moved.reference.clone(),

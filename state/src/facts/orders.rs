@@ -225,6 +225,7 @@ impl State {
                     location: &line.location,
                     to_location: None,
                     channel: Some(&place.0),
+                    is_reported: true,
                     listing: line.listing.as_deref(),
                     cause: cause.delivery,
                     reference: Some(alloc::format!("{}/{id}", place.1)),

@@ -197,6 +197,7 @@ fn booking<'a>(
         location,
         to_location: None,
         channel: Some(cause.channel),
+        is_reported: true,
         listing: line.listing.as_deref(),
         cause: cause.delivery,
         reference: Some(alloc::format!("{order}/{id}")),

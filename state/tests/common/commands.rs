@@ -223,7 +223,7 @@ fn escrow(taste: Taste) -> BoxedStrategy<Command> {
     let told = (holder(), what, 0..60u64, time(taste)).prop_map(|(holder, what, serial, at)| {
         let idempotency = Some((key(&format!("i{serial}")), key("told")));
         let id = format!("{holder:?} {serial} {what:?}");
-        let told = QuotaEvent { holder, serial, at, idempotency, what };
+        let told = QuotaEvent { holder, serial, at, idempotency, what, token: None };
         let deliveries = vec![super::delivery(&id, "", at, vec![Fact::Escrow(told)])];
         let origin = Origin { node: holder.node, incarnation: 1 };
         Command::Segment(Segment {
@@ -370,7 +370,7 @@ fn command(taste: Taste) -> BoxedStrategy<Command> {
             let idempotency =
                 idempotency.map(|n| (key(&format!("i{n}")), key(&format!("{}", n % 3))));
             let asked = ApiRequest::Movements(Movements { atomic, movements });
-            Command::Request { idempotency, asked }
+            Command::Request { idempotency, asked, token: None }
         },
     );
     let put_channel =

@@ -110,7 +110,7 @@ pub fn map(sku: &str, channels: &[&str]) -> Command {
 
 /// A request without an idempotency key.
 pub fn ask(asked: ApiRequest) -> Command {
-    Command::Request { idempotency: None, asked }
+    Command::Request { idempotency: None, asked, token: None }
 }
 
 pub fn delivery(id: &str, channel: &str, received_ms: Millis, facts: Vec<Fact>) -> Delivery {

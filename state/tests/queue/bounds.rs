@@ -330,7 +330,7 @@ fn what_workers_say_pushes_out_no_other_answer() {
     let mut desk = Desk::new(quick());
     let movements = vec![request("r", MovementKind::Receipt, "MUG", 5)];
     let asked = ApiRequest::Movements(Movements { atomic: false, movements });
-    let receipt = Command::Request { idempotency: Some((key("r"), key("r"))), asked };
+    let receipt = Command::Request { idempotency: Some((key("r"), key("r"))), asked, token: None };
     let ask = |id: String, what| QueueRequest {
         idempotency: Some((key(&id), key("same"))),
         topic: TOPIC.into(),

@@ -42,7 +42,7 @@ fn hear(state: &mut State, event: &QuotaEvent) {
 
 fn event(serial: u64, what: QuotaEventKind) -> QuotaEvent {
     let idempotency = Some((key(&serial.to_be_bytes()), key(b"body")));
-    QuotaEvent { holder: HOLDER, serial, at: 1, idempotency, what }
+    QuotaEvent { holder: HOLDER, serial, at: 1, idempotency, what, token: None }
 }
 
 fn held(serial: u64, units: i64) -> QuotaEvent {
@@ -64,7 +64,7 @@ fn granted() -> State {
     let mut state = State::default();
     let receipt = MovementRequest::new(key(b"r"), "r", MovementKind::Receipt, "CUP", 10, "main");
     let asked = ApiRequest::Movements(Movements { atomic: false, movements: vec![receipt] });
-    apply(&mut state, Command::Request { idempotency: None, asked });
+    apply(&mut state, Command::Request { idempotency: None, asked, token: None });
     let settings = SkuSettings { escrow: Some(Size::Units(6)), ..SkuSettings::default() };
     apply(&mut state, Command::Map { sku: "CUP".into(), settings });
     hear(&mut state, &event(1, QuotaEventKind::Opened));
@@ -174,7 +174,7 @@ fn a_hold_ends_once_by_this_clock_unless_the_cluster_has_taken_it_over() {
     assert!(book.over(&state, over.checked_sub(Duration::from_millis(1)).unwrap()).is_empty());
     assert_eq!(book.next_end(), Some(over));
     let asked = ApiRequest::Confirm(Confirm { id: "R2".into(), lines: None, reference: None });
-    apply(&mut state, Command::Request { idempotency: None, asked });
+    apply(&mut state, Command::Request { idempotency: None, asked, token: None });
     assert_eq!(book.over(&state, over), ["R3"]);
     assert_eq!(book.known(&state, "R2", over), None);
     let ended = event(4, QuotaEventKind::Expired("R3".into()));

@@ -26,21 +26,22 @@ const CHORE_TIMEOUT: Duration = Duration::from_secs(5);
 const FIRED_MAX: usize = 100;
 
 /// Creates the topics and channels of a new cluster, fires schedules, and lets cluster time pass if something is due
-/// and nothing else is proposed. Runs until `stop`.
+/// and nothing else is proposed. A new cluster begins with the commands of `version`. Runs until `stop`.
 pub async fn run(
     config: Arc<Config>,
     cluster: impl ClusterView,
     clock: Clock,
+    version: u32,
     stop: CancellationToken,
 ) {
     tokio::select! {
         biased;
         () = stop.cancelled() => {}
-        () = work(&config, &cluster, &clock) => {}
+        () = work(&config, &cluster, &clock, version) => {}
     }
 }
 
-async fn work(config: &Config, cluster: &impl ClusterView, clock: &Clock) {
+async fn work(config: &Config, cluster: &impl ClusterView, clock: &Clock, version: u32) {
     let mut changed = cluster.watch();
     let mut topics = ConfiguredTopics::of(config);
     let mut unread = BTreeSet::new();
@@ -50,9 +51,8 @@ async fn work(config: &Config, cluster: &impl ClusterView, clock: &Clock) {
             tokio::time::sleep(LOOK).await;
             continue;
         }
-        if cluster.is_former() {
-            // Any command of this release ends the rules of release 0.1. This one does nothing else.
-            let _ = cluster.propose(&Command::Tick, CHORE_TIMEOUT).await;
+        if let Some(command) = first_command(cluster, version) {
+            let _ = cluster.propose(&command, CHORE_TIMEOUT).await;
             tokio::time::sleep(BACKLOG_PAUSE).await;
             continue;
         }
@@ -103,6 +103,18 @@ async fn work(config: &Config, cluster: &impl ClusterView, clock: &Clock) {
         let backlog = wakes_at.is_some_and(|time| time <= agreed);
         tokio::time::sleep(if backlog { BACKLOG_PAUSE } else { PAUSE }).await;
     }
+}
+
+/// The command that must come before any other task, if there is one.
+fn first_command(cluster: &impl ClusterView, version: u32) -> Option<Command> {
+    if cluster.is_former() {
+        // Any command of this release ends the rules of release 0.1. This one does nothing else.
+        return Some(Command::Tick);
+    }
+    // A new cluster does not wait for the reports of its members, which may not have started yet.
+    let is_behind =
+        |state: &State| !state.data().seeded && state.data().versions.in_use() < version;
+    cluster.look(is_behind).then_some(Command::UseVersion(version))
 }
 
 /// The next channel whose last drift check was at least `every` milliseconds ago.

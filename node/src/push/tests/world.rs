@@ -76,7 +76,7 @@ impl Node {
         let movements: Vec<_> = skus.map(movement).collect();
         for some in movements.chunks(1_000) {
             let asked = Request::Movements(Movements { atomic: false, movements: some.to_vec() });
-            self.apply(Command::Request { idempotency: None, asked });
+            self.apply(Command::Request { idempotency: None, asked, token: None });
         }
     }
 

@@ -13,7 +13,7 @@ fn receipt(id: &str, quantity: i64) -> Command {
     let key = connectors::key(id.as_bytes());
     let movement = MovementRequest::new(key, id, MovementKind::Receipt, "MUG", quantity, "main");
     let asked = ApiRequest::Movements(Movements { atomic: false, movements: vec![movement] });
-    Command::Request { idempotency: None, asked }
+    Command::Request { idempotency: None, asked, token: None }
 }
 
 /// A replica that applied these commands.

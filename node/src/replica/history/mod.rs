@@ -28,7 +28,8 @@ const MOVEMENTS: u8 = 1;
 const BODIES: u8 = 2;
 const ARRIVALS: u8 = 3;
 const NEEDED: u8 = 4;
-/// The format byte under which movements are hashed. It never changes, or the chain would break at an upgrade.
+/// The format byte under which movements are hashed. It never changes, or the chain would break at an upgrade. The
+/// fields are those of the oldest format that holds the movement, so a type that grows changes no hash.
 const CHAIN_FORMAT: u8 = 1;
 /// Most bytes of one record that is received: many times what one log entry can leave.
 const RECORD_BYTES_MAX: u64 = 256 << 20;

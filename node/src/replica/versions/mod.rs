@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use cluster::{MemberStatus, ProposeError, Role};
+use cluster::{MemberStatus, ProposeError, Role, codec};
+use state::command::Fact;
 use state::versions::{KNOWN, Versions};
 use state::{Command, NodeId};
 use tokio_util::sync::CancellationToken;
@@ -10,21 +11,46 @@ use tokio_util::sync::CancellationToken;
 use crate::planted::{self, Bug};
 use crate::replica::agreed::ClusterView;
 
-pub(crate) use state::versions::FIRST;
+pub use state::versions::FIRST;
 
 /// How often a node checks the reported versions.
 const LOOK: Duration = Duration::from_secs(1);
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The latest version of commands that this node knows.
-pub(crate) fn known() -> u32 {
+#[must_use]
+pub fn known() -> u32 {
     KNOWN + u32::from(planted::has(Bug::NextRelease))
 }
 
-/// The version that all members must know before this command is proposed.
-pub(crate) fn needed_by(command: &Command) -> u32 {
-    let is_newer = matches!(command, Command::PutLocations(_)) && planted::has(Bug::NextRelease);
-    command.version() + u32::from(is_newer)
+/// Returns an error with its cure if this node does not know a version that is in use.
+pub fn check_known(in_use: u32) -> Result<(), String> {
+    let known = known();
+    if in_use <= known {
+        return Ok(());
+    }
+    Err(format!(
+        "the cluster uses commands of version {in_use}, and this release knows them up to version {known}: install the \
+         release of the other nodes"
+    ))
+}
+
+/// The version that all members must know before a command is proposed. It follows from the format of its encoding.
+pub(crate) fn needed_by(command: &Command, encoded: &[u8]) -> u32 {
+    let is_pretended = match command {
+        Command::PutLocations(_) => planted::has(Bug::NextRelease),
+        Command::Segment(segment) => {
+            segment.deliveries.iter().flat_map(|delivery| &delivery.facts).any(pretends_later)
+        }
+        _ => false,
+    };
+    let needed = codec::format_of(encoded).map_or(KNOWN, state::versions::needed_for);
+    if is_pretended { known() } else { needed }
+}
+
+/// Returns true if a test has this node act as one of the next release, and this is the kind of fact that it added.
+pub(crate) fn pretends_later(fact: &Fact) -> bool {
+    matches!(fact, Fact::Moved(_)) && planted::has(Bug::NextRelease)
 }
 
 /// Refuses a command of a version that the cluster does not use yet.

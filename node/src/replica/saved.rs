@@ -1,0 +1,59 @@
+//! The state as a snapshot holds it.
+//!
+//! | the cluster uses | the snapshot has |
+//! | --- | --- |
+//! | the rules of release 0.1 | the state in format 1 |
+//! | the first version | the state in format 2 |
+//! | a later version | an empty state in format 2 that only names the version, then the state in that version's format |
+//!
+//! Release 0.2 and all later ones read the version in the empty state. So one that is too old tells the operator which
+//! release to install, and not that the snapshot is damaged.
+
+use std::io::{Read, Write};
+
+use cluster::Halt;
+use cluster::codec::{self, CodecError};
+use state::Data;
+use state::versions::{FIRST, format_of};
+
+use super::versions;
+
+/// The state in a snapshot, of release 0.1 or of a later one.
+pub(super) enum SavedState {
+    Former(Box<former::DataV1>),
+    Current(Box<Data>),
+}
+
+impl SavedState {
+    pub(super) fn read(from: &mut dyn Read) -> Result<Self, Halt> {
+        let mut format = [0];
+        from.read_exact(&mut format).map_err(|error| unreadable(&error.into()))?;
+        let mut whole = format.as_slice().chain(from);
+        if format == [codec::FORMER_FORMAT] {
+            return codec::decode_from(&mut whole).map(Self::Former).map_err(|e| unreadable(&e));
+        }
+        let mut read = || {
+            let data: Box<Data> = codec::decode_from(&mut whole).map_err(|e| unreadable(&e))?;
+            versions::check_known(data.versions.in_use()).map_err(Halt)?;
+            Ok(data)
+        };
+        let first = read()?;
+        if first.versions.in_use() > FIRST { read() } else { Ok(first) }.map(Self::Current)
+    }
+
+    pub(super) fn write(&self, to: &mut dyn Write) -> Result<(), CodecError> {
+        let data = match self {
+            Self::Former(data) => return codec::encode_former(data, to),
+            Self::Current(data) => data,
+        };
+        let in_use = data.versions.in_use();
+        if in_use > FIRST {
+            codec::encode_into(&Data { versions: data.versions.clone(), ..Data::default() }, to)?;
+        }
+        codec::encode_as(format_of(in_use), data, to)
+    }
+}
+
+pub(super) fn unreadable(error: &CodecError) -> Halt {
+    Halt(format!("the snapshot: {error}"))
+}
