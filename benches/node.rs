@@ -13,30 +13,25 @@
 mod goods;
 
 use std::error::Error;
-use std::io::Write;
-use std::net::TcpListener;
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use base::clock;
-use client::ApiClient;
-use client::ClientError::Refused;
+use base::http::retry_after_ms;
 use cluster::codec;
 use config::Config;
 use goods::{Goods, LOCATIONS, SHOP, listing, sku};
-use hyper::Method;
 use marketplace::load::{self, LoadPlan, LoadReport};
 use marketplace::{ShopItem, ShopKind, ShopOptions};
 use serde_json::Value;
-use stockraft::server::Node;
+use testkit::http::Http;
+use testkit::{Node, write_private};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
 const SIZE: u64 = 20_000;
 const SECRET: &str = "hush_bench_0123456789abcdef";
-const TOKEN: &str = "bench-token-0123456789abcdef";
 /// The number of orders in a segment while the state is made.
 const SEGMENT: u64 = 2_000;
 /// Webhooks a second during the measurements, which a machine can take while it also runs the nodes and the load.
@@ -44,6 +39,8 @@ const RATE: u32 = 100;
 const PROPOSE: Duration = Duration::from_secs(60);
 /// How long a client keeps trying if the node tells it to come back later.
 const PATIENCE: Duration = Duration::from_secs(60);
+/// How long a node may take until it is ready.
+const START: Duration = Duration::from_secs(120);
 
 type Fallible<T> = Result<T, Box<dyn Error>>;
 
@@ -52,24 +49,27 @@ fn main() -> Fallible<()> {
     let size = arguments.iter().find_map(|argument| argument.parse().ok()).unwrap_or(SIZE);
     let runtime = tokio::runtime::Runtime::new()?;
     if let Some(at) = arguments.iter().position(|argument| argument == "--build") {
-        let home = Home::found(Path::new(arguments.get(at + 1).ok_or("--build names no file")?))?;
-        return runtime.block_on(build(&home, Goods { skus: size }));
+        let config = Path::new(arguments.get(at + 1).ok_or("--build names no file")?);
+        return runtime.block_on(build(config, Goods { skus: size }));
     }
     println!("{size} SKUs in {} locations each, {size} orders, {size} keys", LOCATIONS.len());
     let dir = tempfile::tempdir()?;
-    let one = Home::new(dir.path(), 1)?;
+    let mut first = plan(dir.path(), 1);
+    let config = first.dir.join("node.toml");
+    write_private(&config, &first.config());
     // Make the state in a process of its own, so that nothing of it remains in the memory of this one.
     let mut builder = Command::new(std::env::current_exe()?);
-    let built = builder.arg("--build").arg(&one.config).arg(size.to_string()).status()?;
+    let built = builder.arg("--build").arg(config).arg(size.to_string()).status()?;
     if !built.success() {
         return Err("the state was not made".into());
     }
     runtime.block_on(async {
         println!("\n1. a restart");
         let began = Instant::now();
-        let first = Running::start(&one).await?;
+        first.spawn();
+        answers(&first, "/readyz").await?;
         let took = began.elapsed().as_secs_f64();
-        println!("  ready after {took:.1} s with {} MiB in memory", first.rss()? >> 20);
+        println!("  ready after {took:.1} s with {} MiB in memory", first.memory("VmRSS") >> 10);
         println!("\n2. a snapshot under {RATE} webhooks a second");
         let (quiet, ()) = watched(&first, sleep(Duration::from_secs(10))).await?;
         println!("  without it: {quiet}");
@@ -77,28 +77,31 @@ fn main() -> Fallible<()> {
         println!(
             "  meanwhile:  {busy}\n  built in {:.1} s, {} MiB in memory",
             took?,
-            first.rss()? >> 20
+            first.memory("VmRSS") >> 10
         );
         println!("\n3. a node catches up by snapshot, under the same webhooks");
-        let two = Home::new(dir.path(), 2)?;
-        let second = Running::spawn(&two)?;
-        let (busy, took) = watched(&first, join(&first, &second, &two)).await?;
+        let mut second = plan(dir.path(), 2);
+        second.spawn();
+        let (busy, took) = watched(&first, join(&first, &second)).await?;
         println!("  meanwhile:  {busy}\n  there after {:.1} s", took?);
-        second.stop()?;
-        first.stop()
+        Ok(())
     })
 }
 
 /// Makes the state and writes a snapshot of it.
-async fn build(home: &Home, goods: Goods) -> Fallible<()> {
+async fn build(path: &Path, goods: Goods) -> Fallible<()> {
     let began = Instant::now();
-    let node = Node::start(Config::load(&home.config)?).await?;
+    let config = Config::load(path)?;
+    // The node runs in this process. `api` only sends requests to it.
+    let mut api = Node::new(1, path.parent().ok_or("the config is in no folder")?.into());
+    api.ports[1] = config.listen.admin.port();
+    let node = stockraft::server::Node::start(config).await?;
     let raft = node.raft().clone();
     let (stop, mut stopped) = watch::channel(());
     let running = tokio::spawn(node.run(async move {
         let _ = stopped.changed().await;
     }));
-    home.api()?.call(Method::POST, "/cluster/init", None).await?;
+    api.call("POST", "/cluster/init", None).await?;
     for command in goods.receipts() {
         raft.propose(codec::encode(&command), PROPOSE).await?;
     }
@@ -116,35 +119,30 @@ async fn build(home: &Home, goods: Goods) -> Fallible<()> {
 }
 
 /// Requests a snapshot and waits until it is written. Returns the seconds that this took.
-async fn snapshot(node: &Running) -> Fallible<f64> {
+async fn snapshot(node: &Node) -> Fallible<f64> {
     let began = Instant::now();
-    ask(&node.api, "/cluster/snapshot", None).await?;
+    ask(node, "/cluster/snapshot", None).await?;
     Ok(began.elapsed().as_secs_f64())
 }
 
 /// Adds an empty node and waits until it has caught up. Returns the seconds that this took.
-async fn join(leader: &Running, node: &Running, home: &Home) -> Fallible<f64> {
-    node.answers("/healthz").await?;
+async fn join(leader: &Node, node: &Node) -> Fallible<f64> {
+    answers(node, "/healthz").await?;
     let began = Instant::now();
-    let member = serde_json::json!({
-        "id": home.id, "region": format!("r{}", home.id),
-        "peer": format!("127.0.0.1:{}", home.ports[2]),
-        "admin": format!("127.0.0.1:{}", home.ports[1]),
-    });
-    ask(&leader.api, "/cluster/members", Some(&member)).await?;
-    node.answers("/readyz").await?;
+    ask(leader, "/cluster/members", Some(&node.member())).await?;
+    answers(node, "/readyz").await?;
     Ok(began.elapsed().as_secs_f64())
 }
 
 /// Posts a request, and tries again when the node says so, as real clients do. The waiting time counts.
-async fn ask(api: &ApiClient, path: &str, body: Option<&Value>) -> Fallible<()> {
+async fn ask(node: &Node, path: &str, body: Option<&Value>) -> Fallible<()> {
     let until = Instant::now() + PATIENCE;
     loop {
-        match api.call(Method::POST, path, body).await {
-            Err(Refused { retry_after: Some(pause), .. }) if Instant::now() < until => {
-                sleep(pause).await;
-            }
-            answered => return Ok(answered.map(drop)?),
+        let answer = node.send("POST", path, body).await?;
+        match retry_after_ms(&answer.headers, clock::now_ms()) {
+            _ if (200..300).contains(&answer.status) => return Ok(()),
+            Some(ms) if Instant::now() < until => sleep(Duration::from_millis(ms)).await,
+            _ => return Err(format!("{path}: {}: {}", answer.status, answer.text()).into()),
         }
     }
 }
@@ -178,7 +176,7 @@ impl std::fmt::Display for Waited {
 }
 
 /// Sends webhooks and movements to a node while `work` runs, and for one second after it.
-async fn watched<T>(node: &Running, work: impl Future<Output = T>) -> Fallible<(Waited, T)> {
+async fn watched<T>(node: &Node, work: impl Future<Output = T>) -> Fallible<(Waited, T)> {
     let (done, over) = watch::channel(false);
     let work = async {
         let result = work.await;
@@ -191,14 +189,15 @@ async fn watched<T>(node: &Running, work: impl Future<Output = T>) -> Fallible<(
     Ok((Waited { webhooks: webhooks?, commits: commits? }, result))
 }
 
-async fn webhooks(node: &Running, over: watch::Receiver<bool>) -> Fallible<LoadReport> {
+async fn webhooks(node: &Node, over: watch::Receiver<bool>) -> Fallible<LoadReport> {
+    let url = node.webhook_url(SHOP);
     let mut total: Option<LoadReport> = None;
     while !*over.borrow() {
         let options = store();
         let requests = load::prebuild(&options, usize::try_from(RATE)?)?;
-        let requests = load::sign_all(&requests, &node.webhooks, SECRET)?;
+        let requests = load::sign_all(&requests, &url, SECRET)?;
         let plan = LoadPlan { connections: 16, per_second: Some(RATE) };
-        let report = load::send(&node.webhooks, requests, plan).await?;
+        let report = load::send(&url, requests, plan).await?;
         match &mut total {
             None => total = Some(report),
             Some(total) => {
@@ -213,7 +212,7 @@ async fn webhooks(node: &Running, over: watch::Receiver<bool>) -> Fallible<LoadR
 }
 
 /// Books one movement after the other, and returns how long each took to be applied.
-async fn commits(node: &Running, over: watch::Receiver<bool>) -> Fallible<Vec<Duration>> {
+async fn commits(node: &Node, over: watch::Receiver<bool>) -> Fallible<Vec<Duration>> {
     let mut took = Vec::new();
     while !*over.borrow() {
         let movement = serde_json::json!({ "movements": [{
@@ -221,7 +220,7 @@ async fn commits(node: &Running, over: watch::Receiver<bool>) -> Fallible<Vec<Du
             "location": LOCATIONS[1], "quantity": 1,
         }] });
         let began = Instant::now();
-        ask(&node.api, "/v1/movements", Some(&movement)).await?;
+        ask(node, "/v1/movements", Some(&movement)).await?;
         took.push(began.elapsed());
         sleep(Duration::from_millis(5)).await;
     }
@@ -243,103 +242,28 @@ fn store() -> ShopOptions {
     }
 }
 
-/// The configuration and data of a node.
-struct Home {
-    id: u64,
-    ports: [u16; 3],
-    config: PathBuf,
+/// A node that keeps little of its log, so that a new one must catch up by snapshot.
+fn plan(dir: &Path, id: u64) -> Node {
+    let mut node = Node::new(id, dir.join(id.to_string()));
+    node.timing_ms = None;
+    node.http = Http::patient(Duration::from_secs(30));
+    node.raft = "keep_log = 8\n".into();
+    node.channels = format!(
+        "[[channel]]\nname = \"{SHOP}\"\nkind = \"shopify\"\nsecrets = [\"{SECRET}\"]\nlocation = \"{}\"\n",
+        LOCATIONS[0]
+    );
+    node.more = "[ready]\nmax_lag = 20\n".into();
+    node
 }
 
-impl Home {
-    fn new(dir: &Path, id: u64) -> Fallible<Self> {
-        let ports = free_ports()?;
-        let config = dir.join(format!("{id}.toml"));
-        let mut file =
-            std::fs::File::options().create_new(true).write(true).mode(0o600).open(&config)?;
-        write!(
-            file,
-            "[node]\nid = {id}\nregion = \"r{id}\"\ndata_dir = \"{}\"\n\
-             [listen]\npublic = \"127.0.0.1:{}\"\nadmin = \"127.0.0.1:{}\"\npeer = \"127.0.0.1:{}\"\n\
-             [raft]\nkeep_log = 8\n[ready]\nmax_lag = 20\n\
-             [admin]\ntokens = [{{ name = \"b\", secret = \"{TOKEN}\", scopes = [\"read\", \"write\", \"admin\"] }}]\n\
-             [[channel]]\nname = \"{SHOP}\"\nkind = \"shopify\"\nsecrets = [\"{SECRET}\"]\nlocation = \"{}\"\n",
-            dir.join(format!("{id}")).display(),
-            ports[0],
-            ports[1],
-            ports[2],
-            LOCATIONS[0],
-        )?;
-        Ok(Self { id, ports, config })
-    }
-
-    /// The node that a configuration file describes.
-    fn found(config: &Path) -> Fallible<Self> {
-        let known = Config::load(config)?;
-        let listen = &known.listen;
-        let ports = [listen.public, listen.admin, listen.peer].map(|address| address.port());
-        Ok(Self { id: known.node.id, ports, config: config.to_path_buf() })
-    }
-
-    fn api(&self) -> Fallible<ApiClient> {
-        Ok(ApiClient::new(&format!("http://127.0.0.1:{}", self.ports[1]), TOKEN)?)
-    }
-}
-
-/// A node that runs the real binary.
-struct Running {
-    child: Child,
-    api: ApiClient,
-    webhooks: String,
-}
-
-impl Running {
-    fn spawn(home: &Home) -> Fallible<Self> {
-        let child = Command::new(env!("CARGO_BIN_EXE_stockraft"))
-            .args(["serve", "--stop-with-stdin", "--config"])
-            .arg(&home.config)
-            .stdin(Stdio::piped())
-            .env("STOCKRAFT_LOG", "error")
-            .spawn()?;
-        let webhooks = format!("http://127.0.0.1:{}/webhooks/{SHOP}", home.ports[0]);
-        Ok(Self { child, api: home.api()?, webhooks })
-    }
-
-    async fn start(home: &Home) -> Fallible<Self> {
-        let node = Self::spawn(home)?;
-        node.answers("/readyz").await?;
-        Ok(node)
-    }
-
-    async fn answers(&self, path: &str) -> Fallible<()> {
-        let deadline = Instant::now() + Duration::from_secs(120);
-        while let Err(error) = self.api.call(Method::GET, path, None).await {
-            if Instant::now() > deadline {
-                return Err(error.into());
-            }
-            sleep(Duration::from_millis(50)).await;
+/// Waits until a node answers a path with a success.
+async fn answers(node: &Node, path: &str) -> Fallible<()> {
+    let deadline = Instant::now() + START;
+    while let Err(error) = node.call("GET", path, None).await {
+        if Instant::now() > deadline {
+            return Err(format!("{error}\n{}", node.log()).into());
         }
-        Ok(())
+        sleep(Duration::from_millis(50)).await;
     }
-
-    /// The bytes of memory that the process uses.
-    fn rss(&self) -> Fallible<u64> {
-        let statm = std::fs::read_to_string(format!("/proc/{}/statm", self.child.id()))?;
-        let pages: u64 = statm.split(' ').nth(1).ok_or("no resident pages")?.parse()?;
-        Ok(pages * 4096)
-    }
-
-    fn stop(mut self) -> Fallible<()> {
-        drop(self.child.stdin.take());
-        self.child.wait()?;
-        Ok(())
-    }
-}
-
-fn free_ports() -> Fallible<[u16; 3]> {
-    let listeners = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0"));
-    let mut ports = [0; 3];
-    for (port, listener) in ports.iter_mut().zip(listeners) {
-        *port = listener?.local_addr()?.port();
-    }
-    Ok(ports)
+    Ok(())
 }

@@ -11,7 +11,6 @@
 
 #[path = "offers/market.rs"]
 mod market;
-mod nodes;
 #[path = "offers/shops.rs"]
 mod shops;
 
@@ -19,14 +18,16 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use futures::future::try_join_all;
-use hyper::Method;
 use market::Market;
 use marketplace::season::{Happening, SKUS, Season, sku_name};
-use nodes::{Fallible, Nodes};
 use oracle::{Conditions, SharingPolicy, Verdict, misses};
 use serde_json::{Map, Value, json};
 use shops::SERVICES;
+use testkit::Cluster;
 use tokio::sync::Mutex;
+
+/// The result of a benchmark. A failure is only reported.
+type Fallible<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const LOOK: Duration = Duration::from_millis(100);
 /// How long it may take until every shop shows the opening stock.
@@ -83,11 +84,10 @@ impl Row {
         format!("{mode}, {}/s, {limits}", self.sales)
     }
 
-    /// Runs the row. Rows take `starting` in turn, so that no two of them choose the same free port.
+    /// Runs the row. Rows take `starting` in turn, so that their nodes do not all start at once.
     async fn run(&self, starting: &Mutex<()>) -> Fallible<[Verdict; 2]> {
         let weights = SERVICES.map(|service| service.weight);
         let season = Season::new(SEED, (self.sales.into(), self.seconds), &weights, false);
-        let dir = tempfile::tempdir()?;
         let turn = starting.lock().await;
         let mut markets = Vec::new();
         for is_plain in [false, true] {
@@ -95,15 +95,15 @@ impl Row {
             let how = (self.policy, is_plain, self.is_limited);
             markets.push(Market::new(shops, how, &season.opening));
         }
-        let nodes = Nodes::start(dir.path(), "offers", 3, &self.config(&markets[0])).await?;
-        open(&nodes, &markets[0], &season.opening).await?;
+        let cluster = Cluster::with_tables(3, &self.config(&markets[0])).await;
+        open(&cluster, &markets[0], &season.opening).await?;
         drop(turn);
         let began = Instant::now();
         while !markets.iter().all(Market::is_right) && began.elapsed() < OPENING {
             look(&mut markets).await?;
         }
         markets.iter_mut().for_each(Market::begin);
-        sell(&nodes, &mut markets, season.events, self.seconds).await?;
+        sell(&cluster, &mut markets, season.events, self.seconds).await?;
         markets.iter_mut().for_each(Market::end);
         let end = Instant::now();
         for after in [30, 60].map(Duration::from_secs) {
@@ -115,7 +115,7 @@ impl Row {
             }
         }
         let verdicts = [markets[0].verdict(), markets[1].verdict()];
-        nodes.stop()?;
+        drop(cluster);
         for shop in markets.iter().flat_map(|market| &market.shops) {
             shop.close().await;
         }
@@ -141,26 +141,26 @@ async fn look(markets: &mut [Market]) -> Fallible<()> {
 }
 
 /// Maps every SKU, books the opening stock, and subscribes to webhooks.
-async fn open(nodes: &Nodes, market: &Market, opening: &[i64]) -> Fallible<()> {
+async fn open(cluster: &Cluster, market: &Market, opening: &[i64]) -> Fallible<()> {
     for (n, units) in opening.iter().enumerate() {
         let sku = sku_name(n);
         let listings = market.shops.iter().zip(&SERVICES);
         let listings = listings.map(|(shop, of)| (of.name.to_string(), shop.listing(&sku)));
         let mapping = json!({ "listings": listings.collect::<Map<String, Value>>() });
-        nodes.apis[0].call(Method::PUT, &format!("/v1/skus/{sku}"), Some(&mapping)).await?;
-        receive(nodes, "opening", &sku, *units).await?;
+        cluster.nodes[0].call("PUT", &format!("/v1/skus/{sku}"), Some(&mapping)).await?;
+        receive(cluster, "opening", &sku, *units).await?;
     }
     for (n, shop) in market.shops.iter().enumerate() {
-        shop.subscribe(nodes.ports[n % 3][0]).await?;
+        shop.subscribe(cluster.nodes[n % 3].ports[0]).await?;
     }
     Ok(())
 }
 
-async fn receive(nodes: &Nodes, id: &str, sku: &str, units: i64) -> Fallible<()> {
+async fn receive(cluster: &Cluster, id: &str, sku: &str, units: i64) -> Fallible<()> {
     let receipt =
         json!({ "id": format!("{id}-{sku}"), "kind": "receipt", "sku": sku, "quantity": units });
     let body = json!({ "movements": [receipt] });
-    nodes.apis[0].call(Method::POST, "/v1/movements", Some(&body)).await?;
+    cluster.nodes[0].call("POST", "/v1/movements", Some(&body)).await?;
     Ok(())
 }
 
@@ -177,7 +177,7 @@ struct Cancellation {
 
 /// Plays the planned events, in the same way at both markets.
 async fn sell(
-    nodes: &Nodes,
+    cluster: &Cluster,
     markets: &mut [Market],
     events: Vec<(u64, Happening)>,
     seconds: u32,
@@ -206,7 +206,7 @@ async fn sell(
                     for market in markets.iter_mut() {
                         market.receives(&sku, units);
                     }
-                    receive(nodes, &format!("at-{at}"), &sku, units).await?;
+                    receive(cluster, &format!("at-{at}"), &sku, units).await?;
                 }
                 // This benchmark injects no faults.
                 Happening::Edit { .. } | Happening::Outage { .. } => {}

@@ -16,7 +16,6 @@
 #![expect(clippy::indexing_slicing, reason = "a bench may end when something is not there")]
 #![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 
-mod nodes;
 #[path = "queue/ours.rs"]
 mod ours;
 #[path = "queue/redis.rs"]
@@ -28,11 +27,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
-use hyper::Method;
-use nodes::{Fallible, Nodes};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::json;
+use testkit::Cluster;
 use tokio::task::JoinSet;
+
+/// The result of a benchmark. A failure is only reported.
+type Fallible<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const CONNECTIONS: usize = 64;
 const BODY_BYTES: usize = 1_024;
@@ -64,13 +65,12 @@ fn main() -> Fallible<()> {
     let runtime = tokio::runtime::Runtime::new()?;
     let size = std::env::args().find_map(|argument| argument.parse().ok());
     runtime.block_on(async {
-        let dir = tempfile::tempdir()?;
         if size.is_none() {
             println!("messages of {BODY_BYTES} bytes, {CONNECTIONS} connections\n");
-            rates(dir.path()).await?;
-            entries(dir.path()).await?;
+            rates(tempfile::tempdir()?.path()).await?;
+            entries().await?;
         }
-        depth(dir.path(), size.unwrap_or(DEPTH)).await
+        depth(size.unwrap_or(DEPTH)).await
     })
 }
 
@@ -96,11 +96,11 @@ async fn rates(dir: &Path) -> Fallible<()> {
         }
     };
     for (count, name) in [(1, "stockraft, one node"), (3, "stockraft, three nodes")] {
-        let nodes = Nodes::start(dir, &format!("rates-{count}"), count, "").await?;
+        let cluster = Cluster::with_tables(count, "").await;
         let mut rates = Rates::default();
         for (rates, (batch, count)) in rates.iter_mut().zip(BATCHES) {
             let topic = format!("by.{batch}");
-            let queues = ours::connections(&nodes, &topic, CONNECTIONS).await?;
+            let queues = ours::connections(&cluster, &topic, CONNECTIONS).await?;
             *rates = both(queues, batch, count).await?;
         }
         row(name, &rates, 0);
@@ -108,7 +108,6 @@ async fn rates(dir: &Path) -> Fallible<()> {
             let ratio = |of: usize, what: usize| rates[of][what] / redis[of][what];
             row("  of what Redis does", &[0, 1].map(|of| [0, 1].map(|what| ratio(of, what))), 2);
         }
-        nodes.stop()?;
     }
     println!();
     Ok(())
@@ -176,16 +175,16 @@ fn claim(left: &AtomicUsize, batch: usize) -> Option<usize> {
 }
 
 /// Answers the second question.
-async fn entries(dir: &Path) -> Fallible<()> {
-    let nodes = Nodes::start(dir, "entries", 3, "").await?;
-    let mut workers = ours::connections(&nodes, "entries", WORKERS).await?;
+async fn entries() -> Fallible<()> {
+    let cluster = Cluster::with_tables(3, "").await;
+    let mut workers = ours::connections(&cluster, "entries", WORKERS).await?;
     publish(&mut workers, EACH, WORKERS * EACH).await?;
     let mut busy = Vec::new();
     for mut worker in workers {
         let leases = worker.lease(EACH).await?;
         busy.push((worker, leases));
     }
-    let before = last_log(&nodes).await?;
+    let before = last_log(&cluster).await?;
     let began = Instant::now();
     let mut finishing = JoinSet::new();
     for (mut worker, leases) in busy {
@@ -202,35 +201,35 @@ async fn entries(dir: &Path) -> Fallible<()> {
         done += u32::try_from(finished??)?;
     }
     let took = began.elapsed().as_secs_f64();
-    let written = u32::try_from(last_log(&nodes).await? - before)?;
+    let written = u32::try_from(last_log(&cluster).await? - before)?;
     println!("2. {WORKERS} workers finish one message after the other, three nodes");
     println!(
         "  {done} messages at {:.0}/s, {written} entries of the log: {:.4} a message\n",
         f64::from(done) / took,
         f64::from(written) / f64::from(done)
     );
-    nodes.stop()
+    Ok(())
 }
 
-async fn last_log(nodes: &Nodes) -> Fallible<u64> {
+async fn last_log(cluster: &Cluster) -> Fallible<u64> {
     let mut last = 0;
-    for api in &nodes.apis {
-        let status = api.call(Method::GET, "/cluster/status", None).await?;
+    for node in &cluster.nodes {
+        let status = node.call("GET", "/cluster/status", None).await?;
         last = last.max(status["last_log"].as_u64().ok_or("no last_log")?);
     }
     Ok(last)
 }
 
 /// Answers the third question.
-async fn depth(dir: &Path, size: usize) -> Fallible<()> {
+async fn depth(size: usize) -> Fallible<()> {
     println!("3. one node, {SHALLOW} messages against {size}");
-    let nodes = Nodes::start(dir, "depth", 1, "").await?;
+    let cluster = Cluster::with_tables(1, "").await;
     let roomy = json!({ "messages_max": 10_000_000, "bytes_max": 1_u64 << 40 });
-    nodes.apis[0].call(Method::PUT, "/v1/topics/depth", Some(&roomy)).await?;
-    let mut shallow = ours::connections(&nodes, "shallow", CONNECTIONS).await?;
+    cluster.nodes[0].call("PUT", "/v1/topics/depth", Some(&roomy)).await?;
+    let mut shallow = ours::connections(&cluster, "shallow", CONNECTIONS).await?;
     publish(&mut shallow, SHALLOW, SHALLOW).await?;
-    let mut deep = ours::connections(&nodes, "depth", CONNECTIONS).await?;
-    println!("  in memory {} MiB at {SHALLOW}", memory(&nodes)?);
+    let mut deep = ours::connections(&cluster, "depth", CONNECTIONS).await?;
+    println!("  in memory {} MiB at {SHALLOW}", memory(&cluster));
     let mut known = 0;
     for part in 1..=PARTS {
         let more = size * part / PARTS - known;
@@ -238,12 +237,12 @@ async fn depth(dir: &Path, size: usize) -> Fallible<()> {
         known += more;
         println!(
             "  {} MiB at {known}; {} MiB on disk; published at {rate:.0}/s",
-            memory(&nodes)?,
-            mebibytes(&dir.join("depth-1"))?
+            memory(&cluster),
+            mebibytes(&cluster.nodes[0].data_dir)?
         );
     }
     // The earlier connections were idle meanwhile and are closed.
-    shallow = ours::connections(&nodes, "shallow", CONNECTIONS).await?;
+    shallow = ours::connections(&cluster, "shallow", CONNECTIONS).await?;
     for (batch, count) in WORKED {
         let mut seconds = [0.0; 2];
         for _ in 0..ROUNDS {
@@ -260,16 +259,13 @@ async fn depth(dir: &Path, size: usize) -> Fallible<()> {
             seconds[1] / seconds[0]
         );
     }
-    println!("  in memory {} MiB after the work", memory(&nodes)?);
-    nodes.stop()
+    println!("  in memory {} MiB after the work", memory(&cluster));
+    Ok(())
 }
 
 /// The memory in MiB that the first node uses.
-fn memory(nodes: &Nodes) -> Fallible<u64> {
-    let process = nodes.children[0].0.id();
-    let pages = std::fs::read_to_string(format!("/proc/{process}/statm"))?;
-    let resident: u64 = pages.split(' ').nth(1).ok_or("no resident pages")?.parse()?;
-    Ok((resident * 4096) >> 20)
+fn memory(cluster: &Cluster) -> u64 {
+    cluster.nodes[0].memory("VmRSS") >> 10
 }
 
 /// The size in MiB of all files in a directory and its subdirectories.

@@ -16,9 +16,6 @@
 
 #[path = "regions/probe.rs"]
 mod probe;
-#[allow(clippy::unwrap_used, reason = "it belongs to the tests")]
-#[path = "../tests/support/mod.rs"]
-mod support;
 #[path = "regions/world.rs"]
 mod world;
 
@@ -26,7 +23,7 @@ use std::error::Error;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use support::wan::Wan;
+use testkit::wan::Wan;
 use world::{Measured, PLACES, Unit};
 
 /// The round trip between two regions.

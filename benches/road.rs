@@ -16,8 +16,6 @@
 
 #![expect(clippy::indexing_slicing, reason = "a bench may end when something is not there")]
 
-mod nodes;
-
 use std::convert::Infallible;
 use std::hint::black_box;
 use std::io::{BufRead, BufReader};
@@ -39,9 +37,12 @@ use marketplace::load::{self, LoadPlan, LoadReport};
 use marketplace::{ShopItem, ShopKind, ShopOptions};
 use node::inbox::delivery::deliver;
 use node::queue::route::Router;
-use nodes::{Fallible, Nodes, TOKEN};
 use serde_json::json;
 use sha2::Sha256;
+use testkit::{Cluster, TOKEN};
+
+/// The result of a benchmark. A failure is only reported.
+type Fallible<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const SECRET: &str = "hush_bench_0123456789abcdef";
 const DELIVERIES: usize = 60_000;
@@ -113,7 +114,6 @@ fn line(what: &str, report: &LoadReport) {
 #[expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 async fn promise() -> Fallible<()> {
     println!("1. accepted webhooks a second, one node");
-    let dir = tempfile::tempdir()?;
     let mut ratios = Vec::new();
     for round in 0..ROUNDS {
         let mut bare = Command::new(std::env::current_exe()?)
@@ -128,9 +128,9 @@ async fn promise() -> Fallible<()> {
         let nothing = send(&[url], seed, DELIVERIES).await?.remove(0);
         drop(bare.stdin.take());
         bare.wait()?;
-        let node = start(dir.path(), &format!("one-{round}"), 1).await?;
-        let kept = send(&webhooks(&node), seed, DELIVERIES).await?.remove(0);
-        node.stop()?;
+        let cluster = start(1).await;
+        let kept = send(&webhooks(&cluster), seed, DELIVERIES).await?.remove(0);
+        drop(cluster);
         line("bare hyper, HMAC, nothing stored", &nothing);
         line("stockraft, on disk and synced", &kept);
         ratios.push(per_second(&kept) / per_second(&nothing));
@@ -144,14 +144,13 @@ async fn promise() -> Fallible<()> {
 #[expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 async fn agreement() -> Fallible<()> {
     println!("2. committed and applied events a second, three nodes");
-    let dir = tempfile::tempdir()?;
     for round in 0..ROUNDS {
-        let nodes = start(dir.path(), &format!("three-{round}"), 3).await?;
+        let cluster = start(3).await;
         let began = Instant::now();
-        let reports = send(&webhooks(&nodes), 100 + u64::try_from(round)?, DELIVERIES).await?;
+        let reports = send(&webhooks(&cluster), 100 + u64::try_from(round)?, DELIVERIES).await?;
         let accepted: u64 = reports.iter().map(LoadReport::accepted).sum();
         let answered = began.elapsed();
-        applied(&nodes, accepted).await?;
+        applied(&cluster, accepted).await?;
         let applied = began.elapsed();
         let rate = |elapsed: Duration| {
             u32::try_from(accepted).map_or(0.0, f64::from) / elapsed.as_secs_f64()
@@ -161,7 +160,6 @@ async fn agreement() -> Fallible<()> {
             rate(answered),
             rate(applied)
         );
-        nodes.stop()?;
     }
     println!();
     Ok(())
@@ -171,16 +169,15 @@ async fn agreement() -> Fallible<()> {
 #[expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 async fn grants() -> Fallible<()> {
     println!("3. reservations a second at one of three nodes");
-    let dir = tempfile::tempdir()?;
-    let nodes = start(dir.path(), "holds", 3).await?;
+    let cluster = start(3).await;
     for (sku, max) in [("AGREED", 0), ("ESCROW", 300 * HOLDS)] {
         let receipt =
             json!({ "id": sku, "kind": "receipt", "sku": sku, "quantity": 1_000 * HOLDS });
         let movements = json!({ "movements": [receipt] });
-        nodes.apis[0].call(Method::POST, "/v1/movements", Some(&movements)).await?;
+        cluster.nodes[0].call("POST", "/v1/movements", Some(&movements)).await?;
         let escrow = json!({ "escrow": { "max": max } });
-        nodes.apis[0].call(Method::PUT, &format!("/v1/skus/{sku}"), Some(&escrow)).await?;
-        granted(&nodes, sku, max / 3).await?;
+        cluster.nodes[0].call("PUT", &format!("/v1/skus/{sku}"), Some(&escrow)).await?;
+        granted(&cluster, sku, max / 3).await?;
     }
     for (what, sku, connections) in [
         ("agreed, one at a time", "AGREED", 1),
@@ -190,20 +187,19 @@ async fn grants() -> Fallible<()> {
     ] {
         let count = if connections == 1 { HOLDS / 10 } else { HOLDS };
         let requests: Result<_, _> = (0..count).map(|_| hold(sku)).collect();
-        let url = format!("http://127.0.0.1:{}", nodes.ports[2][1]);
+        let url = format!("http://{}", cluster.nodes[2].admin().0);
         let plan = LoadPlan { connections, per_second: None };
         line(what, &load::send(&url, requests?, plan).await?);
     }
-    nodes.stop()?;
     println!();
     Ok(())
 }
 
 /// Waits until the last node has that many units of a SKU in its quota.
-async fn granted(nodes: &Nodes, sku: &str, units: usize) -> Fallible<()> {
+async fn granted(cluster: &Cluster, sku: &str, units: usize) -> Fallible<()> {
     let deadline = Instant::now() + Duration::from_secs(20);
     loop {
-        let stock = nodes.apis[2].call(Method::GET, &format!("/v1/stock/{sku}"), None).await;
+        let stock = cluster.nodes[2].call("GET", &format!("/v1/stock/{sku}"), None).await;
         let left = stock.ok().and_then(|stock| {
             stock["quotas"].as_object()?.values().find_map(|quotas| quotas["3"].as_u64())
         });
@@ -371,23 +367,22 @@ async fn bare() -> Fallible<()> {
     }
 }
 
-async fn start(dir: &Path, name: &str, count: usize) -> Fallible<Nodes> {
+async fn start(count: u64) -> Cluster {
     let channel =
         format!("[[channel]]\nname = \"bench\"\nkind = \"shopify\"\nsecrets = [\"{SECRET}\"]\n");
-    Nodes::start(dir, name, count, &channel).await
+    Cluster::with_tables(count, &channel).await
 }
 
-fn webhooks(nodes: &Nodes) -> Vec<String> {
-    let public = nodes.ports.iter().map(|[public, ..]| public);
-    public.map(|port| format!("http://127.0.0.1:{port}/webhooks/bench")).collect()
+fn webhooks(cluster: &Cluster) -> Vec<String> {
+    cluster.nodes.iter().map(|node| node.webhook_url("bench")).collect()
 }
 
 /// Waits until every replica has applied `count` deliveries.
-async fn applied(nodes: &Nodes, count: u64) -> Fallible<()> {
+async fn applied(cluster: &Cluster, count: u64) -> Fallible<()> {
     let deadline = Instant::now() + Duration::from_secs(120);
-    for api in &nodes.apis {
+    for node in &cluster.nodes {
         loop {
-            let status = api.call(Method::GET, "/cluster/status", None).await?;
+            let status = node.call("GET", "/cluster/status", None).await?;
             if status["deliveries"].as_u64() >= Some(count) {
                 break;
             }

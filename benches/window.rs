@@ -7,15 +7,15 @@
 
 #![expect(clippy::indexing_slicing, reason = "a bench may end when something is not there")]
 
-mod nodes;
-
 use std::time::Duration;
 
-use hyper::Method;
 use marketplace::shopify::{API_VERSION, variant_id};
 use marketplace::{Costs, ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehouse};
-use nodes::{Fallible, Nodes};
 use serde_json::{Value, json};
+use testkit::Cluster;
+
+/// The result of a benchmark. A failure is only reported.
+type Fallible<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const SKUS: u64 = 10_000;
 const RECEIVED: u64 = 5_000;
@@ -57,26 +57,24 @@ async fn run(rate: u32, time: Duration) -> Fallible<()> {
         };
         stores.push(SimulatedShop::start(options).await?);
     }
-    let dir = tempfile::tempdir()?;
-    let nodes = Nodes::start(dir.path(), "window", 3, &channels(&stores)).await?;
-    open(&nodes, &stores).await?;
-    let [public, ..] = nodes.ports[0];
-    stores[0].set_targets(&[format!("http://127.0.0.1:{public}/webhooks/{}", STORES[0])])?;
+    let cluster = Cluster::with_tables(3, &channels(&stores)).await;
+    open(&cluster, &stores).await?;
+    stores[0].set_targets(&[cluster.nodes[0].webhook_url(STORES[0])])?;
 
     stores[0].set_orders_per_second(rate.into());
     tokio::time::sleep(time).await;
-    report(&nodes, &stores, "sales alone").await?;
-    receive(&nodes).await?;
+    report(&cluster, &stores, "sales alone").await?;
+    receive(&cluster).await?;
     tokio::time::sleep(time).await;
     stores[0].stop_selling();
-    report(&nodes, &stores, "sales, and a receipt of 5,000 SKUs").await?;
+    report(&cluster, &stores, "sales, and a receipt of 5,000 SKUs").await?;
     stores[0].drained().await;
-    quiet(&nodes).await?;
-    report(&nodes, &stores, "everything shown").await?;
+    quiet(&cluster).await?;
+    report(&cluster, &stores, "everything shown").await?;
     for store in stores {
         store.shutdown().await;
     }
-    nodes.stop()
+    Ok(())
 }
 
 fn channels(stores: &[SimulatedShop]) -> String {
@@ -99,8 +97,8 @@ fn channels(stores: &[SimulatedShop]) -> String {
 }
 
 /// Books the opening stock, lists everything, and waits until both stores were read and are right.
-async fn open(nodes: &Nodes, stores: &[SimulatedShop]) -> Fallible<()> {
-    book(nodes, "opening", 0..SKUS, UNITS).await?;
+async fn open(cluster: &Cluster, stores: &[SimulatedShop]) -> Fallible<()> {
+    book(cluster, "opening", 0..SKUS, UNITS).await?;
     for store in stores {
         let row = |item: &ShopItem| {
             let id = format!("gid://shopify/InventoryItem/{}", item.listing);
@@ -109,29 +107,34 @@ async fn open(nodes: &Nodes, stores: &[SimulatedShop]) -> Fallible<()> {
         };
         for rows in store.options().items.chunks(ROWS) {
             let body = json!({ "listings": rows.iter().map(row).collect::<Vec<_>>() });
-            nodes.apis[0].call(Method::POST, "/v1/listings", Some(&body)).await?;
+            cluster.nodes[0].call("POST", "/v1/listings", Some(&body)).await?;
         }
     }
-    quiet(nodes).await
+    quiet(cluster).await
 }
 
-async fn book(nodes: &Nodes, name: &str, skus: std::ops::Range<u64>, units: i64) -> Fallible<()> {
+async fn book(
+    cluster: &Cluster,
+    name: &str,
+    skus: std::ops::Range<u64>,
+    units: i64,
+) -> Fallible<()> {
     for part in skus.collect::<Vec<u64>>().chunks(ROWS * 4) {
         let receipt = |n: &u64| json!({ "id": format!("{name}-{n}"), "kind": "receipt", "sku": sku(*n), "quantity": units });
         let body = json!({ "movements": part.iter().map(receipt).collect::<Vec<_>>() });
-        nodes.apis[0].call(Method::POST, "/v1/movements", Some(&body)).await?;
+        cluster.nodes[0].call("POST", "/v1/movements", Some(&body)).await?;
     }
     Ok(())
 }
 
-async fn receive(nodes: &Nodes) -> Fallible<()> {
-    book(nodes, "delivery", 0..RECEIVED, 100).await
+async fn receive(cluster: &Cluster) -> Fallible<()> {
+    book(cluster, "delivery", 0..RECEIVED, 100).await
 }
 
 /// Waits until no channel has pushes left.
-async fn quiet(nodes: &Nodes) -> Fallible<()> {
+async fn quiet(cluster: &Cluster) -> Fallible<()> {
     loop {
-        let listed = nodes.apis[0].call(Method::GET, "/v1/channels", None).await?;
+        let listed = cluster.nodes[0].call("GET", "/v1/channels", None).await?;
         let items = listed["items"].as_array().cloned().unwrap_or_default();
         let owed = |channel: &Value| channel["backlog"] != 0 || channel["in_flight"] != 0;
         if !items.is_empty() && !items.iter().any(owed) {
@@ -142,12 +145,11 @@ async fn quiet(nodes: &Nodes) -> Fallible<()> {
 }
 
 #[expect(clippy::print_stdout, reason = "a bench prints what it measured")]
-async fn report(nodes: &Nodes, stores: &[SimulatedShop], what: &str) -> Fallible<()> {
+async fn report(cluster: &Cluster, stores: &[SimulatedShop], what: &str) -> Fallible<()> {
     let orders = stores[0].stats().orders;
     println!("{what}: {orders} orders so far");
     for name in STORES {
-        let channel =
-            nodes.apis[0].call(Method::GET, &format!("/v1/channels/{name}"), None).await?;
+        let channel = cluster.nodes[0].call("GET", &format!("/v1/channels/{name}"), None).await?;
         println!("  {name}: backlog {}", channel["backlog"]);
         for (class, window) in channel["classes"].as_object().into_iter().flatten() {
             println!("    {class:10} {window}");

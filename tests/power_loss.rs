@@ -1,17 +1,15 @@
-//! Promise: an order that was answered 200 survives a power loss, and so does the node.
+//! Promise: an order that was answered 200 survives a power loss, and so does the node. A database survives a full
+//! disk.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
-
-mod support;
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use cluster::durable::{Db, RecordSize, WriteBatch};
-
-use support::book::Book;
-use support::power::{assert_no_blobs, disk, lose_power, move_to};
-use support::{Node, found};
+use cluster::durable::{Db, DbError, RecordSize, WriteBatch};
+use testkit::book::Book;
+use testkit::power::{assert_no_blobs, disk, lose_power, move_to};
+use testkit::{Node, found, random, unlocked};
 
 /// The number of power cuts in a test: `POWER_CUTS`, or `usual`.
 fn cuts(usual: usize) -> usize {
@@ -59,7 +57,7 @@ fn open_history() -> Db {
 
 // This is not a test, but the process that the next tests kill.
 #[test]
-#[ignore = "what the next tests start"]
+#[ignore = "a process that `history_survives` starts"]
 fn writes_a_history() {
     let db = open_history();
     let put = |range: std::ops::Range<u32>| {
@@ -84,7 +82,7 @@ fn writes_a_history() {
 
 // This is not a test either.
 #[test]
-#[ignore = "what the next tests start"]
+#[ignore = "a process that `history_survives` starts"]
 fn removes_bodies() {
     let db = open_history();
     let body = |n: u32| (HISTORY + n).to_be_bytes();
@@ -155,6 +153,38 @@ fn what_was_synced_survives_what_was_not() {
 #[test]
 fn what_was_synced_survives_what_is_removed() {
     history_survives("removes_bodies", 2, |cut| format!("removed {}", 256 * (10 + 3 * (cut % 7))));
+}
+
+// A full disk is not damage. It must have its own error, and the old data must be readable once there is room again.
+#[test]
+fn a_full_disk_is_told_apart_and_survived() {
+    let Some(disk) = disk(32) else { return };
+    disk.fill(8 << 20);
+    let open = || unlocked(|| Db::open(&disk.path().join("data"), RecordSize::Small)).unwrap();
+    let mut seed = 7;
+    let value: Vec<u8> = (0..100_000).map(|_| random(&mut seed, 256).to_le_bytes()[0]).collect();
+    let store = |db: &Db, key: &[u8]| {
+        let mut batch = WriteBatch::default();
+        batch.put(key, &value);
+        db.write(batch).and_then(|()| db.make_durable())
+    };
+    let db = open();
+    let mut durable = 0_u32;
+    let error = loop {
+        if let Err(error) = store(&db, &durable.to_be_bytes()) {
+            break error;
+        }
+        durable += 1;
+    };
+    assert!(matches!(error, DbError::Full(_)), "{error}");
+    assert!(durable > 0, "nothing was stored before the disk was full");
+    drop(db);
+    disk.free();
+    let db = open();
+    for key in 0..durable {
+        assert_eq!(db.get(&key.to_be_bytes()).unwrap().unwrap(), value, "{key} of {durable}");
+    }
+    store(&db, b"again").unwrap();
 }
 
 // Votes and the log must survive as well. Otherwise two leaders could be elected in one term, and all nodes could

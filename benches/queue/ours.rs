@@ -1,4 +1,4 @@
-//! A worker's connection to a node's topic, over HTTP.
+//! A worker's connection to a node's topic, over HTTP. It is a single connection without a pool, as that to Redis is.
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
@@ -9,10 +9,10 @@ use hyper_util::rt::TokioIo;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use testkit::{Cluster, TOKEN};
 use tokio::net::TcpStream;
 
-use super::nodes::{Fallible, Nodes, TOKEN};
-use super::{BODY_BYTES, Queue};
+use super::{BODY_BYTES, Fallible, Queue};
 
 /// One connection to one node.
 pub(crate) struct Connection {
@@ -22,13 +22,13 @@ pub(crate) struct Connection {
 
 /// Opens `count` connections to a topic, distributed over the nodes.
 pub(crate) async fn connections(
-    nodes: &Nodes,
+    cluster: &Cluster,
     topic: &str,
     count: usize,
 ) -> Fallible<Vec<Connection>> {
     let mut connections = Vec::new();
-    for [_, admin, _] in nodes.ports.iter().cycle().take(count) {
-        let stream = TcpStream::connect(("127.0.0.1", *admin)).await?;
+    for node in cluster.nodes.iter().cycle().take(count) {
+        let stream = TcpStream::connect(node.admin().0).await?;
         stream.set_nodelay(true)?;
         let (sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
         tokio::spawn(connection);

@@ -1,29 +1,29 @@
 //! Does the same work with Redis Streams, for comparison: every append is synced before it is answered.
 
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
+use tokio::process::{Child, Command};
 use tokio::time::sleep;
 
-use super::nodes::{Fallible, Killed, free_ports};
-use super::{BODY_BYTES, Queue};
+use super::{BODY_BYTES, Fallible, Queue};
 
 const STREAM: &str = "bench";
 const GROUP: &str = "default";
 
 /// A Redis server with its data on this machine's disk. The process ends when this is dropped.
 pub(crate) struct Server {
-    _process: Killed,
+    _process: Child,
     port: u16,
 }
 
 impl Server {
     /// Starts a server. Returns `None` if Redis is not installed.
     pub(crate) async fn start(dir: &Path) -> Fallible<Option<Self>> {
-        let port = free_ports()?[0];
+        let port = testkit::ports()[0];
         // Rewrites of the append-only file are off, because they would slow Redis down.
         let spawned = Command::new("redis-server")
             .args(["--port", &port.to_string(), "--bind", "127.0.0.1", "--save", ""])
@@ -31,9 +31,10 @@ impl Server {
             .args(["--auto-aof-rewrite-percentage", "0", "--dir"])
             .arg(dir)
             .stdout(Stdio::null())
+            .kill_on_drop(true)
             .spawn();
         let Ok(child) = spawned else { return Ok(None) };
-        let server = Self { _process: Killed(child), port };
+        let server = Self { _process: child, port };
         for _ in 0..500 {
             if TcpStream::connect(("127.0.0.1", port)).await.is_ok() {
                 return Ok(Some(server));

@@ -5,11 +5,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use serde_json::json;
+use testkit::http::{Door, Http};
+use testkit::{TOKEN, orders, unique};
 use tokio::task::JoinSet;
 
 use crate::Fallible;
-use crate::support::http::{Door, Http};
-use crate::support::{TOKEN, orders, unique};
 
 /// The time between two changes of a probe.
 const EVERY: Duration = Duration::from_millis(50);

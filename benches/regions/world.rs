@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 use marketplace::load::{self, LoadPlan, LoadReport};
 use marketplace::{ShopItem, ShopKind, ShopOptions};
 use serde_json::json;
+use testkit::certificates::certify;
+use testkit::wan::Wan;
+use testkit::{CHANNEL, Node, SECRET, found};
 use tokio::runtime::Runtime;
 
 use crate::Fallible;
 use crate::probe::{Change, Probe};
-use crate::support::certificates::certify;
-use crate::support::wan::Wan;
-use crate::support::{CHANNEL, Node, SECRET, TOKEN, found};
 
 /// One place for the client that queries the nodes and is close to all of them, and one for each region.
 pub(crate) const PLACES: usize = 4;
@@ -278,9 +278,7 @@ impl<'a> Regions<'a> {
     }
 
     async fn metric(&self, id: usize, name: &str) -> Fallible<f64> {
-        let authorization = format!("Bearer {TOKEN}");
-        let headers = [("authorization", authorization.as_str())];
-        let answer = self.nodes[id - 1].api("GET", "/metrics", &headers, "").await?;
+        let answer = self.nodes[id - 1].send("GET", "/metrics", None).await?;
         let text = answer.text();
         let name = format!("stockraft_{name} ");
         let value = text.lines().find_map(|line| line.strip_prefix(name.as_str()));

@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use marketplace::Warehouse;
 use serde_json::{Value, json};
+use testkit::book::ledger;
+use testkit::http::{Doors, Http};
+use testkit::orders;
+use testkit::wan::Wan;
+use testkit::{Node, READER, TOKEN, random};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 
 use crate::stores;
-use crate::support::book::ledger;
-use crate::support::http::{Doors, Http};
-use crate::support::orders;
-use crate::support::wan::Wan;
-use crate::support::{Node, READER, TOKEN, random};
 use crate::world::{OUTSIDE, REGIONS, World};
 
 /// The pause between two movements, and between two attacks.
@@ -229,7 +229,7 @@ impl Forger {
         }
     }
 
-    fn expect(&self, answer: Result<crate::support::http::Answer, String>, status: u16) {
+    fn expect(&self, answer: Result<testkit::http::Answer, String>, status: u16) {
         // A node that is down gives no answer, which does not count.
         if let Ok(answer) = answer {
             assert_eq!(answer.status, status, "{}", answer.text());

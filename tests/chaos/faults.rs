@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use serde_json::json;
+use testkit::{until, until_true};
 use tokio::time::{Instant, sleep};
 
 use crate::plan::{Cut, Fault, Loss, Step, Whom};
 use crate::shops::Shop;
 use crate::stores;
-use crate::support::{until, until_true};
 use crate::world::{KEEP_LOG, World};
 
 /// How far a clock is set ahead or back. No clock drifts that much.

@@ -5,11 +5,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use testkit::http::{Doors, Http};
+use testkit::told::Told;
+use testkit::{TOKEN, random};
 use tokio::task::JoinHandle;
 
-use crate::support::http::{Doors, Http};
-use crate::support::told::Told;
-use crate::support::{TOKEN, random};
 use crate::world::World;
 
 const TOPIC: &str = "/v1/topics/jobs";

@@ -8,9 +8,6 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 #![expect(clippy::print_stdout, reason = "what was done when is told as it happens")]
 
-#[path = "../support/mod.rs"]
-mod support;
-
 mod clients;
 mod faults;
 mod jobs;
@@ -25,10 +22,10 @@ mod world;
 use std::time::Duration;
 
 use plan::Plan;
-use support::book::{Book, Traffic};
-use support::holders::Holders;
-use support::http::Http;
-use support::power::skipped;
+use testkit::book::{Book, Traffic};
+use testkit::holders::Holders;
+use testkit::http::Http;
+use testkit::skip::skipped;
 use tokio::time::Instant;
 use world::World;
 
@@ -60,7 +57,7 @@ fn every_promise_is_kept_whatever_fails() {
     println!("the plan of SEED={seed}, for {lasts:?}");
     let world = match World::new(seed) {
         Ok(world) => world,
-        Err(why) => return skipped(&why),
+        Err(why) => return skipped(&format!("regions need root, `ip` and loop devices: {why}")),
     };
     // Clients and stores also run in a network of their own.
     let here = world.wan.places[0].clone();

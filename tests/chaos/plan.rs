@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::support::random;
+use testkit::random;
 
 /// The nodes that a fault hits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

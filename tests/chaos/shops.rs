@@ -8,8 +8,7 @@ use marketplace::connect::{shop_config, shop_listing, shop_target};
 use marketplace::sqs::{self, SimulatedQueue};
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehouse};
 use serde_json::{Value, json};
-
-use crate::support::wan::Wan;
+use testkit::wan::Wan;
 
 pub(crate) struct Shop(SimulatedShop);
 

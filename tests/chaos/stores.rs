@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use marketplace::ShopKind;
 use serde_json::json;
+use testkit::book::lines_of;
+use testkit::ledger::{by_order_line, movements};
+use testkit::{Node, PATIENCE, until_true};
 
 use crate::shops::{Shop, Units};
-use crate::support::book::lines_of;
-use crate::support::{Node, PATIENCE, until_true};
 use crate::world::World;
 
 const SKUS: u64 = 6;
@@ -164,23 +165,15 @@ pub(crate) async fn check_lines(world: &World, node: &Node) -> usize {
 }
 
 async fn booked(world: &World, node: &Node) -> Lines {
+    let store = |channel: &str| world.stores.iter().find(|store| store.name() == channel);
+    let is_by_sku = |channel: &str| store(channel).is_some_and(Shop::is_by_sku);
+    let lines = by_order_line(&movements(node, skus()).await.unwrap(), is_by_sku).unwrap();
     let mut booked = Lines::new();
-    for sku in skus() {
-        for line in lines_of(node, &sku).await {
-            let text = |name: &str| line[name].as_str().unwrap_or_default().to_string();
-            let store = world.stores.iter().find(|store| store.name() == text("channel"));
-            let Some(store) = store else { continue };
-            let place = if store.is_by_sku() { sku.clone() } else { text("reference") };
-            let (open, gone) = booked.entry((text("channel"), place)).or_default();
-            let quantity = line["quantity"].as_i64().unwrap();
-            match text("kind").as_str() {
-                "sale" => *open += quantity,
-                "cancellation" => *open -= quantity,
-                "fulfilment" => (*open, *gone) = (*open - quantity, *gone + quantity),
-                "return" => *gone -= quantity,
-                other => panic!("no store books a {other}: {line}"),
-            }
-        }
+    for (line, units) in lines.into_iter().filter(|(line, _)| store(&line.channel).is_some()) {
+        let is_of_order =
+            |kind: &String| ["sale", "cancellation", "fulfilment", "return"].contains(&&**kind);
+        assert!(units.0.keys().all(is_of_order), "no store books this: {line:?} {units:?}");
+        booked.insert((line.channel, line.reference), (units.committed(), units.shipped()));
     }
     booked.retain(|_, units| *units != (0, 0));
     booked

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use oracle::{Judge, JudgedItem, SellingChannel, SharingPolicy, WrongOffer};
+use testkit::{Node, PATIENCE};
 
 use crate::shops::Shop;
 use crate::stores;
-use crate::support::{Node, PATIENCE};
 use crate::world::World;
 
 const LOCATION: &str = "main";

@@ -4,16 +4,16 @@ use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
 
 use futures::FutureExt as _;
+use testkit::agree;
+use testkit::book::{Book, ledger};
+use testkit::holders::Report;
+use testkit::wan::Link;
 
 use crate::UNITS;
 use crate::clients::{self, Intrusion, Moved};
 use crate::jobs::Done;
 use crate::shops::Shop;
 use crate::stores;
-use crate::support::agree;
-use crate::support::book::{Book, ledger};
-use crate::support::holders::Report;
-use crate::support::wan::Link;
 use crate::truth;
 use crate::watch::Watched;
 use crate::world::World;

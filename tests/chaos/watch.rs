@@ -8,10 +8,10 @@ use std::time::Duration;
 use base::clock;
 use bytes::Bytes;
 use serde_json::Value;
+use testkit::TOKEN;
+use testkit::http::{Doors, Http};
 use tokio::task::JoinHandle;
 
-use crate::support::TOKEN;
-use crate::support::http::{Doors, Http};
 use crate::world::{OPENED, World};
 
 const PACE: Duration = Duration::from_millis(100);

@@ -5,15 +5,15 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use marketplace::Warehouse;
+use testkit::certificates::certify;
+use testkit::clock::faketime;
+use testkit::http::{Door, Doors};
+use testkit::power::Disk;
+use testkit::wan::Wan;
+use testkit::{Node, TOKEN, found, random, until_true};
 use tokio::time::Instant;
 
 use crate::shops::Shop;
-use crate::support::certificates::certify;
-use crate::support::clock::faketime;
-use crate::support::http::{Door, Doors};
-use crate::support::power::Disk;
-use crate::support::wan::Wan;
-use crate::support::{Node, TOKEN, found, random, until_true};
 
 /// The number of members at any time.
 const MEMBERS: usize = 3;
@@ -77,7 +77,7 @@ impl World {
             began: Instant::now(),
             dir: tempfile::tempdir().map_err(|error| error.to_string())?,
         };
-        certify(&world.dir.path().join("ca"), &[])?;
+        certify(&world.dir.path().join("ca"), &[]).unwrap();
         for region in 0..REGIONS {
             let node = world.node(region);
             world.nodes.push(node);
@@ -192,12 +192,10 @@ impl World {
 
     /// Waits until every member answers a linearizable read, so that there is a leader that all of them reach.
     pub(crate) async fn recover(&self) {
-        let authorization = format!("Bearer {TOKEN}");
-        let headers = [("authorization", authorization.as_str())];
         let path = format!("/v1/stock/{OPENED}?consistency=linearizable");
         let knows = self.members.iter().map(|n| {
             until_true("a member knows what is agreed on", async || {
-                let answer = self.nodes[*n].api("GET", &path, &headers, "").await;
+                let answer = self.nodes[*n].send("GET", &path, None).await;
                 answer.is_ok_and(|answer| answer.status == 200)
             })
         });

@@ -13,11 +13,11 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
+use testkit::http::Http;
+use testkit::{Cluster, Node, ports, skip, until_true};
 use tokio::net::TcpListener;
 
 use crate::mugs::{channel, connect, receive, store};
-use crate::support::http::Http;
-use crate::support::{Cluster, Node, TOKEN, ports, until_true};
 
 const SECRET: &str = "whsec_YSBzZWNyZXQgdGhhdCBib3RoIHNpZGVzIGtub3c=";
 
@@ -84,8 +84,7 @@ async fn committed(node: &Node) -> i64 {
 // Merchants' engineers copy the example. An error in it would oversell in every shop that is based on it.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_example_connects_a_shop() {
-    if let Err(error) = Command::new("python3").arg("--version").output() {
-        println!("skipped: python3 cannot be run: {error}");
+    if skip::lacks(&["python3"]) {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
@@ -194,11 +193,8 @@ async fn a_channel_without_an_adapter_is_told_nothing() {
     let members = ["kind", "location", "dedup_window_ms", "rate_milli", "burst"];
     definition.as_object_mut().unwrap().retain(|member, _| members.contains(&member.as_str()));
     definition["pushes"] = json!(true);
-    let authorization = format!("Bearer {TOKEN}");
-    let headers = [("authorization", authorization.as_str())];
-    let put = async |node: &Node| {
-        node.api("PUT", "/v1/channels/wms", &headers, definition.to_string()).await.unwrap()
-    };
+    let put =
+        async |node: &Node| node.send("PUT", "/v1/channels/wms", Some(&definition)).await.unwrap();
     let refused = put(node).await;
     assert!(refused.status == 422 && refused.text().contains("api.base_url"), "{}", refused.text());
 

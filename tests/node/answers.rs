@@ -2,13 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::support::http::{Answer, Http};
-use crate::support::orders::{self, Webhook};
-use crate::support::{
-    CHANNEL, Cluster, Node, READER, SECRET, TOKEN, WRITER, raw, steady, unique, until,
-};
 use marketplace::shopify::sign;
 use serde_json::{Value, json};
+use testkit::http::{Answer, Http};
+use testkit::orders::{self, Webhook};
+use testkit::{CHANNEL, Cluster, Node, READER, SECRET, TOKEN, WRITER, raw, steady, unique, until};
 
 async fn alone() -> Cluster {
     Cluster::start(1, |_| ()).await

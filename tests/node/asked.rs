@@ -1,10 +1,10 @@
 //! Promise: the node requests from a channel's API what webhooks report incompletely or not at all, and the ledger
 //! follows. And the channel receives its pushes, whichever node dies.
 
-use crate::support::{Cluster, Node, until_true};
 use marketplace::shopify::{API_VERSION, sign::WebhookTopic};
 use marketplace::{Costs, ShopFaults, ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehouse};
 use serde_json::json;
+use testkit::{Cluster, Node, until_true};
 
 const SKUS: [&str; 2] = ["MUG", "TEE"];
 

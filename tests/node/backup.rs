@@ -4,8 +4,9 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use crate::support::{Cluster, Node, TOKEN, stockraft, until_true};
-use crate::{mugs, support};
+use testkit::{Cluster, Node, TOKEN, stockraft, until_true};
+
+use crate::mugs;
 
 /// Runs `stockraft cluster …` with a file. Returns true if it succeeded, and its output.
 fn run(verb: &str, file: &Path, node: &Node) -> (bool, String) {
@@ -54,7 +55,7 @@ async fn what_channels_show_is_put_right_after_a_backup_is_restored() {
     assert_eq!(stock["on_hand"], 40, "{stock}");
     until_true("the store is told what there is", async || store.available("MUG") == Some(40))
         .await;
-    support::agree(&[node]).await;
+    testkit::agree(&[node]).await;
     let verdict = node.get("/cluster/verify").await;
     assert_eq!(verdict["ok"], true, "{verdict}");
     node.stop().await;

@@ -1,10 +1,8 @@
 //! Promise: the commands in the README, and the workers for curl, Python and Node in `docs/use/queue.md`, do what the
 //! text says.
 
-use std::path::Path;
-
-use crate::support::{CHANNEL, Cluster, SECRET, TOKEN, until_true};
 use serde_json::json;
+use testkit::{CHANNEL, Cluster, SECRET, TOKEN, path_with_program, skip, until_true};
 use tokio::process::Command;
 
 /// The last program in this language in a section of a page.
@@ -18,6 +16,9 @@ fn program<'a>(page: &'a str, section: &str, language: &str) -> &'a str {
 // If the first commands that new users copy fail, they stop reading.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_first_webhook_of_the_readme_is_booked() {
+    if skip::lacks(&["openssl", "curl"]) {
+        return;
+    }
     let cluster = Cluster::start(1, |_| ()).await;
     let node = &cluster.nodes[0];
     let program = program(include_str!("../../README.md"), "Send a first webhook", "sh");
@@ -25,17 +26,12 @@ async fn the_first_webhook_of_the_readme_is_booked() {
     assert!(program.contains(its_url), "{program}");
     let url = format!("http://127.0.0.1:{}/webhooks/{CHANNEL}", node.ports[0]);
     let program = program.replace(its_url, &url);
-    let programs = Path::new(env!("CARGO_BIN_EXE_stockraft")).parent().unwrap().display();
-    let path = format!("{programs}:{}", std::env::var("PATH").unwrap());
+    let path = path_with_program();
     let mut command = Command::new("sh");
-    command.args(["-ec", &format!("command -v openssl curl >&2 || exit 77\n{program}")]);
+    command.args(["-ec", &program]);
     command.env("PATH", path).env("STOCKRAFT_DEMO_SECRET", SECRET).env("STOCKRAFT_TOKEN", TOKEN);
     command.env("STOCKRAFT_NODE", format!("http://127.0.0.1:{}", node.ports[1]));
     let output = command.output().await.unwrap();
-    if output.status.code() == Some(77) {
-        println!("skipped: openssl or curl is not installed");
-        return;
-    }
     let said = String::from_utf8_lossy(&output.stdout);
     let wrong = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success() && said.contains("200 OK"), "{said}{wrong}");
@@ -61,16 +57,13 @@ async fn the_workers_of_the_manual_work() {
     ] {
         let program = program(include_str!("../../docs/use/queue.md"), "Write a worker", language);
         assert!(program.lines().count() < 15, "{language} is too long for an example");
+        if skip::lacks(&[if language == "sh" { "curl" } else { interpreter }]) {
+            continue;
+        }
         let mut command = Command::new(interpreter);
         command.args(flags).arg(program).current_dir(dir.path());
         command.env("STOCKRAFT_NODE", &url).env("STOCKRAFT_TOKEN", TOKEN);
-        let output = match command.output().await {
-            Ok(output) => output,
-            Err(error) => {
-                println!("skipped: {interpreter} cannot be run: {error}");
-                continue;
-            }
-        };
+        let output = command.output().await.unwrap();
         let said = String::from_utf8_lossy(&output.stdout);
         let wrong = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success() && said.contains(says), "{language}: {said}{wrong}");

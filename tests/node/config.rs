@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Output;
 use std::time::Duration;
 
-use crate::support::{Node, stockraft, write_private};
+use testkit::{Node, stockraft, write_private};
 
 fn check(text: &str) -> (Option<i32>, Vec<String>) {
     let dir = tempfile::tempdir().unwrap();
@@ -159,7 +159,7 @@ async fn a_node_that_cannot_start_says_why() {
 
     let mut other = Node::new(1, dir.path().join("other"));
     for n in 0..3 {
-        other.ports = crate::support::ports();
+        other.ports = testkit::ports();
         let taken = TcpListener::bind(("127.0.0.1", other.ports[n])).unwrap();
         let said = refuse_to_start(&other);
         assert!(said.contains(&taken.local_addr().unwrap().to_string()), "{said}");

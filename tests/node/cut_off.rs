@@ -2,9 +2,9 @@
 
 use std::time::Instant;
 
-use crate::support::book::{Book, Traffic};
-use crate::support::links::{Cut, Links};
-use crate::support::{CHANNEL, Cluster, orders, unique, until, until_true};
+use testkit::book::{Book, Traffic};
+use testkit::links::{Cut, Links};
+use testkit::{CHANNEL, Cluster, orders, unique, until, until_true};
 
 async fn cluster_with_links() -> (Cluster, Links) {
     let mut cluster = Cluster::plan(3, |_| ());
@@ -13,7 +13,7 @@ async fn cluster_with_links() -> (Cluster, Links) {
         node.start().await;
     }
     links.know(&cluster.nodes);
-    crate::support::found(&cluster.nodes.iter().collect::<Vec<_>>()).await;
+    testkit::found(&cluster.nodes.iter().collect::<Vec<_>>()).await;
     (cluster, links)
 }
 

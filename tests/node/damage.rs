@@ -13,8 +13,7 @@ use node::replica::history::{self, History};
 use state::command::Delivery;
 use state::ledger::{Movement, MovementKind};
 use state::origin::Lane;
-
-use crate::support::unlocked;
+use testkit::unlocked;
 
 fn open(dir: &Path) -> Result<Inbox, DbError> {
     let bounds = InboxLimits { waiting_bytes: 1 << 30, keep_ms: 1 << 40, free_disk: 0 };

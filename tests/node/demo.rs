@@ -2,7 +2,6 @@
 //! sees.
 
 use std::net::TcpListener;
-use std::process::Command;
 
 /// The first of nine free ports, three for each node. The nodes' ports are ten apart.
 fn base_port() -> u16 {
@@ -17,7 +16,7 @@ fn base_port() -> u16 {
 fn the_demo_kills_a_node_and_keeps_every_promise() {
     // The demo must end with another exit code or verdict if a delivery is lost or doubled by the kill, if replicas
     // differ, if a unit is sold twice, or if the stores receive no pushes.
-    let demo = Command::new(env!("CARGO_BIN_EXE_stockraft"))
+    let demo = testkit::stockraft()
         .args(["demo", "--details", "--seconds", "12", "--rate", "25"])
         .args(["--base-port", &base_port().to_string()])
         .output()

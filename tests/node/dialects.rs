@@ -6,7 +6,6 @@ use marketplace::ShopKind;
 use serde_json::json;
 
 use crate::seller::{Seller, shop, shows};
-use crate::support::TOKEN;
 
 // If eBay's refusal of 0 were final, the listing would never get a quantity again.
 #[tokio::test]
@@ -54,11 +53,7 @@ async fn a_bundle_of_woocommerce_takes_its_parts_once() {
     seller.book("receipt", &["MUG", "TEA"], 10).await;
     let kit =
         json!({ "components": [{ "sku": "MUG", "quantity": 2 }, { "sku": "TEA", "quantity": 1 }] });
-    let bearer = format!("Bearer {TOKEN}");
-    let put = seller
-        .node()
-        .api("PUT", "/v1/skus/SET", &[("authorization", &bearer)], kit.to_string())
-        .await;
+    let put = seller.node().send("PUT", "/v1/skus/SET", Some(&kit)).await;
     assert_eq!(put.unwrap().status, 200);
     shows(&seller.shops[0], &[("SET", 5)]).await;
     seller.shops[0].sell_one("SET", 2).unwrap();

@@ -2,9 +2,9 @@
 //! that it was right.
 
 use crate::mugs;
-use crate::support::clock::faketime;
-use crate::support::{Cluster, until_true};
 use serde_json::{Value, json};
+use testkit::clock::faketime;
+use testkit::{Cluster, until_true};
 
 /// After this time, nothing in flight can explain a difference any more.
 const LATER_S: i64 = 16 * 60;

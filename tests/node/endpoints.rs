@@ -5,7 +5,6 @@ use std::convert::Infallible;
 use std::fmt::Write as _;
 use std::sync::{Arc, Mutex};
 
-use crate::support::{Cluster, Node, orders, unique, until, until_true};
 use base::clock;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -18,6 +17,7 @@ use hyper::service::service_fn;
 use hyper::{HeaderMap, Method, Response};
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
+use testkit::{Cluster, Node, orders, unique, until, until_true};
 use tokio::net::TcpListener;
 
 /// A request to an endpoint, with the status that the endpoint answered.
@@ -127,7 +127,7 @@ async fn sell(node: &Node) -> String {
     let order = 9_000_000_000_000_000 + unique() * 10;
     let answer = node.webhook(&orders::create(order, "MUG", 1)).await.unwrap();
     assert_eq!(answer.status, 200, "{}", answer.text());
-    let path = format!("/v1/orders/{}/{order}", crate::support::CHANNEL);
+    let path = format!("/v1/orders/{}/{order}", testkit::CHANNEL);
     until("an order is in the ledger", async || node.try_get(&path).await).await;
     order.to_string()
 }
@@ -172,7 +172,7 @@ async fn every_message_comes_signed_in_order_and_until_it_is_taken() {
 }
 
 fn bearer() -> String {
-    format!("Bearer {}", crate::support::TOKEN)
+    format!("Bearer {}", testkit::TOKEN)
 }
 
 // An endpoint that was removed must not get requests for ever, and other endpoints must not suffer because of it.

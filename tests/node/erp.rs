@@ -13,11 +13,11 @@ use marketplace::connect::shop_config;
 use marketplace::odoo;
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
+use testkit::http::{Answer, Http};
+use testkit::{Cluster, Node, until_true};
 use tokio::net::TcpListener;
 
 use crate::mugs::receive;
-use crate::support::http::{Answer, Http};
-use crate::support::{Cluster, Node, TOKEN, until_true};
 
 const STATUS: &str = "/v1/channels/erp";
 
@@ -70,9 +70,7 @@ async fn connected_to(version: u16, units: i64, pushes: bool) -> (SimulatedShop,
 
 /// Replaces the channel's definition.
 async fn define(node: &Node, definition: &Value) -> Answer {
-    let authorization = format!("Bearer {TOKEN}");
-    let headers = [("authorization", authorization.as_str())];
-    node.api("PUT", STATUS, &headers, definition.to_string()).await.unwrap()
+    node.send("PUT", STATUS, Some(definition)).await.unwrap()
 }
 
 // A merchant who connects an ERP only to receive its sales must not find its stock overwritten. And if quantities

@@ -3,16 +3,13 @@
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-
-use crate::support::{Cluster, Node, TOKEN};
+use testkit::{Cluster, Node};
 
 /// Books a receipt of one unit. Whether it was taken.
 async fn receive(node: &Node, id: &str) -> bool {
     let receipt = json!({ "id": id, "kind": "receipt", "sku": "MUG", "quantity": 1 });
-    let authorization = format!("Bearer {TOKEN}");
-    let headers = [("authorization", authorization.as_str()), ("content-type", "application/json")];
-    let body = json!({ "movements": [receipt] }).to_string();
-    let answer = node.api("POST", "/v1/movements", &headers, body).await;
+    let body = json!({ "movements": [receipt] });
+    let answer = node.send("POST", "/v1/movements", Some(&body)).await;
     answer.is_ok_and(|answer| answer.status == 200)
 }
 
@@ -33,7 +30,7 @@ async fn writes_go_on_under_another_leader() {
         while !receive(&cluster.nodes[follower], &format!("receipt-{round}")).await {
             attempt += 1;
             tokio::time::sleep(Duration::from_millis(20)).await;
-            assert!(killed.elapsed() < crate::support::PATIENCE, "nobody leads");
+            assert!(killed.elapsed() < testkit::PATIENCE, "nobody leads");
         }
         taken += 1;
         println!("a write was taken {:?} after the kill, {attempt} were refused", killed.elapsed());

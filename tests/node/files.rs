@@ -8,8 +8,8 @@ use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-use crate::support::{Cluster, Node, TOKEN, stockraft};
 use serde_json::{Value, json};
+use testkit::{Cluster, Node, TOKEN, stockraft};
 
 /// The result of the command: exit code, standard output, standard error.
 struct Said {
@@ -236,9 +236,7 @@ async fn imports_meet_a_ledger_that_goes_on() {
     assert_eq!(node.get("/v1/stock/NEW").await["on_hand"], 0, "known from now on");
 
     let kit = json!({ "components": [{ "sku": "MUG", "quantity": 2 }] });
-    let authorization = format!("Bearer {TOKEN}");
-    let headers = [("authorization", authorization.as_str())];
-    let put = node.api("PUT", "/v1/skus/PAIR", &headers, kit.to_string()).await.unwrap();
+    let put = node.send("PUT", "/v1/skus/PAIR", Some(&kit)).await.unwrap();
     assert_eq!(put.status, 200);
     let file = path(dir.path(), "refused.csv");
     fs::write(

@@ -1,8 +1,7 @@
 //! Promise: a cluster is founded once, and the client that requested it learns that it was.
 
 use serde_json::{Value, json};
-
-use crate::support::{Cluster, Node, TOKEN, until};
+use testkit::{Cluster, Node, TOKEN, until};
 
 // If members start late, the client's request times out before the cluster is founded. The idempotency key must be
 // stored anyway. Otherwise the client's retry would be told that somebody else has founded the cluster.

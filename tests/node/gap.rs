@@ -1,10 +1,10 @@
 //! Promise: if segments of one inbox are committed out of order, nothing is lost and nothing counts twice.
 
-use crate::support::book::{Book, Traffic};
-use crate::support::http::Http;
-use crate::support::orders::Webhook;
-use crate::support::{Cluster, PATIENCE, steady};
 use serde_json::json;
+use testkit::book::{Book, Traffic};
+use testkit::http::Http;
+use testkit::orders::Webhook;
+use testkit::{Cluster, PATIENCE, steady};
 
 // Several segments of one inbox are in flight at once. When the leader changes, the first may fail and a later one
 // succeed. A node that stored only the highest committed number would then forget the first.

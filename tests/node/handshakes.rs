@@ -1,13 +1,13 @@
 //! Promise: channels that check an endpoint before they send get the right answer. Nobody else learns anything from
 //! it, or makes the node fetch a URL of their choice.
 
-use crate::support::http::{Answer, Http};
-use crate::support::issuer::Issuer;
-use crate::support::senders::{self, EBAY_ENDPOINT, EBAY_TOKEN, SENDERS, SNS_TOPIC, Scheme, Sent};
-use crate::support::{Cluster, Node, PATIENCE};
 use base::clock;
 use marketplace::{ShopKind, ShopOptions, SimulatedShop as Channel};
 use serde_json::{Value, json};
+use testkit::http::{Answer, Http};
+use testkit::issuer::Issuer;
+use testkit::senders::{self, EBAY_ENDPOINT, EBAY_TOKEN, SENDERS, SNS_TOPIC, Scheme, Sent};
+use testkit::{Cluster, Node, PATIENCE};
 use tokio::net::TcpListener;
 
 async fn start() -> (Cluster, Issuer) {

@@ -1,8 +1,8 @@
 //! Promise: reserved units are sold to no other customer, for the agreed time and no longer.
 
-use crate::support::http::Answer;
-use crate::support::{CHANNEL, Cluster, Node, TOKEN, WRITER, orders, steady, stockraft, until};
 use serde_json::{Value, json};
+use testkit::http::Answer;
+use testkit::{CHANNEL, Cluster, Node, TOKEN, WRITER, orders, steady, stockraft, until};
 
 async fn send(node: &Node, method: &str, path: &str, key: Option<&str>, body: &Value) -> Answer {
     let authorization = format!("Bearer {TOKEN}");
@@ -17,7 +17,7 @@ async fn hold(node: &Node, key: Option<&str>, body: &Value) -> (u16, Value) {
 }
 
 async fn receive(node: &Node, sku: &str, quantity: i64) {
-    let id = format!("m-{}", crate::support::unique());
+    let id = format!("m-{}", testkit::unique());
     let movement = json!({ "id": id, "kind": "receipt", "sku": sku, "quantity": quantity });
     let answer = node.post("/v1/movements", &json!({ "movements": [movement] })).await;
     assert_eq!(answer.json()["results"][0]["outcome"], "applied", "{}", answer.text());

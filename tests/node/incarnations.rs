@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::book::{Book, Traffic};
-use crate::support::{Cluster, Node};
+use testkit::book::{Book, Traffic};
+use testkit::{Cluster, Node};
 
 async fn send(book: &Book, node: &Node, orders: usize) {
     let traffic = Traffic::start(book, &[node.ports[0]], 3);

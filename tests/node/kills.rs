@@ -1,8 +1,8 @@
 //! Promise: a webhook that was answered with 200 survives `kill -9` of one node or of all, and is applied exactly
 //! once.
 
-use crate::support::Cluster;
-use crate::support::book::{Book, Traffic};
+use testkit::Cluster;
+use testkit::book::{Book, Traffic};
 
 fn public(cluster: &Cluster) -> Vec<u16> {
     cluster.nodes.iter().map(|node| node.ports[0]).collect()
@@ -67,8 +67,7 @@ async fn a_node_that_was_away_for_longer_than_the_log_catches_up() {
         status["snapshot"].as_u64().unwrap_or(0)
     };
     let before = snapshot(leader).await;
-    crate::support::until_true("the log is purged", async || snapshot(leader).await > before + 120)
-        .await;
+    testkit::until_true("the log is purged", async || snapshot(leader).await > before + 120).await;
     cluster.nodes[away].start().await;
     traffic.more(30).await;
     // The former leader also starts from its own snapshot, with only a short log behind it.
@@ -93,7 +92,7 @@ async fn a_leader_that_was_paused_does_no_harm() {
         let leader = cluster.leader().await;
         cluster.nodes[leader].freeze();
         let others: Vec<usize> = (0..3).filter(|n| *n != leader).collect();
-        crate::support::until_true("another leads", async || {
+        testkit::until_true("another leads", async || {
             let status = cluster.nodes[others[0]].get("/cluster/status").await;
             let known = status["leader"].as_u64();
             known.is_some_and(|known| known != cluster.nodes[leader].id)

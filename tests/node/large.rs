@@ -3,9 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::support::http::Http;
-use crate::support::orders::{self, Webhook};
-use crate::support::{CHANNEL, Cluster, PATIENCE, until};
 use base::clock;
 use node::inbox::{Inbox, InboxLimits, InboxPosition};
 use node::metrics::NodeMetrics;
@@ -14,6 +11,9 @@ use state::command::{Delivery, Fact};
 use state::order::LineImage;
 use state::origin::Lane;
 use state::queue::ask::Publish;
+use testkit::http::Http;
+use testkit::orders::{self, Webhook};
+use testkit::{CHANNEL, Cluster, PATIENCE, until};
 
 /// An order with this many lines, each as large as possible.
 fn large(order: u64, lines: usize) -> Webhook {

@@ -3,13 +3,13 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::support::issuer::Issuer;
-use crate::support::orders::Webhook;
-use crate::support::payloads::{CARRIERS, Line};
-use crate::support::{
+use serde_json::{Value, json};
+use testkit::issuer::Issuer;
+use testkit::orders::Webhook;
+use testkit::payloads::{CARRIERS, Line};
+use testkit::{
     Cluster, Node, READER, TOKEN, WRITER, senders, stockraft, unique, until, until_true,
 };
-use serde_json::{Value, json};
 
 /// Writes a file of listings and imports it with the program. Returns the exit code and the output.
 fn import(node: &Node, text: &[u8]) -> (Option<i32>, String) {
@@ -406,9 +406,7 @@ async fn a_counter_sale_leaves_the_counter() {
 }
 
 async fn send(node: &Node, method: &str, path: &str, body: &Value) -> (u16, Value) {
-    let authorization = format!("Bearer {TOKEN}");
-    let headers = [("authorization", authorization.as_str())];
-    let answer = node.api(method, path, &headers, body.to_string()).await.unwrap();
+    let answer = node.send(method, path, Some(body)).await.unwrap();
     (answer.status, answer.json())
 }
 

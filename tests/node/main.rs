@@ -5,9 +5,6 @@
 //! beside this folder.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-#[path = "../support/mod.rs"]
-mod support;
-
 mod adapters;
 mod answers;
 mod asked;

@@ -8,10 +8,10 @@ use std::time::Instant;
 
 use marketplace::ShopKind;
 use serde_json::{Value, json};
+use testkit::{Cluster, Node, orders, unique, until, until_true};
 
+use crate::mugs;
 use crate::seller::{Seller, shop, shows};
-use crate::support::{Cluster, Node, TOKEN, orders, unique, until, until_true};
-use crate::{mugs, support};
 
 async fn readiness(node: &Node, path: &str) -> (u16, Value) {
     until("a probe is answered", async || {
@@ -22,9 +22,7 @@ async fn readiness(node: &Node, path: &str) -> (u16, Value) {
 }
 
 async fn metrics(node: &Node) -> String {
-    let authorization = format!("Bearer {TOKEN}");
-    let headers = [("authorization", authorization.as_str())];
-    node.api("GET", "/metrics", &headers, "").await.unwrap().text()
+    node.send("GET", "/metrics", None).await.unwrap().text()
 }
 
 async fn is_without_majority(node: &Node) {
@@ -77,7 +75,7 @@ async fn a_node_says_that_it_is_about_to_stop() {
     let mode = fs::metadata(&node.data_dir).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o700, "others can read customers' orders");
     let (api, public) = (node.admin(), node.public());
-    let http = support::http::Http::new();
+    let http = testkit::http::Http::new();
     let (ended, ()) = tokio::join!(node.stop(), async {
         until_true("it says so", async || {
             let ready = http.request(api, "GET", "/readyz", &[], "".into()).await;
@@ -108,7 +106,7 @@ async fn one_id_leads_from_the_webhook_to_the_push() {
     let answer = node.webhook(&webhook).await.unwrap();
     let id = answer.header("stockraft-delivery").to_owned();
     // It can be told from what the marketplace shows.
-    assert_eq!(id, format!("{}:{}", support::CHANNEL, webhook.id));
+    assert_eq!(id, format!("{}:{}", testkit::CHANNEL, webhook.id));
     until_true("the other store shows it", async || {
         let known = node.try_get(&format!("/v1/deliveries/{id}")).await;
         known.is_some_and(|known| known["pushed"]["south"].is_string())
@@ -180,7 +178,7 @@ async fn alerts_and_dashboard_name_metrics_that_there_are() {
     assert!(missing.len() > 20, "{missing:?}");
     let began = Instant::now();
     while !missing.is_empty() {
-        assert!(began.elapsed() < support::PATIENCE, "there are no such metrics: {missing:?}");
+        assert!(began.elapsed() < testkit::PATIENCE, "there are no such metrics: {missing:?}");
         let there = names(&metrics(node).await);
         missing.retain(|name| !there.contains(name));
     }

@@ -4,8 +4,7 @@ use marketplace::{
     ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehouse, shopify::API_VERSION,
 };
 use serde_json::json;
-
-use crate::support::{Node, until_true};
+use testkit::{Node, until_true};
 
 /// A store that shows so many.
 pub(crate) async fn store(units: i64) -> SimulatedShop {

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::support::issuer::Issuer;
-use crate::support::payloads::{CARRIERS, Carrier, Line};
-use crate::support::{Cluster, Node, TOKEN, senders, stockraft, unique, until, until_true};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use marketplace::sqs::{QueueOptions, SimulatedQueue};
 use serde_json::Value;
+use testkit::issuer::Issuer;
+use testkit::payloads::{CARRIERS, Carrier, Line};
+use testkit::{Cluster, Node, TOKEN, senders, stockraft, unique, until, until_true};
 
 /// A node with a channel of each kind, and the queue and the issuer that its deliveries need.
 struct Shop {

@@ -4,8 +4,7 @@
 use marketplace::connect::{shop_config, shop_listing, shop_target};
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
-
-use crate::support::{Cluster, Node, TOKEN, stockraft, until_true};
+use testkit::{Cluster, Node, TOKEN, stockraft, until_true};
 
 const LISTING: u64 = 8_001;
 const WEBHOOKS: &str = "http://127.0.0.1:1/webhooks/";

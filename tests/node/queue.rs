@@ -1,10 +1,10 @@
 //! Promise: a message in a channel's queue is applied once, and deleted there only after it is durable here, even if
 //! the node that receives it is killed.
 
-use crate::support::{Cluster, until_true};
 use marketplace::sqs::{QueueFaults, QueueOptions, SimulatedQueue};
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
 use serde_json::json;
+use testkit::{Cluster, until_true};
 
 const SKUS: [&str; 3] = ["MUG", "TEE-M", "CUP"];
 

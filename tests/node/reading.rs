@@ -1,19 +1,17 @@
 //! Promise: the ledger answers questions about its content: filters, the past, kits, shortfalls, notices.
 
-use crate::support::http::Answer;
-use crate::support::{CHANNEL, Cluster, Node, TOKEN, orders, until, until_true};
 use serde_json::{Value, json};
+use testkit::http::Answer;
+use testkit::{CHANNEL, Cluster, Node, orders, until, until_true};
 
 async fn send(node: &Node, method: &str, path: &str, body: &Value) -> Answer {
-    let authorization = format!("Bearer {TOKEN}");
-    let headers = [("authorization", authorization.as_str())];
-    node.api(method, path, &headers, body.to_string()).await.unwrap()
+    node.send(method, path, Some(body)).await.unwrap()
 }
 
 /// Books movements, all of which must be applied. Each has a kind, a SKU, a quantity and further fields.
 async fn book(node: &Node, movements: &[(&str, &str, i64, Value)]) {
     let asked = movements.iter().map(|(kind, sku, quantity, more)| {
-        let id = format!("m-{}", crate::support::unique());
+        let id = format!("m-{}", testkit::unique());
         let mut asked = json!({ "id": id, "kind": kind, "sku": sku, "quantity": quantity });
         asked.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
         asked

@@ -1,9 +1,9 @@
 //! Promise: a webhook of any kind with any fault is refused as a whole, in one documented way.
 
-use crate::support::http::Answer;
-use crate::support::issuer::Issuer;
-use crate::support::senders::{self, SENDERS, Scheme, Sender, Sent};
-use crate::support::{Cluster, Node, raw};
+use testkit::http::Answer;
+use testkit::issuer::Issuer;
+use testkit::senders::{self, SENDERS, Scheme, Sender, Sent};
+use testkit::{Cluster, Node, raw};
 
 /// Starts a node with a channel for each sender and with limits low enough to be reached, and the issuer of eBay's
 /// key.
@@ -236,7 +236,7 @@ async fn a_body_is_kept_whole_or_not_at_all() {
     });
     futures::future::join_all(slow).await;
     assert_eq!(accepted(node).await, kept);
-    let letters = crate::support::until("every whole body is listed", async || {
+    let letters = testkit::until("every whole body is listed", async || {
         let letters = node.list("/v1/topics/deliveries/dead", 100).await;
         // For channels whose key is the body, repeating a body repeats the delivery.
         (letters.len() >= SENDERS.len() - 1).then_some(letters)
@@ -258,7 +258,7 @@ async fn a_node_that_cannot_keep_anything_tells_all_to_come_back() {
     node.start().await;
     let node = &cluster.nodes[0];
     let stranger = SENDERS[0].sign_with("another-secret-of-the-same-sort", &[], BODY);
-    crate::support::until_true("the node knows its channels again", async || {
+    testkit::until_true("the node knows its channels again", async || {
         stranger.to(node).await.status == 401
     })
     .await;

@@ -1,9 +1,9 @@
 //! Promise: SIGHUP has a node read its config again. What can change does, and a faulty file changes nothing.
 
 use serde_json::Value;
+use testkit::{CHANNEL, Cluster, Node, READER, SECRET, orders, unique, until, until_true};
 
 use crate::mugs;
-use crate::support::{CHANNEL, Cluster, Node, READER, SECRET, orders, unique, until, until_true};
 
 const ROTATED: &str = "hush-this-is-the-next-secret-of-a-test";
 

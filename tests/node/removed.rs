@@ -1,8 +1,8 @@
 //! Promise: a removed node refuses webhooks as soon as it can know of its removal, and each order that it answered
 //! with 200 before is in the ledger of the others.
 
-use crate::support::book::{Book, Traffic};
-use crate::support::{Cluster, TOKEN, agree, orders, stockraft, until, until_true};
+use testkit::book::{Book, Traffic};
+use testkit::{Cluster, TOKEN, agree, orders, stockraft, until, until_true};
 
 // Otherwise a removed node would answer 200, as long as its process runs, for orders that nobody collects any more.
 #[tokio::test(flavor = "multi_thread")]
@@ -14,11 +14,9 @@ async fn a_node_that_was_removed_sends_webhooks_back_and_loses_none() {
     let mut gone = cluster.nodes.remove(at);
     let there = Traffic::start(&book, &[gone.ports[0]], 3);
     there.more(40).await;
-    let authorization = format!("Bearer {TOKEN}");
-    let headers = [("authorization", authorization.as_str())];
     let path = format!("/cluster/members/{}", gone.id);
     until_true("it is removed", async || {
-        let asked = cluster.nodes[0].api("DELETE", &path, &headers, "").await;
+        let asked = cluster.nodes[0].send("DELETE", &path, None).await;
         asked.is_ok_and(|answer| answer.status == 200)
     })
     .await;

@@ -54,6 +54,16 @@ fn sled_and_bincode_are_named_in_one_file_each() {
     }
 }
 
+/// The harness hides what a passing test prints, so a test that prints its own skip looks as if it had run.
+#[test]
+fn tests_skip_through_the_kit() {
+    let own_skip = ["println!(", "\"skip"].concat();
+    let is_bench = |path: &PathBuf| path.components().any(|part| part.as_os_str() == "benches");
+    let mut found = sources();
+    found.retain(|path| !is_bench(path) && fs::read_to_string(path).unwrap().contains(&own_skip));
+    assert!(found.is_empty(), "these must call `testkit::skip`: {found:?}");
+}
+
 /// A simulator in the node's crates would be built, and could be called, wherever a node is.
 #[test]
 fn the_crates_of_the_product_do_not_depend_on_the_lab() {

@@ -1,11 +1,9 @@
 //! Promise: each command in `docs/operate/runbooks.md` works, and each alert has a section there.
 
-use std::path::Path;
-
+use testkit::{Cluster, TOKEN, path_with_program, skip, stockraft, until_true};
 use tokio::process::Command;
 
-use crate::support::{Cluster, TOKEN, until_true};
-use crate::{mugs, support};
+use crate::mugs;
 
 const PAGE: &str = include_str!("../../docs/operate/runbooks.md");
 
@@ -19,19 +17,15 @@ async fn each_command_of_the_runbooks_works() {
     mugs::connect(node, &store).await;
     let dir = tempfile::tempdir().unwrap();
     for command in [&["cert", "ca"][..], &["cert", "node", "--id", "1"]] {
-        let done = support::stockraft().args(command).arg("--dir").arg(dir.path()).output();
+        let done = stockraft().args(command).arg("--dir").arg(dir.path()).output();
         assert!(done.unwrap().status.success());
     }
-    let programs = Path::new(env!("CARGO_BIN_EXE_stockraft")).parent().unwrap().display();
-    let path = format!("{programs}:{}", std::env::var("PATH").unwrap());
+    let path = path_with_program();
     let blocks = PAGE.split("```sh\n").skip(1).map(|block| block.split("```").next().unwrap());
     let mut run = 0;
     for line in blocks.flat_map(str::lines) {
         let line = line.replace("shopify-eu", "south").replace("MUG-01", "MUG");
-        if line.starts_with("openssl")
-            && Command::new("openssl").arg("version").output().await.is_err()
-        {
-            println!("skipped: openssl is not installed");
+        if line.starts_with("openssl") && skip::lacks(&["openssl"]) {
             continue;
         }
         // The leader may change during a command.

@@ -1,10 +1,10 @@
 //! Promise: each kind of shop shows its share of the stock, and a sale comes off once.
 
 use marketplace::ShopKind::{self, Amazon, Ebay, Generic, Shopify, Walmart, WooCommerce};
+use testkit::clock::faketime;
+use testkit::until_true;
 
 use crate::seller::{Seller, shop, shows};
-use crate::support::clock::faketime;
-use crate::support::until_true;
 
 const KINDS: [ShopKind; 6] = [Shopify, WooCommerce, Amazon, Ebay, Walmart, Generic];
 

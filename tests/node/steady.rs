@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::support::{Cluster, Node, clock, orders, unique};
+use testkit::{Cluster, Node, clock, orders, unique};
 
 /// A hundred days of the node's clock in each second, so that all that is kept for a time ends soon.
 const CLOCK_SPEED: u32 = 8_640_000;

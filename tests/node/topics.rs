@@ -3,16 +3,14 @@
 
 use std::time::Duration;
 
-use crate::support::orders::{self, Webhook};
-use crate::support::told::Told;
-use crate::support::{Cluster, Node, TOKEN, steady, unique, until};
 use serde_json::{Value, json};
+use testkit::orders::{self, Webhook};
+use testkit::told::Told;
+use testkit::{Cluster, Node, TOKEN, steady, unique, until};
 
 /// Sends a request with the token for all scopes. Returns `None` if no answer came.
 async fn ask(node: &Node, method: &str, path: &str, body: &Value) -> Option<(u16, Value)> {
-    let authorization = format!("Bearer {TOKEN}");
-    let headers = [("authorization", authorization.as_str())];
-    let answer = node.api(method, path, &headers, body.to_string()).await.ok()?;
+    let answer = node.send(method, path, Some(body)).await.ok()?;
     Some((answer.status, answer.json()))
 }
 

@@ -1,9 +1,8 @@
 //! Promise: nodes of two releases form one cluster, and no node receives a command that it does not know.
 
 use serde_json::Value;
-
-use crate::support::http::Answer;
-use crate::support::{Cluster, Node, TOKEN, stockraft, until_true};
+use testkit::http::Answer;
+use testkit::{Cluster, Node, TOKEN, stockraft, until_true};
 
 /// Makes a node behave like the next release, in which the order of the locations is a newer command.
 fn upgrade(node: &mut Node) {

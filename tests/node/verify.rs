@@ -1,9 +1,9 @@
 //! Promise: `verify` proves that all replicas are equal, or names the difference.
 
-use crate::support::{Cluster, TOKEN, steady, stockraft, unlocked, until};
 use cluster::durable::WriteBatch;
 use node::replica::history::{self, History};
 use serde_json::json;
+use testkit::{Cluster, TOKEN, steady, stockraft, unlocked, until};
 
 /// Runs the command. Returns its exit code and its output.
 fn verify(cluster: &Cluster, n: usize) -> (Option<i32>, String) {

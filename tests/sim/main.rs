@@ -7,11 +7,9 @@ mod offers;
 #[cfg(debug_assertions)]
 mod planted;
 
-use std::process::Command;
-
 /// Runs the simulator with this planted bug, or with none. Returns its exit code and its output.
 fn run(bug: Option<&str>, options: &str) -> (Option<i32>, String) {
-    let run = Command::new(env!("CARGO_BIN_EXE_stockraft"))
+    let run = testkit::stockraft()
         .arg("sim")
         .args(options.split_whitespace())
         .envs(bug.map(|bug| ("STOCKRAFT_PLANTED_BUG", bug)))

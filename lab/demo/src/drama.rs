@@ -51,7 +51,7 @@ impl Drama {
             bring_back(nodes, victim, story)?;
         } else if self.kill_at.take_if(|at| now >= *at).is_some() {
             let victim = nodes.leader().await.unwrap_or(0);
-            nodes.kill(victim).await?;
+            nodes.kill(victim);
             let region = nodes.region(victim).to_owned();
             let others: Vec<&str> =
                 (0..nodes.count()).filter(|n| *n != victim).map(|n| nodes.region(n)).collect();

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use hyper::Method;
 use serde_json::json;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -29,8 +28,7 @@ pub(super) async fn sell(
     shops.warehouse.receive(&name, 1);
     let receipt = json!({ "id": "last-unit", "kind": "receipt", "sku": name, "quantity": 1 });
     let body = json!({ "movements": [receipt] });
-    let booked = nodes.api(0).call(Method::POST, "/v1/movements", Some(&body)).await;
-    booked.map_err(|error| error.to_string())?;
+    nodes.node(0).call("POST", "/v1/movements", Some(&body)).await?;
     let all = shops.offered().len();
     // A merchant may add the unit to an earlier order before a customer buys it.
     let is_sold = || shops.seller_of(&name).is_some();

@@ -18,14 +18,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use hyper::Method;
 use serde_json::json;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use base::terminal::{say, shutdown};
 use busy::LatenessMeter;
 use drama::Drama;
-use nodes::{Nodes, NodesPlan};
+use nodes::Nodes;
 use offers::Offers;
 use shops::DemoShops;
 use story::Story;
@@ -87,8 +86,7 @@ pub async fn run(options: DemoOptions) -> Result<(), String> {
     let shops = DemoShops::open(&options.regions, &options.channels, options.seed).await?;
     let mut story = Story::new(options.details);
     story::begin(shops.count(), &options);
-    let plan = NodesPlan::new(&options.regions, options.base_port, dir.clone(), &shops);
-    let mut nodes = Nodes::start(plan, &shops).await?;
+    let mut nodes = Nodes::start(&options, &dir, &shops).await?;
     let outcome = act(&options, &mut nodes, &shops, &mut story).await;
     nodes.stop().await;
     shops.close().await;
@@ -159,12 +157,11 @@ async fn act(
 
 /// Maps every SKU to every shop, and books the opening stock.
 async fn stock_up(nodes: &Nodes, shops: &DemoShops) -> Result<(), String> {
-    let api = nodes.api(0);
+    let node = nodes.node(0);
     for n in 0..=SKUS {
         let name = sku(n);
         let mapping = json!({ "listings": shops.listings(n) });
-        let mapped = api.call(Method::PUT, &format!("/v1/skus/{name}"), Some(&mapping)).await;
-        mapped.map_err(|error| error.to_string())?;
+        node.call("PUT", &format!("/v1/skus/{name}"), Some(&mapping)).await?;
         if n < SKUS {
             shops.warehouse.receive(&name, UNITS);
         }
@@ -178,8 +175,7 @@ async fn receive(nodes: &Nodes, what: &str, units: i64) -> Result<(), String> {
         |sku| json!({ "id": format!("{what}-{sku}"), "kind": "receipt", "sku": sku, "quantity": units }),
     );
     let body = json!({ "movements": receipts.collect::<Vec<_>>(), "atomic": true });
-    let booked = nodes.api(0).call(Method::POST, "/v1/movements", Some(&body)).await;
-    booked.map(|_| ()).map_err(|error| error.to_string())
+    nodes.node(0).call("POST", "/v1/movements", Some(&body)).await.map(drop)
 }
 
 /// The name of a SKU. The last one has a single unit.

@@ -5,7 +5,6 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hyper::Method;
 use serde_json::Value;
 use state::limits::{SECOND_MS, SETTING_KEEP_MS};
 use tokio::time::{Instant, sleep};
@@ -16,7 +15,7 @@ use super::offers::Offers;
 use super::shops::DemoShops;
 use super::{SKUS, books, receive, sku};
 use base::terminal::say;
-use client::ApiClient;
+use testkit::Node;
 
 /// The longest wait, usually and on a busy machine.
 const MOST: Duration = Duration::from_secs(90);
@@ -72,9 +71,9 @@ async fn come_to_rest_for_good(
     awaited.is("shops have more to tell of their orders");
     shops.rest().await;
     // Polls find lost webhooks.
-    let api = nodes.api(0);
+    let node = nodes.node(0);
     loop {
-        match books::compare(&api, shops).await {
+        match books::compare(node, shops).await {
             Ok(found) if found.are_none() => break,
             Ok(found) => awaited.is(format!("{} order lines are not counted yet", found.count())),
             Err(error) => awaited.is(error),
@@ -94,17 +93,17 @@ async fn come_to_rest_for_good(
     awaited.is("orders that may come late");
     sleep(Duration::from_millis(SETTING_KEEP_MS + SECOND_MS)).await;
     for (shop, _) in shops.shown() {
-        post(&api, &format!("/v1/channels/{shop}/push"), awaited).await;
+        post(node, &format!("/v1/channels/{shop}/push"), awaited).await;
     }
     come_to_rest(nodes, awaited).await;
     // There are no more orders, so every share can reach its target.
-    post(&api, "/v1/allocations/rebalance", awaited).await;
+    post(node, "/v1/allocations/rebalance", awaited).await;
     come_to_rest(nodes, awaited).await;
 }
 
 /// Repeats a request until it succeeds.
-async fn post(api: &ApiClient, path: &str, awaited: &Awaited) {
-    while let Err(error) = api.call(Method::POST, path, None).await {
+async fn post(node: &Node, path: &str, awaited: &Awaited) {
+    while let Err(error) = node.call("POST", path, None).await {
         awaited.is(format!("{path}: {error}"));
         sleep(Duration::from_millis(500)).await;
     }
@@ -134,9 +133,9 @@ async fn busy_with(nodes: &Nodes) -> Option<String> {
     if indexes.len() > 1 {
         return Some("one region is behind the others".into());
     }
-    let channels = match nodes.api(0).call(Method::GET, "/v1/channels", None).await {
+    let channels = match nodes.node(0).call("GET", "/v1/channels", None).await {
         Ok(page) => page["items"].clone(),
-        Err(error) => return Some(error.to_string()),
+        Err(error) => return Some(error),
     };
     let waiting = |channel: &Value| {
         let units = channel["backlog"].as_u64()? + channel["in_flight"].as_u64()?;

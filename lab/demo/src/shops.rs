@@ -133,7 +133,7 @@ impl DemoShops {
     pub(super) fn subscribe(&self, nodes: &Nodes) -> Result<(), String> {
         let count = nodes.count();
         for (n, shop) in self.shops.iter().enumerate() {
-            let url = |k| shop_target(shop, &nodes.webhook_url((n + k) % count, ""));
+            let url = |k| shop_target(shop, &nodes.node((n + k) % count).webhook_url(""));
             let targets: Vec<String> = (0..count).map(url).collect();
             shop.set_targets(&targets).map_err(|error| error.to_string())?;
         }

@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use hyper::Method;
 use serde_json::Value;
 
 use super::nodes::Nodes;
@@ -87,7 +86,7 @@ async fn channel_lines(nodes: &Nodes, shops: &DemoShops) -> Vec<String> {
     for ShopTally { name, orders, sent, home, .. } in shops.tallies() {
         // Only the node that pushes to the channel has measured its windows.
         let path = format!("/v1/channels/{name}");
-        let seen = nodes.api(home % nodes.count()).call(Method::GET, &path, None).await;
+        let seen = nodes.node(home % nodes.count()).call("GET", &path, None).await;
         let seen = seen.unwrap_or(Value::Null);
         let (pushed, waiting) = (number(&seen["pushed"]), number(&seen["backlog"]));
         let window = ["p50_ms", "max_ms"].map(|name| number(&seen["window"][name]));

@@ -4,14 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use hyper::Method;
-
 use super::books::{self, Differences};
 use super::nodes::Nodes;
 use super::offers::{KindOfOffers, Offers};
 use super::shops::DemoShops;
 use base::terminal::say;
-use client::ApiClient;
+use testkit::Node;
 
 /// How long it tries to compare all replicas at the same index.
 const COMPARED: Duration = Duration::from_secs(30);
@@ -45,7 +43,7 @@ pub(super) async fn find(
     shops: &DemoShops,
     offers: &mut Offers,
 ) -> Result<Findings, String> {
-    let api = nodes.api(0);
+    let node = nodes.node(0);
     let wrong = offers.wrong_at_rest(shops).await;
     let mut findings = Findings {
         orders: shops.orders(),
@@ -53,7 +51,7 @@ pub(super) async fn find(
         oversold: shops.warehouse.oversold_units(),
         fill: offers.fill(),
         kinds: offers.by_kind(&wrong),
-        books: books::compare(&api, shops).await?,
+        books: books::compare(node, shops).await?,
         ..Findings::default()
     };
     for offer in &wrong {
@@ -69,7 +67,7 @@ pub(super) async fn find(
         findings.dropped += tally.dropped;
     }
     let shown = shops.shown();
-    check_beliefs(&api, &shown, &mut findings).await?;
+    check_beliefs(node, &shown, &mut findings).await?;
     check_replicas(nodes, &shown, &mut findings).await;
     Ok(findings)
 }
@@ -79,12 +77,11 @@ type Shown = [(String, BTreeMap<String, i64>)];
 
 /// Compares the quantities in the API with those that the channels show.
 async fn check_beliefs(
-    api: &ApiClient,
+    node: &Node,
     channels: &Shown,
     findings: &mut Findings,
 ) -> Result<(), String> {
-    let page = api.call(Method::GET, "/v1/stock?limit=1000", None).await;
-    let page = page.map_err(|error| error.to_string())?;
+    let page = node.call("GET", "/v1/stock?limit=1000", None).await?;
     for stock in page["items"].as_array().into_iter().flatten() {
         let sku = stock["sku"].as_str().unwrap_or_default();
         for (name, shown) in channels {
@@ -106,7 +103,7 @@ async fn check_replicas(nodes: &Nodes, channels: &Shown, findings: &mut Findings
     for n in 0..nodes.count() {
         for (name, _) in channels {
             let path = format!("/v1/channels/{name}");
-            let channel = nodes.api(n).call(Method::GET, &path, None).await.unwrap_or_default();
+            let channel = nodes.node(n).call("GET", &path, None).await.unwrap_or_default();
             let worst = channel["window"]["max_ms"].as_u64().unwrap_or(0);
             findings.worst_ms = findings.worst_ms.max(worst);
         }

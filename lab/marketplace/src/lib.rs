@@ -82,3 +82,4 @@ pub use shop::{
     WebhookDraft,
 };
 pub use warehouse::{Bin, Oversell, Warehouse};
+pub use wire::hex;

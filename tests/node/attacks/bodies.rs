@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Map, Value, json};
-
-use crate::support::http::Http;
-use crate::support::{CHANNEL, Cluster, TOKEN, random};
+use testkit::http::Http;
+use testkit::{CHANNEL, Cluster, TOKEN, random};
 
 /// The number of requests for each operation.
 const EACH: u64 = 60;

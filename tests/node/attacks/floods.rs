@@ -4,15 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use testkit::http::Http;
+use testkit::{CHANNEL, Cluster, Node, PATIENCE as LONG, TOKEN, orders, raw, unique, until_true};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
-
-use crate::support::http::Http;
-use crate::support::{
-    CHANNEL, Cluster, Node, PATIENCE as LONG, TOKEN, orders, raw, unique, until_true,
-};
 
 /// The connections that the public port accepts.
 const ROOM: usize = 48;

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use crate::support::http::{Answer, Http};
-use crate::support::{Cluster, Node, TOKEN};
+use testkit::http::{Answer, Http};
+use testkit::{Cluster, Node, TOKEN};
 use tokio::task::JoinSet;
 
 async fn ask(node: &Node, http: &Http, authorization: Option<&str>) -> Answer {

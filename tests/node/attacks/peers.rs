@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use serde_json::Value;
+use testkit::certificates::certify;
+use testkit::{Cluster, Node, PATIENCE, orders, unique};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-
-use crate::support::certificates::certify;
-use crate::support::{Cluster, Node, PATIENCE, orders, unique};
 
 fn certified(node: &mut Node) {
     let dir = node.dir.join("authority");

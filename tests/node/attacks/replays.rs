@@ -2,10 +2,9 @@
 
 use base::clock;
 use serde_json::json;
-
-use crate::support::issuer::Issuer;
-use crate::support::senders::{self, Scheme};
-use crate::support::{Cluster, orders, unique, until};
+use testkit::issuer::Issuer;
+use testkit::senders::{self, Scheme};
+use testkit::{Cluster, orders, unique, until};
 
 // Someone who has recorded an authentic webhook can send it again, now or in a year. A sale must not count twice
 // because of that.

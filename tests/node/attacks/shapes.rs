@@ -1,11 +1,10 @@
 //! Requests that two parsers could read differently, and names with special characters.
 
 use serde_json::Value;
-
-use crate::support::http::Answer;
-use crate::support::issuer::Issuer;
-use crate::support::senders::{self, SENDERS, Scheme};
-use crate::support::{CHANNEL, Cluster, Node, TOKEN, orders, raw, unique, until_true};
+use testkit::http::Answer;
+use testkit::issuer::Issuer;
+use testkit::senders::{self, SENDERS, Scheme};
+use testkit::{CHANNEL, Cluster, Node, TOKEN, orders, raw, unique, until_true};
 
 fn order_id() -> u64 {
     7_300_000_000_000 + 10 * unique()

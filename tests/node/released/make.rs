@@ -10,10 +10,10 @@ use std::time::Duration;
 use base::clock;
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehouse};
 use serde_json::{Value, json};
+use testkit::clock::faketime;
+use testkit::{Cluster, Node, TOKEN, found, orders, until_true};
 
 use super::{LEFT, answers, file, plan, tar, turn};
-use crate::support::clock::faketime;
-use crate::support::{Cluster, Node, TOKEN, found, orders, until_true};
 
 /// The seconds between the recorded answers and the clocks of the upgraded nodes. After this time, no update in
 /// flight can explain a difference any more.
@@ -76,7 +76,7 @@ async fn make() {
     let addresses = [&south, &west].map(|store| store.address().to_string());
     let mut cluster = plan(addresses.each_ref().map(String::as_str), &faketime().unwrap());
     for node in &mut cluster.nodes {
-        node.program = Some(program.clone().into());
+        node.program = program.clone().into();
         node.start().await;
     }
     found(&cluster.nodes.iter().collect::<Vec<_>>()).await;

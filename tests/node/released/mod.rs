@@ -11,9 +11,8 @@ use std::process::Command;
 
 use base::clock;
 use serde_json::Value;
-
-use crate::support::clock::faketime;
-use crate::support::{Cluster, Node, TOKEN, agree, orders, stockraft, until, until_true};
+use testkit::clock::faketime;
+use testkit::{Cluster, Node, TOKEN, agree, orders, stockraft, until, until_true};
 
 /// The paths that each node is asked for.
 const PATHS: [&str; 14] = [

@@ -5,19 +5,16 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 use serde_json::{Value, json};
-
-use crate::support::book::ledger;
-use crate::support::http::Answer;
-use crate::support::links::{Cut, Links};
-use crate::support::{Cluster, Node, TOKEN, agree, until, until_true};
+use testkit::book::ledger;
+use testkit::http::Answer;
+use testkit::links::{Cut, Links};
+use testkit::{Cluster, Node, TOKEN, agree, until, until_true};
 
 const UNITS: i64 = 30;
 const QUOTA: i64 = 4;
 
 async fn put(node: &Node, path: &str, body: &Value) {
-    let authorization = format!("Bearer {TOKEN}");
-    let headers = [("authorization", authorization.as_str()), ("content-type", "application/json")];
-    let answer = node.api("PUT", path, &headers, body.to_string()).await.unwrap();
+    let answer = node.send("PUT", path, Some(body)).await.unwrap();
     assert_eq!(answer.status, 200, "{}", answer.text());
 }
 
@@ -59,7 +56,7 @@ async fn three() -> (Cluster, Links) {
         node.start().await;
     }
     links.know(&cluster.nodes);
-    crate::support::found(&cluster.nodes.iter().collect::<Vec<_>>()).await;
+    testkit::found(&cluster.nodes.iter().collect::<Vec<_>>()).await;
     let receipt = json!({ "movements": [
         { "id": "opening", "kind": "receipt", "sku": "CUP", "quantity": UNITS, "location": "main" },
     ] });
@@ -170,9 +167,7 @@ async fn quota_comes_back_when_it_is_let_go_or_its_region_is_destroyed() {
         node.get(&format!("/v1/reservations/{id}")).await["status"] == "expired"
     })
     .await;
-    let authorization = format!("Bearer {TOKEN}");
-    let headers = [("authorization", authorization.as_str())];
-    let metrics = node.api("GET", "/metrics", &headers, "").await.unwrap().text();
+    let metrics = node.send("GET", "/metrics", None).await.unwrap().text();
     for said in ["stockraft_escrow_granted_total 1\n", "stockraft_escrow_beyond_total 1\n"] {
         assert!(metrics.contains(said), "{metrics}");
     }
@@ -191,14 +186,14 @@ async fn quota_comes_back_when_it_is_let_go_or_its_region_is_destroyed() {
     let (status, why) = (former.status, former.json());
     assert_eq!((status, &why["type"]), (409, &json!("new_disk_unknown")), "{why}");
     until_true("it is removed", async || {
-        let asked = others[0].api("DELETE", &path, &headers, "").await;
+        let asked = others[0].send("DELETE", &path, None).await;
         asked.is_ok_and(|answer| answer.status == 200)
     })
     .await;
     assert_eq!(quota_of(others[0], &gone).await, before, "nobody said that it is destroyed");
     let path = format!("{path}?destroyed=true");
     until_true("its quota comes back", async || {
-        let asked = others[0].api("DELETE", &path, &headers, "").await;
+        let asked = others[0].send("DELETE", &path, None).await;
         asked.is_ok_and(|answer| answer.status == 200)
     })
     .await;

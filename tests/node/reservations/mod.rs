@@ -3,12 +3,12 @@
 
 mod escrow;
 
-use crate::support::holders::Holders;
-use crate::support::http::{Doors, Http};
-use crate::support::linearizable::{Operation, Seen, explain};
-use crate::support::links::{Cut, Links};
-use crate::support::{Cluster, until_true};
 use serde_json::json;
+use testkit::holders::Holders;
+use testkit::http::{Doors, Http};
+use testkit::linearizable::{Operation, Seen, explain};
+use testkit::links::{Cut, Links};
+use testkit::{Cluster, until_true};
 
 const UNITS: i64 = 9;
 const CLIENTS: u64 = 5;
@@ -40,7 +40,7 @@ async fn reservations_are_linearizable() {
         node.start().await;
     }
     links.know(&cluster.nodes);
-    crate::support::found(&cluster.nodes.iter().collect::<Vec<_>>()).await;
+    testkit::found(&cluster.nodes.iter().collect::<Vec<_>>()).await;
     let receipt = json!({ "movements": [
         { "id": "opening", "kind": "receipt", "sku": "CUP", "quantity": UNITS },
     ] });
@@ -80,7 +80,7 @@ async fn reservations_are_linearizable() {
 // must not start its time again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reservation_ends_by_agreed_time() {
-    let mut cluster = Cluster::start(3, crate::support::steady).await;
+    let mut cluster = Cluster::start(3, testkit::steady).await;
     let receipt = json!({ "movements": [
         { "id": "opening", "kind": "receipt", "sku": "CUP", "quantity": 2 },
     ] });

@@ -10,15 +10,13 @@ use std::{
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::{Request, Response, StatusCode, header::HeaderMap, server::conn::http1};
-use hyper_util::{
-    client::legacy::Client,
-    rt::{TokioExecutor, TokioIo},
-};
+use hyper_util::rt::TokioIo;
 use marketplace::{
     ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehouse, history::Expected,
     shopify::API_VERSION,
 };
 use serde_json::{Value, json};
+use testkit::http::Http;
 use tokio::{net::TcpListener, sync::watch};
 
 pub(crate) const LOCATION: &str = "gid://shopify/Location/24826418";
@@ -118,12 +116,8 @@ pub(crate) async fn call(store: &SimulatedShop, body: &Value) -> Result<Answered
 pub(crate) async fn send(url: &str, token: &str, body: String) -> Result<Answered, String> {
     let request = Request::post(url).header("X-Shopify-Access-Token", token);
     let request = request.body(Full::new(Bytes::from(body))).unwrap();
-    let client = Client::builder(TokioExecutor::new()).build_http();
-    let response = soon(client.request(request)).await.map_err(|e| e.to_string())?;
-    let (parts, body) = response.into_parts();
-    let body = body.collect().await.map_err(|e| e.to_string())?.to_bytes();
-    let body = serde_json::from_slice(&body).expect("JSON");
-    Ok(Answered { status: parts.status.as_u16(), headers: parts.headers, body })
+    let answer = soon(Http::new().exchange(request)).await?;
+    Ok(Answered { status: answer.status, body: answer.json(), headers: answer.headers })
 }
 
 /// One webhook as it arrived.

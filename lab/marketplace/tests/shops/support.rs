@@ -10,13 +10,11 @@ use std::{
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::{Request, Response, StatusCode, Version, header::HeaderMap, server::conn::http1};
-use hyper_util::{
-    client::legacy::Client,
-    rt::{TokioExecutor, TokioIo},
-};
+use hyper_util::rt::TokioIo;
 use marketplace::{ShopFaults, ShopItem, ShopKind, ShopOptions, SimulatedShop, Stats, Totals};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
+use testkit::http::Http;
 use tokio::net::TcpListener;
 
 /// Longest wait of any test: one that hangs must fail, not stop the run.
@@ -185,12 +183,8 @@ pub(crate) async fn call(
     let request = Request::builder().method(method).uri(url);
     let request = headers.iter().fold(request, |request, (k, v)| request.header(*k, *v));
     let request = request.body(Full::new(Bytes::from(body.to_owned()))).unwrap();
-    let client = Client::builder(TokioExecutor::new()).build_http();
-    let response = soon(client.request(request)).await.map_err(|e| e.to_string())?;
-    let (parts, body) = response.into_parts();
-    let body = body.collect().await.map_err(|e| e.to_string())?.to_bytes();
-    let body = serde_json::from_slice(&body).expect("JSON");
-    Ok(Answered { status: parts.status.as_u16(), headers: parts.headers, body })
+    let answer = soon(Http::new().exchange(request)).await?;
+    Ok(Answered { status: answer.status, body: answer.json(), headers: answer.headers })
 }
 
 /// HMAC-SHA256 written out by its definition, so that the library that signs does not judge itself.

@@ -6,6 +6,7 @@ use marketplace::{
     AnswerRate, MoveKind, Outage, ShopFaults, ShopKind, ShopOptions, SimulatedShop, ebay, odoo,
 };
 use serde_json::{Value, json};
+use testkit::http::Http;
 
 use crate::support::{Answered, call, options};
 
@@ -192,11 +193,8 @@ async fn calls_are_limited_and_lost_on_order() {
     let sender = start(ShopOptions { rate, ..options(ShopKind::WooCommerce) }).await;
     let url = format!("{}{PRODUCTS}", sender.url());
     let status = async || {
-        let request =
-            hyper::Request::post(&url).body(http_body_util::Full::<bytes::Bytes>::default());
-        let client =
-            hyper_util::client::legacy::Client::builder(hyper_util::rt::TokioExecutor::new());
-        client.build_http().request(request.unwrap()).await.map(|answer| answer.status().as_u16())
+        let request = hyper::Request::post(&url).body("".into()).unwrap();
+        Http::new().exchange(request).await.map(|answer| answer.status)
     };
     let statuses = [status().await.unwrap(), status().await.unwrap(), status().await.unwrap()];
     assert_eq!((statuses, sender.stats().throttled), ([401, 401, 429], 1));

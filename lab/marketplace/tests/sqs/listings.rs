@@ -4,14 +4,14 @@ use std::{io::Read, time::Duration};
 
 use bytes::Bytes;
 use flate2::read::GzDecoder;
-use http_body_util::{BodyExt, Full};
-use hyper::{HeaderMap, Method, Request};
-use hyper_util::{client::legacy::Client, rt::TokioExecutor};
+use http_body_util::Full;
+use hyper::{Method, Request};
 use marketplace::{
     Outage, ShopError, ShopFaults, ShopOptions, SimulatedShop, Warehouse,
     amazon::{AmazonFaults, UsagePlan},
 };
 use serde_json::{Value, json};
+use testkit::http::{Answer, Http};
 
 use crate::{
     account::{seller, start},
@@ -21,27 +21,12 @@ use crate::{
 
 const ITEMS: &str = "/listings/2021-08-01/items/A0EXAMPLESELLER";
 
-struct Answer {
-    status: u16,
-    headers: HeaderMap,
-    body: Bytes,
-}
-
-impl Answer {
-    fn json(&self) -> Value {
-        serde_json::from_slice(&self.body).unwrap()
-    }
-}
-
 async fn send(method: &str, url: &str, headers: &[(&str, &str)], body: &[u8]) -> Answer {
     let request =
         Request::builder().method(Method::from_bytes(method.as_bytes()).unwrap()).uri(url);
     let request = headers.iter().fold(request, |request, (k, v)| request.header(*k, *v));
     let request = request.body(Full::new(Bytes::copy_from_slice(body))).unwrap();
-    let client = Client::builder(TokioExecutor::new()).build_http();
-    let (head, body) = soon(client.request(request)).await.unwrap().into_parts();
-    let body = body.collect().await.unwrap().to_bytes();
-    Answer { status: head.status.as_u16(), headers: head.headers, body }
+    soon(Http::new().exchange(request)).await.unwrap()
 }
 
 async fn ask(
@@ -288,7 +273,6 @@ async fn a_call_that_is_not_answered_is_carried_out() {
     let url = format!("{}{ITEMS}/SKU-1?marketplaceIds=ATVPDKIKX0DER", account.url());
     let request = Request::patch(url).header("x-amz-access-token", token);
     let request = request.body(Full::new(Bytes::from(patch(2).to_string()))).unwrap();
-    let client = Client::builder(TokioExecutor::new()).build_http();
-    assert!(soon(client.request(request)).await.is_err());
+    assert!(soon(Http::new().exchange(request)).await.is_err());
     shows(&account, "SKU-1", 2).await;
 }

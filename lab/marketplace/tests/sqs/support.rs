@@ -8,11 +8,11 @@ use aws_sigv4::{
     sign::v4,
 };
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full};
-use hyper::{HeaderMap, Request, Response, body::Incoming};
-use hyper_util::{client::legacy::Client, rt::TokioExecutor};
+use http_body_util::Full;
+use hyper::{HeaderMap, Request};
 use marketplace::{clock, sqs};
 use serde_json::{Value, json};
+use testkit::http::Http;
 
 /// Longest wait of any test: one that hangs must fail, not stop the run.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -101,13 +101,8 @@ impl Signer {
 
 /// Sends a request; an error is a broken or refused connection.
 pub(crate) async fn send(request: Request<Full<Bytes>>) -> Result<Answered, String> {
-    let client = Client::builder(TokioExecutor::new()).build_http();
-    let response: Response<Incoming> =
-        soon(client.request(request)).await.map_err(|e| e.to_string())?;
-    let (parts, body) = response.into_parts();
-    let body = body.collect().await.map_err(|e| e.to_string())?.to_bytes();
-    let body = serde_json::from_slice(&body).expect("JSON");
-    Ok(Answered { status: parts.status.as_u16(), headers: parts.headers, body })
+    let answer = soon(Http::new().exchange(request)).await?;
+    Ok(Answered { status: answer.status, body: answer.json(), headers: answer.headers })
 }
 
 /// A correct call of an action, on this queue.

@@ -21,8 +21,11 @@ pub enum Seen {
 /// One operation. It happened at some moment between `from` and `to`.
 #[derive(Clone, Copy, Debug)]
 pub struct Operation {
+    /// The moment before the request was sent.
     pub from: u64,
+    /// The moment after the answer arrived.
     pub to: u64,
+    /// What the answer said.
     pub seen: Seen,
 }
 

@@ -92,20 +92,28 @@ impl Namespace {
 /// The faults of packets from one place to another. Shares are in thousandths.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Link {
+    /// The time that every packet takes.
     pub delay: Duration,
     /// The maximum of a random addition to the delay, so that packets overtake each other.
     pub jitter: Duration,
+    /// The share of packets that are lost.
     pub lost: u64,
+    /// The share of packets that arrive twice.
     pub doubled: u64,
+    /// True if no packet arrives.
     pub cut: bool,
 }
 
 /// The numbers of packets that the switch handled, by what happened to them.
 #[derive(Debug, Default)]
 pub struct Counts {
+    /// Packets that arrived.
     pub carried: AtomicU64,
+    /// Packets that were lost.
     pub lost: AtomicU64,
+    /// Packets that were sent twice.
     pub doubled: AtomicU64,
+    /// Packets that met a cut link.
     pub cut: AtomicU64,
 }
 
@@ -113,7 +121,9 @@ type Links = Arc<Mutex<Vec<Vec<Link>>>>;
 
 /// Places that reach each other through one switch. The switch ends when this is dropped.
 pub struct Wan {
+    /// The namespace of each place.
     pub places: Vec<Namespace>,
+    /// What happened to the packets so far.
     pub counts: Arc<Counts>,
     links: Links,
     stop: Arc<AtomicBool>,

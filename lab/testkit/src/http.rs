@@ -1,9 +1,11 @@
-//! A minimal HTTP client for the tests: one request, one answer.
+//! The HTTP client: one request, one answer, whatever its status. A request is never repeated.
+#![deny(clippy::unwrap_used, clippy::expect_used)]
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::http::root;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::{HeaderMap, Request};
@@ -39,11 +41,13 @@ impl From<SocketAddr> for Door {
 pub struct Doors(Arc<RwLock<Vec<Door>>>);
 
 impl Doors {
+    /// The doors at the start.
     pub fn new<D: Into<Door> + Copy>(doors: &[D]) -> Self {
         Self(Arc::new(RwLock::new(doors.iter().map(|door| (*door).into()).collect())))
     }
 
     /// One of the doors. It remains a door of the cluster as long as the guard is held.
+    #[expect(clippy::unwrap_used, reason = "only tests choose doors")]
     pub async fn one(&self, state: &mut u64) -> RwLockReadGuard<'_, Door> {
         let doors = self.0.read().await;
         let chosen = random(state, u64::try_from(doors.len()).unwrap());
@@ -66,26 +70,39 @@ pub struct Http {
 /// The answer of a node.
 #[derive(Clone, Debug)]
 pub struct Answer {
+    /// The HTTP status.
     pub status: u16,
+    /// All headers.
     pub headers: HeaderMap,
+    /// The whole body.
     pub body: Bytes,
 }
 
 impl Answer {
+    /// The body as text.
     pub fn text(&self) -> String {
         String::from_utf8_lossy(&self.body).into_owned()
     }
 
+    /// The body as JSON, for tests. Panics if it is none.
     pub fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_else(|_| panic!("no JSON: {}", self.text()))
     }
 
+    /// The value of a header, or nothing if there is none.
     pub fn header(&self, name: &str) -> &str {
-        self.headers.get(name).map_or("", |value| value.to_str().unwrap())
+        self.headers.get(name).map_or("", |value| value.to_str().unwrap_or("(not ASCII)"))
+    }
+}
+
+impl Default for Http {
+    fn default() -> Self {
+        Self::new()
     }
 }
 
 impl Http {
+    /// A client with a timeout of 20 s for an answer.
     pub fn new() -> Self {
         Self::patient(ANSWER)
     }
@@ -113,16 +130,16 @@ impl Http {
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
-        let request = request.body(Full::new(body)).unwrap();
-        let exchange = async {
-            let response =
-                self.client.request(request).await.map_err(|error| format!("{error:?}"))?;
-            let (head, body) = response.into_parts();
-            let body = body.collect().await.map_err(|error| error.to_string())?.to_bytes();
-            Ok(Answer { status: head.status.as_u16(), headers: head.headers, body })
-        };
-        tokio::time::timeout(self.patience, exchange)
-            .await
-            .unwrap_or_else(|_| Err("no answer".into()))
+        let request = request.body(Full::new(body)).map_err(|error| error.to_string())?;
+        let late = |_| format!("no answer in {} s", self.patience.as_secs());
+        tokio::time::timeout(self.patience, self.exchange(request)).await.map_err(late)?
+    }
+
+    /// Sends a request to any URL, without a timeout. Returns an error if the connection is refused or breaks.
+    pub async fn exchange(&self, request: Request<Full<Bytes>>) -> Result<Answer, String> {
+        let response = self.client.request(request).await.map_err(|error| root(&error))?;
+        let (head, body) = response.into_parts();
+        let body = body.collect().await.map_err(|error| root(&error))?.to_bytes();
+        Ok(Answer { status: head.status.as_u16(), headers: head.headers, body })
     }
 }

@@ -1,13 +1,16 @@
 //! Starts nodes that form one cluster.
 
 use std::fmt::Write as _;
+use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::{Node, TOKEN, until, until_true};
+use super::http::Http;
+use super::{Node, leader_of, try_found, until, until_true};
 
 /// Nodes of one cluster, once it is founded.
 pub struct Cluster {
+    /// The nodes, by id from 1.
     pub nodes: Vec<Node>,
     _dir: tempfile::TempDir,
 }
@@ -39,18 +42,19 @@ impl Cluster {
         cluster
     }
 
-    /// The position of the leader in `nodes`, as the running nodes see it.
-    pub async fn leader(&self) -> usize {
-        until("some node leads", async || {
-            for (n, node) in self.nodes.iter().enumerate().filter(|(_, node)| node.runs()) {
-                let status = node.try_get("/cluster/status").await;
-                if status.is_some_and(|status| status["role"] == "leader") {
-                    return Some(n);
-                }
-            }
-            None
+    /// Starts a cluster for a benchmark: its nodes have these tables in place of the tests' channel.
+    pub async fn with_tables(count: u64, tables: &str) -> Self {
+        Self::start(count, |node| {
+            node.timing_ms = Some([200, 800]);
+            node.http = Http::patient(Duration::from_secs(30));
+            node.channels = tables.into();
         })
         .await
+    }
+
+    /// The position of the leader in `nodes`, as the running nodes see it.
+    pub async fn leader(&self) -> usize {
+        until("some node leads", async || leader_of(&self.nodes).await).await
     }
 
     /// Waits until all inboxes are empty and all nodes are at the same index. All digests must be equal then.
@@ -65,18 +69,9 @@ pub const fn steady(node: &mut Node) {
     node.timing_ms = Some([1_500, 6_000]);
 }
 
-/// Founds a cluster of running nodes.
+/// Founds a cluster of running nodes, and waits until each is ready.
 pub async fn found(nodes: &[&Node]) {
-    let members: Vec<Value> = nodes.iter().map(|node| node.member()).collect();
-    let members = json!({ "members": members }).to_string();
-    let authorization = format!("Bearer {TOKEN}");
-    let headers = [("authorization", authorization.as_str()), ("idempotency-key", "founding")];
-    let answer = until("a cluster is founded", async || {
-        let answer = nodes[0].api("POST", "/cluster/init", &headers, members.clone()).await.ok()?;
-        (answer.status != 503).then_some(answer)
-    })
-    .await;
-    assert_eq!(answer.status, 200, "{}", answer.text());
+    try_found(nodes).await.unwrap();
     for node in nodes {
         until_true("a node is ready", async || {
             node.api("GET", "/readyz?leader", &[], "")

@@ -14,6 +14,7 @@ use rustix::ioctl::{Setter, ioctl, opcode};
 use super::book::{Book, Traffic};
 use super::http::Http;
 use super::orders::Webhook;
+use super::skip::skipped;
 use super::{CHANNEL, Node, agree, until};
 
 /// `EXT4_IOC_SHUTDOWN`. The ioctl of XFS has the same number.
@@ -117,22 +118,10 @@ fn run(program: &str, arguments: &[&Path]) -> Result<String, String> {
     Err(format!("{program}: {}", String::from_utf8_lossy(&output.stderr).trim()))
 }
 
-/// A disk, or `None` if this machine cannot have one, which is printed. In CI it must have one.
+/// A disk. If this machine cannot have one, reports a skip.
 pub fn disk(mebibytes: u64) -> Option<Disk> {
-    match Disk::new(mebibytes) {
-        Ok(disk) => Some(disk),
-        Err(why) => {
-            skipped(&why);
-            None
-        }
-    }
-}
-
-/// Prints what this machine cannot do. Panics in CI, which must be able to do everything.
-pub fn skipped(why: &str) {
-    let in_ci = std::env::var("CI").is_ok_and(|value| value == "true");
-    assert!(!in_ci, "CI must be able to do this: {why}");
-    println!("skipped: {why}");
+    let disk = Disk::new(mebibytes);
+    disk.inspect_err(|why| skipped(&format!("a disk needs root and loop devices: {why}"))).ok()
 }
 
 /// Moves a node's data to a disk, and lowers the free space that the node requires.

@@ -18,9 +18,11 @@ use super::{Cluster, Node};
 /// The links that are cut. Bytes on a cut link arrive when it is healed, like packets that are sent again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cut {
+    /// No link.
     Nothing,
     /// All links from and to this node.
     Around(u64),
+    /// All links.
     Everything,
 }
 
@@ -66,6 +68,7 @@ impl Links {
         *self.processes.lock().unwrap() = ids.collect();
     }
 
+    /// Cuts these links, and heals all others.
     pub fn set(&self, cut: Cut) {
         self.cut.send_replace(cut);
     }

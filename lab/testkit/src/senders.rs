@@ -5,8 +5,8 @@ use base::clock;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use connectors::hex;
 use hmac::{Hmac, KeyInit as _, Mac as _};
+use marketplace::hex;
 use sha2::{Digest as _, Sha256};
 
 use super::http::{Answer, Http};
@@ -14,8 +14,9 @@ use super::issuer::Issuer;
 use super::raw;
 use super::{Node, SECRET};
 
-/// The verification token of the eBay endpoint, and the URL under which the endpoint is registered.
+/// The verification token of the eBay endpoint.
 pub const EBAY_TOKEN: &str = "a-verification-token-of-at-least-32-characters";
+/// The URL under which the eBay endpoint is registered.
 pub const EBAY_ENDPOINT: &str = "https://eu.example/webhooks/ebay";
 /// The SNS topic that may deliver.
 pub const SNS_TOPIC: &str = "arn:aws:sns:us-east-1:123456789012:spapi";
@@ -27,6 +28,7 @@ fn standard_secret() -> String {
 
 /// The way in which a sender signs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "each is named after its service or its scheme")]
 pub enum Scheme {
     Shopify,
     WooCommerce,
@@ -47,7 +49,9 @@ pub enum Scheme {
 pub struct Sender {
     /// The channel's name.
     pub name: &'static str,
+    /// The channel's kind in the config.
     pub kind: &'static str,
+    /// How it signs.
     pub scheme: Scheme,
 }
 
@@ -120,8 +124,11 @@ pub fn config(issuer: &Issuer) -> String {
 /// A request as it is sent.
 #[derive(Clone, Debug)]
 pub struct Sent {
+    /// The path, which has the secret for some schemes.
     pub path: String,
+    /// The headers, with the proof.
     pub headers: Vec<(String, String)>,
+    /// The body.
     pub body: Vec<u8>,
 }
 

@@ -21,18 +21,23 @@ static LATER: LazyLock<String> = LazyLock::new(|| clock::rfc3339(clock::now_ms()
 /// One webhook: its signed body and its headers.
 #[derive(Clone, Debug)]
 pub struct Webhook {
+    /// The topic, such as `orders/create`.
     pub topic: String,
+    /// The delivery's id.
     pub id: String,
+    /// The bytes that are signed.
     pub body: Bytes,
     /// The secret with which it is signed.
     pub secret: String,
 }
 
 impl Webhook {
+    /// A webhook that is signed with [`SECRET`].
     pub fn new(topic: &str, id: impl Into<String>, body: impl Into<Bytes>) -> Self {
         Self { topic: topic.into(), id: id.into(), body: body.into(), secret: SECRET.into() }
     }
 
+    /// Its headers, with the signature.
     pub fn headers(&self) -> Vec<(&'static str, String)> {
         vec![
             ("content-type", "application/json".into()),

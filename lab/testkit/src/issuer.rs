@@ -32,6 +32,7 @@ pub struct Issuer {
 }
 
 impl Issuer {
+    /// Starts the API on a free port of loopback.
     pub async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
@@ -50,6 +51,7 @@ impl Issuer {
         Self { port, asked }
     }
 
+    /// The base URL for the config of a channel.
     pub fn url(&self) -> String {
         format!("http://127.0.0.1:{}", self.port)
     }

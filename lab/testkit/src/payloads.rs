@@ -9,11 +9,14 @@ use super::senders::{Sender, named};
 pub struct Line {
     /// The line has no id if this is `None`.
     pub id: Option<String>,
+    /// The SKU, with its quotes.
     pub sku: String,
+    /// The quantity, which need not be a number.
     pub quantity: String,
 }
 
 impl Line {
+    /// A line with an id and an ordinary SKU.
     pub fn new(id: u64, sku: &str, quantity: &str) -> Self {
         Self { id: Some(id.to_string()), sku: format!("\"{sku}\""), quantity: quantity.into() }
     }
@@ -22,6 +25,7 @@ impl Line {
 /// The webhook with which a kind of channel reports a sale.
 #[derive(Clone, Copy, Debug)]
 pub struct Carrier {
+    /// The name of its sender.
     pub sender: &'static str,
     /// The header with the topic, and its value.
     pub topic: Option<(&'static str, &'static str)>,
@@ -112,6 +116,7 @@ pub const CARRIERS: [Carrier; 7] = [
 ];
 
 impl Carrier {
+    /// The sender that signs it.
     pub fn sender(&self) -> Sender {
         named(self.sender)
     }

@@ -10,6 +10,7 @@ const KEYS: u64 = 20;
 /// Messages whose key is their number modulo [`KEYS`].
 #[derive(Default)]
 pub struct Told {
+    /// Messages whose acknowledgement was answered with `done`.
     pub finished: BTreeSet<u64>,
     /// Messages whose acknowledgement got no answer: they may be finished or not.
     pub unsure: BTreeSet<u64>,

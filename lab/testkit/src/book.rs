@@ -1,6 +1,6 @@
 //! Records the orders that were sent and their answers, and compares them with the ledger.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::http::{Door, Doors, Http};
+use super::ledger::{Booked, by_order_line, movements};
 use super::orders::{self, Webhook, line_id};
 use super::{CHANNEL, Node, random, unique, until_true};
 
@@ -25,6 +26,7 @@ struct Known {
 
 #[derive(Clone, Debug)]
 struct Sent {
+    #[expect(dead_code, reason = "a failed check prints it")]
     sku: String,
     quantity: u32,
     cancelled: u32,
@@ -39,9 +41,13 @@ pub struct Book(Arc<Mutex<BTreeMap<u64, Sent>>>);
 /// The numbers of orders in the book, by what their senders know.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Totals {
+    /// All orders.
     pub orders: usize,
+    /// Those that were answered 200.
     pub promised: usize,
+    /// Those that may have been accepted without a 200.
     pub uncertain: usize,
+    /// Those that were only answered 4xx, or not sent.
     pub refused: usize,
 }
 
@@ -78,6 +84,7 @@ impl Book {
         self.0.lock().unwrap().values().filter(|sent| sent.create.promised).count()
     }
 
+    /// Counts the orders by the answers to their creation.
     pub fn totals(&self) -> Totals {
         let book = self.0.lock().unwrap();
         let mut totals = Totals { orders: book.len(), ..Totals::default() };
@@ -116,11 +123,13 @@ impl Book {
     /// and that all quantities are the sums of the movements.
     pub async fn check(&self, node: &Node) {
         let book = self.0.lock().unwrap().clone();
-        let (sold, cancelled) = self.movements(node).await;
+        let lines = by_order_line(&ledger(node).await, |_| false).unwrap().into_iter();
+        let own = lines.filter(|(line, _)| line.channel == CHANNEL);
+        let mut lines: BTreeMap<String, Booked> =
+            own.map(|(line, booked)| (line.reference, booked)).collect();
         for (order, sent) in &book {
-            let reference = format!("{order}/{}", line_id(*order));
-            let sold = sold.get(&reference).copied().unwrap_or(0);
-            let cancelled = cancelled.get(&reference).copied().unwrap_or(0);
+            let booked = lines.remove(&format!("{order}/{}", line_id(*order))).unwrap_or_default();
+            let (sold, cancelled) = (booked.of("sale"), booked.of("cancellation"));
             let (quantity, less) = (i64::from(sent.quantity), i64::from(sent.cancelled));
             let what = format!("order {order}: {sent:?}, sold {sold}, cancelled {cancelled}");
             assert!(sold == 0 || sold == quantity, "in part or twice: {what}");
@@ -131,10 +140,8 @@ impl Book {
             let owed = sold != 0 && sent.refund.promised;
             assert!(cancelled != 0 || less == 0 || !owed, "lost: {what}");
         }
-        let known: BTreeSet<String> =
-            book.keys().map(|order| format!("{order}/{}", line_id(*order))).collect();
-        let unknown: Vec<_> = sold.keys().filter(|reference| !known.contains(*reference)).collect();
-        assert!(unknown.is_empty(), "nobody sent {unknown:?}");
+        lines.retain(|_, booked| booked.0.contains_key("sale"));
+        assert!(lines.is_empty(), "nobody sent {lines:?}");
         self.check_orders(node, &book).await;
     }
 
@@ -156,23 +163,6 @@ impl Book {
             let right = if sent.create.promised { committed >= least } else { committed >= 0 };
             assert!(right && committed <= most, "order {order}: {sent:?}, but {known}");
         }
-    }
-
-    /// The units sold and cancelled for each order line, from the lines of the ledger. Also checks that the
-    /// quantities are the sums of these lines.
-    async fn movements(&self, node: &Node) -> (BTreeMap<String, i64>, BTreeMap<String, i64>) {
-        let (mut sold, mut cancelled) = (BTreeMap::new(), BTreeMap::new());
-        for line in ledger(node).await {
-            let units = match line["kind"].as_str().unwrap() {
-                _ if line["channel"] != CHANNEL => continue,
-                "sale" => &mut sold,
-                "cancellation" => &mut cancelled,
-                _ => continue,
-            };
-            let reference = line["reference"].as_str().unwrap_or_default().to_string();
-            *units.entry(reference).or_insert(0) += line["quantity"].as_i64().unwrap();
-        }
-        (sold, cancelled)
     }
 }
 
@@ -210,8 +200,7 @@ pub async fn ledger(node: &Node) -> Vec<Value> {
 
 /// The lines of one SKU.
 pub async fn lines_of(node: &Node, sku: &str) -> Vec<Value> {
-    // With an odd page size, pages also end within entries.
-    node.list(&format!("/v1/stock/{sku}/movements"), 337).await
+    movements(node, [sku]).await.unwrap()
 }
 
 fn part_of(webhook: &Webhook) -> Part {

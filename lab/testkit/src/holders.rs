@@ -18,7 +18,9 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// The units of one SKU that clients have at the end.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Units {
+    /// Units that are still reserved.
     pub held: i64,
+    /// Units whose reservation became a sale.
     pub sold: i64,
 }
 
@@ -42,10 +44,13 @@ pub struct Holders {
     clients: Vec<JoinHandle<Vec<Held>>>,
 }
 
-/// The operations that the clients saw, by SKU, and the units that they have.
+/// What the clients saw, and what they have.
 pub struct Report {
+    /// The operations, by SKU.
     pub seen: BTreeMap<String, Vec<Operation>>,
+    /// The units that the clients have at the end, by SKU.
     pub units: BTreeMap<String, Units>,
+    /// The number of requests that were sent again.
     pub repeated: usize,
 }
 

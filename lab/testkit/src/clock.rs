@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use super::Node;
-use super::power::skipped;
+use super::skip::skipped;
 
 /// The path of libfaketime below the directory of some architecture.
 const FAKETIME: &str = "faketime/libfaketime.so.1";
 
-/// The path of libfaketime. If this machine does not have it, prints that the test is skipped.
+/// The path of libfaketime. If this machine does not have it, reports a skip.
 pub fn faketime() -> Option<PathBuf> {
     let mut places = std::fs::read_dir("/usr/lib").into_iter().flatten().flatten();
     let found =

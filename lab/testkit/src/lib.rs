@@ -1,0 +1,51 @@
+//! Starts real nodes as processes, sends requests to them and checks their ledgers: for tests, benchmarks and the demo.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `node`, [`http`], [`ledger`] | a node's config and process, the HTTP client, the units of each order line |
+//! | `testing`, [`cluster`], [`certificates`] | nodes and clusters with the defaults of tests |
+//! | [`book`], [`holders`], [`linearizable`], [`told`] | what senders, clients and workers were told, and its check |
+//! | [`orders`], [`senders`], [`payloads`], [`issuer`], [`raw`] | webhooks of every kind of channel, and odd requests |
+//! | [`clock`], [`links`], [`power`], [`wan`] | faults of clocks, networks and disks |
+//! | [`skip`] | skips a test for which this machine lacks something |
+//!
+//! The modules of the first row return errors and do not panic, because the demo uses them. All others fail a test by
+//! panicking.
+//!
+//! No node outlives its starter. A node's standard input is a pipe whose other end the starter holds, and the node
+//! stops when the pipe closes, however the starter ends.
+#![allow(
+    clippy::unwrap_used,
+    clippy::indexing_slicing,
+    clippy::missing_panics_doc,
+    reason = "tests fail by panicking; the modules of the demo deny this again"
+)]
+#![allow(clippy::must_use_candidate, reason = "a test often sends a request only for its effect")]
+
+pub mod book;
+pub mod certificates;
+pub mod clock;
+pub mod cluster;
+pub mod holders;
+pub mod http;
+pub mod issuer;
+pub mod ledger;
+pub mod linearizable;
+pub mod links;
+mod node;
+pub mod orders;
+pub mod payloads;
+pub mod power;
+pub mod raw;
+pub mod senders;
+pub mod skip;
+mod testing;
+pub mod told;
+pub mod wan;
+
+pub use cluster::{Cluster, agree, found, steady};
+pub use node::{Node, StartError, Token, leader_of, try_found};
+pub use testing::{
+    CHANNEL, PATIENCE, READER, SECRET, TOKEN, WRITER, path_with_program, ports, program, random,
+    stockraft, unique, unlocked, until, until_true, write_private,
+};

@@ -1,0 +1,26 @@
+//! Skips a test for which this machine lacks something. Every test skips through here, so that no skip is silent.
+
+use std::io::Write as _;
+
+/// Prints that the current test, or a part of it, is skipped. Panics in CI, which must run everything.
+///
+/// Call it on the thread of the test, which has the test's name. `tests/run` lists the printed lines at its end.
+pub fn skipped(why: &str) {
+    let thread = std::thread::current();
+    let test = thread.name().unwrap_or("a test");
+    let line = format!("skipped: {test}: {}\n", why.replace('\n', " "));
+    // The harness hides what `eprintln!` prints in a passing test, but not what is written to the stream itself.
+    std::io::stderr().write_all(line.as_bytes()).unwrap();
+    let in_ci = std::env::var("CI").is_ok_and(|value| value == "true");
+    assert!(!in_ci, "no test may be skipped with CI=true: {why}");
+}
+
+/// Returns true, and reports a skip, if one of these programs is not on the `PATH`.
+#[must_use]
+pub fn lacks(programs: &[&str]) -> bool {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let is_missing =
+        |program: &&&str| !std::env::split_paths(&path).any(|dir| dir.join(program).is_file());
+    let missing = programs.iter().find(is_missing);
+    missing.inspect(|program| skipped(&format!("{program} is not installed"))).is_some()
+}
