@@ -9,7 +9,7 @@ FUZZ_DIR = $(or $(CARGO_TARGET_DIR),target)/fuzz
 # Most tests wait for sockets and clocks: more of them at once than there are processors.
 test: export RUST_TEST_THREADS ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 
-.PHONY: run package test chaos check fix bench bench-offers bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package test chaos check fix bench bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
 
 run: ## a whole cluster on loopback with simulated stores; Ctrl-C ends it with a verdict
 	$(CARGO) run --locked -- demo
@@ -51,6 +51,9 @@ bench: ## the figures of docs/develop/benchmarks.md, from this machine; next to 
 	$(CARGO) bench --locked --bench road
 	$(CARGO) bench --locked --bench queue
 	$(CARGO) bench --locked --bench window
+
+bench-raft: ## commits a second of Raft alone, on loopback and with 200 ms between the nodes
+	$(CARGO) test --release --locked -p stockraft-cluster --test nodes rate:: -- --ignored --nocapture
 
 bench-offers: ## how full the shops are on real nodes: `make bench-offers MINUTES=10`, once without call limits and once with them
 	$(CARGO) bench --locked --bench offers -- $(MINUTES) $(SALES)

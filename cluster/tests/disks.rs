@@ -21,7 +21,7 @@ use common::{Node, PATIENCE, Root, Seat, assert_equal, found, heavy, seats};
 
 // This is not a test. It runs the node of the other process.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "what `OnBadDisk` starts"]
+#[ignore = "a process that `OnBadDisk` starts"]
 async fn node_on_a_bad_disk() {
     be_the_node().await;
 }

@@ -1,5 +1,4 @@
-//! Measures the throughput on this machine. Run by hand:
-//! `cargo test --release -p stockraft-cluster --test nodes rate -- --ignored --no-capture`.
+//! Measures the throughput on this machine. Run it with `make bench-raft`.
 #![allow(clippy::print_stdout, reason = "a measurement is there to be read")]
 
 use std::net::SocketAddr;
@@ -103,7 +102,7 @@ async fn measure(at_once: u64, bytes: usize, on_leader: bool, delay: Option<Dura
 
 // Shows a change that slows commits down before users notice it.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "a measurement, not a test"]
+#[ignore = "a measurement that `make bench-raft` runs"]
 async fn proposals_a_second() {
     for on_leader in [true, false] {
         for at_once in [1, 16, 256] {
