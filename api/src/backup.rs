@@ -11,9 +11,10 @@ use cluster::RestoreError;
 use futures::StreamExt as _;
 use state::Command;
 
-use super::cluster_api::{Confirmation, DONE};
+use super::cluster_api::DONE;
 use super::extract::Json;
 use super::{AdminApi, Problem, export};
+use model::cluster::Confirmation;
 
 /// The next steps after a restore that was interrupted.
 const UNREAD: &str = "`stockraft channel push` each channel, and `stockraft channel reconcile` it";

@@ -1,33 +1,14 @@
 //! The bodies of messages: read, shown and searched.
 
-use serde::Deserialize;
 use serde_json::Value;
 use state::data::DeadLetter;
 use state::queue::Message;
 use state::reply::StoredContent;
-use utoipa::IntoParams;
 
 use super::Problem;
+use model::queue::MessageFilters;
 use node::queue::notice::body_of;
 use node::replica::history::Bodies;
-
-/// Filters for messages. A message must match all that are given.
-#[derive(Clone, Default, Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(super) struct MessageFilters {
-    /// Text anywhere in the body.
-    text: Option<String>,
-    /// A field `order` with this value, at any depth.
-    order: Option<String>,
-    /// A field `sku` with this value.
-    sku: Option<String>,
-    /// A field `channel` with this value.
-    channel: Option<String>,
-    /// A field `delivery` with this value.
-    delivery: Option<String>,
-    /// The message's key.
-    key: Option<String>,
-}
 
 /// The key and the body of a message; `None` if the body is gone.
 pub(super) fn read(
@@ -54,26 +35,24 @@ fn shown(body: &[u8]) -> Value {
         .unwrap_or_else(|_| Value::String(String::from_utf8_lossy(body).into_owned()))
 }
 
-impl MessageFilters {
-    /// Returns true if a dead letter matches. Only its channel and its delivery are known here.
-    pub(super) fn takes_letter(&self, letter: &DeadLetter) -> bool {
-        let Self { text, order, sku, channel, delivery, key } = self;
-        [text, order, sku, key].iter().all(|wanted| wanted.is_none())
-            && channel.as_ref().is_none_or(|channel| letter.channel == *channel)
-            && delivery.as_ref().is_none_or(|delivery| letter.delivery == *delivery)
-    }
+/// Returns true if a dead letter matches. Only its channel and its delivery are known here.
+pub(super) fn takes_letter(filter: &MessageFilters, letter: &DeadLetter) -> bool {
+    let MessageFilters { text, order, sku, channel, delivery, key } = filter;
+    [text, order, sku, key].iter().all(|wanted| wanted.is_none())
+        && channel.as_ref().is_none_or(|channel| letter.channel == *channel)
+        && delivery.as_ref().is_none_or(|delivery| letter.delivery == *delivery)
+}
 
-    pub(super) fn takes(&self, key: Option<&str>, body: &Value) -> bool {
-        let Self { text, order, sku, channel, delivery, key: wanted } = self;
-        let members =
-            [("order", order), ("sku", sku), ("channel", channel), ("delivery", delivery)];
-        let member = |(name, wanted): &(&str, &Option<String>)| {
-            wanted.as_ref().is_none_or(|w| says(body, name, w))
-        };
-        wanted.as_deref().is_none_or(|wanted| key == Some(wanted))
-            && members.iter().all(member)
-            && text.as_ref().is_none_or(|text| body.to_string().contains(text))
-    }
+/// Returns true if a message with this key and body matches.
+pub(super) fn takes(filter: &MessageFilters, key: Option<&str>, body: &Value) -> bool {
+    let MessageFilters { text, order, sku, channel, delivery, key: wanted } = filter;
+    let members = [("order", order), ("sku", sku), ("channel", channel), ("delivery", delivery)];
+    let member = |(name, wanted): &(&str, &Option<String>)| {
+        wanted.as_ref().is_none_or(|w| says(body, name, w))
+    };
+    wanted.as_deref().is_none_or(|wanted| key == Some(wanted))
+        && members.iter().all(member)
+        && text.as_ref().is_none_or(|text| body.to_string().contains(text))
 }
 
 /// Returns true if a field with this name has this value, at any depth. The JSON parser limits the depth, and so the
@@ -116,7 +95,7 @@ mod tests {
             (r#"{"key":"k"}"#, true),
             (r#"{"key":"l"}"#, false),
         ] {
-            assert_eq!(filter(query).takes(Some("k"), &body), taken, "{query}");
+            assert_eq!(takes(&filter(query), Some("k"), &body), taken, "{query}");
         }
     }
 }

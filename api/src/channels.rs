@@ -3,71 +3,21 @@
 use std::collections::BTreeMap;
 
 use axum::extract::State;
-use serde::{Deserialize, Serialize};
 use state::Command;
 use state::channel::Definition;
 use state::limits::{DEDUP_WINDOW_MAX_MS, MINUTE_MS, NAME_LEN_MAX};
-use utoipa::ToSchema;
 
 use super::extract::{Json, Path, Query, RequestBody};
-use super::view::{ListPage, Paging};
 use super::{AdminApi, Problem, places};
 use base::clock::rfc3339;
 use config::{CHANNEL_NAME_RULE, ChannelKind, is_channel_name};
-use node::metrics::{BreakerState, WrongQuantityTimes};
+use model::channels::{CallRate, ChannelDetails, Defined, PauseReason, Windows};
+use model::page::{ListPage, Paging};
+use node::metrics::WrongQuantityTimes;
 use node::replica::Replica;
 
 /// Most settings of one channel.
 const SETTINGS_MAX: usize = 16;
-
-/// A channel without its secrets, and its current state.
-#[derive(Serialize, ToSchema)]
-pub(super) struct ChannelDetails {
-    name: String,
-    #[serde(flatten)]
-    definition: Defined,
-    /// The ledger's locations of its places; null for a closed one.
-    places: BTreeMap<String, Option<String>>,
-    /// The node that pushes to it.
-    owner: Option<u64>,
-    /// Listings that wait for a push.
-    backlog: usize,
-    /// Pushes without an answer yet.
-    in_flight: usize,
-    /// Listings that wait for a push because of a sale.
-    urgent: usize,
-    /// When the first of them must be shown.
-    next_deadline: Option<String>,
-    /// Listings whose pushes the channel refuses: see `…/failures`.
-    failing: usize,
-    /// Listings that are not pushed, because the ledger never counted their SKU.
-    uncounted: u64,
-    /// Units that it shows fewer of than its orders explain. Other channels do not sell them meanwhile.
-    missing: i64,
-    /// Set while nothing is pushed to it.
-    paused: Option<PauseReason>,
-    /// When it last accepted a quantity; null before the first.
-    last_push: Option<String>,
-    rate: CallRate,
-    /// Calls made today, as far as they were reported.
-    calls_today: u64,
-    /// State of the circuit breaker: `closed` (calls are allowed), `half-open` or `open`. Null if another node pushes
-    /// to it.
-    breaker: Option<&'static str>,
-    /// Quantities that the channel accepted since this node started.
-    pushed: u64,
-    /// Time from the receipt of a change to its confirmation, since this node started.
-    window: Windows,
-    /// In 99 of 100 cases the channel shows a change within this time, as its owner measured; null before that. `auto`
-    /// buffers are computed from it.
-    lag_ms: Option<u64>,
-    /// Set while the channel is being removed: the number of listings that it still has.
-    listings_left: Option<u64>,
-    /// These times by class of change: `sale`, `return`, `adjustment`.
-    classes: BTreeMap<&'static str, Windows>,
-    /// Hints for operators: what a push does in this channel, and why it does not work, as far as this node knows.
-    notes: Vec<String>,
-}
 
 /// The hint for an ERP that gets pushes.
 const PUSHED_MASTER: &str = "pushing changes the books of an ERP: what the ledger has on hand is booked there as inventory \
@@ -83,206 +33,138 @@ const NO_ADAPTER: &str = "a generic channel has no API without an adapter: name 
 const UNUSED_ADAPTER: &str = "the config file names an adapter, and it is not asked: let the channel's definition say \
     `\"pushes\": true` and `\"fetches\": true`";
 
-/// Why nothing is pushed to a channel.
-#[derive(Serialize, ToSchema)]
-pub(super) struct PauseReason {
-    since: String,
-    /// When pushes are tried again automatically; null if an operator must resume the channel.
-    until: Option<String>,
-    why: String,
-}
+/// The fields of a definition, the required ones first.
+const MEMBERS: [&str; 12] = [
+    "kind",
+    "location",
+    "pushes",
+    "dedup_window_ms",
+    "rate_milli",
+    "burst",
+    "home",
+    "fetches",
+    "per_day",
+    "compares",
+    "shadow",
+    "settings",
+];
+const NEEDED: usize = 6;
 
-/// The rate limit for calls that set or read quantities.
-#[derive(Serialize, ToSchema)]
-pub(super) struct CallRate {
-    /// Calls a second in the long run.
-    per_second: f64,
-    /// Calls at once after a pause.
-    burst: u64,
-    /// Calls that are allowed now; 0 while the channel has asked for a pause. Null if another node pushes to it.
-    available: Option<f64>,
-}
-
-/// Times in milliseconds until a change is shown.
-#[derive(Serialize, ToSchema)]
-pub(super) struct Windows {
-    count: u64,
-    p50_ms: u64,
-    p99_ms: u64,
-    max_ms: u64,
-    /// The share that was confirmed by its deadline, 0 to 1; null before the first.
-    in_time: Option<f64>,
-}
-
-/// The definition of a channel.
-#[derive(Deserialize, Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a question of its own")]
-pub(super) struct Defined {
-    kind: String,
-    location: String,
-    home: Option<u64>,
-    /// True if quantities are pushed to it.
-    pushes: bool,
-    /// True if its orders can be fetched.
-    #[serde(default)]
-    fetches: bool,
-    dedup_window_ms: u64,
-    /// Thousandths of a call a second.
-    rate_milli: u64,
-    burst: u64,
-    /// Calls a day, from midnight UTC; 0 for no limit.
-    #[serde(default)]
-    per_day: u64,
-    /// True if it accepts a quantity only while it still shows the expected one. This follows from its kind.
-    #[serde(default)]
-    compares: bool,
-    /// Shadow mode: nothing is sent, and you only see what would be pushed.
-    #[serde(default)]
-    shadow: bool,
-    /// Settings of its kind, without secrets.
-    #[serde(default)]
-    settings: BTreeMap<String, String>,
-}
-
-impl Defined {
-    /// The fields, the required ones first.
-    const MEMBERS: [&str; 12] = [
-        "kind",
-        "location",
-        "pushes",
-        "dedup_window_ms",
-        "rate_milli",
-        "burst",
-        "home",
-        "fetches",
-        "per_day",
-        "compares",
-        "shadow",
-        "settings",
-    ];
-    const NEEDED: usize = 6;
-
-    /// Parses a definition, and names all missing fields at once.
-    fn read(body: &RequestBody) -> Result<Self, Problem> {
-        let sent: BTreeMap<String, serde_json::Value> = body.json()?;
-        let needed = Self::MEMBERS.into_iter().take(Self::NEEDED);
-        let missing: Vec<&str> = needed.filter(|member| !sent.contains_key(*member)).collect();
-        if missing.is_empty() {
-            return body.json();
-        }
-        let why = format!(
-            "missing: {}. A definition is replaced as a whole: GET the channel, and send back {} with what you change",
-            missing.join(", "),
-            Self::MEMBERS.join(", ")
-        );
-        Err(Problem::unprocessable("invalid_body", why))
+/// Parses a definition, and names all missing fields at once.
+fn read_definition(body: &RequestBody) -> Result<Defined, Problem> {
+    let sent: BTreeMap<String, serde_json::Value> = body.json()?;
+    let needed = MEMBERS.into_iter().take(NEEDED);
+    let missing: Vec<&str> = needed.filter(|member| !sent.contains_key(*member)).collect();
+    if missing.is_empty() {
+        return body.json();
     }
+    let why = format!(
+        "missing: {}. A definition is replaced as a whole: GET the channel, and send back {} with what you change",
+        missing.join(", "),
+        MEMBERS.join(", ")
+    );
+    Err(Problem::unprocessable("invalid_body", why))
+}
 
-    /// Checks the same rules as for a config file. `has_adapter` says whether this node's config names an API for the
-    /// channel.
-    fn check(&self, has_adapter: bool) -> Result<(), String> {
-        let kind = ChannelKind::parse(&self.kind)?;
-        if !(1..=NAME_LEN_MAX).contains(&self.location.len()) {
-            return Err(format!("location: between 1 and {NAME_LEN_MAX} bytes"));
+/// Checks the same rules as for a config file. `has_adapter` says whether this node's config names an API for the
+/// channel.
+fn check(defined: &Defined, has_adapter: bool) -> Result<(), String> {
+    let kind = ChannelKind::parse(&defined.kind)?;
+    if !(1..=NAME_LEN_MAX).contains(&defined.location.len()) {
+        return Err(format!("location: between 1 and {NAME_LEN_MAX} bytes"));
+    }
+    let needs_adapter = kind == ChannelKind::Generic && !has_adapter;
+    for (name, wanted) in [("pushes", defined.pushes), ("fetches", defined.fetches)] {
+        if wanted && needs_adapter {
+            return Err(format!("{name}: {NO_ADAPTER}"));
         }
-        let needs_adapter = kind == ChannelKind::Generic && !has_adapter;
-        for (name, wanted) in [("pushes", self.pushes), ("fetches", self.fetches)] {
-            if wanted && needs_adapter {
-                return Err(format!("{name}: {NO_ADAPTER}"));
-            }
-        }
-        if self.rate_milli == 0 {
-            return Err("rate_milli: 1 or more".into());
-        }
-        if self.burst == 0 {
-            return Err("burst: 1 or more".into());
-        }
-        if !(MINUTE_MS..=DEDUP_WINDOW_MAX_MS).contains(&self.dedup_window_ms) {
-            return Err("dedup_window_ms: between a minute and 90 days".into());
-        }
-        let long = |text: &String| text.len() > NAME_LEN_MAX;
-        if self.settings.len() > SETTINGS_MAX
-            || self.settings.iter().any(|(name, value)| long(name) || long(value))
-        {
-            return Err(format!(
-                "settings: at most {SETTINGS_MAX}, of {NAME_LEN_MAX} bytes at the most"
-            ));
-        }
-        Ok(())
+    }
+    if defined.rate_milli == 0 {
+        return Err("rate_milli: 1 or more".into());
+    }
+    if defined.burst == 0 {
+        return Err("burst: 1 or more".into());
+    }
+    if !(MINUTE_MS..=DEDUP_WINDOW_MAX_MS).contains(&defined.dedup_window_ms) {
+        return Err("dedup_window_ms: between a minute and 90 days".into());
+    }
+    let long = |text: &String| text.len() > NAME_LEN_MAX;
+    if defined.settings.len() > SETTINGS_MAX
+        || defined.settings.iter().any(|(name, value)| long(name) || long(value))
+    {
+        return Err(format!(
+            "settings: at most {SETTINGS_MAX}, of {NAME_LEN_MAX} bytes at the most"
+        ));
+    }
+    Ok(())
+}
+
+fn to_api(d: Definition) -> Defined {
+    let Definition {
+        kind,
+        location,
+        home,
+        pushes,
+        fetches,
+        dedup_window_ms,
+        rate_milli,
+        burst,
+        per_day,
+        compares,
+        shadow,
+        settings,
+    } = d;
+    Defined {
+        kind,
+        location,
+        home,
+        pushes,
+        fetches,
+        dedup_window_ms,
+        rate_milli,
+        burst,
+        per_day,
+        compares,
+        shadow,
+        settings,
     }
 }
 
-impl From<Definition> for Defined {
-    fn from(d: Definition) -> Self {
-        let Definition {
-            kind,
-            location,
-            home,
-            pushes,
-            fetches,
-            dedup_window_ms,
-            rate_milli,
-            burst,
-            per_day,
-            compares,
-            shadow,
-            settings,
-        } = d;
-        Self {
-            kind,
-            location,
-            home,
-            pushes,
-            fetches,
-            dedup_window_ms,
-            rate_milli,
-            burst,
-            per_day,
-            compares,
-            shadow,
-            settings,
-        }
-    }
-}
-
-impl From<Defined> for Definition {
-    fn from(d: Defined) -> Self {
-        let compares = ChannelKind::named(&d.kind).is_some_and(|kind| kind.compares(d.pushes));
-        let Defined {
-            kind,
-            location,
-            home,
-            pushes,
-            fetches,
-            dedup_window_ms,
-            rate_milli,
-            burst,
-            per_day,
-            compares: _,
-            shadow,
-            settings,
-        } = d;
-        Self {
-            kind,
-            location,
-            home,
-            pushes,
-            fetches,
-            dedup_window_ms,
-            rate_milli,
-            burst,
-            per_day,
-            compares,
-            shadow,
-            settings,
-        }
+fn to_state(d: Defined) -> Definition {
+    let compares = ChannelKind::named(&d.kind).is_some_and(|kind| kind.compares(d.pushes));
+    let Defined {
+        kind,
+        location,
+        home,
+        pushes,
+        fetches,
+        dedup_window_ms,
+        rate_milli,
+        burst,
+        per_day,
+        compares: _,
+        shadow,
+        settings,
+    } = d;
+    Definition {
+        kind,
+        location,
+        home,
+        pushes,
+        fetches,
+        dedup_window_ms,
+        rate_milli,
+        burst,
+        per_day,
+        compares,
+        shadow,
+        settings,
     }
 }
 
 pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<ChannelDetails> {
     let channel = replica.state().data().channels.get(name)?;
-    let window = Windows::of(&admin.measures.window(name));
+    let window = windows(&admin.measures.window(name));
     let classes = admin.measures.windows(name).into_iter();
     let state = replica.state();
     let now = state.data().now;
@@ -290,7 +172,7 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
     let next = state.due().of(name).next().map(|(deadline, _)| deadline);
     Some(ChannelDetails {
         name: name.into(),
-        definition: channel.definition.clone().into(),
+        definition: to_api(channel.definition.clone()),
         places: places::of(&channel.places.known),
         owner: channel.owner.map(|owner| owner.node),
         backlog: state.due().count(name),
@@ -306,14 +188,14 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
             why: paused.why.clone(),
         }),
         last_push: channel.pushed.map(rfc3339),
-        rate: CallRate::of(&channel.definition, admin.measures.allowed(name)),
+        rate: call_rate(&channel.definition, admin.measures.allowed(name)),
         calls_today: channel.spent(now),
-        breaker: admin.measures.breaker_of(name).map(BreakerState::name),
+        breaker: admin.measures.breaker_of(name).map(|breaker| breaker.name().into()),
         pushed: window.count,
         window,
         lag_ms: channel.lag.map(|lag| lag.p99_ms),
         listings_left: channel.leaving.map(|_| state.counts(name).listed),
-        classes: classes.map(|(class, window)| (class, Windows::of(&window))).collect(),
+        classes: classes.map(|(class, window)| (class.into(), windows(&window))).collect(),
         notes: meaning(&channel.definition)
             .or_else(|| {
                 admin.config.channel(name).and_then(|known| unused(known, &channel.definition))
@@ -348,14 +230,12 @@ fn unused(known: &config::ChannelConfig, definition: &Definition) -> Option<Stri
     is_unused.then(|| UNUSED_ADAPTER.into())
 }
 
-impl CallRate {
-    /// Fractions of available calls are rounded down to thousandths.
-    fn of(definition: &Definition, available: Option<f64>) -> Self {
-        Self {
-            per_second: exact(definition.rate_milli) / 1_000.0,
-            burst: definition.burst,
-            available: available.map(|calls| (calls * 1_000.0).floor() / 1_000.0),
-        }
+/// Fractions of available calls are rounded down to thousandths.
+fn call_rate(definition: &Definition, available: Option<f64>) -> CallRate {
+    CallRate {
+        per_second: exact(definition.rate_milli) / 1_000.0,
+        burst: definition.burst,
+        available: available.map(|calls| (calls * 1_000.0).floor() / 1_000.0),
     }
 }
 
@@ -364,16 +244,14 @@ fn exact(n: u64) -> f64 {
     u32::try_from(n).map_or(f64::from(u32::MAX), f64::from)
 }
 
-impl Windows {
-    fn of(window: &WrongQuantityTimes) -> Self {
-        let count = window.histogram.len();
-        Self {
-            count,
-            p50_ms: window.histogram.value_at_quantile(0.5),
-            p99_ms: window.histogram.value_at_quantile(0.99),
-            max_ms: window.histogram.max(),
-            in_time: (count > 0).then(|| exact(window.in_time) / exact(count)),
-        }
+fn windows(window: &WrongQuantityTimes) -> Windows {
+    let count = window.histogram.len();
+    Windows {
+        count,
+        p50_ms: window.histogram.value_at_quantile(0.5),
+        p99_ms: window.histogram.value_at_quantile(0.99),
+        max_ms: window.histogram.max(),
+        in_time: (count > 0).then(|| exact(window.in_time) / exact(count)),
     }
 }
 
@@ -418,11 +296,11 @@ pub(super) async fn put(
     if !is_channel_name(&name) {
         return Err(Problem::unprocessable("name", CHANNEL_NAME_RULE));
     }
-    let defined = Defined::read(&body)?;
+    let defined = read_definition(&body)?;
     let has_adapter = admin.config.channel(&name).is_some_and(|channel| channel.api.is_some());
-    defined.check(has_adapter).map_err(|why| Problem::unprocessable("definition", why))?;
-    let definition: Definition = defined.into();
+    check(&defined, has_adapter).map_err(|why| Problem::unprocessable("definition", why))?;
+    let definition = to_state(defined);
     let command = Command::PutChannel { name, definition: definition.clone() };
     admin.change(&command).await?;
-    Ok(Json(definition.into()))
+    Ok(Json(to_api(definition)))
 }

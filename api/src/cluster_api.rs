@@ -5,65 +5,15 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use cluster::{ChangeError, InitError, Member, Role};
-use serde::{Deserialize, Serialize};
 use state::Command;
-use utoipa::{IntoParams, ToSchema};
 
 use super::extract::{Json, Path, Query, RequestBody};
 use super::{AGREEMENT, AdminApi, Problem};
 use connectors::hex;
-
-/// This node, and the cluster as it sees it.
-#[derive(Serialize, ToSchema)]
-pub(super) struct ClusterStatus {
-    id: u64,
-    region: String,
-    /// `leader`, `follower`, `candidate`, `learner` or `uninitialised`.
-    role: &'static str,
-    leader: Option<u64>,
-    term: u64,
-    last_log: Option<u64>,
-    committed: Option<u64>,
-    applied: Option<u64>,
-    snapshot: Option<u64>,
-    /// Version of the commands that the cluster uses. It rises automatically once all members know a later one.
-    command_version: u32,
-    members: Vec<MemberView>,
-    /// Log index of the last command in this node's state, to which `digest` belongs.
-    index: u64,
-    /// SHA-256 of the state and the chain of movements. It is equal on all nodes at the same index.
-    digest: String,
-    /// Deliveries accepted by this node since its process started.
-    accepted: u64,
-    /// Deliveries accepted by this node that are not committed yet.
-    backlog: i64,
-    /// Deliveries applied to this replica since the process started, from all nodes.
-    deliveries: u64,
-}
-
-/// One member as this node sees it.
-#[derive(Serialize, ToSchema)]
-pub(super) struct MemberView {
-    id: u64,
-    region: String,
-    voter: bool,
-    addresses: Addresses,
-    /// The last log index that the member is known to have. Only the leader knows it.
-    #[serde(rename = "match")]
-    matched: Option<u64>,
-    /// Log entries that the member is behind. Only the leader knows it.
-    lag: Option<u64>,
-    reachable: bool,
-    /// Latest version of commands that its release knows, as it last reported.
-    command_version: u32,
-}
-
-/// The addresses of a member.
-#[derive(Serialize, ToSchema)]
-pub(super) struct Addresses {
-    peer: String,
-    admin: String,
-}
+use model::cluster::{
+    Addresses, ClusterStatus, Confirmation, Founding, LeadershipTransfer, MemberSpec, MemberView,
+    NodeRemoval,
+};
 
 const fn role_name(role: Role) -> &'static str {
     match role {
@@ -71,7 +21,7 @@ const fn role_name(role: Role) -> &'static str {
         Role::Follower => "follower",
         Role::Candidate => "candidate",
         Role::Learner => "learner",
-        Role::Uninitialised => "uninitialised",
+        Role::Uninitialised => ClusterStatus::UNINITIALISED,
     }
 }
 
@@ -98,7 +48,7 @@ pub(super) async fn status(State(admin): State<AdminApi>) -> Result<Json<Cluster
     Ok(Json(ClusterStatus {
         id: status.id,
         region: status.region,
-        role: role_name(status.role),
+        role: role_name(status.role).into(),
         leader: status.leader,
         term: status.term,
         last_log: status.last_log,
@@ -115,37 +65,8 @@ pub(super) async fn status(State(admin): State<AdminApi>) -> Result<Json<Cluster
     }))
 }
 
-/// The other nodes of a new cluster.
-#[derive(Default, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Founding {
-    /// Nodes that already run and belong to no cluster. All of them vote from the start.
-    #[serde(default)]
-    members: Vec<MemberSpec>,
-}
-
-/// A node to add.
-#[derive(Deserialize, Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct MemberSpec {
-    id: u64,
-    region: String,
-    /// `host:port` of its peer listener.
-    peer: String,
-    /// `host:port` of its admin listener.
-    admin: String,
-}
-
-impl From<MemberSpec> for Member {
-    fn from(spec: MemberSpec) -> Self {
-        Self { id: spec.id, region: spec.region, peer: spec.peer, admin: spec.admin }
-    }
-}
-
-/// Confirms that the request was carried out.
-#[derive(Serialize, ToSchema)]
-pub(super) struct Confirmation {
-    ok: bool,
+fn member(spec: MemberSpec) -> Member {
+    Member { id: spec.id, region: spec.region, peer: spec.peer, admin: spec.admin }
 }
 
 pub(super) const DONE: Json<Confirmation> = Json(Confirmation { ok: true });
@@ -163,7 +84,7 @@ pub(super) async fn init(
     body: RequestBody,
 ) -> Result<Json<Confirmation>, Problem> {
     let founding: Founding = body.json_or_default()?;
-    let mut members: Vec<Member> = founding.members.into_iter().map(Member::from).collect();
+    let mut members: Vec<Member> = founding.members.into_iter().map(member).collect();
     let this = admin.config.member();
     members.retain(|member| member.id != this.id);
     members.insert(0, this);
@@ -216,7 +137,7 @@ pub(super) async fn add(
     body: RequestBody,
 ) -> Result<(StatusCode, Json<Confirmation>), Problem> {
     let spec: MemberSpec = body.json()?;
-    let added = async { Ok(admin.raft.add_learner(spec.into()).await?) };
+    let added = async { Ok(admin.raft.add_learner(member(spec)).await?) };
     admin.done_once(&headers, &[b"add", &body.0], added).await?;
     Ok((StatusCode::CREATED, DONE))
 }
@@ -249,17 +170,6 @@ pub(super) async fn demote(
     let done = async { Ok(admin.raft.demote(id).await?) };
     admin.done_once(&headers, &[b"demote", &id.to_be_bytes()], done).await?;
     Ok(DONE)
-}
-
-/// Facts about the removed node.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(super) struct NodeRemoval {
-    /// Set this if the node and its disk are destroyed: its quotas then become available to all again. If the node
-    /// still runs, it may reserve the same units as well. You can also send this later, for a node that is no longer a
-    /// member.
-    #[serde(default)]
-    destroyed: bool,
 }
 
 /// Removes a node permanently. Its id is never used again.
@@ -326,13 +236,6 @@ async fn give_up_former(admin: &AdminApi, id: u64) -> Result<(), Problem> {
         return Err(Problem::conflict("new_disk_unknown", why));
     }
     admin.change(&Command::Destroyed { node: id, keeping: Some(current.book) }).await
-}
-
-/// The new leader.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct LeadershipTransfer {
-    to: u64,
 }
 
 /// Asks the leader to hand over to this voter.

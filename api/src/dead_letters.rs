@@ -2,22 +2,23 @@
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use state::Key;
 use state::limits::REQUEST_MESSAGES_MAX;
 use state::queue::ask::QueueRequestKind;
 use state::queue::{self, MessageId};
-use utoipa::{IntoParams, ToSchema};
 
-use super::bodies::{self, MessageFilters};
+use super::bodies;
 use super::deliveries;
 use super::extract::{Json, Path, Query, RequestBody};
 use super::messages::{GROUP, unknown};
-use super::topics::Concerned;
-use super::view::{ListPage, Paging};
 use super::{AdminApi, Problem, propose};
 use base::clock::{now_ms, rfc3339};
+use model::page::{ListPage, Paging};
+use model::queue::{
+    Concerned, DELIVERIES_TOPIC, DeadLetterDetails, DeadLetterFilters, KeptMessage, MessageFilters,
+    Redrive,
+};
 use node::queue::client::{message_id, parse_message_id};
 use node::replica::history::History;
 
@@ -26,15 +27,6 @@ const LOOKS_MAX: usize = 10_000;
 
 /// Bytes of bodies after which a page ends.
 pub(super) const PAGE_BYTES_MAX: usize = 8 << 20;
-
-/// A message that is kept.
-#[derive(Serialize, ToSchema)]
-pub(super) struct KeptMessage {
-    id: String,
-    key: Option<String>,
-    body: Value,
-    enqueued_at: String,
-}
 
 /// Messages that are kept, urgent ones first, in order.
 ///
@@ -58,7 +50,7 @@ pub(super) async fn messages(
         let mut bodies = history.bodies();
         search(ids, paging.limit(), |id, message| {
             let (key, body) = bodies::read(&mut bodies, &message)?.unwrap_or_default();
-            let taken = filter.takes(key.as_deref(), &body);
+            let taken = bodies::takes(&filter, key.as_deref(), &body);
             let enqueued_at = rfc3339(message.time);
             let waiting = || KeptMessage { id: message_id(id), key, body, enqueued_at };
             Ok(taken.then(|| (waiting(), message.bytes)))
@@ -99,39 +91,11 @@ fn search<M, T>(
     Ok(ListPage { items, next })
 }
 
-/// Filters for dead letters.
-#[derive(Clone, Default, Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-#[serde(default)]
-pub(super) struct DeadLetterFilters {
-    /// The group that gave the message up; `default` if not given.
-    group: Option<String>,
-    /// Text anywhere in the reason.
-    reason: Option<String>,
-    /// Given up at least this many seconds ago.
-    older_than_s: Option<u64>,
-}
-
-impl DeadLetterFilters {
-    /// Returns true if the reason and the time match.
-    pub(super) fn takes(&self, reason: &str, time: u64) -> bool {
-        let latest = self.older_than_s.map(|s| now_ms().saturating_sub(s.saturating_mul(1_000)));
-        self.reason.as_ref().is_none_or(|wanted| reason.contains(wanted))
-            && latest.is_none_or(|latest| time <= latest)
-    }
-}
-
-/// A dead letter.
-#[derive(Serialize, ToSchema)]
-pub(super) struct DeadLetterDetails {
-    id: String,
-    reason: String,
-    attempts: u32,
-    /// When it was given up.
-    time: String,
-    enqueued_at: String,
-    key: Option<String>,
-    body: Value,
+/// Returns true if the reason and the time match.
+pub(super) fn takes(which: &DeadLetterFilters, reason: &str, time: u64) -> bool {
+    let latest = which.older_than_s.map(|s| now_ms().saturating_sub(s.saturating_mul(1_000)));
+    which.reason.as_ref().is_none_or(|wanted| reason.contains(wanted))
+        && latest.is_none_or(|latest| time <= latest)
 }
 
 /// Dead letters, with the body as it was published.
@@ -149,7 +113,7 @@ pub(super) async fn dead(
     Query(filter): Query<MessageFilters>,
 ) -> Result<axum::response::Response, Problem> {
     use axum::response::IntoResponse as _;
-    if topic == deliveries::TOPIC {
+    if topic == DELIVERIES_TOPIC {
         return Ok(deliveries::dead(&admin, paging, which, filter).await?.into_response());
     }
     let after = after(&paging)?;
@@ -198,25 +162,12 @@ fn found<T>(
     let dead = dead.map(|(id, dead)| (MessageId(id), dead));
     let mut bodies = history.bodies();
     search(dead, limit, |id, dead| {
-        let message = topic.message(id).filter(|_| which.takes(&dead.reason, dead.time));
+        let message = topic.message(id).filter(|_| takes(which, &dead.reason, dead.time));
         let Some(message) = message else { return Ok(None) };
         let (key, body) = bodies::read(&mut bodies, message)?.unwrap_or_default();
-        let taken = filter.takes(key.as_deref(), &body);
+        let taken = bodies::takes(filter, key.as_deref(), &body);
         Ok(taken.then(|| made(DeadLetterWithBody { id, dead, message, key, body })))
     })
-}
-
-/// The dead letters to redrive: these ids, or all that match the other fields. An empty request means everything.
-#[derive(Default, Deserialize, ToSchema)]
-#[serde(default)]
-pub(super) struct Redrive {
-    pub(super) ids: Option<Vec<String>>,
-    #[serde(flatten)]
-    #[schema(value_type = Object)]
-    pub(super) which: DeadLetterFilters,
-    #[serde(flatten)]
-    #[schema(value_type = Object)]
-    pub(super) filter: MessageFilters,
 }
 
 /// The members of [`Redrive`].
@@ -250,7 +201,7 @@ pub(super) async fn redrive(
     let idempotency = propose::idempotency(&headers, &body.0)?;
     let asked: Redrive =
         if body.0.is_empty() { Redrive::default() } else { body.json_of(&REDRIVE)? };
-    if topic == deliveries::TOPIC {
+    if topic == DELIVERIES_TOPIC {
         let messages = deliveries::redrive(&admin, &asked, idempotency).await?;
         return Ok(Json(Concerned { messages }));
     }
@@ -318,7 +269,7 @@ pub(super) async fn forget(
     Query(which): Query<DeadLetterFilters>,
 ) -> Result<Json<Concerned>, Problem> {
     let missing = || Problem::missing(format!("no message {id:?} was given up"));
-    let forgotten = if topic == deliveries::TOPIC {
+    let forgotten = if topic == DELIVERIES_TOPIC {
         deliveries::forget(&admin, &id).await?
     } else {
         let message = parse_message_id(&id).ok_or_else(missing)?;

@@ -15,19 +15,18 @@ use state::queue::ask::QueueAnswer;
 use state::reply::{AnsweredRequest, StoredContent};
 use utoipa::ToSchema;
 
-use super::bodies::MessageFilters;
-use super::dead_letters::{DeadLetterFilters, PAGE_BYTES_MAX, Redrive};
+use super::bodies;
+use super::dead_letters::{self, PAGE_BYTES_MAX};
 use super::extract::{Json, Path};
-use super::view::{self, ListPage, Paging};
+use super::view;
 use super::{AdminApi, Problem, propose};
 use base::clock::rfc3339;
 use connectors::parse_again;
+use model::page::{ListPage, Paging};
+use model::queue::{DELIVERIES_TOPIC, DeadDelivery, DeadLetterFilters, MessageFilters, Redrive};
 use node::escrow::Requester;
 use node::replica::Frozen;
 use node::replica::history::{Bodies, History};
-
-/// The topic that lists deliveries that could not be applied.
-pub(super) const TOPIC: &str = "deliveries";
 
 /// Dead letters applied again by one command. An order has up to a thousand lines.
 const LETTERS: usize = 50;
@@ -94,26 +93,6 @@ pub(super) async fn order(
     Ok(Json(OrderDetails { lines: lines.collect(), touched, channel, id: order }))
 }
 
-/// A delivery that could not be applied.
-#[derive(Serialize, ToSchema)]
-pub(super) struct DeadDelivery {
-    id: String,
-    reason: String,
-    /// How often it could not be applied.
-    attempts: u32,
-    channel: String,
-    topic: String,
-    delivery: String,
-    received: String,
-    time: String,
-    /// The body as it was received, if it could not be parsed: text, or base64 if it is no text.
-    body: Option<String>,
-    /// True if `body` is base64.
-    base64: bool,
-    /// Otherwise, the parsed content.
-    understood: Option<String>,
-}
-
 /// Deliveries that could not be applied, oldest first, with their bodies.
 pub(super) async fn dead(
     admin: &AdminApi,
@@ -130,7 +109,7 @@ pub(super) async fn dead(
 }
 
 fn takes(which: &DeadLetterFilters, filter: &MessageFilters, letter: &DeadLetter) -> bool {
-    which.takes(&letter.reason, letter.time) && filter.takes_letter(letter)
+    dead_letters::takes(which, &letter.reason, letter.time) && bodies::takes_letter(filter, letter)
 }
 
 /// The dead letters after an id. Returns fewer than `limit` if their bodies are large.
@@ -197,7 +176,7 @@ pub(super) async fn redrive(
     asked: &Redrive,
     idempotency: Option<(Key, Key)>,
 ) -> Result<u64, Problem> {
-    let mut pieces = admin.pieces(TOPIC, idempotency).await?;
+    let mut pieces = admin.pieces(DELIVERIES_TOPIC, idempotency).await?;
     if pieces.ended {
         return Ok(pieces.count);
     }
@@ -287,7 +266,7 @@ async fn concerned(
     once: Option<(Key, Key)>,
     letters: Vec<Letter>,
 ) -> Result<RetryResult, Problem> {
-    let idempotency = once.map(|once| propose::of_topic(once, TOPIC, "redrive"));
+    let idempotency = once.map(|once| propose::of_topic(once, DELIVERIES_TOPIC, "redrive"));
     match admin.asked(Requester { idempotency, token: None }, ApiRequest::Letters(letters)).await? {
         ((here, first), AnsweredRequest::Queue(QueueAnswer::Count(count))) if here == first => {
             Ok(RetryResult::Done(count))

@@ -9,9 +9,10 @@ use state::{Data, Key};
 use utoipa::ToSchema;
 
 use super::extract::{Json, Path};
-use super::view::MovementDetails;
+use super::view;
 use super::{AdminApi, Problem};
 use base::clock::rfc3339;
+use model::movements::MovementDetails;
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
 
@@ -101,7 +102,7 @@ fn agreed(
     let lines = history.lines(seen.index)?.map(|lines| lines.0).unwrap_or_default();
     let lines = lines.into_iter().filter(|(movement, _)| movement.cause == id);
     let movements: Vec<MovementDetails> =
-        lines.map(|(movement, hash)| MovementDetails::new(seen.index, movement, &hash)).collect();
+        lines.map(|(movement, hash)| view::movement(seen.index, movement, &hash)).collect();
     let letters = data.dead.entries().iter().filter(|(_, letter)| letter.delivery == id);
     let dead = letters.map(|((index, n), letter)| Letter {
         id: format!("{index}.{n}"),
@@ -115,7 +116,7 @@ fn agreed(
         committed: committed.clone(),
         applied: committed,
         index: Some(seen.index),
-        pushed: pushed(data, movements.iter().map(MovementDetails::sku), seen.time),
+        pushed: pushed(data, movements.iter().map(|line| line.sku.as_str()), seen.time),
         movements,
         dead: dead.collect(),
     }))

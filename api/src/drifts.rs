@@ -2,40 +2,16 @@
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use serde::Serialize;
 use state::command::RequestedChange;
-use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 
 use super::extract::{Json, Path, Query};
 use super::route::routes;
-use super::view::{self, ListPage, Paging};
+use super::view;
 use super::{AdminApi, Problem};
 use base::clock::rfc3339;
-
-/// Units that a channel showed too many or too few, without a reported cause.
-#[derive(Serialize, ToSchema)]
-pub(super) struct DriftDetails {
-    /// It changes when the units change.
-    id: String,
-    channel: String,
-    sku: String,
-    /// The channel's own id, if it was a further listing of the SKU.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    listing: Option<String>,
-    /// Units that the channel showed too many; below zero, too few.
-    units: i64,
-    /// When a reading found the difference.
-    since: String,
-}
-
-/// A decision.
-#[derive(Serialize, ToSchema)]
-pub(super) struct Decided {
-    id: String,
-    /// `accepted`: the ledger was adjusted. `rejected`: it stays as it is.
-    status: &'static str,
-}
+use model::channels::{Decided, DriftDetails};
+use model::page::{ListPage, Paging};
 
 /// The operations that read.
 pub(super) fn questions() -> OpenApiRouter<AdminApi> {
@@ -93,7 +69,7 @@ async fn decide(
     let change = RequestedChange::Decide { drift: number(&id)?, accept };
     let status = if accept { "accepted" } else { "rejected" };
     admin.change_once(headers, &[b"drift", id.as_bytes(), status.as_bytes()], change).await?;
-    Ok(Json(Decided { id, status }))
+    Ok(Json(Decided { id, status: status.into() }))
 }
 
 /// Accepts a drift: the channel was right, and the ledger's stock at its location is adjusted by the drift's units.

@@ -1,19 +1,19 @@
 //! `/v1/explain`: how the quantity that a channel shows is computed.
 
 use axum::extract::State;
-use serde::{Deserialize, Serialize};
 use state::allocation::{Allocation, Mode, Other, RaiseLimit};
 use state::listing::{Listing, ListingKey};
 use state::policy::{Buffer, Policy, RISK_DEFAULT_PPM};
 use state::{Data, Id};
-use utoipa::{IntoParams, ToSchema};
 
 use super::allocation::of_sku;
 use super::extract::{Json, Path, Query};
-use super::view::{AsOf, MovementDetails, UnitsByKind};
+use super::view;
 use super::{AdminApi, Problem};
 use base::clock::rfc3339;
 use config::in_percent;
+use model::explain::{At, ComputationStep, ExplainQuery, Explained, Exposed, KitPart, Matched};
+use model::movements::MovementDetails;
 use node::leader::poisson::float;
 use node::leader::velocity::lag_of;
 use node::replica::Frozen;
@@ -21,104 +21,6 @@ use node::replica::history::History;
 
 /// Movements that are shown.
 const MOVEMENTS: usize = 10;
-
-/// How a quantity is computed.
-#[derive(Serialize, ToSchema)]
-pub(super) struct Explained {
-    channel: String,
-    sku: String,
-    /// The channel's own id of the listing.
-    listing: String,
-    /// Other listings of the SKU on the channel.
-    other_listings: Vec<String>,
-    /// The location that the channel sells from.
-    location: String,
-    /// The computation step by step, from the stock to the target.
-    steps: Vec<ComputationStep>,
-    /// The reason why the channel is not raised to its target, if there is one.
-    not_raised: Option<String>,
-    /// The stock of each SKU that one unit consists of.
-    parts: Vec<KitPart>,
-    policy: Option<Matched>,
-    /// Other listings that sell the same stock.
-    others: Vec<Exposed>,
-    /// The target: what the channel should show now.
-    desired: i64,
-    /// The quantity that the channel shows, as far as known.
-    shown: Option<i64>,
-    /// The quantity of the last push.
-    sent: Option<i64>,
-    confirmed: Option<At>,
-    observed: Option<At>,
-    /// The quantity that the channel last reported by itself, with its own time.
-    told: Option<At>,
-    /// The most units that may still be sold from it without being known here yet.
-    exposure: Option<i64>,
-    stale_since: Option<String>,
-    deadline: Option<String>,
-    fault: Option<String>,
-    /// Units sold an hour, as last measured.
-    velocity_per_hour: f64,
-    /// When that was measured; null before the first time.
-    measured_at: Option<String>,
-    /// Units sold since the listing was mapped.
-    sold: u64,
-    /// In 99 of 100 cases the channel shows a change within this time.
-    lag_ms: u64,
-    /// False while this is only the promised time for a sale, because nothing was measured yet.
-    lag_measured: bool,
-    /// The newest movements of the SKUs that it sells, newest first.
-    movements: Vec<MovementDetails>,
-    as_of: AsOf,
-}
-
-/// One step of the computation.
-#[derive(Serialize, ToSchema)]
-pub(super) struct ComputationStep {
-    what: &'static str,
-    units: Option<i64>,
-    why: String,
-}
-
-/// A SKU that one unit consists of.
-#[derive(Serialize, ToSchema)]
-pub(super) struct KitPart {
-    sku: String,
-    /// Units of it in one unit.
-    each: i64,
-    #[serde(flatten)]
-    quantities: UnitsByKind,
-}
-
-/// The policy that applies.
-#[derive(Serialize, ToSchema)]
-pub(super) struct Matched {
-    /// Its position among the policies, from 0.
-    place: usize,
-    /// Log index at which the policies were set.
-    version: u64,
-    policy: config::PolicyConfig,
-}
-
-/// Another listing of the same stock.
-#[derive(Serialize, ToSchema)]
-pub(super) struct Exposed {
-    sku: String,
-    channel: String,
-    /// The channel's own id of it.
-    listing: String,
-    /// Units of the stock in one unit of the listing.
-    each: i64,
-    /// Units of the listing that may still be sold; null while that is unknown.
-    exposure: Option<i64>,
-}
-
-/// A quantity and its time.
-#[derive(Serialize, ToSchema)]
-pub(super) struct At {
-    quantity: i64,
-    time: String,
-}
 
 /// Explains what a channel shows of a SKU.
 ///
@@ -135,14 +37,6 @@ pub(super) async fn explain(
     let explained = admin
         .look(move |frozen, history| of(frozen, history, (&channel, &sku), listing.as_deref()));
     explained.await.map(Json)
-}
-
-/// Which listing, if the SKU has several on the channel.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(super) struct ExplainQuery {
-    /// The channel's own id of the listing; the first one if not given.
-    listing: Option<String>,
 }
 
 fn of(
@@ -186,12 +80,8 @@ fn of(
         steps: about.steps(),
         not_raised: about.not_raised(&others),
         parts: parts.iter().map(|(part, each)| about.part(part, *each)).collect(),
-        policy: of_sku(data, sku).map(|(place, policy)| Matched {
-            place,
-            version: data.policies_version,
-            policy: policy.into(),
-        }),
-        others: others.into_iter().map(|other| Exposed::new(data, other)).collect(),
+        policy: matched(data, sku)?,
+        others: others.into_iter().map(|other| exposed(data, other)).collect(),
         desired,
         shown: listing.shown,
         sent: listing.in_flight.map(|push| push.quantity).or(listing.confirmed.map(|c| c.0)),
@@ -207,7 +97,7 @@ fn of(
         lag_ms,
         lag_measured,
         movements: movements(data, history, parts.iter().map(|(part, _)| part.as_str()))?,
-        as_of: AsOf::new(frozen.index, data.now),
+        as_of: view::as_of(frozen.index, data.now),
         location: location.into(),
         channel: channel.into(),
         sku: sku.into(),
@@ -215,6 +105,14 @@ fn of(
         other_listings: listings.map(|(_, other)| other.spec.id).collect(),
         fault: listing.fault,
     })
+}
+
+/// The policy that applies to a SKU.
+fn matched(data: &Data, sku: &str) -> Result<Option<Matched>, Problem> {
+    let Some((place, policy)) = of_sku(data, sku) else { return Ok(None) };
+    let policy = serde_json::value::to_raw_value(&config::PolicyConfig::from(policy));
+    let policy = policy.map_err(|error| Problem::internal(error.to_string()))?;
+    Ok(Some(Matched { place, version: data.policies_version, policy }))
 }
 
 /// The newest movements of some SKUs.
@@ -234,17 +132,15 @@ fn movements<'a>(
     found.truncate(MOVEMENTS);
     Ok(found
         .into_iter()
-        .map(|(index, movement, hash)| MovementDetails::new(index, movement, &hash))
+        .map(|(index, movement, hash)| view::movement(index, movement, &hash))
         .collect())
 }
 
-impl Exposed {
-    fn new(data: &Data, other: Other) -> Self {
-        let Other { sku, key, each, exposure, .. } = other;
-        let channel = key.channel().to_string();
-        let listing = id_of(data, &key, &sku);
-        Self { sku: sku.to_string(), channel, listing, each, exposure }
-    }
+fn exposed(data: &Data, other: Other) -> Exposed {
+    let Other { sku, key, each, exposure, .. } = other;
+    let channel = key.channel().to_string();
+    let listing = id_of(data, &key, &sku);
+    Exposed { sku: sku.to_string(), channel, listing, each, exposure }
 }
 
 fn id_of(data: &Data, key: &ListingKey, sku: &Id) -> String {
@@ -268,7 +164,7 @@ impl ExplainPath<'_> {
     fn part(&self, part: &str, each: i64) -> KitPart {
         let levels = self.data.stock.get(part).map(|stock| &stock.levels);
         let level = levels.and_then(|levels| levels.get(self.location));
-        let quantities = level.map(UnitsByKind::of).unwrap_or_default();
+        let quantities = level.map(view::units).unwrap_or_default();
         KitPart { sku: part.into(), each, quantities }
     }
 
@@ -277,7 +173,9 @@ impl ExplainPath<'_> {
         let policy = of_sku(data, sku).map(|(_, policy)| policy);
         let kit = data.kits.components(sku).is_some();
         let mut steps = Vec::new();
-        let mut step = |what, units, why: String| steps.push(ComputationStep { what, units, why });
+        let mut step = |what: &str, units, why: String| {
+            steps.push(ComputationStep { what: what.into(), units, why });
+        };
         if self.shows_on_hand() {
             let why = format!("what lies at {location}, sold or not");
             step("on_hand", Some(allocation.allocated), why);

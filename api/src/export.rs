@@ -8,14 +8,14 @@ use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use futures::Stream;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
-use utoipa::{IntoParams, ToSchema};
 
 use super::extract::Query;
-use super::view::MovementDetails;
+use super::view;
 use super::{AdminApi, Problem};
+use model::export::{ExportFormat, ExportKind, ExportQuery};
 use node::replica::Frozen;
 use node::replica::history::History;
 
@@ -49,41 +49,6 @@ const STALL: Duration = Duration::from_secs(60);
 /// Exports at once. Each occupies a thread for as long as its client reads.
 const EXPORTS_MAX: usize = 4;
 static EXPORTS: Semaphore = Semaphore::const_new(EXPORTS_MAX);
-
-/// The data to export.
-#[derive(Clone, Copy, Default, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub(super) enum ExportKind {
-    /// Quantities by SKU and location, sorted.
-    #[default]
-    Levels,
-    /// Every movement, in the order of the log.
-    Movements,
-}
-
-/// The file format.
-#[derive(Clone, Copy, Default, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub(super) enum ExportFormat {
-    /// One JSON object a line.
-    #[default]
-    Jsonl,
-    /// RFC 4180 in UTF-8, with a header.
-    Csv,
-}
-
-#[derive(Clone, Copy, Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(super) struct ExportQuery {
-    /// `levels` (the default) or `movements`.
-    #[serde(default)]
-    #[param(inline)]
-    what: ExportKind,
-    /// `jsonl` (the default) or `csv`.
-    #[serde(default)]
-    #[param(inline)]
-    format: ExportFormat,
-}
 
 /// Quantities of one SKU at one location.
 #[derive(Serialize)]
@@ -183,7 +148,7 @@ fn write(
         ExportKind::Movements => {
             for line in history.all(frozen.index) {
                 let (index, movement, hash) = line.map_err(io::Error::other)?;
-                rows.put(&MovementDetails::new(index, movement, &hash))?;
+                rows.put(&view::movement(index, movement, &hash))?;
             }
         }
     }

@@ -85,9 +85,6 @@ const CONNECTIONS_MAX: usize = 512;
 const LOOKS_MAX: usize = 4;
 /// Most bytes of a request's body.
 const BODY_BYTES_MAX: usize = 4 << 20;
-/// Items on one page of a list.
-const PAGE_MAX: usize = 1000;
-const PAGE_DEFAULT: usize = 100;
 
 /// The state of the admin listener.
 #[derive(Clone)]

@@ -4,44 +4,19 @@ use std::collections::BTreeMap;
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use serde::{Deserialize, Serialize};
 use state::Id;
 use state::command::RequestedChange;
 use state::limits::LISTING_ROWS_MAX;
 use state::names::NameSource;
-use utoipa::{IntoParams, ToSchema};
 
 use super::extract::{Json, Query, RequestBody};
-use super::skus::{SkuListing, check};
-use super::view::{ListPage, first};
+use super::skus::{check, spec};
+use super::view::first;
 use super::{AdminApi, Problem};
 use base::clock::rfc3339;
+use model::mapping::{ListedName, ListingRow, Listings, ListingsQuery, SavedListings};
+use model::page::ListPage;
 use node::replica::Frozen;
-
-/// A channel's id, and the SKU that it stands for.
-#[derive(Serialize, ToSchema)]
-pub(super) struct ListedName {
-    channel: String,
-    /// The channel's own id of a listing, a variant or a product, or its spelling of a SKU.
-    id: String,
-    sku: String,
-    /// `set` by a person, or `learned` from a delivery that named both.
-    source: &'static str,
-    /// When it was learned, by the channel's clock.
-    learned: Option<String>,
-}
-
-/// Which ids to list.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(super) struct ListingsQuery {
-    /// Only ids of this channel; all if not given.
-    channel: Option<String>,
-    /// Items a page: 100 if not given, at most 1000.
-    limit: Option<usize>,
-    /// `next` of the previous page.
-    cursor: Option<String>,
-}
 
 /// The SKUs that the channels' own ids stand for, by channel and id.
 #[utoipa::path(get, path = "/v1/listings", operation_id = "list_listings",
@@ -56,7 +31,7 @@ pub(super) async fn list(
         place.ok_or_else(|| Problem::bad_request("cursor: send `next` of the page before"))
     });
     let after: Option<(Id, Id)> = after.transpose()?;
-    let limit = super::view::limit(limit);
+    let limit = model::page::page_size(limit);
     let read = move |frozen: &Frozen, _: &_| {
         let names = frozen.data.names.names();
         let of_channel =
@@ -72,35 +47,11 @@ pub(super) async fn list(
             };
             let (channel, id, sku) =
                 (place.0.to_string(), place.1.to_string(), name.sku.to_string());
-            Some(ListedName { channel, id, sku, source, learned })
+            Some(ListedName { channel, id, sku, source: source.into(), learned })
         };
         Ok(ListPage { items: places.into_iter().filter_map(item).collect(), next })
     };
     admin.look(read).await.map(Json)
-}
-
-/// Listings to add or change.
-#[derive(Deserialize, Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Listings {
-    /// At most 1,000.
-    listings: Vec<ListingRow>,
-}
-
-/// One listing of one SKU.
-#[derive(Deserialize, Serialize, ToSchema)]
-pub(super) struct ListingRow {
-    /// The SKU. A new one is created with no stock.
-    sku: String,
-    channel: String,
-    #[serde(flatten)]
-    listed: SkuListing,
-}
-
-/// The number of listings that were saved.
-#[derive(Serialize, ToSchema)]
-pub(super) struct SavedListings {
-    listings: usize,
 }
 
 /// Adds or changes listings, all or none. Listings that are not named stay.
@@ -133,8 +84,7 @@ pub(super) async fn post(
     };
     let rows = asked.listings.into_iter().map(|ListingRow { sku, channel, listed }| {
         let kind = kinds.get(&channel).map_or("", String::as_str);
-        let spec = listed.spec(kind);
-        (sku, channel, spec)
+        (sku, channel, spec(&listed, kind))
     });
     let change = RequestedChange::List(rows.collect());
     admin.change_once(&headers, &[b"listings", &body.0], change).await?;

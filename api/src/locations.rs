@@ -3,22 +3,12 @@
 use std::collections::BTreeSet;
 
 use axum::extract::State;
-use serde::{Deserialize, Serialize};
 use state::Command;
 use state::limits::{LOCATIONS_MAX, NAME_LEN_MAX};
-use utoipa::ToSchema;
 
 use super::extract::Json;
 use super::{AdminApi, Problem};
-
-/// Locations, in the order in which stock is taken from them.
-#[derive(Deserialize, Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Locations {
-    /// A movement without a location uses the first one. A reservation without a location tries them in this order,
-    /// then all others that have stock. You can use locations that are not listed here.
-    locations: Vec<String>,
-}
+use model::stock::Locations;
 
 /// The order of the locations.
 #[utoipa::path(get, path = "/v1/locations", operation_id = "get_locations", tag = "stock",

@@ -3,8 +3,9 @@
 use axum::extract::State;
 
 use super::extract::{Json, Query};
-use super::view::{self, ListPage, Paging};
+use super::view;
 use super::{AdminApi, Problem};
+use model::page::{ListPage, Paging};
 use node::queue::notice::OperatorNotice;
 
 /// Notices of the last seven days, in the order of the log.

@@ -3,50 +3,15 @@
 use std::collections::BTreeMap;
 
 use axum::extract::State;
-use serde::{Deserialize, Serialize};
 use state::Command;
 use state::limits::{NAME_LEN_MAX, PLACES_MAX};
-use utoipa::{IntoParams, ToSchema};
 
 use super::extract::{Json, Path, Query};
 use super::skus::gid;
 use super::{AdminApi, Problem};
 use connectors::places::ListedPlace;
 use connectors::source::ChannelSource;
-
-/// Places of a channel, such as a warehouse and a shop.
-#[derive(Deserialize, Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct ChannelPlaces {
-    /// The ledger's location by the channel's own id of a place (for Shopify, `gid://shopify/Location/…` or its
-    /// number); null closes a place. Places that a request does not name stay as they are.
-    places: BTreeMap<String, Option<String>>,
-    /// The places that the channel lists, if the request asks for them. Ignored in a `PUT`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    listed: Option<Vec<PlaceListed>>,
-}
-
-/// A place as the channel lists it.
-#[derive(Deserialize, Serialize, ToSchema)]
-struct PlaceListed {
-    /// The channel's own id.
-    id: String,
-    /// The name of the place in the channel.
-    name: String,
-    /// Whether the place is in use in the channel; null if the channel does not say.
-    active: Option<bool>,
-    /// The ledger's location; null for a closed place and for one without a location.
-    location: Option<String>,
-}
-
-/// The query of a request for places.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(super) struct PlacesQuery {
-    /// Also asks the channel which places it has.
-    #[serde(default)]
-    listed: bool,
-}
+use model::channels::{ChannelPlaces, PlaceListed, PlacesQuery};
 
 /// The locations of a channel's places. On request, also the places that the channel lists.
 #[utoipa::path(get, path = "/v1/channels/{channel}/places", operation_id = "get_places",

@@ -2,48 +2,19 @@
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use serde::{Deserialize, Serialize};
 use state::command::RequestedChange;
 use state::limits::NAME_LEN_MAX;
 use state::listing::sku_of;
 use state::{Id, Millis};
-use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 
-use super::channels::{self, ChannelDetails};
+use super::channels;
 use super::extract::{Json, Path, Query, RequestBody};
 use super::route::routes;
-use super::view::{ListPage, Paging};
 use super::{AdminApi, Problem};
 use base::clock::rfc3339;
-
-/// Why a channel is paused.
-#[derive(Default, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct PauseRequestBody {
-    /// The reason, in your own words. It is shown with the channel.
-    why: Option<String>,
-}
-
-/// The listings to push.
-#[derive(Default, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct PushRequest {
-    /// Push this SKU at once. Without it, all listings of the channel are pushed, as its rate allows.
-    sku: Option<String>,
-}
-
-/// A listing whose pushes the channel refuses.
-#[derive(Serialize, ToSchema)]
-pub(super) struct RefusedListing {
-    sku: String,
-    /// The channel's own id of it.
-    listing: String,
-    reason: String,
-    /// The next step for the operator.
-    cure: String,
-    since: String,
-}
+use model::channels::{ChannelDetails, PauseRequestBody, PushRequest, RefusedListing};
+use model::page::{ListPage, Paging};
 
 /// The operations that read.
 pub(super) fn questions() -> OpenApiRouter<AdminApi> {

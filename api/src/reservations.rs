@@ -8,149 +8,64 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
-use serde::{Deserialize, Serialize};
 use state::command::{ApiRequest, Confirm, HoldLine, UnitsToHold};
 use state::limits::NAME_LEN_MAX;
 use state::reply::{AnsweredRequest, Lacking};
 use state::reservation;
-use utoipa::ToSchema;
 
 use super::extract::{Json, Path, Query, RequestBody};
-use super::view::{self, ListPage, Paging};
+use super::view;
 use super::{AdminApi, Problem, propose};
 use base::clock::rfc3339;
+use model::page::{ListPage, Paging};
+use model::reservations::{
+    More, ReservationDetails, ReservationLine, ReserveRequest, UnitsToReserve, UnitsToSell,
+};
 use node::escrow::{LocalAnswer, ReservationChange};
 use node::inbox::InboxError;
 
 /// How long to wait for a leader before it counts as unreachable.
 const REACH: Duration = Duration::from_secs(2);
 
-/// The units to hold, all or none: either `lines`, or `sku` and `quantity` of a single line.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct ReserveRequest {
-    #[serde(default)]
-    lines: Vec<UnitsToReserve>,
-    /// The SKU of a single line.
-    sku: Option<String>,
-    /// The units of a single line.
-    quantity: Option<i64>,
-    /// The location of a single line.
-    location: Option<String>,
-    /// The channel that the units are for. Without a location, they are taken from the channel's.
-    channel: Option<String>,
-    /// Seconds after which the reservation expires: 1 to 2592000, which is 30 days.
-    ttl_s: u64,
-    /// Your reference, such as a cart or an order.
-    reference: Option<String>,
-}
-
-/// Units of one SKU.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct UnitsToReserve {
-    sku: String,
-    quantity: i64,
-    /// Without a location, the first one that has enough is used: by the configured order, then by name. A line is
-    /// never split over locations.
-    location: Option<String>,
-}
-
-/// The units to sell. Without `lines`, all that is held.
-#[derive(Default, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct UnitsToSell {
-    lines: Option<Vec<UnitsOfSku>>,
-    /// Your reference for the sale.
-    reference: Option<String>,
-}
-
-/// Units of one SKU.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct UnitsOfSku {
-    sku: String,
-    quantity: i64,
-}
-
-/// How long to hold the units from now.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct More {
-    /// Seconds: 1 to 2592000, which is 30 days.
-    ttl_s: u64,
-}
-
-/// A reservation.
-#[derive(Serialize, ToSchema)]
-pub(super) struct ReservationDetails {
-    id: String,
-    /// `held`, `confirmed`, `released` or `expired`.
-    status: &'static str,
-    lines: Vec<ReservationLine>,
-    channel: Option<String>,
-    reference: Option<String>,
-    created_at: String,
-    /// When the units that are still held are released.
-    expires_at: String,
-    /// When the last held unit was sold or released; null until then.
-    ended_at: Option<String>,
-}
-
-/// One line of a reservation.
-#[derive(Serialize, ToSchema)]
-pub(super) struct ReservationLine {
-    sku: String,
-    location: String,
-    /// Units still held.
-    held: i64,
-    /// Units sold.
-    confirmed: i64,
-}
-
-impl ReservationDetails {
-    fn new(id: String, known: &reservation::Reservation) -> Self {
-        let lines = known.lines.iter().map(|line| ReservationLine {
-            sku: line.sku.clone(),
-            location: line.location.clone(),
-            held: line.held,
-            confirmed: line.confirmed,
-        });
-        Self {
-            id,
-            status: known.status.name(),
-            lines: lines.collect(),
-            channel: known.channel.clone(),
-            reference: known.reference.clone(),
-            created_at: rfc3339(known.created),
-            expires_at: rfc3339(known.expires),
-            ended_at: known.ended.map(rfc3339),
-        }
+fn details(id: String, known: &reservation::Reservation) -> ReservationDetails {
+    let lines = known.lines.iter().map(|line| ReservationLine {
+        sku: line.sku.clone(),
+        location: line.location.clone(),
+        held: line.held,
+        confirmed: line.confirmed,
+    });
+    ReservationDetails {
+        id,
+        status: known.status.name().into(),
+        lines: lines.collect(),
+        channel: known.channel.clone(),
+        reference: known.reference.clone(),
+        created_at: rfc3339(known.created),
+        expires_at: rfc3339(known.expires),
+        ended_at: known.ended.map(rfc3339),
     }
 }
 
-impl ReserveRequest {
-    fn check(self) -> Result<UnitsToHold, Problem> {
-        let wrong = |why: &str| Problem::unprocessable("invalid", why);
-        let mut lines: Vec<HoldLine> = self
-            .lines
-            .into_iter()
-            .map(|UnitsToReserve { sku, quantity, location }| HoldLine { sku, quantity, location })
-            .collect();
-        match (self.sku, self.quantity) {
-            (Some(sku), Some(quantity)) if lines.is_empty() => {
-                lines.push(HoldLine { sku, quantity, location: self.location });
-            }
-            (None, None) if self.location.is_none() => {}
-            _ => return Err(wrong("send either lines, or sku and quantity")),
+fn check(request: ReserveRequest) -> Result<UnitsToHold, Problem> {
+    let wrong = |why: &str| Problem::unprocessable("invalid", why);
+    let mut lines: Vec<HoldLine> = request
+        .lines
+        .into_iter()
+        .map(|UnitsToReserve { sku, quantity, location }| HoldLine { sku, quantity, location })
+        .collect();
+    match (request.sku, request.quantity) {
+        (Some(sku), Some(quantity)) if lines.is_empty() => {
+            lines.push(HoldLine { sku, quantity, location: request.location });
         }
-        let texts = lines.iter().flat_map(|line| [Some(&line.sku), line.location.as_ref()]);
-        let texts = texts.chain([self.channel.as_ref(), self.reference.as_ref()]).flatten();
-        check_lengths(texts)?;
-        let ttl_ms = self.ttl_s.saturating_mul(1000);
-        let id = super::random_id()?;
-        Ok(UnitsToHold { id, lines, channel: self.channel, ttl_ms, reference: self.reference })
+        (None, None) if request.location.is_none() => {}
+        _ => return Err(wrong("send either lines, or sku and quantity")),
     }
+    let texts = lines.iter().flat_map(|line| [Some(&line.sku), line.location.as_ref()]);
+    let texts = texts.chain([request.channel.as_ref(), request.reference.as_ref()]).flatten();
+    check_lengths(texts)?;
+    let ttl_ms = request.ttl_s.saturating_mul(1000);
+    let id = super::random_id()?;
+    Ok(UnitsToHold { id, lines, channel: request.channel, ttl_ms, reference: request.reference })
 }
 
 fn check_lengths<'a>(mut texts: impl Iterator<Item = &'a String>) -> Result<(), Problem> {
@@ -173,7 +88,7 @@ async fn agree(
         admin.escrow.sent_away(propose::idempotency(headers, content)?);
     }
     match answer?.1 {
-        AnsweredRequest::Reservation(id, known) => Ok(Json(ReservationDetails::new(id, &known))),
+        AnsweredRequest::Reservation(id, known) => Ok(Json(details(id, &known))),
         other => Err(Problem::internal(format!("unexpected answer {other:?}"))),
     }
 }
@@ -222,7 +137,7 @@ async fn change(
 /// Converts this node's own answer.
 fn shown(local: LocalAnswer) -> Result<Json<ReservationDetails>, Problem> {
     match local {
-        LocalAnswer::Reservation(id, known) => Ok(Json(ReservationDetails::new(id, &known))),
+        LocalAnswer::Reservation(id, known) => Ok(Json(details(id, &known))),
         LocalAnswer::Refused(refused) => Err(refused.into()),
         LocalAnswer::KeyReused => Err(Problem::key_reused()),
         LocalAnswer::Elsewhere | LocalAnswer::Beyond(_) => {
@@ -252,7 +167,7 @@ pub(super) async fn post(
     headers: HeaderMap,
     body: RequestBody,
 ) -> Result<Response, Problem> {
-    let hold = body.json::<ReserveRequest>()?.check()?;
+    let hold = check(body.json()?)?;
     let granted = match admin.escrow.hold(&hold, propose::requester(&headers, &body.0)?).await? {
         LocalAnswer::Elsewhere => agree(&admin, &headers, &body.0, ApiRequest::Hold(hold)).await,
         LocalAnswer::Beyond(lacking) => beyond(&admin, &headers, &body.0, (hold, lacking)).await,
@@ -337,7 +252,7 @@ pub(super) async fn get(
     let known = here.or_else(agreed);
     let known =
         known.ok_or_else(|| Problem::from(state::reply::RequestRefusal::UnknownReservation))?;
-    Ok(Json(ReservationDetails::new(id, &known)))
+    Ok(Json(details(id, &known)))
 }
 
 /// All known reservations, by id.
@@ -353,9 +268,7 @@ pub(super) async fn list(
         let ids = known.iter().map(|(id, _)| id);
         let (ids, more) = view::first(ids, paging.cursor.as_ref(), paging.limit());
         let next = ids.last().filter(|_| more).map(|id| (*id).clone());
-        let items = ids
-            .iter()
-            .filter_map(|id| Some(ReservationDetails::new((*id).clone(), known.get(*id)?)));
+        let items = ids.iter().filter_map(|id| Some(details((*id).clone(), known.get(*id)?)));
         Ok(ListPage { items: items.collect(), next })
     });
     Ok(Json(page.await?))

@@ -7,10 +7,11 @@ use utoipa::ToSchema;
 
 use super::extract::{Json, Path, RequestBody};
 use super::messages::NewMessage;
-use super::topics::{self, TopicDetails};
+use super::topics;
 use super::{AdminApi, Problem};
 use base::clock::now_ms;
 use config::cron;
+use model::queue::TopicDetails;
 
 /// The message to publish, and when.
 #[derive(Deserialize, ToSchema)]

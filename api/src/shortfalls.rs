@@ -4,18 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use axum::extract::State;
-use serde::Serialize;
 use state::Data;
 use state::kits::Parts;
 use state::ledger::{Movement, MovementKind};
 use state::notices::shortfalls;
 use state::order::OrderLine;
-use utoipa::ToSchema;
 
 use super::extract::{Json, Query};
-use super::view::{ListPage, Paging};
 use super::{AdminApi, Problem};
 use base::clock::rfc3339;
+use model::page::{ListPage, Paging};
+use model::stock::{OwedUnits, Shortfall};
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
 
@@ -23,41 +22,6 @@ use node::replica::history::{History, HistoryError};
 const LINES_MAX: usize = 10_000;
 /// Movements after which a page ends.
 const PAGE_LINES_MAX: usize = 50_000;
-
-/// Units that are missing at one location.
-#[derive(Serialize, ToSchema)]
-pub(super) struct Shortfall {
-    sku: String,
-    location: String,
-    /// Missing units: sold or reserved, and not there.
-    units: i64,
-    /// The orders that wait for them: the newest sales that are not completely shipped, newest first.
-    orders: Vec<OwedUnits>,
-    /// Missing units without a known sale: after a correction below zero, for example, or if the sale is older than the
-    /// movements that were read.
-    untraced: i64,
-}
-
-/// An order, a sale through the API or a reservation that waits for units.
-#[derive(Serialize, ToSchema)]
-pub(super) struct OwedUnits {
-    channel: Option<String>,
-    /// The channel's id of the order.
-    order: Option<String>,
-    /// The channel's id of the order line.
-    line: Option<String>,
-    /// The reservation's id, if the units are reserved.
-    reservation: Option<String>,
-    reference: Option<String>,
-    /// The delivery that brought it, or the id of the request.
-    delivery: String,
-    /// Units that it waits for.
-    quantity: i64,
-    /// Those of them that are missing.
-    missing: i64,
-    /// When it was committed.
-    time: String,
-}
 
 /// SKUs and locations with more sold units than stock, with the orders that caused it.
 ///

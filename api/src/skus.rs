@@ -4,99 +4,43 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use axum::extract::State;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use state::Command;
 use state::command::{ListingSpec, SkuSettings};
 use state::escrow::Size;
 use state::limits::{ALSO_LEN_MAX, LISTING_SETTINGS_MAX, NAME_LEN_MAX};
-use utoipa::{IntoParams, ToSchema};
+use utoipa::IntoParams;
 
 use super::extract::{Json, Path, Query};
 use super::{AdminApi, Problem};
+use model::mapping::{Component, QuotaLimit, SkuDefinition, SkuListing};
 
-/// The definition of a SKU. Fields that a request leaves out stay as they are.
-#[derive(Deserialize, Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct SkuDefinition {
-    /// One listing for each channel. A listing that a request leaves out is lowered to 0. What it shows still counts
-    /// until it is known to show nothing.
-    listings: Option<BTreeMap<String, SkuListing>>,
-    /// All further listings by channel, if the SKU has several on one. They stay as they are if this field is left out.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    more_listings: Option<BTreeMap<String, Vec<SkuListing>>>,
-    /// Channels whose listings were removed and may still sell. Ignored in a request.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    leaving: Vec<String>,
-    /// The components of a kit; an empty list makes it an ordinary SKU. A kit has no stock of its own. Earlier sales
-    /// keep the components of their time.
-    components: Option<Vec<Component>>,
-    /// How far below zero reservations may take the available quantity, for backorders and pre-orders. 0 if it was
-    /// never set.
-    backorder: Option<i64>,
-    /// A notice is given when the available quantity, over all locations, falls to this or below. A negative number
-    /// turns it off.
-    low_at: Option<i64>,
-    /// How much of the stock at each location may be assigned to the nodes as quotas. A node can reserve from its quota
-    /// even while it is cut off. A `max` of 0 ends that.
-    escrow: Option<QuotaLimit>,
-}
-
-/// The limit of the quotas. Give one of the two.
-#[derive(Clone, Copy, Default, Deserialize, Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-struct QuotaLimit {
-    /// Units.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    max: Option<i64>,
-    /// Percent of the units that are available or already assigned.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    percent: Option<u8>,
-}
-
-impl QuotaLimit {
-    fn size(self) -> Result<Size, Problem> {
-        match (self.max, self.percent) {
-            (Some(units), None) => Ok(Size::Units(units)),
-            (None, Some(percent)) => Ok(Size::Percent(percent)),
-            _ => Err(Problem::unprocessable("invalid", "escrow: send either max or percent")),
-        }
-    }
-
-    const fn of(size: Size) -> Self {
-        match size {
-            Size::Units(units) => Self { max: Some(units), percent: None },
-            Size::Percent(percent) => Self { max: None, percent: Some(percent) },
-        }
+fn quota_size(limit: QuotaLimit) -> Result<Size, Problem> {
+    match (limit.max, limit.percent) {
+        (Some(units), None) => Ok(Size::Units(units)),
+        (None, Some(percent)) => Ok(Size::Percent(percent)),
+        _ => Err(Problem::unprocessable("invalid", "escrow: send either max or percent")),
     }
 }
 
-/// One listing.
-#[derive(Clone, Deserialize, Serialize, ToSchema)]
-pub(super) struct SkuListing {
-    /// The channel's own id of the listing: for Shopify, `gid://shopify/InventoryItem/…`; for Amazon, eBay and Walmart,
-    /// their SKU; for `WooCommerce` and Odoo, the product's id.
-    id: String,
-    /// Further settings. For Shopify: `location_id`, if it is not the channel's, and `variant_id`, which order lines
-    /// use. Every setting that ends in `_id`, except `location_id`, is another id that deliveries may use. `also` has
-    /// ids that sell the same stock, separated by spaces: for `WooCommerce`, the variations of a product that keeps
-    /// their stock.
-    #[serde(flatten)]
-    settings: BTreeMap<String, String>,
+const fn quota_limit(size: Size) -> QuotaLimit {
+    match size {
+        Size::Units(units) => QuotaLimit { max: Some(units), percent: None },
+        Size::Percent(percent) => QuotaLimit { max: None, percent: Some(percent) },
+    }
 }
 
-impl SkuListing {
-    /// Converts the listing for the state. Shopify's ids may be given as bare numbers.
-    pub(super) fn spec(&self, kind: &str) -> ListingSpec {
-        let settings = self.settings.iter().map(|(key, value)| {
-            let value = match key.as_str() {
-                "variant_id" => gid(kind, "ProductVariant", value),
-                "location_id" => gid(kind, "Location", value),
-                _ => value.clone(),
-            };
-            (key.clone(), value)
-        });
-        ListingSpec { id: gid(kind, "InventoryItem", &self.id), settings: settings.collect() }
-    }
+/// Converts a listing for the state. Shopify's ids may be given as bare numbers.
+pub(super) fn spec(listing: &SkuListing, kind: &str) -> ListingSpec {
+    let settings = listing.settings.iter().map(|(key, value)| {
+        let value = match key.as_str() {
+            "variant_id" => gid(kind, "ProductVariant", value),
+            "location_id" => gid(kind, "Location", value),
+            _ => value.clone(),
+        };
+        (key.clone(), value)
+    });
+    ListingSpec { id: gid(kind, "InventoryItem", &listing.id), settings: settings.collect() }
 }
 
 /// Converts an id for the state. Shopify's ids may be given as bare numbers.
@@ -126,13 +70,6 @@ pub(super) fn check<'a>(
         ));
     }
     Ok(())
-}
-
-/// A component of a kit.
-#[derive(Deserialize, Serialize, ToSchema)]
-pub(super) struct Component {
-    sku: String,
-    quantity: i64,
 }
 
 /// The definition of a SKU: its listings, components and limits.
@@ -179,7 +116,7 @@ fn look(admin: &AdminApi, sku: &str) -> Option<SkuDefinition> {
         components: Some(components),
         backorder: Some(stock.backorder),
         low_at: stock.low_at,
-        escrow: data.escrow.skus().get(sku).map(|shares| QuotaLimit::of(shares.size)),
+        escrow: data.escrow.skus().get(sku).map(|shares| quota_limit(shares.size)),
     })
 }
 
@@ -214,13 +151,13 @@ pub(super) async fn put(
         known.map(|known| known.definition.kind.clone()).unwrap_or_default()
     };
     let listings = wanted.listings.map(|listings| {
-        let specs = listings.iter().map(|(name, listed)| (name.clone(), listed.spec(&kind(name))));
+        let specs = listings.iter().map(|(name, listed)| (name.clone(), spec(listed, &kind(name))));
         specs.collect()
     });
     let more = wanted.more_listings.map(|more| {
         let specs = more.iter().map(|(name, listed)| {
             let kind = kind(name);
-            (name.clone(), listed.iter().map(|listed| listed.spec(&kind)).collect())
+            (name.clone(), listed.iter().map(|listed| spec(listed, &kind)).collect())
         });
         specs.collect()
     });
@@ -234,7 +171,7 @@ pub(super) async fn put(
         components,
         backorder: wanted.backorder,
         low_at: wanted.low_at,
-        escrow: wanted.escrow.map(QuotaLimit::size).transpose()?,
+        escrow: wanted.escrow.map(quota_size).transpose()?,
         abandon,
     };
     admin.change(&Command::Map { sku: sku.clone(), settings }).await?;

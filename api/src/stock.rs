@@ -1,52 +1,21 @@
 //! `/v1/stock`: quantities.
 
 use axum::extract::State;
-use serde::Deserialize;
 use state::allocation::matches;
 use state::limits::NAME_LEN_MAX;
 use state::{Data, Id};
-use utoipa::{IntoParams, ToSchema};
 
 use super::extract::{Json, Path, Query};
-use super::view::{self, ListPage, MovementDetails, Paging, StockDetails, UnitsByKind};
+use super::view;
 use super::{AdminApi, Problem, stock_at};
+use model::movements::MovementDetails;
+use model::page::{ListPage, Paging};
+use model::stock::{Consistency, SkuFilters, StockDetails, StockQuery, UnitsByKind};
 use node::replica::Frozen;
 use node::replica::history::History;
 
 /// SKUs that are examined beyond their name for one page. A search among a million continues with the cursor.
 const LOOKED_AT_MAX: usize = 50_000;
-
-/// How current a reading must be.
-#[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub(super) enum Consistency {
-    /// The newest state that this node knows; `as_of` says which that is.
-    #[default]
-    Local,
-    /// Everything that was committed before the request.
-    Linearizable,
-}
-
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(super) struct StockQuery {
-    /// How current: `local` (the default) or `linearizable`.
-    #[serde(default)]
-    #[param(inline)]
-    consistency: Consistency,
-    /// The quantities at a past time: RFC 3339, with `+` written as `%2B`. Channels are left out. A kit is computed
-    /// with the components that it has today.
-    at: Option<String>,
-}
-
-impl StockQuery {
-    async fn wait(&self, admin: &AdminApi) -> Result<(), Problem> {
-        match self.consistency {
-            Consistency::Local => Ok(()),
-            Consistency::Linearizable => admin.barrier().await,
-        }
-    }
-}
 
 /// One SKU: quantities by location, and what each channel shows.
 ///
@@ -62,7 +31,10 @@ pub(super) async fn get(
     Query(reading): Query<StockQuery>,
 ) -> Result<Json<StockDetails>, Problem> {
     let at = reading.at.as_deref().map(stock_at::moment).transpose()?;
-    reading.wait(&admin).await?;
+    match reading.consistency {
+        Consistency::Local => {}
+        Consistency::Linearizable => admin.barrier().await?,
+    }
     let missing = Problem::missing(format!("there is no SKU {sku:?}"));
     let stock = if let Some(at) = at {
         admin.look(move |frozen, history| stock_at::stock(frozen, history, &sku, at)).await?
@@ -73,57 +45,36 @@ pub(super) async fn get(
     stock.map(Json).ok_or(missing)
 }
 
-/// Filters for SKUs. A SKU must match all that are given.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(super) struct SkuFilters {
-    /// SKUs that match the pattern: `*` stands for any characters, `?` for one.
-    sku: Option<String>,
-    /// SKUs that have stock at this location, had some, or expect some.
-    location: Option<String>,
-    /// SKUs with fewer available units than this, at the location if one is given.
-    below: Option<i64>,
-    /// SKUs of which more was sold than is there, at the location if one is given.
-    #[serde(default)]
-    shortfall: bool,
-    /// Items a page: 100 if not given, at most 1000.
-    limit: Option<usize>,
-    /// `next` of the previous page.
-    cursor: Option<String>,
+/// The beginning of all SKUs that the pattern can match. Comparing it is cheap.
+fn begins_with(wanted: &SkuFilters) -> &str {
+    let glob = wanted.sku.as_deref().unwrap_or_default();
+    glob.split(['*', '?']).next().unwrap_or_default()
 }
 
-impl SkuFilters {
-    /// The beginning of all SKUs that the pattern can match. Comparing it is cheap.
-    fn begins_with(&self) -> &str {
-        let glob = self.sku.as_deref().unwrap_or_default();
-        glob.split(['*', '?']).next().unwrap_or_default()
-    }
+fn takes_any_quantity(wanted: &SkuFilters) -> bool {
+    wanted.location.is_none() && wanted.below.is_none() && !wanted.shortfall
+}
 
-    fn takes_any_quantity(&self) -> bool {
-        self.location.is_none() && self.below.is_none() && !self.shortfall
-    }
+fn takes_all(wanted: &SkuFilters) -> bool {
+    wanted.sku.is_none() && takes_any_quantity(wanted)
+}
 
-    fn takes_all(&self) -> bool {
-        self.sku.is_none() && self.takes_any_quantity()
+fn takes(wanted: &SkuFilters, data: &Data, sku: &str) -> bool {
+    if !wanted.sku.as_deref().is_none_or(|glob| matches(glob, sku)) {
+        return false;
     }
-
-    fn takes(&self, data: &Data, sku: &str) -> bool {
-        if !self.sku.as_deref().is_none_or(|glob| matches(glob, sku)) {
-            return false;
-        }
-        if self.takes_any_quantity() {
-            return true;
-        }
-        let Some(found) = view::quantities(data, sku) else { return false };
-        let here: Vec<&UnitsByKind> = match &self.location {
-            Some(location) => found.get(location).into_iter().collect(),
-            None => found.values().collect(),
-        };
-        let available: i64 = here.iter().map(|quantities| quantities.available()).sum();
-        (self.location.is_none() || !here.is_empty())
-            && self.below.is_none_or(|below| available < below)
-            && (!self.shortfall || here.iter().any(|quantities| quantities.shortfall() > 0))
+    if takes_any_quantity(wanted) {
+        return true;
     }
+    let Some(found) = view::quantities(data, sku) else { return false };
+    let here: Vec<&UnitsByKind> = match &wanted.location {
+        Some(location) => found.get(location).into_iter().collect(),
+        None => found.values().collect(),
+    };
+    let available: i64 = here.iter().map(|quantities| quantities.available).sum();
+    (wanted.location.is_none() || !here.is_empty())
+        && wanted.below.is_none_or(|below| available < below)
+        && (!wanted.shortfall || here.iter().any(|quantities| quantities.shortfall() > 0))
 }
 
 /// All SKUs, or those that match the filters, by name.
@@ -146,16 +97,16 @@ pub(super) async fn list(
 
 /// One page, for which at most `most` SKUs are examined beyond their name.
 fn page(frozen: &Frozen, wanted: &SkuFilters, most: usize) -> ListPage<StockDetails> {
-    let (data, limit) = (&frozen.data, view::limit(wanted.limit));
+    let (data, limit) = (&frozen.data, model::page::page_size(wanted.limit));
     let after = wanted.cursor.as_deref().map(Id::from);
     let (skus, more) = {
-        let (begins, all) = (wanted.begins_with(), wanted.takes_all());
+        let (begins, all) = (begins_with(wanted), takes_all(wanted));
         let skus = data.stock.iter().map(|(sku, _)| sku).filter(|sku| sku.starts_with(begins));
         view::first(skus, after.as_ref(), if all { limit } else { most })
     };
     let mut next = skus.last().filter(|_| more);
     let mut found: Vec<&&Id> = Vec::new();
-    for sku in skus.iter().filter(|sku| wanted.takes(data, sku)) {
+    for sku in skus.iter().filter(|sku| takes(wanted, data, sku)) {
         if found.len() == limit {
             next = found.last().copied();
             break;
@@ -208,7 +159,7 @@ pub(super) async fn movements(
                 return Ok(ListPage { items, next: Some(format!("{entry}.{already}")) });
             }
             seen += 1;
-            items.push(MovementDetails::new(index, movement, &hash));
+            items.push(view::movement(index, movement, &hash));
         }
         Ok(ListPage { items, next: None })
     };
@@ -274,8 +225,9 @@ mod tests {
                 limit: Some(5),
                 cursor: None,
             };
-            let takes = |sku: &&String| !shortfall && glob.is_none_or(|glob| matches(glob, sku));
-            let expected: Vec<String> = all.iter().filter(takes).cloned().collect();
+            let is_wanted =
+                |sku: &&String| !shortfall && glob.is_none_or(|glob| matches(glob, sku));
+            let expected: Vec<String> = all.iter().filter(is_wanted).cloned().collect();
             assert_eq!(walked(&frozen, &mut wanted, 7), (expected, pages), "{glob:?} {shortfall}");
         }
     }

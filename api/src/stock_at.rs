@@ -9,6 +9,7 @@ use state::ledger::Stock;
 
 use super::{Problem, view};
 use base::clock;
+use model::stock::StockDetails;
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
 
@@ -34,7 +35,7 @@ pub(super) fn stock(
     history: &History,
     sku: &str,
     at: u64,
-) -> Result<Option<view::StockDetails>, Problem> {
+) -> Result<Option<StockDetails>, Problem> {
     within(LINES_MAX, frozen, history, sku, at)
 }
 
@@ -44,7 +45,7 @@ fn within(
     history: &History,
     sku: &str,
     at: u64,
-) -> Result<Option<view::StockDetails>, Problem> {
+) -> Result<Option<StockDetails>, Problem> {
     let mut then = frozen.data.clone();
     then.now = at;
     // Past quotas are not stored.

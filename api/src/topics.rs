@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::Deserialize;
 use state::Key;
 use state::queue::ask::{From as Begin, QueueAnswer, QueueRequestKind};
 use state::queue::key_hash;
@@ -13,159 +13,52 @@ use utoipa::ToSchema;
 
 use super::extract::{Json, Path, Query, RequestBody};
 use super::messages::{unexpected, unknown};
-use super::view::{ListPage, Paging};
 use super::{AdminApi, Problem, propose};
 use base::clock::{now_ms, parse_rfc3339, rfc3339};
+use model::page::{ListPage, Paging};
+use model::queue::{
+    Behaviour, Concerned, Depth, GroupDetails, PauseRequest, PerTime, Rates, ScheduleDetails,
+    TopicDetails,
+};
 use state::queue::backlog::GroupBacklog;
 
-/// A topic.
-#[derive(Serialize, ToSchema)]
-pub(super) struct TopicDetails {
-    name: String,
-    /// Messages by status, over all groups. Without a group, all messages are ready.
-    depth: Depth,
-    /// Messages that are kept, including finished ones that can be replayed.
-    messages: u64,
-    /// Bytes of their bodies.
-    bytes: u64,
-    /// Messages published so far.
-    published: u64,
-    /// Unfinished messages that were dropped because the topic was full.
-    dropped: u64,
-    /// Messages a second during the last minute, as this node saw it.
-    rates: Rates,
-    /// Age of the oldest message that some group has not finished; null if there is none.
-    oldest_age_s: Option<f64>,
-    paused: bool,
-    /// Number of paused keys.
-    paused_keys: usize,
-    groups: BTreeMap<String, GroupDetails>,
-    schedules: BTreeMap<String, ScheduleDetails>,
-    settings: Behaviour,
-}
-
-/// Messages by status.
-#[derive(Clone, Copy, Default, Serialize, ToSchema)]
-pub(super) struct Depth {
-    ready: u64,
-    /// Not published yet, or waiting for a retry.
-    delayed: u64,
-    leased: u64,
-    dead: u64,
-}
-
-/// Messages a second.
-#[derive(Clone, Copy, Default, Serialize, ToSchema)]
-pub(super) struct Rates {
-    published: f64,
-    finished: f64,
-}
-
-/// A group of workers.
-#[derive(Serialize, ToSchema)]
-pub(super) struct GroupDetails {
-    depth: Depth,
-    /// Messages finished so far.
-    finished: u64,
-    oldest_age_s: Option<f64>,
-}
-
-/// A message that is published on a schedule.
-#[derive(Serialize, ToSchema)]
-pub(super) struct ScheduleDetails {
-    cron: String,
-    next: String,
-}
-
-/// The settings of a topic. Fields that a request leaves out keep their value, or get the default in a new topic.
-#[derive(Default, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields, default)]
-#[expect(clippy::option_option, reason = "no bound is not the same as none given")]
-pub(super) struct Behaviour {
-    /// Leases after which an unfinished message becomes a dead letter: 10 by default.
-    attempts: Option<u32>,
-    /// How long a message waits after its first failed attempt: 1000 by default. Each further attempt doubles the time,
-    /// less a random part.
-    backoff_ms: Option<u64>,
-    /// The longest that it waits: 600000 by default.
-    backoff_max_ms: Option<u64>,
-    /// How long a message waits for a group before it becomes a dead letter: seven days by default.
-    retention_s: Option<u64>,
-    /// How long messages that every group has reached are kept for a replay: a day by default.
-    replay_s: Option<u64>,
-    /// How long a `dedup_id` is remembered: a day by default.
-    dedup_s: Option<u64>,
-    /// Most messages that are kept: 1000000 by default.
-    messages_max: Option<u64>,
-    /// Most bytes of bodies that are kept: 1 GiB by default.
-    bytes_max: Option<u64>,
-    /// True if a full topic drops its oldest messages. Otherwise it refuses new ones.
-    drop_oldest: Option<bool>,
-    /// Messages that one group may have leased at once.
-    concurrency: Option<u32>,
-    /// Messages with the same key that one group may have leased at once: 1 by default, which keeps their order.
-    key_concurrency: Option<u32>,
-    /// Limit on the leases of one group in a time; null for none.
-    #[serde(deserialize_with = "given")]
-    #[schema(value_type = Option<PerTime>)]
-    rate: Option<Option<PerTime>>,
-    /// Limit on the leases of one key in a time; null for none.
-    #[serde(deserialize_with = "given")]
-    #[schema(value_type = Option<PerTime>)]
-    key_rate: Option<Option<PerTime>>,
-}
-
-/// Parses a field that may be null. Without this, null would count as a missing field.
-fn given<'de, D: Deserializer<'de>, T: Deserialize<'de>>(value: D) -> Result<Option<T>, D::Error> {
-    T::deserialize(value).map(Some)
-}
-
-/// A count in a time.
-#[derive(Clone, Copy, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct PerTime {
-    count: u32,
-    per_ms: u64,
-}
-
-impl Behaviour {
-    fn of(settings: &TopicSettings) -> Self {
-        let per_time = |rate: LeaseLimit| PerTime { count: rate.count, per_ms: rate.per_ms };
-        Self {
-            attempts: Some(settings.attempts),
-            backoff_ms: Some(settings.backoff_ms),
-            backoff_max_ms: Some(settings.backoff_max_ms),
-            retention_s: Some(settings.retention_ms / 1_000),
-            replay_s: Some(settings.replay_ms / 1_000),
-            dedup_s: Some(settings.dedup_ms / 1_000),
-            messages_max: Some(settings.messages_max),
-            bytes_max: Some(settings.bytes_max),
-            drop_oldest: Some(settings.drop_oldest),
-            concurrency: Some(settings.concurrency),
-            key_concurrency: Some(settings.key_concurrency),
-            rate: Some(settings.rate.map(per_time)),
-            key_rate: Some(settings.key_rate.map(per_time)),
-        }
+fn behaviour_of(settings: &TopicSettings) -> Behaviour {
+    let per_time = |rate: LeaseLimit| PerTime { count: rate.count, per_ms: rate.per_ms };
+    Behaviour {
+        attempts: Some(settings.attempts),
+        backoff_ms: Some(settings.backoff_ms),
+        backoff_max_ms: Some(settings.backoff_max_ms),
+        retention_s: Some(settings.retention_ms / 1_000),
+        replay_s: Some(settings.replay_ms / 1_000),
+        dedup_s: Some(settings.dedup_ms / 1_000),
+        messages_max: Some(settings.messages_max),
+        bytes_max: Some(settings.bytes_max),
+        drop_oldest: Some(settings.drop_oldest),
+        concurrency: Some(settings.concurrency),
+        key_concurrency: Some(settings.key_concurrency),
+        rate: Some(settings.rate.map(per_time)),
+        key_rate: Some(settings.key_rate.map(per_time)),
     }
+}
 
-    fn over(self, known: &TopicSettings) -> TopicSettings {
-        let rate = |rate: PerTime| LeaseLimit { count: rate.count, per_ms: rate.per_ms };
-        let ms = |seconds: u64| seconds.saturating_mul(1_000);
-        TopicSettings {
-            attempts: self.attempts.unwrap_or(known.attempts),
-            backoff_ms: self.backoff_ms.unwrap_or(known.backoff_ms),
-            backoff_max_ms: self.backoff_max_ms.unwrap_or(known.backoff_max_ms),
-            retention_ms: self.retention_s.map_or(known.retention_ms, ms),
-            replay_ms: self.replay_s.map_or(known.replay_ms, ms),
-            dedup_ms: self.dedup_s.map_or(known.dedup_ms, ms),
-            messages_max: self.messages_max.unwrap_or(known.messages_max),
-            bytes_max: self.bytes_max.unwrap_or(known.bytes_max),
-            drop_oldest: self.drop_oldest.unwrap_or(known.drop_oldest),
-            concurrency: self.concurrency.unwrap_or(known.concurrency),
-            key_concurrency: self.key_concurrency.unwrap_or(known.key_concurrency),
-            rate: self.rate.map_or(known.rate, |given| given.map(rate)),
-            key_rate: self.key_rate.map_or(known.key_rate, |given| given.map(rate)),
-        }
+/// The known settings, with those that a request gives in their place.
+fn overlay(given: &Behaviour, known: &TopicSettings) -> TopicSettings {
+    let rate = |rate: PerTime| LeaseLimit { count: rate.count, per_ms: rate.per_ms };
+    let ms = |seconds: u64| seconds.saturating_mul(1_000);
+    TopicSettings {
+        attempts: given.attempts.unwrap_or(known.attempts),
+        backoff_ms: given.backoff_ms.unwrap_or(known.backoff_ms),
+        backoff_max_ms: given.backoff_max_ms.unwrap_or(known.backoff_max_ms),
+        retention_ms: given.retention_s.map_or(known.retention_ms, ms),
+        replay_ms: given.replay_s.map_or(known.replay_ms, ms),
+        dedup_ms: given.dedup_s.map_or(known.dedup_ms, ms),
+        messages_max: given.messages_max.unwrap_or(known.messages_max),
+        bytes_max: given.bytes_max.unwrap_or(known.bytes_max),
+        drop_oldest: given.drop_oldest.unwrap_or(known.drop_oldest),
+        concurrency: given.concurrency.unwrap_or(known.concurrency),
+        key_concurrency: given.key_concurrency.unwrap_or(known.key_concurrency),
+        rate: given.rate.map_or(known.rate, |limit| limit.map(rate)),
+        key_rate: given.key_rate.map_or(known.key_rate, |limit| limit.map(rate)),
     }
 }
 
@@ -242,17 +135,8 @@ impl AdminApi {
             paused_keys: topic.paused_keys.len(),
             groups,
             schedules: schedules.collect(),
-            settings: Behaviour::of(&topic.settings),
+            settings: behaviour_of(&topic.settings),
         })
-    }
-}
-
-impl Depth {
-    const fn add(&mut self, other: Self) {
-        self.ready += other.ready;
-        self.delayed += other.delayed;
-        self.leased += other.leased;
-        self.dead += other.dead;
     }
 }
 
@@ -272,15 +156,9 @@ pub(super) async fn put(
     // Include changes that were made at another node before.
     admin.barrier().await?;
     let known = admin.read().state().data().queue.topic(&topic).map(|t| t.settings.clone());
-    let settings = behaviour.over(&known.unwrap_or_default());
+    let settings = overlay(&behaviour, &known.unwrap_or_default());
     admin.ask_topic(&topic, None, QueueRequestKind::Put(settings)).await?;
     get(State(admin), Path(topic)).await
-}
-
-/// The number of messages that were affected.
-#[derive(Serialize, ToSchema)]
-pub(super) struct Concerned {
-    pub(super) messages: u64,
 }
 
 /// Deletes a topic with all its messages.
@@ -312,14 +190,6 @@ impl AdminApi {
             (_, other) => Err(unexpected(&other)),
         }
     }
-}
-
-/// The messages to pause or resume.
-#[derive(Default, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields, default)]
-pub(super) struct PauseRequest {
-    /// Only messages with this key; the whole topic if not given.
-    key: Option<String>,
 }
 
 /// Pauses a topic, or one key: nothing is leased until it is resumed.
@@ -423,7 +293,7 @@ mod tests {
     fn what_is_not_given_stays() {
         let rate = |count| Some(LeaseLimit { count, per_ms: 1_000 });
         let known = TopicSettings { rate: rate(10), key_rate: rate(2), ..TopicSettings::default() };
-        let over = |said: &str| serde_json::from_str::<Behaviour>(said).unwrap().over(&known);
+        let over = |said: &str| overlay(&serde_json::from_str(said).unwrap(), &known);
         for (said, settings) in [
             ("{}", known.clone()),
             (r#"{"attempts": 5}"#, TopicSettings { attempts: 5, ..known.clone() }),
@@ -435,7 +305,7 @@ mod tests {
         ] {
             assert_eq!(over(said), settings, "{said}");
         }
-        let shown = serde_json::to_string(&Behaviour::of(&known)).unwrap();
+        let shown = serde_json::to_string(&behaviour_of(&known)).unwrap();
         assert_eq!(over(&shown), known);
     }
 }

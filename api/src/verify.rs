@@ -4,15 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use axum::extract::State;
-use serde::{Deserialize, Serialize};
 use state::command::CheckReport;
 use state::{Command, NodeId, Reply};
 use tokio::sync::Semaphore;
-use utoipa::{IntoParams, ToSchema};
 
 use super::extract::{Json, Query};
 use super::{AdminApi, Problem};
 use connectors::hex;
+use model::cluster::{CheckVerdict, NodeVerdict, VerifyQuery};
 
 /// How long to wait for the nodes' reports, in seconds: the default and the maximum.
 const WAIT_S: u64 = 60;
@@ -20,40 +19,6 @@ const WAIT_S_MAX: u64 = 3600;
 /// Only one check at a time. A node reports on the newest checkpoint, so a second one would take away the reports of
 /// the first.
 static ONE: Semaphore = Semaphore::const_new(1);
-
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(super) struct VerifyQuery {
-    /// Seconds to wait for all nodes: 60 if not given, at most 3600.
-    wait_s: Option<u64>,
-}
-
-/// The result of the check.
-#[derive(Serialize, ToSchema)]
-pub(super) struct CheckVerdict {
-    /// True if all nodes reported, found no fault, and hold the same data.
-    ok: bool,
-    /// Log index that all nodes checked.
-    checkpoint: u64,
-    nodes: Vec<NodeVerdict>,
-}
-
-/// The result of one node.
-#[derive(Serialize, ToSchema)]
-pub(super) struct NodeVerdict {
-    id: u64,
-    region: String,
-    /// True if it reported in time.
-    reported: bool,
-    /// Movements whose hashes it computed again.
-    movements: Option<u64>,
-    /// Hash of the newest movement, which ends the chain.
-    chain: Option<String>,
-    /// A fault in its own replica.
-    fault: Option<String>,
-    /// Parts of its state that differ from most nodes.
-    differs: Vec<String>,
-}
 
 /// Checks the whole replica of every node at one log index.
 ///

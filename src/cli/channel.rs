@@ -4,14 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
-use hyper::Method;
-use serde_json::{Value, json};
+use serde::Serialize;
 use state::command::ListingSpec;
 use state::limits::{ALSO_LEN_MAX, NAME_LEN_MAX};
 
-use super::ask::{ask, ask_all, cell, encode, progress, show, table};
+use super::ask::{ask, ask_all};
+use super::output::{Rows, cell, headings, progress, show, table};
 use super::rows::{FileRow, FileRows, RowError};
 use super::{CommandError, NodeAddress};
+use client::{Answer, ApiCall};
+use model::channels::{
+    ChannelDetails, ChannelPlaces, PauseRequestBody, PlacesQuery, PushRequest, RefusedListing,
+};
+use model::mapping::{ListedName, ListingRow, Listings, ListingsQuery, SavedListings, SkuListing};
 
 /// Most rows in one request, unless one SKU has more on a channel.
 const ROWS_MAX: usize = 500;
@@ -129,83 +134,78 @@ pub(super) enum ChannelCommand {
 }
 
 pub(super) async fn run(command: ChannelCommand) -> Result<(), CommandError> {
+    let operation = |channel: &str, what: &str| ApiCall::post(&["v1", "channels", channel, what]);
     match command {
         ChannelCommand::List { target } => {
-            let answer = ask_all(&target, "/v1/channels", u64::MAX).await?;
-            show(&target, &answer, |answer| {
-                table(answer, &["name", "kind", "owner", "backlog", "in_flight"])
+            let all = ask_all::<ChannelDetails>(&target, ApiCall::get(&["v1", "channels"])).await?;
+            show(&target, &all, |all| {
+                table!(&all.items, [name, definition.kind, owner, backlog, in_flight])
             });
         }
         ChannelCommand::Status { channel, target } => status(&target, &channel).await?,
         ChannelCommand::Pause { channel, why, target } => {
-            let body = why.map_or_else(|| json!({}), |why| json!({ "why": why }));
-            operate(&target, &channel, "pause", &body).await?;
+            operate(&target, operation(&channel, "pause").body(&PauseRequestBody { why })).await?;
         }
         ChannelCommand::Resume { channel, target } => {
-            operate(&target, &channel, "resume", &json!({})).await?;
+            operate(&target, operation(&channel, "resume")).await?;
         }
         ChannelCommand::Push { channel, sku, all: _, target } => {
-            let body = sku.map_or_else(|| json!({}), |sku| json!({ "sku": sku }));
-            operate(&target, &channel, "push", &body).await?;
+            operate(&target, operation(&channel, "push").body(&PushRequest { sku })).await?;
         }
         ChannelCommand::Reconcile { channel, target } => {
-            operate(&target, &channel, "reconcile", &json!({})).await?;
+            operate(&target, operation(&channel, "reconcile")).await?;
         }
         ChannelCommand::Place { channel, place, location, close: _, target } => {
-            let path = format!("/v1/channels/{}/places", encode(&channel));
-            let body = json!({ "places": { place: location } });
-            let answer = ask(&target, Method::PUT, &path, Some(&body)).await?;
-            show(&target, &answer, mapped);
+            let request = ChannelPlaces { places: [(place, location)].into(), listed: None };
+            let call = ApiCall::put(&["v1", "channels", &channel, "places"]).body(&request);
+            show(&target, &ask::<ChannelPlaces>(&target, call).await?, |answer| mapped(answer));
         }
         ChannelCommand::Places { channel, from_channel, target } => {
-            let path = format!("/v1/channels/{}/places?listed={from_channel}", encode(&channel));
-            let answer = ask(&target, Method::GET, &path, None).await?;
-            show(&target, &answer, |answer| places(answer, &channel));
+            let query = PlacesQuery { listed: from_channel };
+            let call = ApiCall::get(&["v1", "channels", &channel, "places"]).query(&query);
+            show(&target, &ask::<ChannelPlaces>(&target, call).await?, |answer| {
+                places(answer, &channel)
+            });
         }
         ChannelCommand::Listings { channel, target } => {
-            let filter = channel.map(|channel| format!("channel={}&", encode(&channel)));
-            let path = format!("/v1/listings?{}", filter.unwrap_or_default());
-            let answer = ask_all(&target, &path, u64::MAX).await?;
-            show(&target, &answer, |answer| table(answer, &["channel", "id", "sku", "source"]));
+            let query = ListingsQuery { channel, ..ListingsQuery::default() };
+            let call = ApiCall::get(&["v1", "listings"]).query(&query);
+            let names = ask_all::<ListedName>(&target, call).await?;
+            show(&target, &names, |names| table!(&names.items, [channel, id, sku, source]));
         }
         ChannelCommand::Map { file, target } => {
             let channels = channels(&target).await;
             let rows = read(&file, channels.as_ref()).map_err(CommandError::Usage)?;
-            send(&target, &rows).await?;
+            send(&target, rows).await?;
         }
     }
     Ok(())
 }
 
 /// The places of a channel that the ledger knows.
-fn mapped(answer: &Value) -> Vec<Vec<String>> {
-    let places = answer.get("places").and_then(Value::as_object).into_iter().flatten();
-    let rows = places
-        .map(|(place, at)| vec![place.clone(), at.as_str().unwrap_or("(closed)").to_string()]);
-    rows.collect()
+fn mapped(answer: &ChannelPlaces) -> Rows {
+    let location = |at: &Option<String>| at.clone().unwrap_or_else(|| "(closed)".into());
+    answer.places.iter().map(|(place, at)| vec![place.clone(), location(at)]).collect()
 }
 
 /// The same, with the places that the channel lists.
-fn places(answer: &Value, channel: &str) -> Vec<Vec<String>> {
-    let Some(listed) = answer.get("listed").and_then(Value::as_array) else {
-        return mapped(answer);
-    };
-    let mut rows = vec![["place", "name", "location"].map(String::from).to_vec()];
+fn places(answer: &ChannelPlaces, channel: &str) -> Rows {
+    let Some(listed) = &answer.listed else { return mapped(answer) };
+    let mut rows = vec![headings(&["place", "name", "location"])];
     let mut missing = None;
     for place in listed {
-        let text = |name: &str| cell(place.get(name).unwrap_or(&Value::Null));
-        let is_off = place.get("active") == Some(&json!(false));
-        let is_closed = answer["places"].get(text("id")).is_some_and(Value::is_null);
-        let location = match (place.get("location").and_then(Value::as_str), is_closed) {
-            (Some(location), _) => location.to_string(),
+        let is_off = place.active == Some(false);
+        let is_closed = answer.places.get(&place.id).is_some_and(Option::is_none);
+        let location = match (&place.location, is_closed) {
+            (Some(location), _) => location.clone(),
             (None, true) => "(closed)".into(),
             (None, false) => {
-                missing = missing.or_else(|| Some(text("id")).filter(|_| !is_off));
+                missing = missing.or_else(|| (!is_off).then(|| cell(&place.id)));
                 "(none)".into()
             }
         };
-        let name = if is_off { format!("{} (not in use)", text("name")) } else { text("name") };
-        rows.push(vec![text("id"), name, location]);
+        let note = if is_off { " (not in use)" } else { "" };
+        rows.push(vec![cell(&place.id), cell(&place.name) + note, location]);
     }
     if let Some(place) = missing {
         let hint =
@@ -215,86 +215,80 @@ fn places(answer: &Value, channel: &str) -> Vec<Vec<String>> {
     rows
 }
 
-const COLUMNS_OF_STATUS: [&str; 12] = [
-    "name",
-    "owner",
-    "backlog",
-    "urgent",
-    "in_flight",
-    "failing",
-    "uncounted",
-    "missing",
-    "breaker",
-    "calls_today",
-    "pushed",
-    "last_push",
-];
-
 /// A channel, with the listings whose pushes it refuses.
-async fn status(target: &NodeAddress, channel: &str) -> Result<(), CommandError> {
-    let path = format!("/v1/channels/{}", encode(channel));
-    let mut answer = ask(target, Method::GET, &path, None).await?;
-    let failures = ask_all(target, &format!("{path}/failures"), u64::MAX).await?;
-    if let (Some(answer), Some(failures)) = (answer.as_object_mut(), failures.get("items")) {
-        answer.insert("failures".into(), failures.clone());
-    }
-    show(target, &answer, |answer| {
-        let mut rows = line(answer);
-        rows.push(Vec::new());
-        for class in ["sale", "return", "adjustment"] {
-            let Some(window) = answer.pointer(&format!("/classes/{class}")) else { continue };
-            let number = |name: &str| window.get(name).map_or_else(String::new, Value::to_string);
-            rows.push(vec![format!(
-                "{class}: {} pushes, p50 {} ms, p99 {} ms, in time {}",
-                number("count"),
-                number("p50_ms"),
-                number("p99_ms"),
-                number("in_time")
-            )]);
-        }
-        if let Some(why) = answer.pointer("/paused/why") {
-            rows.push(vec![format!("paused: {}", cell(why))]);
-        }
-        let notes = answer.get("notes").and_then(Value::as_array).into_iter().flatten();
-        rows.extend(notes.map(|note| vec![cell(note)]));
-        let failures = answer.get("failures").and_then(Value::as_array).into_iter().flatten();
-        for failure in failures {
-            let text = |name: &str| cell(failure.get(name).unwrap_or(&Value::Null));
-            rows.push(vec![format!("{}: {} ({})", text("sku"), text("reason"), text("cure"))]);
-        }
-        rows
-    });
+#[derive(Serialize)]
+struct ChannelStatus {
+    #[serde(flatten)]
+    channel: Answer<ChannelDetails>,
+    failures: Vec<Answer<RefusedListing>>,
+}
+
+async fn status(target: &NodeAddress, name: &str) -> Result<(), CommandError> {
+    let channel = ask(target, ApiCall::get(&["v1", "channels", name])).await?;
+    let failures =
+        ask_all(target, ApiCall::get(&["v1", "channels", name, "failures"])).await?.items;
+    show(target, &ChannelStatus { channel, failures }, status_rows);
     Ok(())
 }
 
-/// One channel as a table.
-fn line(channel: &Value) -> Vec<Vec<String>> {
-    table(&json!({ "items": [channel] }), &COLUMNS_OF_STATUS)
+fn status_rows(ChannelStatus { channel, failures }: &ChannelStatus) -> Rows {
+    let mut rows = line(channel);
+    rows.push(Vec::new());
+    for class in ["sale", "return", "adjustment"] {
+        let Some(window) = channel.classes.get(class) else { continue };
+        let in_time = window.in_time.map_or_else(|| "null".into(), |share| cell(&share));
+        rows.push(vec![format!(
+            "{class}: {} pushes, p50 {} ms, p99 {} ms, in time {in_time}",
+            window.count, window.p50_ms, window.p99_ms
+        )]);
+    }
+    if let Some(paused) = &channel.paused {
+        rows.push(vec![format!("paused: {}", cell(&paused.why))]);
+    }
+    rows.extend(channel.notes.iter().map(|note| vec![cell(note)]));
+    for failure in failures {
+        let [sku, reason, cure] = [&failure.sku, &failure.reason, &failure.cure].map(cell);
+        rows.push(vec![format!("{sku}: {reason} ({cure})")]);
+    }
+    rows
 }
 
-async fn operate(
-    target: &NodeAddress,
-    channel: &str,
-    what: &str,
-    body: &Value,
-) -> Result<(), CommandError> {
-    let path = format!("/v1/channels/{}/{what}", encode(channel));
-    let answer = ask(target, Method::POST, &path, Some(body)).await?;
-    show(target, &answer, line);
+/// One channel as a table.
+fn line(channel: &Answer<ChannelDetails>) -> Rows {
+    table!(
+        [channel],
+        [
+            name,
+            owner,
+            backlog,
+            urgent,
+            in_flight,
+            failing,
+            uncounted,
+            missing,
+            breaker,
+            calls_today,
+            pushed,
+            last_push
+        ]
+    )
+}
+
+/// Sends an operation on a channel, and shows the channel.
+async fn operate(target: &NodeAddress, call: ApiCall) -> Result<(), CommandError> {
+    show(target, &ask(target, call).await?, line);
     Ok(())
 }
 
 /// The channels that the cluster knows; `None` if the node does not answer, or refuses that to this token. The node
 /// then checks each request.
 async fn channels(target: &NodeAddress) -> Option<BTreeSet<String>> {
-    let answer = ask_all(target, "/v1/channels", u64::MAX).await.ok()?;
-    let items = answer.get("items")?.as_array()?;
-    let names = items.iter().filter_map(|channel| channel.get("name")?.as_str());
-    Some(names.map(Into::into).collect())
+    let all = ask_all::<ChannelDetails>(target, ApiCall::get(&["v1", "channels"])).await.ok()?;
+    Some(all.items.iter().map(|channel| channel.name.clone()).collect())
 }
 
 /// All rows of a file, or its first error with the line.
-pub(super) fn read(path: &Path, channels: Option<&BTreeSet<String>>) -> Result<Vec<Value>, String> {
+fn read(path: &Path, channels: Option<&BTreeSet<String>>) -> Result<Vec<ListingRow>, String> {
     let name = path.display();
     let rows = FileRows::open(path)?;
     if let Some(columns) = rows.columns() {
@@ -308,8 +302,10 @@ pub(super) fn read(path: &Path, channels: Option<&BTreeSet<String>>) -> Result<V
     let row = |row: Result<FileRow, RowError>| {
         let row = row.map_err(|RowError { line, why, .. }| (line, why))?;
         check(&row, channels, &mut known).map_err(|why| (row.line, why))?;
-        let cells = row.cells.into_iter().map(|(column, cell)| (column, json!(cell)));
-        Ok(Value::Object(cells.collect()))
+        // All other columns are settings of the listing.
+        let mut settings: BTreeMap<String, String> = row.cells.into_iter().collect();
+        let [sku, channel, id] = COLUMNS.map(|column| settings.remove(column).unwrap_or_default());
+        Ok(ListingRow { sku, channel, listed: SkuListing { id, settings } })
     };
     let checked = rows.map(row).collect::<Result<_, (u64, String)>>();
     checked.map_err(|(line, why)| format!("{name}:{line}: {why}"))
@@ -353,30 +349,31 @@ impl SkusByListing {
 
 /// Groups the rows into requests. All listings of a SKU on one channel are in the same request. Otherwise they would
 /// count as one listing that changes its id.
-fn requests(rows: &[Value]) -> Vec<Vec<&Value>> {
-    let place = |row: &Value| ["sku", "channel"].map(|name| row[name].as_str().map(String::from));
-    let mut firsts = BTreeMap::new();
-    let with_first = rows.iter().enumerate();
-    let with_first = with_first.map(|(n, row)| (*firsts.entry(place(row)).or_insert(n), row));
-    let mut sorted: Vec<(usize, &Value)> = with_first.collect();
-    sorted.sort_by_key(|(first, _)| *first);
-    let mut requests: Vec<Vec<&Value>> = Vec::new();
-    for together in sorted.chunk_by(|(one, _), (other, _)| one == other) {
-        let rows = together.iter().map(|(_, row)| *row);
+fn requests(rows: Vec<ListingRow>) -> Vec<Listings> {
+    let mut positions = BTreeMap::new();
+    let mut groups: BTreeMap<usize, Vec<ListingRow>> = BTreeMap::new();
+    for (n, row) in rows.into_iter().enumerate() {
+        let first = *positions.entry((row.sku.clone(), row.channel.clone())).or_insert(n);
+        groups.entry(first).or_default().push(row);
+    }
+    let mut requests: Vec<Listings> = Vec::new();
+    for group in groups.into_values() {
         match requests.last_mut() {
-            Some(request) if request.len() + together.len() <= ROWS_MAX => request.extend(rows),
-            _ => requests.push(rows.collect()),
+            Some(last) if last.listings.len() + group.len() <= ROWS_MAX => {
+                last.listings.extend(group);
+            }
+            _ => requests.push(Listings { listings: group }),
         }
     }
     requests
 }
 
-async fn send(target: &NodeAddress, rows: &[Value]) -> Result<(), CommandError> {
+async fn send(target: &NodeAddress, rows: Vec<ListingRow>) -> Result<(), CommandError> {
     let bar = progress(u64::try_from(rows.len()).unwrap_or(u64::MAX));
     let mut sent = 0;
-    for some in requests(rows) {
-        let body = json!({ "listings": some });
-        ask(target, Method::POST, "/v1/listings", Some(&body)).await.map_err(|failure| {
+    for request in requests(rows) {
+        let call = ApiCall::post(&["v1", "listings"]).body(&request);
+        ask::<SavedListings>(target, call).await.map_err(|failure| {
             bar.abandon();
             match failure {
                 CommandError::Operation(why) => CommandError::Operation(format!(
@@ -385,11 +382,11 @@ async fn send(target: &NodeAddress, rows: &[Value]) -> Result<(), CommandError> 
                 usage @ CommandError::Usage(_) => usage,
             }
         })?;
-        sent += some.len();
-        bar.inc(u64::try_from(some.len()).unwrap_or(0));
+        sent += request.listings.len();
+        bar.inc(u64::try_from(request.listings.len()).unwrap_or(0));
     }
     bar.finish_and_clear();
-    let answer = json!({ "listings": sent });
+    let answer = SavedListings { listings: sent };
     show(target, &answer, |_| vec![vec![format!("{sent} listings mapped")]]);
     Ok(())
 }

@@ -1,5 +1,4 @@
 //! `stockraft cluster …`
-#![expect(clippy::indexing_slicing, reason = "JSON indexed by name is null where nothing is")]
 
 use std::fs::File;
 use std::io::{BufReader, Read};
@@ -7,14 +6,17 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Subcommand;
-use hyper::Method;
-use serde_json::{Value, json};
 
-use super::ask::{ask, ask_patiently, cell, client, show};
+use super::ask::{ask, ask_patiently, client};
+use super::output::{Rows, cell, headings, show};
 use super::{CommandError, NodeAddress, export};
 use base::terminal::say;
-use client::ApiClient;
+use client::{Answer, ApiCall, ApiClient};
 use config::BackupKey;
+use model::cluster::{
+    CheckVerdict, ClusterStatus, Confirmation, Founding, LeadershipTransfer, MemberSpec,
+    NodeRemoval, VerifyQuery,
+};
 use node::backup::{self, Opener};
 
 /// How long a node may take to start a backup.
@@ -40,7 +42,7 @@ pub(super) enum ClusterCommand {
     Init {
         /// Another node that votes from the start: ID,REGION,PEER,ADMIN.
         #[arg(long = "member", value_parser = member)]
-        members: Vec<Value>,
+        members: Vec<MemberSpec>,
         #[command(flatten)]
         target: NodeAddress,
     },
@@ -49,7 +51,7 @@ pub(super) enum ClusterCommand {
     Join {
         /// ID,REGION,PEER,ADMIN.
         #[arg(value_parser = member)]
-        member: Value,
+        member: MemberSpec,
         #[command(flatten)]
         target: NodeAddress,
     },
@@ -141,21 +143,23 @@ fn key(source: &str) -> Result<BackupKey, String> {
     BackupKey::parse(config::named_secret(source)?.expose())
 }
 
-fn member(text: &str) -> Result<Value, String> {
+fn member(text: &str) -> Result<MemberSpec, String> {
     let parts: Vec<&str> = text.split(',').map(str::trim).collect();
-    let [id, region, peer, admin] = parts.as_slice() else {
+    let [id, region, peer, admin] = parts[..] else {
         return Err("write ID,REGION,PEER,ADMIN, as in 2,us,127.0.0.1:8092,127.0.0.1:8091".into());
     };
     let id: u64 = id.parse().map_err(|_| format!("{id:?} is no node id"))?;
-    Ok(json!({ "id": id, "region": region, "peer": peer, "admin": admin }))
+    Ok(MemberSpec { id, region: region.into(), peer: peer.into(), admin: admin.into() })
 }
 
 pub(super) async fn run(command: ClusterCommand) -> Result<(), CommandError> {
-    let (target, method, path, body) = match command {
+    let change =
+        |id: u64, what: &str| ApiCall::post(&["cluster", "members", &id.to_string(), what]);
+    let (target, call) = match command {
         ClusterCommand::Status { target } => {
-            let mut status = ask(&target, Method::GET, "/cluster/status", None).await?;
+            let mut status = status(&target).await?;
             add_lag(&target, &mut status).await;
-            show(&target, &status, table);
+            show(&target, &status, |status| status_rows(status));
             return Ok(());
         }
         ClusterCommand::Verify { wait_s, target } => return verify(&target, wait_s).await,
@@ -174,42 +178,43 @@ pub(super) async fn run(command: ClusterCommand) -> Result<(), CommandError> {
         ClusterCommand::Restore { file, key, target } => return restore(&target, &file, key).await,
         ClusterCommand::CheckBackup { file, key } => return check_backup(file, key).await,
         ClusterCommand::Init { members, target } => {
-            (target, Method::POST, "/cluster/init".into(), Some(json!({ "members": members })))
+            (target, ApiCall::post(&["cluster", "init"]).body(&Founding { members }))
         }
         ClusterCommand::Join { member, target } => {
-            let answer = ask(&target, Method::POST, "/cluster/members", Some(&member)).await?;
-            let id = &member["id"];
-            show(&target, &answer, |_| {
+            let call = ApiCall::post(&["cluster", "members"]).body(&member);
+            let id = member.id;
+            show(&target, &ask::<Confirmation>(&target, call).await?, |_| {
                 let next =
                     format!("node {id} learns; `stockraft cluster promote {id}` gives it a vote");
                 vec![vec![next]]
             });
             return Ok(());
         }
-        ClusterCommand::Promote { id, target } => {
-            (target, Method::POST, format!("/cluster/members/{id}/promote"), None)
-        }
-        ClusterCommand::Demote { id, target } => {
-            (target, Method::POST, format!("/cluster/members/{id}/demote"), None)
-        }
+        ClusterCommand::Promote { id, target } => (target, change(id, "promote")),
+        ClusterCommand::Demote { id, target } => (target, change(id, "demote")),
         ClusterCommand::Remove { id, destroyed, target } => {
             if !destroyed {
                 is_member(&target, id).await?;
             }
-            let destroyed = if destroyed { "?destroyed=true" } else { "" };
-            (target, Method::DELETE, format!("/cluster/members/{id}{destroyed}"), None)
+            let call = ApiCall::delete(&["cluster", "members", &id.to_string()]);
+            (target, call.query(&NodeRemoval { destroyed }))
         }
         ClusterCommand::TransferLeader { to, target } => {
-            let body = Some(json!({ "to": to }));
-            (target, Method::POST, "/cluster/transfer-leadership".into(), body)
+            let call = ApiCall::post(&["cluster", "transfer-leadership"]);
+            (target, call.body(&LeadershipTransfer { to }))
         }
-        ClusterCommand::Snapshot { target } => {
-            (target, Method::POST, "/cluster/snapshot".into(), None)
-        }
+        ClusterCommand::Snapshot { target } => (target, ApiCall::post(&["cluster", "snapshot"])),
     };
-    let answer = ask(&target, method, &path, body.as_ref()).await?;
-    show(&target, &answer, |_| vec![vec!["done".into()]]);
+    show_done(&target, &ask(&target, call).await?);
     Ok(())
+}
+
+fn show_done(target: &NodeAddress, answer: &Answer<Confirmation>) {
+    show(target, answer, |_| vec![vec!["done".into()]]);
+}
+
+async fn status(target: &NodeAddress) -> Result<Answer<ClusterStatus>, CommandError> {
+    ask(target, ApiCall::get(&["cluster", "status"])).await
 }
 
 /// Returns true if the path is a file that a backup must not replace.
@@ -255,33 +260,28 @@ async fn check_backup(file: PathBuf, key: Option<BackupKey>) -> Result<(), Comma
 }
 
 /// Adds how far each member is behind, which only the leader knows.
-async fn add_lag(target: &NodeAddress, status: &mut Value) {
-    let leader = status["leader"].as_u64().filter(|leader| Some(*leader) != status["id"].as_u64());
-    let members = status["members"].as_array().into_iter().flatten();
-    let admin = members
-        .filter(|member| leader.is_some() && member["id"].as_u64() == leader)
-        .find_map(|member| member["addresses"]["admin"].as_str());
-    let (Some(admin), Some(token)) = (admin, &target.token) else { return };
-    let Ok(leader) = ApiClient::new(admin, token) else { return };
-    let asked = leader.call(Method::GET, "/cluster/status", None);
+async fn add_lag(target: &NodeAddress, status: &mut Answer<ClusterStatus>) {
+    let other_leader = status.leader.filter(|leader| *leader != status.id);
+    let leader = status.members.iter().find(|member| Some(member.id) == other_leader);
+    let (Some(leader), Some(token)) = (leader, &target.token) else { return };
+    let Ok(client) = ApiClient::new(&leader.addresses.admin, token) else { return };
+    let call = ApiCall::get(&["cluster", "status"]);
     // Do not wait for a leader that cannot be reached from here.
-    let Ok(Ok(known)) = tokio::time::timeout(LEADER_ANSWERS, asked).await else { return };
-    for member in status["members"].as_array_mut().into_iter().flatten() {
-        let known = known["members"].as_array().into_iter().flatten();
-        if let Some(known) = known.clone().find(|known| known["id"] == member["id"]) {
-            (member["match"], member["lag"]) = (known["match"].clone(), known["lag"].clone());
+    let asked = tokio::time::timeout(LEADER_ANSWERS, client.fetch::<ClusterStatus>(&call));
+    let Ok(Ok(of_leader)) = asked.await else { return };
+    status.amend(|status| {
+        for member in &mut status.members {
+            if let Some(known) = of_leader.members.iter().find(|known| known.id == member.id) {
+                (member.matched, member.lag) = (known.matched, known.lag);
+            }
         }
-    }
+    });
 }
 
 /// Returns an error if there is no such member. After a mistyped id, an operator would believe that the node was
 /// removed.
 async fn is_member(target: &NodeAddress, id: u64) -> Result<(), CommandError> {
-    let status = ask(target, Method::GET, "/cluster/status", None).await?;
-    let members: Vec<u64> = status["members"]
-        .as_array()
-        .map(|members| members.iter().filter_map(|member| member["id"].as_u64()).collect())
-        .unwrap_or_default();
+    let members: Vec<u64> = status(target).await?.members.iter().map(|member| member.id).collect();
     if members.contains(&id) {
         return Ok(());
     }
@@ -298,74 +298,73 @@ async fn restore(
     let failed = |error| CommandError::Operation(format!("{}: {error}", file.display()));
     let backup = open(file, key.as_ref()).map_err(failed)?;
     let client = client(target)?.patient(RESTORE_MAX);
-    let status = ask(target, Method::GET, "/cluster/status", None).await?;
-    let answer = if status["role"] == "uninitialised" {
-        client.upload("/cluster/restore", backup).await?
+    let call = ApiCall::post(&["cluster", "restore"]);
+    let answer = if status(target).await?.role == ClusterStatus::UNINITIALISED {
+        client.decode(&client.upload(call.target()?, backup).await?)?
     } else {
         // This node will refuse. Ask without the file, because a refusal during the upload would look like a broken
         // connection.
-        client.call(Method::POST, "/cluster/restore", None).await?
+        client.fetch(&call).await?
     };
-    show(target, &answer, |_| vec![vec!["done".into()]]);
+    show_done(target, &answer);
     Ok(())
 }
 
 async fn verify(target: &NodeAddress, wait_s: u64) -> Result<(), CommandError> {
-    let path = format!("/cluster/verify?wait_s={wait_s}");
-    let longer = Duration::from_secs(wait_s);
-    let verdict = ask_patiently(target, Method::GET, &path, None, longer).await?;
+    let call = ApiCall::get(&["cluster", "verify"]).query(&VerifyQuery { wait_s: Some(wait_s) });
+    let verdict = ask_patiently::<CheckVerdict>(target, call, Duration::from_secs(wait_s)).await?;
     show(target, &verdict, |verdict| {
         let header = ["id", "region", "reported", "movements", "chain", "differs", "fault"];
-        let mut rows = vec![header.map(Into::into).into()];
-        for node in verdict["nodes"].as_array().into_iter().flatten() {
-            let differs = node["differs"].as_array().into_iter().flatten().map(cell);
-            let differs = differs.collect::<Vec<_>>().join(" ");
-            let mut row: Vec<String> = header.iter().map(|name| cell(&node[name])).collect();
-            row.splice(5..6, [differs]);
-            rows.push(row);
-        }
+        let mut rows = vec![headings(&header)];
+        rows.extend(verdict.nodes.iter().map(|node| {
+            vec![
+                cell(&node.id),
+                cell(&node.region),
+                cell(&node.reported),
+                cell(&node.movements),
+                cell(&node.chain),
+                cell(&node.differs.join(" ")),
+                cell(&node.fault),
+            ]
+        }));
         rows
     });
-    if verdict["ok"] == true {
+    if verdict.ok {
         return Ok(());
     }
     Err(CommandError::Operation("the nodes do not all hold the same, or not what happened".into()))
 }
 
 /// The members that keep the others from using newer commands.
-fn to_upgrade(status: &Value) -> Option<Vec<String>> {
-    let members = status["members"].as_array()?;
-    let version = |member: &Value| member["command_version"].as_u64();
-    let latest = members.iter().filter_map(version).max()?;
-    let older = members.iter().filter(|member| version(member).is_some_and(|known| known < latest));
-    let named =
-        older.map(|member| format!("node {} ({})", cell(&member["id"]), cell(&member["region"])));
+fn to_upgrade(status: &ClusterStatus) -> Option<Vec<String>> {
+    let latest = status.members.iter().map(|member| member.command_version).max()?;
+    let older = status.members.iter().filter(|member| member.command_version < latest);
+    let named = older.map(|member| format!("node {} ({})", member.id, cell(&member.region)));
     let named = named.collect::<Vec<_>>().join(", ");
     (!named.is_empty()).then(|| vec!["to upgrade".into(), named])
 }
 
-fn table(status: &Value) -> Vec<Vec<String>> {
-    let leader = &status["leader"];
+fn status_rows(status: &ClusterStatus) -> Rows {
     let mut rows = vec![
-        vec![
-            format!("node {} ({})", cell(&status["id"]), cell(&status["region"])),
-            cell(&status["role"]),
-        ],
-        vec!["leader".into(), cell(leader)],
-        vec!["term".into(), cell(&status["term"])],
-        vec!["applied".into(), cell(&status["applied"])],
-        vec!["digest".into(), format!("{} at {}", cell(&status["digest"]), cell(&status["index"]))],
+        vec![format!("node {} ({})", status.id, cell(&status.region)), cell(&status.role)],
+        vec!["leader".into(), cell(&status.leader)],
+        vec!["term".into(), cell(&status.term)],
+        vec!["applied".into(), cell(&status.applied)],
+        vec!["digest".into(), format!("{} at {}", cell(&status.digest), status.index)],
     ];
     rows.extend(to_upgrade(status));
     rows.push(vec![]);
-    rows.push(
-        ["id", "region", "votes", "match", "lag", "reachable", "peer"].map(Into::into).into(),
-    );
-    for member in status["members"].as_array().into_iter().flatten() {
-        let columns = ["id", "region", "voter", "match", "lag", "reachable"];
-        let mut row: Vec<String> = columns.iter().map(|name| cell(&member[name])).collect();
-        row.push(cell(&member["addresses"]["peer"]));
-        rows.push(row);
-    }
+    rows.push(headings(&["id", "region", "votes", "match", "lag", "reachable", "peer"]));
+    rows.extend(status.members.iter().map(|member| {
+        vec![
+            cell(&member.id),
+            cell(&member.region),
+            cell(&member.voter),
+            cell(&member.matched),
+            cell(&member.lag),
+            cell(&member.reachable),
+            cell(&member.addresses.peer),
+        ]
+    }));
     rows
 }

@@ -1,11 +1,12 @@
 //! `stockraft drift …`
 
 use clap::Subcommand;
-use hyper::Method;
-use serde_json::json;
 
-use super::ask::{ask, ask_all, encode, show, table};
+use super::ask::{ask, ask_all};
+use super::output::{show, table};
 use super::{CommandError, NodeAddress};
+use client::ApiCall;
+use model::channels::{Decided, DriftDetails};
 
 #[derive(Subcommand)]
 pub(super) enum DriftCommand {
@@ -36,17 +37,16 @@ pub(super) enum DriftCommand {
 pub(super) async fn run(command: DriftCommand) -> Result<(), CommandError> {
     let (id, what, target) = match command {
         DriftCommand::List { target } => {
-            let answer = ask_all(&target, "/v1/drifts", u64::MAX).await?;
-            show(&target, &answer, |answer| {
-                table(answer, &["id", "channel", "sku", "units", "since"])
+            let drifts = ask_all::<DriftDetails>(&target, ApiCall::get(&["v1", "drifts"])).await?;
+            show(&target, &drifts, |drifts| {
+                table!(&drifts.items, [id, channel, sku, units, since])
             });
             return Ok(());
         }
         DriftCommand::Accept { id, target } => (id, "accept", target),
         DriftCommand::Reject { id, target } => (id, "reject", target),
     };
-    let path = format!("/v1/drifts/{}/{what}", encode(&id));
-    let answer = ask(&target, Method::POST, &path, Some(&json!({}))).await?;
-    show(&target, &answer, |answer| table(&json!({ "items": [answer] }), &["id", "status"]));
+    let decided = ask::<Decided>(&target, ApiCall::post(&["v1", "drifts", &id, what])).await?;
+    show(&target, &decided, |decided| table!([decided], [id, status]));
     Ok(())
 }

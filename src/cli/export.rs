@@ -4,13 +4,15 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use cluster::durable;
-use serde_json::json;
+use serde::Serialize;
 use tokio::fs::File;
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 
-use super::ask::{client, progress, show};
+use super::ask::client;
+use super::output::{progress, show};
 use super::{CommandError, NodeAddress};
-use client::Download;
+use client::{ApiCall, Download};
+use model::export::{ExportFormat, ExportKind, ExportQuery};
 
 #[derive(Args)]
 pub(super) struct Export {
@@ -51,17 +53,26 @@ impl ExportedFormat {
 
 pub(super) async fn run(export: Export) -> Result<(), CommandError> {
     let Export { file, what, format, target } = export;
-    let what = match what {
-        ExportedData::Levels => "levels",
-        ExportedData::Movements => "movements",
+    let (what, name) = match what {
+        ExportedData::Levels => (ExportKind::Levels, "levels"),
+        ExportedData::Movements => (ExportKind::Movements, "movements"),
     };
     let format = match format.unwrap_or_else(|| ExportedFormat::of(&file)) {
-        ExportedFormat::Jsonl => "jsonl",
-        ExportedFormat::Csv => "csv",
+        ExportedFormat::Jsonl => ExportFormat::Jsonl,
+        ExportedFormat::Csv => ExportFormat::Csv,
     };
-    let path = format!("/v1/export?what={what}&format={format}");
-    let download = client(&target)?.download(&path).await?;
-    save(&target, download, &file, what, SHARED).await
+    let call = ApiCall::get(&["v1", "export"]).query(&ExportQuery { what, format });
+    let download = client(&target)?.download(call.target()?).await?;
+    save(&target, download, &file, name, SHARED).await
+}
+
+/// A file that was written, for `--output json`.
+#[derive(Serialize)]
+struct SavedFile<'a> {
+    file: &'a str,
+    what: &'a str,
+    index: Option<u64>,
+    bytes: u64,
 }
 
 /// Modes of a file that the umask restricts, and of one that only its owner may read.
@@ -101,9 +112,8 @@ pub(super) async fn save(
     tokio::fs::rename(&part, file).await.map_err(failed)?;
     let dir = file.parent().filter(|dir| !dir.as_os_str().is_empty());
     durable::sync_dir(dir.unwrap_or(Path::new("."))).map_err(failed)?;
-    let answer =
-        json!({ "file": name, "what": what, "index": index.parse::<u64>().ok(), "bytes": bytes });
-    show(target, &answer, |_| {
+    let saved = SavedFile { file: &name, what, index: index.parse().ok(), bytes };
+    show(target, &saved, |_| {
         vec![vec![format!("{name}: {what} as of log index {index}, {bytes} bytes")]]
     });
     Ok(())

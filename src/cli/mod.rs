@@ -1,7 +1,8 @@
 //! The command line. Exit codes: 0 success, 1 the operation failed, 2 wrong usage or config.
 //!
 //! Each command has a file of its name; `demo` and `sim` are in `lab/`. `ask` sends requests to a
-//! node and prints the answers. `rows` reads the files that `stock import` and `channel map` take.
+//! node, in the types of the crate `model`, and `output` prints the answers. `rows` reads the files
+//! that `stock import` and `channel map` take.
 
 mod ask;
 mod cert;
@@ -11,6 +12,7 @@ mod drift;
 mod export;
 mod import;
 mod logging;
+mod output;
 mod plan;
 mod queue;
 mod reservation;

@@ -15,12 +15,15 @@
 use std::time::Duration;
 
 use clap::Args;
-use hyper::Method;
-use serde_json::{Value, json};
+use serde::Serialize;
 
-use super::ask::{ask, ask_all, encode, show};
+use super::ask::{ask, ask_all};
+use super::output::{Rows, headings, show};
 use super::{CommandError, NodeAddress};
+use client::ApiCall;
 use config::{Fraction, in_percent};
+use model::channels::ChannelDetails;
+use model::stock::StockDetails;
 use node::leader::poisson::{self, float};
 
 const HOURS_A_YEAR: f64 = 8_760.0;
@@ -58,6 +61,47 @@ struct PlanInput {
     stock: f64,
 }
 
+/// A plan with the SKU and the risk that it is for, as `--output json` prints it.
+#[derive(Serialize)]
+struct PlanReport {
+    sku: Option<String>,
+    risk: String,
+    #[serde(flatten)]
+    plan: Plan,
+}
+
+/// The buffers, and their effects with shared and with split stock.
+#[derive(Debug, Serialize)]
+struct Plan {
+    lag_ms: u64,
+    velocity_per_hour: f64,
+    stock: f64,
+    sold_out_a_year: f64,
+    channels: Vec<ChannelBuffers>,
+    shared: BufferEffects,
+    split: BufferEffects,
+}
+
+/// The buffers of one channel, in units.
+#[derive(Debug, Serialize)]
+struct ChannelBuffers {
+    channel: String,
+    velocity_per_hour: f64,
+    buffer_shared: i64,
+    buffer_split: i64,
+}
+
+/// The units that buffers save and strand.
+#[derive(Debug, Serialize)]
+struct BufferEffects {
+    oversells_a_year_without_buffer: f64,
+    oversells_a_year: f64,
+    stranded: i64,
+    /// Set for split stock.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    in_other_shares_without_rebalance: Option<f64>,
+}
+
 pub(super) async fn run(plan: PlanArgs) -> Result<(), CommandError> {
     let risk =
         Fraction::parse(&plan.risk).map_err(|why| CommandError::Usage(format!("--risk: {why}")))?;
@@ -91,12 +135,8 @@ pub(super) async fn run(plan: PlanArgs) -> Result<(), CommandError> {
         risk: f64::from(risk.0) / f64::from(state::policy::WHOLE_PPM),
         stock: float(stock.unwrap_or(100).unsigned_abs()),
     };
-    let mut answer = given.answer();
-    if let Some(answer) = answer.as_object_mut() {
-        answer.insert("sku".into(), json!(plan.sku));
-        answer.insert("risk".into(), json!(in_percent(risk.0)));
-    }
-    show(&plan.target, &answer, table);
+    let report = PlanReport { sku: plan.sku, risk: in_percent(risk.0), plan: given.plan() };
+    show(&plan.target, &report, rows);
     Ok(())
 }
 
@@ -108,30 +148,24 @@ struct SkuOnNode {
 }
 
 async fn known(target: &NodeAddress, sku: &str) -> Result<SkuOnNode, CommandError> {
-    let stock = ask(target, Method::GET, &format!("/v1/stock/{}", encode(sku)), None).await?;
-    let listings = stock.get("channels").and_then(Value::as_object).cloned().unwrap_or_default();
-    let velocity = |listing: &Value| listing.get("velocity_per_hour")?.as_f64();
-    let channels: Vec<(String, f64)> = listings
+    let stock = ask::<StockDetails>(target, ApiCall::get(&["v1", "stock", sku])).await?;
+    let channels: Vec<(String, f64)> = stock
+        .channels
         .iter()
-        .map(|(name, listing)| (name.clone(), velocity(listing).unwrap_or(0.0)))
+        .map(|(name, listing)| (name.clone(), listing.velocity_per_hour))
         .collect();
     if channels.is_empty() {
         let why = format!("{sku:?} is listed on no channel: give --velocity and --channels");
         return Err(CommandError::Operation(why));
     }
-    let answer = ask_all(target, "/v1/channels", u64::MAX).await?;
-    let items = answer.get("items").and_then(Value::as_array).cloned().unwrap_or_default();
-    let here = |channel: &&Value| {
-        let name = channel.get("name").and_then(Value::as_str);
-        name.is_some_and(|name| listings.contains_key(name))
-    };
-    let lags = items.iter().filter(here).filter_map(|channel| channel.get("lag_ms")?.as_u64());
-    let available = stock.get("available").and_then(Value::as_i64).unwrap_or(0);
-    Ok(SkuOnNode { channels, available, lag: lags.max().map(Duration::from_millis) })
+    let all = ask_all::<ChannelDetails>(target, ApiCall::get(&["v1", "channels"])).await?;
+    let listed = all.items.iter().filter(|channel| stock.channels.contains_key(&channel.name));
+    let lag = listed.filter_map(|channel| channel.lag_ms).max().map(Duration::from_millis);
+    Ok(SkuOnNode { channels, available: stock.total.available, lag })
 }
 
 impl PlanInput {
-    fn answer(&self) -> Value {
+    fn plan(&self) -> Plan {
         let hours = self.lag.as_secs_f64() / 3_600.0;
         let all: f64 = self.channels.iter().map(|(_, velocity)| velocity).sum();
         let part = |velocity: f64| if all > 0.0 { velocity / all } else { 0.0 };
@@ -152,66 +186,69 @@ impl PlanInput {
             (self.stock * p * (1.0 - p) / std::f64::consts::TAU).sqrt()
         };
         let elsewhere: f64 = self.channels.iter().map(elsewhere).sum();
-        let channels = self.channels.iter().map(|(name, velocity)| {
-            json!({
-                "channel": name, "velocity_per_hour": velocity,
-                "buffer_shared": shared(*velocity), "buffer_split": split(*velocity),
-            })
+        let channels = self.channels.iter().map(|(name, velocity)| ChannelBuffers {
+            channel: name.clone(),
+            velocity_per_hour: *velocity,
+            buffer_shared: shared(*velocity),
+            buffer_split: split(*velocity),
         });
-        json!({
-            "lag_ms": u64::try_from(self.lag.as_millis()).unwrap_or(u64::MAX),
-            "velocity_per_hour": all,
-            "stock": self.stock,
-            "sold_out_a_year": sold_out,
-            "channels": channels.collect::<Vec<_>>(),
-            "shared": {
-                "oversells_a_year_without_buffer": oversold(0),
-                "oversells_a_year": oversold(least),
-                "stranded": least,
+        Plan {
+            lag_ms: u64::try_from(self.lag.as_millis()).unwrap_or(u64::MAX),
+            velocity_per_hour: all,
+            stock: self.stock,
+            sold_out_a_year: sold_out,
+            channels: channels.collect(),
+            shared: BufferEffects {
+                oversells_a_year_without_buffer: oversold(0),
+                oversells_a_year: oversold(least),
+                stranded: least,
+                in_other_shares_without_rebalance: None,
             },
-            "split": {
-                "oversells_a_year_without_buffer": 0.0,
-                "oversells_a_year": 0.0,
-                "stranded": of_split,
-                "in_other_shares_without_rebalance": elsewhere,
+            split: BufferEffects {
+                oversells_a_year_without_buffer: 0.0,
+                oversells_a_year: 0.0,
+                stranded: of_split,
+                in_other_shares_without_rebalance: Some(elsewhere),
             },
-        })
+        }
     }
 }
 
-fn table(answer: &Value) -> Vec<Vec<String>> {
-    let number = |at: &str| {
-        let value = answer.pointer(at).and_then(Value::as_f64).unwrap_or(0.0);
-        let text = format!("{value:.3}");
-        text.trim_end_matches('0').trim_end_matches('.').to_string()
-    };
-    let text = |at: &str| answer.pointer(at).and_then(Value::as_str).unwrap_or("-").to_string();
-    let row = |cells: [&str; 4]| cells.map(Into::into).to_vec();
+/// A number with up to three decimals.
+fn number(value: f64) -> String {
+    format!("{value:.3}").trim_end_matches('0').trim_end_matches('.').to_string()
+}
+
+fn rows(PlanReport { sku, risk, plan }: &PlanReport) -> Rows {
     let mut rows = vec![
-        vec!["sku".into(), text("/sku")],
-        vec!["sold an hour".into(), number("/velocity_per_hour")],
-        vec!["lag".into(), format!("{} ms", number("/lag_ms"))],
-        vec!["risk".into(), text("/risk")],
-        vec!["stock".into(), number("/stock")],
-        vec!["sold out a year".into(), number("/sold_out_a_year")],
+        vec!["sku".into(), sku.as_deref().unwrap_or("-").into()],
+        vec!["sold an hour".into(), number(plan.velocity_per_hour)],
+        vec!["lag".into(), format!("{} ms", plan.lag_ms)],
+        vec!["risk".into(), risk.clone()],
+        vec!["stock".into(), number(plan.stock)],
+        vec!["sold out a year".into(), number(plan.sold_out_a_year)],
         Vec::new(),
-        row(["channel", "sold an hour", "buffer shared", "buffer split"]),
+        headings(&["channel", "sold an hour", "buffer shared", "buffer split"]),
     ];
-    let count = answer.get("channels").and_then(Value::as_array).map_or(0, Vec::len);
-    rows.extend((0..count).map(|n| {
-        let of = |name: &str| format!("/channels/{n}/{name}");
-        let numbers = ["velocity_per_hour", "buffer_shared", "buffer_split"];
-        let numbers = numbers.map(|name| number(&of(name)));
-        std::iter::once(text(&of("channel"))).chain(numbers).collect()
+    rows.extend(plan.channels.iter().map(|buffers| {
+        vec![
+            buffers.channel.clone(),
+            number(buffers.velocity_per_hour),
+            buffers.buffer_shared.to_string(),
+            buffers.buffer_split.to_string(),
+        ]
     }));
     rows.push(Vec::new());
-    rows.push(row(["", "oversells a year", "without buffers", "stranded"]));
-    for mode in ["shared", "split"] {
-        let names = ["oversells_a_year", "oversells_a_year_without_buffer", "stranded"];
-        let numbers = names.map(|name| number(&format!("/{mode}/{name}")));
-        rows.push(std::iter::once(mode.to_string()).chain(numbers).collect());
+    rows.push(headings(&["", "oversells a year", "without buffers", "stranded"]));
+    for (mode, effects) in [("shared", &plan.shared), ("split", &plan.split)] {
+        rows.push(vec![
+            mode.into(),
+            number(effects.oversells_a_year),
+            number(effects.oversells_a_year_without_buffer),
+            effects.stranded.to_string(),
+        ]);
     }
-    let elsewhere = number("/split/in_other_shares_without_rebalance");
+    let elsewhere = number(plan.split.in_other_shares_without_rebalance.unwrap_or(0.0));
     rows.push(Vec::new());
     rows.push(vec![format!(
         "without rebalancing {elsewhere} more lie in other shares, on average"
@@ -234,23 +271,21 @@ mod tests {
             stock: 100.0,
         };
         // Each of the two channels learns late of the other's four sales an hour: 5, as in the table.
-        let answer = given(&[4.0, 4.0], 900).answer();
-        assert_eq!(answer["channels"][0]["buffer_shared"], 5);
-        assert_eq!(
-            (&answer["shared"]["stranded"], &answer["split"]["stranded"]),
-            (&5.into(), &10.into())
-        );
+        let plan = given(&[4.0, 4.0], 900).plan();
+        assert_eq!(plan.channels[0].buffer_shared, 5);
+        assert_eq!((plan.shared.stranded, plan.split.stranded), (5, 10));
         // The stock is sold out 700.8 times a year, and the other channel sells one more each time.
-        let bare = answer["shared"]["oversells_a_year_without_buffer"].as_f64().unwrap();
-        assert!((bare - 700.8).abs() < 1e-6, "{answer}");
-        let left = answer["shared"]["oversells_a_year"].as_f64().unwrap();
-        assert!(left > 0.0 && left < 0.001 * bare, "{answer}");
+        let bare = plan.shared.oversells_a_year_without_buffer;
+        assert!((bare - 700.8).abs() < 1e-6, "{plan:?}");
+        let left = plan.shared.oversells_a_year;
+        assert!(left > 0.0 && left < 0.001 * bare, "{plan:?}");
         // A single channel cannot oversell, nor one without a lag, nor one that sells nothing.
         for alone in [given(&[8.0], 900), given(&[4.0, 4.0], 0), given(&[0.0, 0.0], 900)] {
-            let answer = alone.answer();
-            assert_eq!(answer["shared"]["oversells_a_year_without_buffer"], 0.0, "{answer}");
-            assert_eq!(answer["shared"]["stranded"], 0, "{answer}");
+            let shared = alone.plan().shared;
+            assert!(shared.oversells_a_year_without_buffer == 0.0, "{shared:?}");
+            assert_eq!(shared.stranded, 0, "{shared:?}");
         }
-        assert!(table(&answer).iter().flatten().any(|cell| cell == "700.8"));
+        let report = PlanReport { sku: None, risk: "0.1%".into(), plan };
+        assert!(rows(&report).iter().flatten().any(|cell| cell == "700.8"));
     }
 }

@@ -3,14 +3,16 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use hyper::Method;
-use serde_json::{Value, json};
 
-use super::ask::{ask, ask_all, ask_patiently, cell, encode, show, table};
+use super::ask::{ask, ask_all, ask_at_most, ask_patiently};
+use super::output::{Rows, cell, headings, show, table};
 use super::{CommandError, NodeAddress};
+use client::{Answer, ApiCall};
+use model::queue::{
+    Concerned, DELIVERIES_TOPIC, DeadDelivery, DeadLetterDetails, DeadLetterFilters, KeptMessage,
+    MessageFilters, PauseRequest, Redrive, TopicDetails,
+};
 
-/// The topic of deliveries that could not be applied.
-const DELIVERIES: &str = "deliveries";
 /// Timeout for a redrive of all dead letters.
 const REDRIVE: Duration = Duration::from_secs(600);
 
@@ -124,60 +126,56 @@ pub(super) struct DeadLetterArgs {
     older_than: Option<humantime::Duration>,
 }
 
-impl ContentFilterArgs {
-    fn members(&self) -> Vec<(&'static str, Value)> {
-        let Self { text, order, sku, channel, delivery } = self;
-        let all = [
-            ("text", text),
-            ("order", order),
-            ("sku", sku),
-            ("channel", channel),
-            ("delivery", delivery),
-        ];
-        all.into_iter().filter_map(|(name, value)| Some((name, json!(value.as_ref()?)))).collect()
+impl From<ContentFilterArgs> for MessageFilters {
+    fn from(ContentFilterArgs { text, order, sku, channel, delivery }: ContentFilterArgs) -> Self {
+        Self { text, order, sku, channel, delivery, key: None }
     }
 }
 
-impl DeadLetterArgs {
-    fn members(&self) -> Vec<(&'static str, Value)> {
-        let mut members = vec![("group", json!(self.group))];
-        members.extend(self.reason.as_ref().map(|reason| ("reason", json!(reason))));
-        members.extend(self.older_than.map(|age| ("older_than_s", json!(age.as_secs()))));
-        members
+impl From<DeadLetterArgs> for DeadLetterFilters {
+    fn from(DeadLetterArgs { group, reason, older_than }: DeadLetterArgs) -> Self {
+        Self { group: Some(group), reason, older_than_s: older_than.map(|age| age.as_secs()) }
     }
 }
 
 pub(super) async fn run(command: QueueCommand) -> Result<(), CommandError> {
     match command {
         QueueCommand::Topics { target } => {
-            let answer = ask_all(&target, "/v1/topics", u64::MAX).await?;
-            show(&target, &answer, topics);
+            let all = ask_all(&target, ApiCall::get(&["v1", "topics"])).await?;
+            show(&target, &all, |all| topics(&all.items));
         }
         QueueCommand::Peek { topic, filter, limit, target } => {
-            let path = query(&format!("/v1/topics/{}/messages", encode(&topic)), &filter.members());
-            let answer = ask_all(&target, &path, limit).await?;
-            show(&target, &answer, |answer| table(answer, &["id", "key", "enqueued_at", "body"]));
+            let call = ApiCall::get(&["v1", "topics", &topic, "messages"])
+                .query(&MessageFilters::from(filter));
+            let kept = ask_at_most::<KeptMessage>(&target, call, limit).await?;
+            show(&target, &kept, |kept| table!(&kept.items, [id, key, enqueued_at, body]));
         }
         QueueCommand::Dlq { topic, which, filter, limit, target } => {
-            let members: Vec<_> = which.members().into_iter().chain(filter.members()).collect();
-            let path = query(&format!("/v1/topics/{}/dead", encode(&topic)), &members);
-            let answer = ask_all(&target, &path, limit).await?;
-            let columns: &[&str] = if topic == DELIVERIES {
-                &["id", "reason", "attempts", "time", "channel", "topic", "delivery", "body"]
+            let call = ApiCall::get(&["v1", "topics", &topic, "dead"])
+                .query(&DeadLetterFilters::from(which))
+                .query(&MessageFilters::from(filter));
+            if topic == DELIVERIES_TOPIC {
+                let dead = ask_at_most::<DeadDelivery>(&target, call, limit).await?;
+                show(&target, &dead, |dead| {
+                    table!(
+                        &dead.items,
+                        [id, reason, attempts, time, channel, topic, delivery, body]
+                    )
+                });
             } else {
-                &["id", "reason", "attempts", "time", "key", "body"]
-            };
-            show(&target, &answer, |answer| table(answer, columns));
+                let dead = ask_at_most::<DeadLetterDetails>(&target, call, limit).await?;
+                show(&target, &dead, |dead| {
+                    table!(&dead.items, [id, reason, attempts, time, key, body])
+                });
+            }
         }
         QueueCommand::Redrive { topic, ids, which, filter, target } => {
-            let ids = (!ids.is_empty()).then(|| ("ids", json!(ids)));
-            let members = which.members().into_iter().chain(filter.members()).chain(ids);
-            let body = Value::Object(members.map(|(name, v)| (name.to_string(), v)).collect());
-            let path = format!("/v1/topics/{}/dead/redrive", encode(&topic));
-            let answer = ask_patiently(&target, Method::POST, &path, Some(&body), REDRIVE).await?;
-            show(&target, &answer, |answer| {
-                let messages = cell(member(answer, "/messages"));
-                vec![vec![format!("{messages} messages are tried again")]]
+            let ids = (!ids.is_empty()).then_some(ids);
+            let request = Redrive { ids, which: which.into(), filter: filter.into() };
+            let call = ApiCall::post(&["v1", "topics", &topic, "dead", "redrive"]).body(&request);
+            let redriven = ask_patiently::<Concerned>(&target, call, REDRIVE).await?;
+            show(&target, &redriven, |redriven| {
+                vec![vec![format!("{} messages are tried again", redriven.messages)]]
             });
         }
         QueueCommand::Pause { topic, key, target } => hold(&target, &topic, "pause", key).await?,
@@ -192,36 +190,25 @@ async fn hold(
     verb: &str,
     key: Option<String>,
 ) -> Result<(), CommandError> {
-    let body = key.map_or_else(|| json!({}), |key| json!({ "key": key }));
-    let path = format!("/v1/topics/{}/{verb}", encode(topic));
-    let answer = ask(target, Method::POST, &path, Some(&body)).await?;
-    show(target, &answer, |answer| topics(&json!({ "items": [answer] })));
+    let call = ApiCall::post(&["v1", "topics", topic, verb]).body(&PauseRequest { key });
+    show(target, &ask(target, call).await?, |topic| topics(std::slice::from_ref(topic)));
     Ok(())
 }
 
-fn query(path: &str, members: &[(&str, Value)]) -> String {
-    let text =
-        |value: &Value| value.as_str().map_or_else(|| value.to_string(), ToString::to_string);
-    let parts = members.iter().map(|(name, value)| format!("{name}={}&", encode(&text(value))));
-    format!("{path}?{}", parts.collect::<String>())
-}
-
-fn topics(answer: &Value) -> Vec<Vec<String>> {
-    let columns = ["topic", "ready", "delayed", "leased", "dead", "oldest", "paused"];
-    let items = answer.get("items").and_then(Value::as_array).cloned().unwrap_or_default();
-    let row = |topic: &Value| {
-        let age = member(topic, "/oldest_age_s").as_f64().map(f64::floor);
-        let age = age.map(|age| humantime::format_duration(Duration::from_secs_f64(age)));
-        let depth = ["/depth/ready", "/depth/delayed", "/depth/leased", "/depth/dead"];
-        let mut row = vec![cell(member(topic, "/name"))];
-        row.extend(depth.map(|place| cell(member(topic, place))));
-        row.push(age.map_or_else(|| "-".into(), |age| age.to_string()));
-        row.push(cell(member(topic, "/paused")));
-        row
-    };
-    std::iter::once(columns.map(String::from).to_vec()).chain(items.iter().map(row)).collect()
-}
-
-fn member<'a>(value: &'a Value, place: &str) -> &'a Value {
-    value.pointer(place).unwrap_or(&Value::Null)
+fn topics(topics: &[Answer<TopicDetails>]) -> Rows {
+    let mut rows =
+        vec![headings(&["topic", "ready", "delayed", "leased", "dead", "oldest", "paused"])];
+    rows.extend(topics.iter().map(|topic| {
+        let age = topic.oldest_age_s.and_then(|age| Duration::try_from_secs_f64(age.floor()).ok());
+        vec![
+            cell(&topic.name),
+            cell(&topic.depth.ready),
+            cell(&topic.depth.delayed),
+            cell(&topic.depth.leased),
+            cell(&topic.depth.dead),
+            cell(&age.map(|age| humantime::format_duration(age).to_string())),
+            cell(&topic.paused),
+        ]
+    }));
+    rows
 }

@@ -1,11 +1,14 @@
 //! `stockraft reservation …`
 
 use clap::Subcommand;
-use hyper::Method;
-use serde_json::{Value, json};
 
-use super::ask::{ask, ask_all, cell, encode, show};
+use super::ask::{ask, ask_all};
+use super::output::{Rows, cell, headings, show};
 use super::{CommandError, NodeAddress};
+use client::{Answer, ApiCall};
+use model::reservations::{
+    More, ReservationDetails, ReserveRequest, UnitsOfSku, UnitsToReserve, UnitsToSell,
+};
 
 #[derive(Subcommand)]
 pub(super) enum ReservationCommand {
@@ -16,7 +19,7 @@ pub(super) enum ReservationCommand {
     Create {
         /// SKUs and units.
         #[arg(required = true, value_name = "SKU=UNITS", value_parser = line)]
-        lines: Vec<(String, i64)>,
+        lines: Vec<UnitsOfSku>,
         /// How long to hold the units. Then they are released.
         #[arg(long, default_value = "15m", value_parser = humantime::parse_duration)]
         ttl: std::time::Duration,
@@ -55,7 +58,7 @@ pub(super) enum ReservationCommand {
         id: String,
         /// SKUs and units; all that is held if not given.
         #[arg(value_name = "SKU=UNITS", value_parser = line)]
-        lines: Vec<(String, i64)>,
+        lines: Vec<UnitsOfSku>,
         /// Your reference for the sale.
         #[arg(long)]
         reference: Option<String>,
@@ -84,71 +87,72 @@ pub(super) enum ReservationCommand {
 }
 
 /// Parses a SKU with units. The SKU may contain `=`.
-fn line(text: &str) -> Result<(String, i64), String> {
+fn line(text: &str) -> Result<UnitsOfSku, String> {
     let (sku, units) = text.rsplit_once('=').ok_or("write SKU=UNITS")?;
-    let units = units.parse().map_err(|_| format!("{units:?} is not a whole number"))?;
-    Ok((sku.into(), units))
-}
-
-fn lines(lines: &[(String, i64)], location: Option<&String>) -> Vec<Value> {
-    let line = |(sku, quantity): &(String, i64)| match location {
-        Some(location) => json!({ "sku": sku, "quantity": quantity, "location": location }),
-        None => json!({ "sku": sku, "quantity": quantity }),
-    };
-    lines.iter().map(line).collect()
+    let quantity = units.parse().map_err(|_| format!("{units:?} is not a whole number"))?;
+    Ok(UnitsOfSku { sku: sku.into(), quantity })
 }
 
 pub(super) async fn run(command: ReservationCommand) -> Result<(), CommandError> {
-    let of = |id: &str, what: &str| format!("/v1/reservations/{}{what}", encode(id));
-    let (target, method, path, body) = match command {
-        ReservationCommand::Create { lines: asked, ttl, location, channel, reference, target } => {
-            let lines = lines(&asked, location.as_ref());
-            let body = json!({
-                "lines": lines, "ttl_s": ttl.as_secs(), "channel": channel, "reference": reference,
-            });
-            (target, Method::POST, "/v1/reservations".into(), Some(body))
+    let change = |id: &str, what: &str| ApiCall::post(&["v1", "reservations", id, what]);
+    let (target, call) = match command {
+        ReservationCommand::Create { lines, ttl, location, channel, reference, target } => {
+            let line = |UnitsOfSku { sku, quantity }| UnitsToReserve {
+                sku,
+                quantity,
+                location: location.clone(),
+            };
+            let request = ReserveRequest {
+                lines: lines.into_iter().map(line).collect(),
+                sku: None,
+                quantity: None,
+                location: None,
+                channel,
+                ttl_s: ttl.as_secs(),
+                reference,
+            };
+            (target, ApiCall::post(&["v1", "reservations"]).body(&request))
         }
-        ReservationCommand::Get { id, target } => (target, Method::GET, of(&id, ""), None),
+        ReservationCommand::Get { id, target } => {
+            (target, ApiCall::get(&["v1", "reservations", &id]))
+        }
         ReservationCommand::List { target } => {
-            let answer = ask_all(&target, "/v1/reservations", u64::MAX).await?;
-            show(&target, &answer, |answer| {
-                let known = answer["items"].as_array().cloned().unwrap_or_default();
-                std::iter::once(header()).chain(known.iter().flat_map(rows)).collect()
-            });
+            let all = ask_all(&target, ApiCall::get(&["v1", "reservations"])).await?;
+            show(&target, &all, |all| rows(&all.items));
             return Ok(());
         }
-        ReservationCommand::Confirm { id, lines: asked, reference, target } => {
-            let part = (!asked.is_empty()).then(|| lines(&asked, None));
-            let body = json!({ "lines": part, "reference": reference });
-            (target, Method::POST, of(&id, "/confirm"), Some(body))
+        ReservationCommand::Confirm { id, lines, reference, target } => {
+            let lines = (!lines.is_empty()).then_some(lines);
+            (target, change(&id, "confirm").body(&UnitsToSell { lines, reference }))
         }
-        ReservationCommand::Release { id, target } => {
-            (target, Method::POST, of(&id, "/release"), None)
-        }
+        ReservationCommand::Release { id, target } => (target, change(&id, "release")),
         ReservationCommand::Extend { id, ttl, target } => {
-            let body = json!({ "ttl_s": ttl.as_secs() });
-            (target, Method::POST, of(&id, "/extend"), Some(body))
+            (target, change(&id, "extend").body(&More { ttl_s: ttl.as_secs() }))
         }
     };
-    let answer = ask(&target, method, &path, body.as_ref()).await?;
-    show(&target, &answer, |known| std::iter::once(header()).chain(rows(known)).collect());
+    let reservation = ask(&target, call).await?;
+    show(&target, &reservation, |reservation| rows(std::slice::from_ref(reservation)));
     Ok(())
 }
 
-fn header() -> Vec<String> {
-    ["id", "status", "sku", "location", "held", "confirmed", "expires_at", "reference"]
-        .map(Into::into)
-        .into()
-}
-
-/// One row for each line.
-fn rows(known: &Value) -> Vec<Vec<String>> {
-    let lines = known["lines"].as_array().cloned().unwrap_or_default();
-    let row = |line: &Value| {
-        let whole = ["id", "status"].map(|name| cell(&known[name]));
-        let of_line = ["sku", "location", "held", "confirmed"].map(|name| cell(&line[name]));
-        let rest = ["expires_at", "reference"].map(|name| cell(&known[name]));
-        whole.into_iter().chain(of_line).chain(rest).collect()
-    };
-    lines.iter().map(row).collect()
+/// One row for each line of each reservation.
+fn rows(reservations: &[Answer<ReservationDetails>]) -> Rows {
+    let header =
+        ["id", "status", "sku", "location", "held", "confirmed", "expires_at", "reference"];
+    let mut rows = vec![headings(&header)];
+    for reservation in reservations {
+        rows.extend(reservation.lines.iter().map(|line| {
+            vec![
+                cell(&reservation.id),
+                cell(&reservation.status),
+                cell(&line.sku),
+                cell(&line.location),
+                cell(&line.held),
+                cell(&line.confirmed),
+                cell(&reservation.expires_at),
+                cell(&reservation.reference),
+            ]
+        }));
+    }
+    rows
 }

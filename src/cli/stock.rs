@@ -1,13 +1,20 @@
 //! `stockraft stock …`
-#![expect(clippy::indexing_slicing, reason = "JSON indexed by name is null where nothing is")]
 
 use clap::{Args, Subcommand};
-use hyper::Method;
-use serde_json::{Value, json};
 
-use super::ask::{ask, ask_all, cell, encode, show, table};
+use super::ask::{ask, ask_all, ask_at_most};
+use super::output::{Rows, cell, headings, show, table};
 use super::{CommandError, NodeAddress, export, import};
 use base::terminal::say_error;
+use client::{Answer, ApiCall};
+use model::explain::{At, ExplainQuery, Explained};
+use model::movements::{
+    MovementDetails, MovementInput, MovementResult, MovementResults, MovementsRequest,
+};
+use model::stock::{
+    Consistency, Locations, Shortfall, SkuFilters, StockDetails, StockQuery, UnitsByKind,
+};
+use state::ledger::MovementKind;
 
 #[derive(Subcommand)]
 pub(super) enum StockCommand {
@@ -118,19 +125,6 @@ pub(super) struct StockFilterArgs {
     target: NodeAddress,
 }
 
-impl StockFilterArgs {
-    fn path(&self) -> String {
-        let text = |name: &str, value: &String| format!("{name}={}&", encode(value));
-        let parts = [
-            self.sku.as_ref().map(|sku| text("sku", sku)),
-            self.location.as_ref().map(|location| text("location", location)),
-            self.below.map(|below| format!("below={below}&")),
-            self.shortfall.then(|| "shortfall=true&".into()),
-        ];
-        format!("/v1/stock?{}", parts.into_iter().flatten().collect::<String>())
-    }
-}
-
 #[derive(Args)]
 pub(super) struct StockChangeArgs {
     /// The SKU.
@@ -156,48 +150,54 @@ pub(super) struct StockChangeArgs {
 pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
     match command {
         StockCommand::Get { sku, at, target } => {
-            let at = at.map(|at| format!("?at={}", encode(&at))).unwrap_or_default();
-            let path = format!("/v1/stock/{}{at}", encode(&sku));
-            let answer = ask(&target, Method::GET, &path, None).await?;
-            show(&target, &answer, |stock| vec![header(), row(stock)]);
+            let query = StockQuery { at, ..StockQuery::default() };
+            let stock = ask(&target, ApiCall::get(&["v1", "stock", &sku]).query(&query)).await?;
+            show(&target, &stock, |stock| levels(std::slice::from_ref(stock)));
         }
         StockCommand::Explain { channel, sku, listing, target } => {
-            let listing = listing.map(|id| format!("?listing={}", encode(&id))).unwrap_or_default();
-            let path = format!("/v1/explain/{}/{}{listing}", encode(&channel), encode(&sku));
-            let answer = ask(&target, Method::GET, &path, None).await?;
-            show(&target, &answer, explained);
+            let call =
+                ApiCall::get(&["v1", "explain", &channel, &sku]).query(&ExplainQuery { listing });
+            show(&target, &ask::<Explained>(&target, call).await?, |answer| explained(answer));
         }
-        StockCommand::List(filter) => {
-            let answer = ask_all(&filter.target, &filter.path(), u64::MAX).await?;
-            show(&filter.target, &answer, |answer| table(answer, &COLUMNS));
+        StockCommand::List(StockFilterArgs { sku, location, below, shortfall, target }) => {
+            let filters = SkuFilters { sku, location, below, shortfall, ..SkuFilters::default() };
+            let skus = ask_all(&target, ApiCall::get(&["v1", "stock"]).query(&filters)).await?;
+            show(&target, &skus, |skus| levels(&skus.items));
         }
         StockCommand::Movements { sku, limit, target } => {
-            let path = format!("/v1/stock/{}/movements", encode(&sku));
-            let answer = ask_all(&target, &path, limit).await?;
-            let columns =
-                ["time", "kind", "quantity", "location", "on_hand", "available", "delivery"];
-            show(&target, &answer, |answer| table(answer, &columns));
-            if !answer["next"].is_null() {
+            let call = ApiCall::get(&["v1", "stock", &sku, "movements"]);
+            let page = ask_at_most::<MovementDetails>(&target, call, limit).await?;
+            show(&target, &page, |page| movements(page.items.iter().map(|movement| &**movement)));
+            if page.next.is_some() {
                 say_error(&format!("there are more than these {limit}: see --limit"));
             }
         }
-        StockCommand::Receive(change) => book("receipt", change, json!({})).await?,
-        StockCommand::Adjust(change) => book("adjustment", change, json!({})).await?,
+        StockCommand::Receive(change) => {
+            book(&change.target, change.movement(MovementKind::Receipt)?).await?;
+        }
+        StockCommand::Adjust(change) => {
+            book(&change.target, change.movement(MovementKind::Adjustment)?).await?;
+        }
         StockCommand::Transfer { change, to } => {
-            book("transfer", change, json!({ "to_location": to })).await?;
+            let transfer = change.movement(MovementKind::Transfer)?;
+            book(&change.target, MovementInput { to_location: Some(to), ..transfer }).await?;
         }
         StockCommand::Count { change, as_of } => {
-            let units = change.quantity;
-            let as_of = match as_of {
+            let index = match as_of {
                 Some(index) => index,
                 None => newest(&change).await?,
             };
-            let count = json!({ "quantity": null, "count": units, "as_of": as_of });
-            book("adjustment", change, count).await?;
+            let count = MovementInput {
+                quantity: None,
+                count: Some(change.quantity),
+                as_of: Some(index),
+                ..change.movement(MovementKind::Adjustment)?
+            };
+            book(&change.target, count).await?;
         }
         StockCommand::Shortfalls { target } => {
-            let answer = ask_all(&target, "/v1/shortfalls", u64::MAX).await?;
-            show(&target, &answer, shortfalls);
+            let all = ask_all(&target, ApiCall::get(&["v1", "shortfalls"])).await?;
+            show(&target, &all, |all| shortfalls(&all.items));
         }
         StockCommand::Export(export) => export::run(export).await?,
         StockCommand::Import(import) => Box::pin(import::run(import)).await?,
@@ -205,128 +205,156 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
     Ok(())
 }
 
+impl StockChangeArgs {
+    /// The change as a movement of its quantity.
+    fn movement(&self, kind: MovementKind) -> Result<MovementInput, CommandError> {
+        Ok(MovementInput {
+            id: self.id.clone().map_or_else(random_id, Ok)?,
+            kind: kind.name().into(),
+            sku: self.sku.clone(),
+            quantity: Some(self.quantity),
+            location: self.location.clone(),
+            reference: self.reference.clone(),
+            reason: self.reason.clone(),
+            ..MovementInput::default()
+        })
+    }
+}
+
+fn random_id() -> Result<String, CommandError> {
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes).map_err(|error| CommandError::Operation(error.to_string()))?;
+    Ok(connectors::hex(&bytes))
+}
+
 /// The log index of a new reading.
 async fn newest(change: &StockChangeArgs) -> Result<u64, CommandError> {
-    let path = format!("/v1/stock/{}?consistency=linearizable", encode(&change.sku));
-    let stock = ask(&change.target, Method::GET, &path, None).await?;
-    Ok(stock["as_of"]["index"].as_u64().unwrap_or(0))
-}
-
-/// One row for each waiting order, and one for units without a known order.
-fn shortfalls(answer: &Value) -> Vec<Vec<String>> {
-    let columns = ["sku", "location", "short", "channel", "order", "missing", "time"];
-    let mut rows = vec![columns.map(Into::into).to_vec()];
-    for short in answer["items"].as_array().into_iter().flatten() {
-        let place = ["sku", "location", "units"].map(|name| cell(&short[name]));
-        let orders = short["orders"].as_array().into_iter().flatten();
-        rows.extend(orders.map(|order| {
-            let names = ["order", "reservation", "reference", "delivery"];
-            let name = names.into_iter().find(|name| !order[*name].is_null());
-            let who = [&order["channel"], &order[name.unwrap_or_default()]];
-            let rest = who.into_iter().chain([&order["missing"], &order["time"]]).map(cell);
-            place.iter().cloned().chain(rest).collect()
-        }));
-        if short["untraced"] != 0 {
-            let rest = ["-".into(), "-".into(), cell(&short["untraced"]), "-".into()];
-            rows.push(place.iter().cloned().chain(rest).collect());
-        }
-    }
-    rows
-}
-
-/// The computation, what was pushed to the channel, and why it is not raised.
-fn explained(answer: &Value) -> Vec<Vec<String>> {
-    let line = |name: &str, units: &Value, why: &Value| vec![name.into(), cell(units), cell(why)];
-    let mut rows: Vec<Vec<String>> = Vec::new();
-    for part in answer["parts"].as_array().into_iter().flatten() {
-        let counts = ["on_hand", "committed", "reserved", "escrowed", "available"];
-        let counts = counts.map(|name| format!("{} {}", cell(&part[name]), name.replace('_', " ")));
-        let each = format!("{} of each", cell(&part["each"]));
-        rows.push(vec![cell(&part["sku"]), each, counts.join(", ")]);
-    }
-    rows.push(Vec::new());
-    for step in answer["steps"].as_array().into_iter().flatten() {
-        rows.push(line(&cell(&step["what"]).replace('_', " "), &step["units"], &step["why"]));
-    }
-    rows.push(Vec::new());
-    for name in ["shown", "sent"] {
-        rows.push(line(name, &answer[name], &Value::Null));
-    }
-    for name in ["confirmed", "observed", "told"] {
-        rows.push(line(name, &answer[name]["quantity"], &answer[name]["time"]));
-    }
-    rows.push(line("exposure", &answer["exposure"], &Value::Null));
-    rows.push(Vec::new());
-    let policy = match answer["policy"]["place"].as_u64() {
-        None => "none: shared".into(),
-        Some(place) => {
-            let version = cell(&answer["policy"]["version"]);
-            format!("policies[{place}] of version {version}: {}", answer["policy"]["policy"])
-        }
-    };
-    rows.push(vec!["policy".into(), policy]);
-    for name in ["not_raised", "stale_since", "deadline", "fault"] {
-        if !answer[name].is_null() {
-            rows.push(vec![name.replace('_', " "), cell(&answer[name])]);
-        }
-    }
-    rows.push(Vec::new());
-    let columns = ["time", "kind", "quantity", "location", "on_hand", "available", "delivery"];
-    rows.extend(table(&json!({ "items": answer["movements"] }), &columns));
-    rows
-}
-
-const COLUMNS: [&str; 7] =
-    ["sku", "on_hand", "committed", "reserved", "escrowed", "available", "shortfall"];
-
-fn header() -> Vec<String> {
-    COLUMNS.map(Into::into).into()
-}
-
-fn row(stock: &Value) -> Vec<String> {
-    COLUMNS.iter().map(|name| cell(&stock[name])).collect()
+    let query = StockQuery { consistency: Consistency::Linearizable, at: None };
+    let call = ApiCall::get(&["v1", "stock", &change.sku]).query(&query);
+    Ok(ask::<StockDetails>(&change.target, call).await?.as_of.index)
 }
 
 /// Warns if a location is not configured, since it may be a typing error.
-async fn warn_of_unknown_location(change: &StockChangeArgs) {
-    let Some(location) = &change.location else { return };
-    let Ok(answer) = ask(&change.target, Method::GET, "/v1/locations", None).await else { return };
-    let known: Vec<String> =
-        answer["locations"].as_array().into_iter().flatten().map(cell).collect();
+async fn warn_of_unknown_location(target: &NodeAddress, location: &String) {
+    let Ok(answer) = ask::<Locations>(target, ApiCall::get(&["v1", "locations"])).await else {
+        return;
+    };
+    let known: Vec<String> = answer.locations.iter().map(cell).collect();
     if !known.is_empty() && !known.contains(location) {
         let known = known.join(", ");
         say_error(&format!("{location:?} is none of the configured locations: {known}"));
     }
 }
 
-/// Books one movement. `more` adds fields to the common ones, or replaces them.
-async fn book(kind: &str, change: StockChangeArgs, more: Value) -> Result<(), CommandError> {
-    warn_of_unknown_location(&change).await;
-    let random = || {
-        let mut bytes = [0; 16];
-        getrandom::fill(&mut bytes).map(|()| connectors::hex(&bytes))
-    };
-    let id = match change.id {
-        Some(id) => id,
-        None => random().map_err(|error| CommandError::Operation(error.to_string()))?,
-    };
-    let mut movement = json!({
-        "id": id, "kind": kind, "sku": change.sku, "quantity": change.quantity,
-        "location": change.location, "reference": change.reference, "reason": change.reason,
-    });
-    if let (Some(movement), Value::Object(more)) = (movement.as_object_mut(), more) {
-        movement.extend(more);
+/// Books one movement.
+async fn book(target: &NodeAddress, movement: MovementInput) -> Result<(), CommandError> {
+    if let Some(location) = &movement.location {
+        warn_of_unknown_location(target, location).await;
     }
-    let body = json!({ "movements": [movement] });
-    let answer = ask(&change.target, Method::POST, "/v1/movements", Some(&body)).await?;
-    let result = &answer["results"][0];
-    show(&change.target, &answer, |_| vec![vec![cell(&result["outcome"]), id.clone()]]);
-    match result["outcome"].as_str() {
-        Some("applied" | "duplicate") => Ok(()),
-        _ => Err(CommandError::Operation(format!(
-            "{}: {}",
-            cell(&result["outcome"]),
-            cell(&result["why"])
-        ))),
+    let id = movement.id.clone();
+    let request = MovementsRequest { movements: vec![movement], atomic: false };
+    let call = ApiCall::post(&["v1", "movements"]).body(&request);
+    let answer = ask::<MovementResults>(target, call).await?;
+    let Some(MovementResult { outcome, why, .. }) = answer.results.first() else {
+        let why =
+            format!("the node's answer has no result: send the movement again with --id {id}");
+        return Err(CommandError::Operation(why));
+    };
+    show(target, &answer, |_| vec![vec![cell(outcome), id]]);
+    match outcome.as_str() {
+        MovementResult::APPLIED | MovementResult::DUPLICATE => Ok(()),
+        _ => Err(CommandError::Operation(format!("{}: {}", cell(outcome), cell(why)))),
     }
+}
+
+fn levels(skus: &[Answer<StockDetails>]) -> Rows {
+    table!(
+        skus,
+        [
+            sku,
+            total.on_hand,
+            total.committed,
+            total.reserved,
+            total.escrowed,
+            total.available,
+            shortfall
+        ]
+    )
+}
+
+fn movements<'a>(movements: impl Iterator<Item = &'a MovementDetails>) -> Rows {
+    table!(movements, [time, kind, quantity, location, on_hand, available, delivery])
+}
+
+/// One row for each waiting order, and one for units without a known order.
+fn shortfalls(shortfalls: &[Answer<Shortfall>]) -> Rows {
+    let mut rows =
+        vec![headings(&["sku", "location", "short", "channel", "order", "missing", "time"])];
+    for short in shortfalls {
+        let place = [cell(&short.sku), cell(&short.location), cell(&short.units)];
+        for owed in &short.orders {
+            let names = [&owed.order, &owed.reservation, &owed.reference];
+            let name = names.into_iter().flatten().next().unwrap_or(&owed.delivery);
+            let order = [cell(&owed.channel), cell(name), cell(&owed.missing), cell(&owed.time)];
+            rows.push([&place[..], &order].concat());
+        }
+        if short.untraced != 0 {
+            let untraced = ["-".into(), "-".into(), cell(&short.untraced), "-".into()];
+            rows.push([&place[..], &untraced].concat());
+        }
+    }
+    rows
+}
+
+/// The computation, what was pushed to the channel, and why it is not raised.
+fn explained(answer: &Explained) -> Rows {
+    let line = |name: &str, units: Option<i64>, why: Option<&String>| {
+        vec![name.into(), cell(&units), cell(&why)]
+    };
+    let timed =
+        |name: &str, at: Option<&At>| line(name, at.map(|at| at.quantity), at.map(|at| &at.time));
+    let mut rows = Rows::new();
+    for part in &answer.parts {
+        let UnitsByKind { on_hand, committed, reserved, escrowed, available, .. } = part.quantities;
+        let counts = format!(
+            "{on_hand} on hand, {committed} committed, {reserved} reserved, {escrowed} escrowed, {available} available"
+        );
+        rows.push(vec![cell(&part.sku), format!("{} of each", part.each), counts]);
+    }
+    rows.push(Vec::new());
+    for step in &answer.steps {
+        rows.push(line(&cell(&step.what).replace('_', " "), step.units, Some(&step.why)));
+    }
+    rows.extend([
+        Vec::new(),
+        line("shown", answer.shown, None),
+        line("sent", answer.sent, None),
+        timed("confirmed", answer.confirmed.as_ref()),
+        timed("observed", answer.observed.as_ref()),
+        timed("told", answer.told.as_ref()),
+        line("exposure", answer.exposure, None),
+        Vec::new(),
+    ]);
+    let policy = answer.policy.as_ref().map_or_else(
+        || "none: shared".into(),
+        |matched| {
+            format!(
+                "policies[{}] of version {}: {}",
+                matched.place, matched.version, matched.policy
+            )
+        },
+    );
+    rows.push(vec!["policy".into(), policy]);
+    let remarks = [
+        ("not raised", &answer.not_raised),
+        ("stale since", &answer.stale_since),
+        ("deadline", &answer.deadline),
+        ("fault", &answer.fault),
+    ];
+    for (name, remark) in remarks {
+        rows.extend(remark.as_ref().map(|remark| vec![name.into(), cell(remark)]));
+    }
+    rows.push(Vec::new());
+    rows.extend(movements(answer.movements.iter()));
+    rows
 }

@@ -1,6 +1,12 @@
 //! A client of a node's API, for the command line and the demo.
+//!
+//! [`ApiClient::fetch`] sends an [`ApiCall`] and reads the answer into a type of the crate `model`. [`ApiClient::call`] sends
+//! and returns plain JSON.
 #![forbid(unsafe_code)]
 #![expect(clippy::indexing_slicing, reason = "JSON indexed by name is null where nothing is")]
+
+mod answer;
+mod request;
 
 use std::io::{self, Read};
 use std::time::Duration;
@@ -11,11 +17,15 @@ use http_body_util::{BodyExt, Full, StreamBody};
 use hyper::body::{Frame, Incoming};
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
 use hyper::{Method, Request, Response, StatusCode};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::task::spawn_blocking;
 
 use base::clock::now_ms;
 use base::http::{Https, https, retry_after_ms, root};
+
+pub use answer::Answer;
+pub use request::ApiCall;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Bytes of a file that are read at once.
@@ -53,6 +63,17 @@ pub enum ClientError {
         /// When to ask again, if the node says so.
         retry_after: Option<Duration>,
     },
+    /// The request succeeded, and the answer is not what this release expects.
+    #[error(
+        "{node}: the request succeeded, but its answer cannot be read: {why}. Check that this is the admin listener of \
+         a node, and use the stockraft command of that node's release"
+    )]
+    Unreadable {
+        /// The node's URL.
+        node: String,
+        /// The part of the answer that does not fit.
+        why: String,
+    },
     /// The URL is invalid, or this machine has no randomness for TLS.
     #[error("{0}")]
     Setup(String),
@@ -72,6 +93,17 @@ impl ApiClient {
     #[must_use]
     pub fn patient(self, longer: Duration) -> Self {
         Self { timeout: self.timeout.saturating_add(longer), ..self }
+    }
+
+    /// Sends a request, and reads the answer as a `T`. Fields that `T` lacks are ignored; an [`Answer`] keeps them.
+    pub async fn fetch<T: DeserializeOwned>(&self, call: &ApiCall) -> Result<T, ClientError> {
+        self.decode(&self.call(call.method.clone(), call.target()?, call.body.as_ref()).await?)
+    }
+
+    /// Reads the JSON of an answer as a `T`, as [`fetch`](Self::fetch) does.
+    pub fn decode<T: DeserializeOwned>(&self, json: &Value) -> Result<T, ClientError> {
+        let read = if json.is_null() { Err("it is no JSON".into()) } else { answer::read(json) };
+        read.map_err(|why| ClientError::Unreadable { node: self.node.clone(), why })
     }
 
     /// Sends a request. Returns the answer's JSON if it succeeded.

@@ -4,14 +4,13 @@ use std::collections::HashSet;
 use std::hash::{BuildHasher as _, RandomState};
 use std::num::IntErrorKind;
 
-use serde_json::{Map, Value, json};
 use state::ledger::{MovementKind as Movement, is_quantity};
 use state::limits::QUANTITY_MAX;
 
 use crate::cli::rows::FileRow;
 use api::export::{LEVEL_COLUMNS, MOVEMENT_COLUMNS};
-use api::movements::MovementInput;
 use config::nearest;
+use model::movements::MovementInput;
 
 const LEVEL_TAKEN: [&str; 3] = ["sku", "location", "on_hand"];
 const MOVEMENT_TAKEN: [&str; 10] = [
@@ -78,8 +77,8 @@ impl FileKind {
 
 /// The meaning of a valid row.
 pub(super) enum RowMeaning {
-    /// A movement to book, without `as_of` and perhaps without `id`.
-    Row(Value),
+    /// A movement to book. Its `id` is empty if the row has none, and a count has no `as_of` yet.
+    Row(Box<MovementInput>),
     /// Units that were reserved or released. A reservation cannot be imported.
     Nothing,
 }
@@ -140,16 +139,14 @@ impl Checker {
             FileKind::Movements => movement(row)?,
         };
         // Errors that the node would find in the row's form are reported here, with its line.
-        let mut whole = movement.clone();
-        whole.entry("id").or_insert(json!("import"));
-        if self.kind == FileKind::Levels {
-            whole.insert("as_of".into(), json!(0));
+        let mut complete = movement.clone();
+        if complete.id.is_empty() {
+            complete.id = "import".into();
         }
-        let asked: MovementInput =
-            serde_json::from_value(whole.into()).map_err(|why| why.to_string())?;
-        asked.check(&self.main)?;
+        complete.as_of = complete.count.map(|_| 0);
+        api::movements::check(complete, &self.main)?;
         self.once(row)?;
-        Ok(RowMeaning::Row(movement.into()))
+        Ok(RowMeaning::Row(Box::new(movement)))
     }
 
     fn once(&mut self, row: &FileRow) -> Result<(), String> {
@@ -170,7 +167,7 @@ impl Checker {
 }
 
 /// A level as a count of the stock on hand.
-fn level(row: &FileRow) -> Result<Map<String, Value>, String> {
+fn level(row: &FileRow) -> Result<MovementInput, String> {
     let on_hand = whole(row, "on_hand")?;
     if on_hand < 0 {
         return Err("on_hand: nothing below zero can be counted; import 0, or an adjustment".into());
@@ -178,14 +175,17 @@ fn level(row: &FileRow) -> Result<Map<String, Value>, String> {
     if on_hand > QUANTITY_MAX {
         return Err(format!("on_hand: {QUANTITY_MAX} at the most"));
     }
-    let mut fields = texts(row, &["sku", "location"]);
-    fields.insert("kind".into(), json!(Movement::Adjustment.name()));
-    fields.insert("count".into(), json!(on_hand));
-    fields.insert("reason".into(), json!("import"));
-    Ok(fields)
+    Ok(MovementInput {
+        kind: Movement::Adjustment.name().into(),
+        sku: text(row, "sku").unwrap_or_default(),
+        location: text(row, "location"),
+        count: Some(on_hand),
+        reason: Some("import".into()),
+        ..MovementInput::default()
+    })
 }
 
-fn movement(row: &FileRow) -> Result<Map<String, Value>, String> {
+fn movement(row: &FileRow) -> Result<MovementInput, String> {
     let quantity = whole(row, "quantity")?;
     let kind = Movement::NAMES.iter().find(|(name, _)| row.get("kind") == Some(*name));
     if let Some((name, kind)) = kind.filter(|(_, kind)| !is_quantity(*kind, quantity)) {
@@ -203,19 +203,25 @@ fn movement(row: &FileRow) -> Result<Map<String, Value>, String> {
     if row.get("kind") == Some("transfer") && (to.is_none() || to == row.get("location")) {
         return Err("to_location: a transfer needs one that differs from location".into());
     }
-    let names: Vec<&str> = MOVEMENT_TAKEN.into_iter().filter(|name| *name != "quantity").collect();
-    let mut fields = texts(row, &names);
-    fields.insert("quantity".into(), json!(quantity));
-    // An exported movement without a time of its own happened when it was committed.
-    if let (Some(time), false) = (row.get("time"), fields.contains_key("occurred_at")) {
-        fields.insert("occurred_at".into(), json!(time));
-    }
-    Ok(fields)
+    Ok(MovementInput {
+        id: text(row, "id").unwrap_or_default(),
+        kind: text(row, "kind").unwrap_or_default(),
+        sku: text(row, "sku").unwrap_or_default(),
+        quantity: Some(quantity),
+        count: None,
+        as_of: None,
+        location: text(row, "location"),
+        channel: text(row, "channel"),
+        to_location: text(row, "to_location"),
+        reference: text(row, "reference"),
+        reason: text(row, "reason"),
+        // An exported movement without a time of its own happened when it was committed.
+        occurred_at: text(row, "occurred_at").or_else(|| text(row, "time")),
+    })
 }
 
-fn texts(row: &FileRow, names: &[&str]) -> Map<String, Value> {
-    let texts = names.iter().filter_map(|name| Some(((*name).to_string(), json!(row.get(name)?))));
-    texts.collect()
+fn text(row: &FileRow, column: &str) -> Option<String> {
+    row.get(column).map(Into::into)
 }
 
 /// A whole number, as people and spreadsheets write it without separators.

@@ -14,17 +14,22 @@ use std::time::Duration;
 
 use clap::Args;
 use futures::{StreamExt as _, TryStreamExt as _};
-use hyper::Method;
 use indicatif::ProgressBar;
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
-use super::ask::{client, encode, progress, show};
+use super::ask::client;
+use super::output::{progress, show};
 use super::rows::{FileRows, RowError};
 use super::{CommandError, NodeAddress};
 use base::terminal::say_error;
 use check::{Checker, FileKind, RowMeaning};
-use client::{ApiClient, ClientError};
+use client::{ApiCall, ApiClient, ClientError};
 use connectors::hex;
+use model::mapping::SkuDefinition;
+use model::movements::{MovementInput, MovementResult, MovementResults, MovementsRequest};
+use model::page::{ListPage, Paging};
+use model::stock::{Locations, StockDetails};
 
 /// Most rows and bytes of one request.
 const BATCH_ROWS: usize = 1_000;
@@ -75,8 +80,8 @@ impl ErrorPrinter {
 
 pub(super) async fn run(import: Import) -> Result<(), CommandError> {
     let api = PatientApi { client: client(&import.target)? };
-    let locations = api.call(Method::GET, "/v1/locations", None).await?;
-    let main = locations.pointer("/locations/0").and_then(Value::as_str).unwrap_or("main");
+    let Locations { locations } = api.fetch(ApiCall::get(&["v1", "locations"])).await?;
+    let main = locations.first().map_or("main", String::as_str);
     let survey = survey(&import, main)?;
     let Survey { rows, passed, bad, .. } = survey;
     if bad > 0 && !import.skip_bad {
@@ -95,10 +100,14 @@ pub(super) async fn run(import: Import) -> Result<(), CommandError> {
     if !import.dry_run {
         done = send(&import, api, main, &survey).await?;
     }
-    let answer = json!({
-        "kind": kind.name(), "rows": rows, "bad": bad, "passed_over": passed, "dry_run": import.dry_run,
-        "imported": done.imported, "repeated": done.repeated, "refused": done.refused,
-    });
+    let report = ImportReport {
+        kind: kind.name(),
+        rows,
+        bad,
+        passed_over: passed,
+        dry_run: import.dry_run,
+        sent: done,
+    };
     let summary = if import.dry_run {
         format!("{rows} {} could be imported, {bad} rows are wrong", kind.name())
     } else {
@@ -110,9 +119,7 @@ pub(super) async fn run(import: Import) -> Result<(), CommandError> {
     };
     let holds = (passed > 0)
         .then(|| vec![format!("{passed} lines of reservations and escrow passed over")]);
-    show(&import.target, &answer, |_| {
-        std::iter::once(vec![summary.clone()]).chain(holds.clone()).collect()
-    });
+    show(&import.target, &report, |_| std::iter::once(vec![summary]).chain(holds).collect());
     match done.refused {
         0 => Ok(()),
         refused => {
@@ -132,8 +139,20 @@ struct Survey {
     bad: u64,
 }
 
+/// The result of an import, for `--output json`.
+#[derive(Serialize)]
+struct ImportReport {
+    kind: &'static str,
+    rows: u64,
+    bad: u64,
+    passed_over: u64,
+    dry_run: bool,
+    #[serde(flatten)]
+    sent: SentRows,
+}
+
 /// The results of the rows that were sent.
-#[derive(Default)]
+#[derive(Clone, Copy, Default, Serialize)]
 struct SentRows {
     imported: u64,
     repeated: u64,
@@ -218,13 +237,13 @@ async fn send(
     survey: &Survey,
 ) -> Result<SentRows, CommandError> {
     let bar = progress(survey.rows);
-    let begin = api.call(Method::GET, "/v1/stock?limit=1", None).await?;
+    let call = ApiCall::get(&["v1", "stock"]).query(&Paging { limit: Some(1), cursor: None });
+    let first: ListPage<StockDetails> = api.fetch(call).await?;
     // An empty ledger has no reading. With index 0, any movement from now on makes a count outdated.
-    let index = begin.pointer("/items/0/as_of/index").and_then(Value::as_u64).unwrap_or(0);
+    let index = first.items.first().map_or(0, |stock| stock.as_of.index);
     let mut sender = RowSender {
         import,
         api,
-        index,
         bar,
         kind: survey.kind,
         done: SentRows::default(),
@@ -234,12 +253,13 @@ async fn send(
     let (mut batch, mut bytes) = (Vec::new(), 0);
     while let Some((line, checked)) = reader.next()? {
         let Ok(RowMeaning::Row(mut movement)) = checked else { continue };
-        if let Some(fields) = movement.as_object_mut() {
-            let id = json!(format!("import:{}:{line}", survey.hash));
-            fields.entry("id").or_insert(id);
+        if movement.id.is_empty() {
+            movement.id = format!("import:{}:{line}", survey.hash);
         }
-        bytes += movement.to_string().len();
-        batch.push((line, movement));
+        // A count is refused if its SKU was moved since the import began.
+        movement.as_of = movement.count.map(|_| index);
+        bytes += serde_json::to_vec(&movement).map_or(0, |json| json.len());
+        batch.push(MovementRow { line, movement: *movement });
         if batch.len() >= BATCH_ROWS || bytes >= BATCH_BYTES {
             sender.send(std::mem::take(&mut batch)).await?;
             bytes = 0;
@@ -254,19 +274,26 @@ async fn send(
 struct RowSender<'a> {
     import: &'a Import,
     api: PatientApi,
-    /// Log index before the first row. If a SKU was moved since, its count is refused.
-    index: u64,
     bar: ProgressBar,
     kind: FileKind,
     done: SentRows,
     errors: ErrorPrinter,
 }
 
-/// Movements with their lines.
-type Batch = Vec<(u64, Value)>;
+/// A movement, and its line in the file.
+struct MovementRow {
+    line: u64,
+    movement: MovementInput,
+}
+
+/// A row that the cluster refused.
+struct RefusedRow {
+    row: MovementRow,
+    why: String,
+}
 
 impl RowSender<'_> {
-    async fn send(&mut self, batch: Batch) -> Result<(), CommandError> {
+    async fn send(&mut self, batch: Vec<MovementRow>) -> Result<(), CommandError> {
         if batch.is_empty() {
             return Ok(());
         }
@@ -276,44 +303,38 @@ impl RowSender<'_> {
             if self.kind == FileKind::Levels && !refused.is_empty() {
                 // A SKU may be new. Create it and try again. SKUs that were moved meanwhile are refused again.
                 self.create(&refused).await?;
-                let again = refused.into_iter().map(|(row, _)| row).collect();
+                let again = refused.into_iter().map(|refused| refused.row).collect();
                 refused = self.post(again).await?;
             }
             Ok(refused)
         };
         let refused = sent.await.map_err(|failure| self.explain(failure))?;
-        for ((line, _), why) in refused {
+        for RefusedRow { row, why } in refused {
             self.done.refused += 1;
             let (errors, file) = (&mut self.errors, &self.import.file);
-            self.bar.suspend(|| errors.tell(file, line, &why));
+            self.bar.suspend(|| errors.tell(file, row.line, &why));
         }
         self.bar.inc(count);
         Ok(())
     }
 
     /// Books movements. Returns those that were refused, with the reason.
-    async fn post(&mut self, batch: Batch) -> Result<Vec<((u64, Value), String)>, CommandError> {
-        let mut rows: Batch = batch;
-        for (_, row) in &mut rows {
-            if let Some(fields) = row.as_object_mut().filter(|row| row.contains_key("count")) {
-                fields.insert("as_of".into(), json!(self.index));
-            }
-        }
-        let movements: Vec<&Value> = rows.iter().map(|(_, movement)| movement).collect();
-        let body = json!({ "movements": movements });
-        let answer = self.api.call(Method::POST, "/v1/movements", Some(&body)).await?;
-        let results = answer.get("results").and_then(Value::as_array).cloned().unwrap_or_default();
+    async fn post(&mut self, batch: Vec<MovementRow>) -> Result<Vec<RefusedRow>, CommandError> {
+        let movements = batch.iter().map(|row| row.movement.clone()).collect();
+        let request = MovementsRequest { movements, atomic: false };
+        let answer: MovementResults =
+            self.api.fetch(ApiCall::post(&["v1", "movements"]).body(&request)).await?;
         let mut refused = Vec::new();
-        for (row, result) in rows.into_iter().zip(results) {
-            match (result.get("outcome").and_then(Value::as_str), self.kind) {
-                (Some("applied"), _) => self.done.imported += 1,
+        for (row, result) in batch.into_iter().zip(answer.results) {
+            match (result.outcome.as_str(), self.kind) {
+                (MovementResult::APPLIED, _) => self.done.imported += 1,
                 // On the first import, the level was counted against another index under the same id.
-                (Some("duplicate"), _) | (Some("conflict"), FileKind::Levels) => {
+                (MovementResult::DUPLICATE, _) | (MovementResult::CONFLICT, FileKind::Levels) => {
                     self.done.repeated += 1;
                 }
                 _ => {
-                    let why = result.get("why").and_then(Value::as_str).unwrap_or("refused");
-                    refused.push((row, why.to_string()));
+                    let why = result.why.unwrap_or_else(|| "refused".into());
+                    refused.push(RefusedRow { row, why });
                 }
             }
         }
@@ -321,12 +342,12 @@ impl RowSender<'_> {
     }
 
     /// Creates SKUs without stock, if they are new.
-    async fn create(&self, rows: &[((u64, Value), String)]) -> Result<(), CommandError> {
-        let skus = rows.iter().filter_map(|((_, row), _)| row.get("sku")?.as_str());
+    async fn create(&self, rows: &[RefusedRow]) -> Result<(), CommandError> {
+        let skus = rows.iter().map(|refused| refused.row.movement.sku.as_str());
         let skus: std::collections::BTreeSet<&str> = skus.collect();
         let created = futures::stream::iter(skus).map(|sku| async move {
-            let path = format!("/v1/skus/{}", encode(sku));
-            self.api.call(Method::PUT, &path, Some(&json!({}))).await.map(drop)
+            let call = ApiCall::put(&["v1", "skus", sku]).body(&SkuDefinition::default());
+            self.api.fetch::<SkuDefinition>(call).await.map(drop)
         });
         created.buffer_unordered(CREATING).try_collect::<()>().await
     }
@@ -349,15 +370,10 @@ struct PatientApi {
 }
 
 impl PatientApi {
-    async fn call(
-        &self,
-        method: Method,
-        path: &str,
-        body: Option<&Value>,
-    ) -> Result<Value, CommandError> {
+    async fn fetch<T: DeserializeOwned>(&self, call: ApiCall) -> Result<T, CommandError> {
         let mut tries = 1;
         loop {
-            match self.client.call(method.clone(), path, body).await {
+            match self.client.fetch(&call).await {
                 Ok(answer) => return Ok(answer),
                 Err(error) if tries < TRIES && is_passing(&error) => {
                     tokio::time::sleep(PAUSE * tries).await;
@@ -373,6 +389,6 @@ fn is_passing(error: &ClientError) -> bool {
     match error {
         ClientError::Unreachable { .. } => true,
         ClientError::Refused { status, .. } => *status == hyper::StatusCode::SERVICE_UNAVAILABLE,
-        ClientError::Setup(_) => false,
+        ClientError::Unreadable { .. } | ClientError::Setup(_) => false,
     }
 }

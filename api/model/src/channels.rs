@@ -1,0 +1,203 @@
+//! Channels, with their pushes, places and drifts.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+/// A channel without its secrets, and its current state.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct ChannelDetails {
+    pub name: String,
+    #[serde(flatten)]
+    pub definition: Defined,
+    /// The ledger's locations of its places; null for a closed one.
+    pub places: BTreeMap<String, Option<String>>,
+    /// The node that pushes to it.
+    pub owner: Option<u64>,
+    /// Listings that wait for a push.
+    pub backlog: usize,
+    /// Pushes without an answer yet.
+    pub in_flight: usize,
+    /// Listings that wait for a push because of a sale.
+    pub urgent: usize,
+    /// When the first of them must be shown.
+    pub next_deadline: Option<String>,
+    /// Listings whose pushes the channel refuses: see `…/failures`.
+    pub failing: usize,
+    /// Listings that are not pushed, because the ledger never counted their SKU.
+    pub uncounted: u64,
+    /// Units that it shows fewer of than its orders explain. Other channels do not sell them meanwhile.
+    pub missing: i64,
+    /// Set while nothing is pushed to it.
+    pub paused: Option<PauseReason>,
+    /// When it last accepted a quantity; null before the first.
+    pub last_push: Option<String>,
+    pub rate: CallRate,
+    /// Calls made today, as far as they were reported.
+    pub calls_today: u64,
+    /// State of the circuit breaker: `closed` (calls are allowed), `half-open` or `open`. Null if another node pushes
+    /// to it.
+    pub breaker: Option<String>,
+    /// Quantities that the channel accepted since this node started.
+    pub pushed: u64,
+    /// Time from the receipt of a change to its confirmation, since this node started.
+    pub window: Windows,
+    /// In 99 of 100 cases the channel shows a change within this time, as its owner measured; null before that. `auto`
+    /// buffers are computed from it.
+    pub lag_ms: Option<u64>,
+    /// Set while the channel is being removed: the number of listings that it still has.
+    pub listings_left: Option<u64>,
+    /// These times by class of change: `sale`, `return`, `adjustment`.
+    pub classes: BTreeMap<String, Windows>,
+    /// Hints for operators: what a push does in this channel, and why it does not work, as far as this node knows.
+    pub notes: Vec<String>,
+}
+
+/// Why nothing is pushed to a channel.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct PauseReason {
+    pub since: String,
+    /// When pushes are tried again automatically; null if an operator must resume the channel.
+    pub until: Option<String>,
+    pub why: String,
+}
+
+/// The rate limit for calls that set or read quantities.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct CallRate {
+    /// Calls a second in the long run.
+    pub per_second: f64,
+    /// Calls at once after a pause.
+    pub burst: u64,
+    /// Calls that are allowed now; 0 while the channel has asked for a pause. Null if another node pushes to it.
+    pub available: Option<f64>,
+}
+
+/// Times in milliseconds until a change is shown.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct Windows {
+    pub count: u64,
+    pub p50_ms: u64,
+    pub p99_ms: u64,
+    pub max_ms: u64,
+    /// The share that was confirmed by its deadline, 0 to 1; null before the first.
+    pub in_time: Option<f64>,
+}
+
+/// The definition of a channel.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a question of its own")]
+pub struct Defined {
+    pub kind: String,
+    pub location: String,
+    pub home: Option<u64>,
+    /// True if quantities are pushed to it.
+    pub pushes: bool,
+    /// True if its orders can be fetched.
+    #[serde(default)]
+    pub fetches: bool,
+    pub dedup_window_ms: u64,
+    /// Thousandths of a call a second.
+    pub rate_milli: u64,
+    pub burst: u64,
+    /// Calls a day, from midnight UTC; 0 for no limit.
+    #[serde(default)]
+    pub per_day: u64,
+    /// True if it accepts a quantity only while it still shows the expected one. This follows from its kind.
+    #[serde(default)]
+    pub compares: bool,
+    /// Shadow mode: nothing is sent, and you only see what would be pushed.
+    #[serde(default)]
+    pub shadow: bool,
+    /// Settings of its kind, without secrets.
+    #[serde(default)]
+    pub settings: BTreeMap<String, String>,
+}
+
+/// Why a channel is paused.
+#[derive(Default, Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PauseRequestBody {
+    /// The reason, in your own words. It is shown with the channel.
+    pub why: Option<String>,
+}
+
+/// The listings to push.
+#[derive(Default, Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PushRequest {
+    /// Push this SKU at once. Without it, all listings of the channel are pushed, as its rate allows.
+    pub sku: Option<String>,
+}
+
+/// A listing whose pushes the channel refuses.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct RefusedListing {
+    pub sku: String,
+    /// The channel's own id of it.
+    pub listing: String,
+    pub reason: String,
+    /// The next step for the operator.
+    pub cure: String,
+    pub since: String,
+}
+
+/// Places of a channel, such as a warehouse and a shop.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ChannelPlaces {
+    /// The ledger's location by the channel's own id of a place (for Shopify, `gid://shopify/Location/…` or its
+    /// number); null closes a place. Places that a request does not name stay as they are.
+    pub places: BTreeMap<String, Option<String>>,
+    /// The places that the channel lists, if the request asks for them. Ignored in a `PUT`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub listed: Option<Vec<PlaceListed>>,
+}
+
+/// A place as the channel lists it.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct PlaceListed {
+    /// The channel's own id.
+    pub id: String,
+    /// The name of the place in the channel.
+    pub name: String,
+    /// Whether the place is in use in the channel; null if the channel does not say.
+    pub active: Option<bool>,
+    /// The ledger's location; null for a closed place and for one without a location.
+    pub location: Option<String>,
+}
+
+/// The query of a request for places.
+#[derive(Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct PlacesQuery {
+    /// Also asks the channel which places it has.
+    #[serde(default)]
+    pub listed: bool,
+}
+
+/// Units that a channel showed too many or too few, without a reported cause.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct DriftDetails {
+    /// It changes when the units change.
+    pub id: String,
+    pub channel: String,
+    pub sku: String,
+    /// The channel's own id, if it was a further listing of the SKU.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub listing: Option<String>,
+    /// Units that the channel showed too many; below zero, too few.
+    pub units: i64,
+    /// When a reading found the difference.
+    pub since: String,
+}
+
+/// A decision.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct Decided {
+    pub id: String,
+    /// `accepted`: the ledger was adjusted. `rejected`: it stays as it is.
+    pub status: String,
+}

@@ -1,0 +1,140 @@
+//! The cluster: its status, its members, and the check of its replicas.
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+/// This node, and the cluster as it sees it.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct ClusterStatus {
+    pub id: u64,
+    pub region: String,
+    /// `leader`, `follower`, `candidate`, `learner` or `uninitialised`.
+    pub role: String,
+    pub leader: Option<u64>,
+    pub term: u64,
+    pub last_log: Option<u64>,
+    pub committed: Option<u64>,
+    pub applied: Option<u64>,
+    pub snapshot: Option<u64>,
+    /// Version of the commands that the cluster uses. It rises automatically once all members know a later one.
+    pub command_version: u32,
+    pub members: Vec<MemberView>,
+    /// Log index of the last command in this node's state, to which `digest` belongs.
+    pub index: u64,
+    /// SHA-256 of the state and the chain of movements. It is equal on all nodes at the same index.
+    pub digest: String,
+    /// Deliveries accepted by this node since its process started.
+    pub accepted: u64,
+    /// Deliveries accepted by this node that are not committed yet.
+    pub backlog: i64,
+    /// Deliveries applied to this replica since the process started, from all nodes.
+    pub deliveries: u64,
+}
+
+impl ClusterStatus {
+    /// The role of a node that belongs to no cluster.
+    pub const UNINITIALISED: &str = "uninitialised";
+}
+
+/// One member as this node sees it.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct MemberView {
+    pub id: u64,
+    pub region: String,
+    pub voter: bool,
+    pub addresses: Addresses,
+    /// The last log index that the member is known to have. Only the leader knows it.
+    #[serde(rename = "match")]
+    pub matched: Option<u64>,
+    /// Log entries that the member is behind. Only the leader knows it.
+    pub lag: Option<u64>,
+    pub reachable: bool,
+    /// Latest version of commands that its release knows, as it last reported.
+    pub command_version: u32,
+}
+
+/// The addresses of a member.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct Addresses {
+    pub peer: String,
+    pub admin: String,
+}
+
+/// The other nodes of a new cluster.
+#[derive(Default, Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Founding {
+    /// Nodes that already run and belong to no cluster. All of them vote from the start.
+    #[serde(default)]
+    pub members: Vec<MemberSpec>,
+}
+
+/// A node to add.
+#[derive(Clone, Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MemberSpec {
+    pub id: u64,
+    pub region: String,
+    /// `host:port` of its peer listener.
+    pub peer: String,
+    /// `host:port` of its admin listener.
+    pub admin: String,
+}
+
+/// Confirms that the request was carried out.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct Confirmation {
+    pub ok: bool,
+}
+
+/// Facts about the removed node.
+#[derive(Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct NodeRemoval {
+    /// Set this if the node and its disk are destroyed: its quotas then become available to all again. If the node
+    /// still runs, it may reserve the same units as well. You can also send this later, for a node that is no longer a
+    /// member.
+    #[serde(default)]
+    pub destroyed: bool,
+}
+
+/// The new leader.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct LeadershipTransfer {
+    pub to: u64,
+}
+
+#[derive(Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct VerifyQuery {
+    /// Seconds to wait for all nodes: 60 if not given, at most 3600.
+    pub wait_s: Option<u64>,
+}
+
+/// The result of the check.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct CheckVerdict {
+    /// True if all nodes reported, found no fault, and hold the same data.
+    pub ok: bool,
+    /// Log index that all nodes checked.
+    pub checkpoint: u64,
+    pub nodes: Vec<NodeVerdict>,
+}
+
+/// The result of one node.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct NodeVerdict {
+    pub id: u64,
+    pub region: String,
+    /// True if it reported in time.
+    pub reported: bool,
+    /// Movements whose hashes it computed again.
+    pub movements: Option<u64>,
+    /// Hash of the newest movement, which ends the chain.
+    pub chain: Option<String>,
+    /// A fault in its own replica.
+    pub fault: Option<String>,
+    /// Parts of its state that differ from most nodes.
+    pub differs: Vec<String>,
+}

@@ -1,0 +1,101 @@
+//! Movements: the lines of the ledger, and requests to book them.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// One movement of the ledger.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct MovementDetails {
+    pub index: u64,
+    pub time: String,
+    pub kind: String,
+    pub sku: String,
+    pub quantity: i64,
+    pub location: String,
+    pub to_location: Option<String>,
+    pub channel: Option<String>,
+    /// The delivery that caused it, or the id of the request.
+    pub delivery: String,
+    pub reference: Option<String>,
+    pub reason: Option<String>,
+    pub occurred_at: Option<String>,
+    /// The kit that was sold or moved, if this is a component of it.
+    pub kit: Option<String>,
+    /// Units on hand at the location after the movement.
+    pub on_hand: i64,
+    /// Units available at the location after the movement.
+    pub available: i64,
+    /// Its hash in the chain: SHA-256 of the previous hash and this movement.
+    pub hash: String,
+}
+
+/// Movements to book together.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MovementsRequest {
+    pub movements: Vec<MovementInput>,
+    /// Book all or none.
+    #[serde(default)]
+    pub atomic: bool,
+}
+
+// The cluster stores a hash of this type's JSON to tell a duplicate from a conflict. A new field must be skipped while it
+// is not set, and the order of the fields must stay.
+/// One movement.
+#[derive(Clone, Default, Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MovementInput {
+    /// Your own id. A second movement with the same id changes nothing.
+    pub id: String,
+    /// `sale`, `cancellation`, `fulfilment`, `return`, `receipt`, `incoming`, `transfer` or `adjustment`.
+    pub kind: String,
+    pub sku: String,
+    /// Whole units. Only an adjustment may be negative.
+    pub quantity: Option<i64>,
+    /// For an adjustment, instead of a quantity: the units that were counted. Needs `as_of`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub count: Option<i64>,
+    /// The log index of the reading that the count is based on, from its `as_of`. If the SKU has moved at the location
+    /// since, the count is rejected.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub as_of: Option<u64>,
+    /// The first configured location if not given, which is `main` by default.
+    pub location: Option<String>,
+    pub channel: Option<String>,
+    /// The destination of a transfer.
+    pub to_location: Option<String>,
+    pub reference: Option<String>,
+    pub reason: Option<String>,
+    /// When it happened, if not now.
+    pub occurred_at: Option<String>,
+}
+
+/// The result for each movement, in order.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct MovementResults {
+    pub results: Vec<MovementResult>,
+    /// Log index of the request. If no movement was valid: the last one that this node knows.
+    pub index: u64,
+}
+
+/// The result for one movement.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct MovementResult {
+    pub id: String,
+    /// `applied`, `duplicate`, `conflict` or `rejected`.
+    pub outcome: String,
+    /// The reason, if it was rejected.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub why: Option<String>,
+}
+
+impl MovementResult {
+    /// The movement was booked.
+    pub const APPLIED: &str = "applied";
+    /// The same movement was booked before.
+    pub const DUPLICATE: &str = "duplicate";
+    /// Another movement was booked under this id.
+    pub const CONFLICT: &str = "conflict";
+    /// The movement cannot be booked.
+    pub const REJECTED: &str = "rejected";
+}

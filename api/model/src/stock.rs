@@ -1,0 +1,193 @@
+//! Quantities of SKUs, their locations, and shortfalls.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+/// Quantities of one SKU.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct StockDetails {
+    pub sku: String,
+    #[serde(flatten)]
+    pub total: UnitsByKind,
+    /// The quantities at each location.
+    pub locations: BTreeMap<String, UnitsByKind>,
+    /// The parts of `escrowed` that each node may still reserve alone, by location and node.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub quotas: BTreeMap<String, BTreeMap<u64, i64>>,
+    /// The allocation, the pushes and the shown quantity of each channel.
+    pub channels: BTreeMap<String, ListingDetails>,
+    /// Further listings, if the SKU has several on a channel.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub more_listings: BTreeMap<String, Vec<ListingDetails>>,
+    /// Units that were sold and are not there: `available` below zero, added up over all locations.
+    pub shortfall: i64,
+    /// Units that could be sold now and are not there: the difference between what all channels may still sell and what
+    /// is available. This is the risk of shared stock.
+    pub overlap: i64,
+    pub as_of: AsOf,
+}
+
+/// Quantities, in whole units.
+#[derive(Default, Deserialize, Serialize, ToSchema)]
+pub struct UnitsByKind {
+    pub on_hand: i64,
+    pub committed: i64,
+    pub reserved: i64,
+    /// Units that are assigned to nodes as quotas and not reserved yet.
+    pub escrowed: i64,
+    pub incoming: i64,
+    pub available: i64,
+}
+
+impl UnitsByKind {
+    /// The units that were sold and are not there.
+    #[must_use]
+    pub fn shortfall(&self) -> i64 {
+        (-self.available).max(0)
+    }
+
+    /// Adds the quantities of another location.
+    pub const fn add(&mut self, other: &Self) {
+        self.on_hand += other.on_hand;
+        self.committed += other.committed;
+        self.reserved += other.reserved;
+        self.escrowed += other.escrowed;
+        self.incoming += other.incoming;
+        self.available += other.available;
+    }
+}
+
+/// One listing of a SKU.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct ListingDetails {
+    /// The channel's own id, if this is a further listing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub listing: Option<String>,
+    pub allocated: i64,
+    pub buffer: i64,
+    pub available_to_sell: i64,
+    pub desired: i64,
+    pub sent: Option<i64>,
+    pub confirmed: Option<i64>,
+    pub observed: Option<i64>,
+    /// The quantity that the channel shows, as far as known; null until the first reading.
+    pub shown: Option<i64>,
+    /// Since when it shows a wrong quantity; null while it is right.
+    pub stale_since: Option<String>,
+    /// When it must show the right quantity at the latest, if it does not yet.
+    pub deadline: Option<String>,
+    /// The most units that may still be sold from it without being known here yet; null until the first reading.
+    pub exposure: Option<i64>,
+    /// The share that it should have, if the SKU's stock is split.
+    pub target: Option<i64>,
+    /// Units sold an hour, as last measured.
+    pub velocity_per_hour: f64,
+    /// True if the listing was removed from the SKU. It is lowered to 0, and deleted once nothing can be sold from it.
+    pub leaves: bool,
+    /// True if nothing is pushed, because the channel showed units of a SKU that the ledger never counted.
+    pub uncounted: bool,
+    /// Why the channel takes no push, if it does not.
+    pub fault: Option<String>,
+    /// The quantity that would have been pushed last, if the channel is in shadow mode.
+    pub shadow: Option<i64>,
+}
+
+/// How current a reading is.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct AsOf {
+    /// Log index of the last command in this node's replica. For a past time: of the newest movement included.
+    pub index: u64,
+    /// Cluster time of that command. For a past time: the requested time.
+    pub time: String,
+    /// Age of the reading in milliseconds, not below zero: this node's clock minus `time`. It grows while nothing is
+    /// committed.
+    pub age_ms: u64,
+}
+
+/// How current a reading must be.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Serialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Consistency {
+    /// The newest state that this node knows; `as_of` says which that is.
+    #[default]
+    Local,
+    /// Everything that was committed before the request.
+    Linearizable,
+}
+
+#[derive(Default, Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct StockQuery {
+    /// How current: `local` (the default) or `linearizable`.
+    #[serde(default)]
+    #[param(inline)]
+    pub consistency: Consistency,
+    /// The quantities at a past time: RFC 3339, with `+` written as `%2B`. Channels are left out. A kit is computed
+    /// with the components that it has today.
+    pub at: Option<String>,
+}
+
+/// Filters for SKUs. A SKU must match all that are given.
+#[derive(Default, Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct SkuFilters {
+    /// SKUs that match the pattern: `*` stands for any characters, `?` for one.
+    pub sku: Option<String>,
+    /// SKUs that have stock at this location, had some, or expect some.
+    pub location: Option<String>,
+    /// SKUs with fewer available units than this, at the location if one is given.
+    pub below: Option<i64>,
+    /// SKUs of which more was sold than is there, at the location if one is given.
+    #[serde(default)]
+    pub shortfall: bool,
+    /// Items a page: 100 if not given, at most 1000.
+    pub limit: Option<usize>,
+    /// `next` of the previous page.
+    pub cursor: Option<String>,
+}
+
+/// Locations, in the order in which stock is taken from them.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Locations {
+    /// A movement without a location uses the first one. A reservation without a location tries them in this order,
+    /// then all others that have stock. You can use locations that are not listed here.
+    pub locations: Vec<String>,
+}
+
+/// Units that are missing at one location.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct Shortfall {
+    pub sku: String,
+    pub location: String,
+    /// Missing units: sold or reserved, and not there.
+    pub units: i64,
+    /// The orders that wait for them: the newest sales that are not completely shipped, newest first.
+    pub orders: Vec<OwedUnits>,
+    /// Missing units without a known sale: after a correction below zero, for example, or if the sale is older than the
+    /// movements that were read.
+    pub untraced: i64,
+}
+
+/// An order, a sale through the API or a reservation that waits for units.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct OwedUnits {
+    pub channel: Option<String>,
+    /// The channel's id of the order.
+    pub order: Option<String>,
+    /// The channel's id of the order line.
+    pub line: Option<String>,
+    /// The reservation's id, if the units are reserved.
+    pub reservation: Option<String>,
+    pub reference: Option<String>,
+    /// The delivery that brought it, or the id of the request.
+    pub delivery: String,
+    /// Units that it waits for.
+    pub quantity: i64,
+    /// Those of them that are missing.
+    pub missing: i64,
+    /// When it was committed.
+    pub time: String,
+}

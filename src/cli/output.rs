@@ -1,0 +1,83 @@
+//! The output of commands: JSON, tables and progress bars.
+
+use std::io::IsTerminal as _;
+
+use indicatif::ProgressBar;
+use serde::Serialize;
+use serde_json::Value;
+
+use super::{NodeAddress, Output};
+use base::terminal::say;
+
+/// Rows of cells. An empty row ends a table, and the next table has its own column widths.
+pub(super) type Rows = Vec<Vec<String>>;
+
+/// A table with one row for each item, and one column for each field: `table!(skus, [sku, total.on_hand])`. A column is
+/// headed by the name of its field.
+macro_rules! table {
+    ($items:expr, [$($($field:ident).+),+ $(,)?]) => {{
+        let paths = [$([$(stringify!($field)),+].as_slice()),+];
+        let header = paths.iter().filter_map(|path| path.last());
+        let mut rows = vec![header.map(ToString::to_string).collect::<Vec<_>>()];
+        for item in $items {
+            rows.push(vec![$($crate::cli::output::cell(&item.$($field).+)),+]);
+        }
+        rows
+    }};
+}
+pub(super) use table;
+
+/// A row of fixed texts.
+pub(super) fn headings(names: &[&str]) -> Vec<String> {
+    names.iter().map(ToString::to_string).collect()
+}
+
+/// A value as a cell. Control characters are replaced, because a terminal would obey those in a user's text.
+pub(super) fn cell(value: &impl Serialize) -> String {
+    match serde_json::to_value(value).unwrap_or_default() {
+        Value::Null => "-".into(),
+        Value::String(text) => text.replace(char::is_control, "\u{fffd}"),
+        other => other.to_string(),
+    }
+}
+
+/// Prints an answer as JSON with sorted fields, or prints the rows that `rows` makes of it.
+pub(super) fn show<T: Serialize>(target: &NodeAddress, answer: &T, rows: impl FnOnce(&T) -> Rows) {
+    match target.output {
+        Output::Json => say(&format!("{:#}", serde_json::to_value(answer).unwrap_or_default())),
+        Output::Table => print_tables(&rows(answer)),
+    }
+}
+
+fn print_tables(rows: &[Vec<String>]) {
+    for (n, table) in rows.split(Vec::is_empty).enumerate() {
+        if n > 0 {
+            say("");
+        }
+        for line in align(table) {
+            say(&line);
+        }
+    }
+}
+
+fn align(rows: &[Vec<String>]) -> Vec<String> {
+    let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
+    let width = |n: usize| {
+        rows.iter().filter_map(|row| row.get(n)).map(|cell| cell.chars().count()).max().unwrap_or(0)
+    };
+    let widths: Vec<usize> = (0..columns).map(width).collect();
+    let line = |row: &Vec<String>| {
+        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
+        cells.collect::<Vec<_>>().join("  ").trim_end().to_string()
+    };
+    rows.iter().map(line).collect()
+}
+
+/// A progress bar for long work, shown only on a terminal. A `length` of 0 is unknown.
+pub(super) fn progress(length: u64) -> ProgressBar {
+    match (std::io::stderr().is_terminal(), length) {
+        (false, _) => ProgressBar::hidden(),
+        (true, 0) => ProgressBar::new_spinner(),
+        (true, length) => ProgressBar::new(length),
+    }
+}
