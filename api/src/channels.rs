@@ -28,7 +28,7 @@ const UNPUSHED_MASTER: &str = "an ERP is the master of its stock: it is only lis
 
 /// The hint for a `generic` channel without an adapter.
 const NO_ADAPTER: &str = "a generic channel has no API without an adapter: name its URL as api.base_url in the config file of each \
-    node, and restart the nodes";
+    node, and have the nodes reload it (SIGHUP)";
 /// The hint for an adapter that was added later and is not used yet.
 const UNUSED_ADAPTER: &str = "the config file names an adapter, and it is not asked: let the channel's definition say \
     `\"pushes\": true` and `\"fetches\": true`";

@@ -332,7 +332,8 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
                 let channel = self.channel.name.clone();
                 let why = format!(
                     "the channel does not accept our credentials: {why}. They are tried again every 5 \
-                     minutes. New ones are read when the node restarts"
+                     minutes. New ones are read when the node reloads its config (SIGHUP); those in the \
+                     environment need a restart"
                 );
                 self.say(Command::Pause { channel, why, for_ms: Some(UNAUTHORISED_MS) }).await;
             }

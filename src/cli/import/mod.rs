@@ -47,9 +47,10 @@ const PAUSE: Duration = Duration::from_millis(500);
 
 #[derive(Args)]
 pub(super) struct Import {
-    /// The file: CSV with a header, or a JSON object a line. Levels have the columns sku, location and `on_hand`;
-    /// movements kind, sku, quantity and, if known, id, location, `to_location`, channel, reference, reason,
-    /// `occurred_at`.
+    /// The file: CSV with a header, or a JSON object a line. Levels have the columns sku, location and on_hand;
+    /// movements kind, sku, quantity and, if known, id, location, to_location, channel, reference, reason,
+    /// occurred_at.
+    #[expect(clippy::doc_markdown, reason = "the help prints backticks as they are")]
     file: PathBuf,
     /// Import the valid rows of a file that also has invalid ones.
     #[arg(long)]

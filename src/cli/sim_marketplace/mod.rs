@@ -74,7 +74,8 @@ pub(super) struct SimulateArgs {
     /// The seed of customers and faults.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Divides the pauses before retries of webhooks, which are hours.
+    /// How many times faster than a real marketplace it retries a failed webhook: with 1000, a pause of five hours
+    /// takes 18 seconds. Amazon's rate limits and the delay of its order search speed up too.
     #[arg(long, default_value_t = 1.0)]
     time_scale: f64,
 }
