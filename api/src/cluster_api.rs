@@ -37,6 +37,7 @@ pub(super) async fn status(State(admin): State<AdminApi>) -> Result<Json<Cluster
     let status = admin.raft.status();
     let members = status.members.into_iter().map(|known| MemberView {
         command_version: versions.of(known.member.id),
+        release: state::versions::release(versions.of(known.member.id)).map(Into::into),
         id: known.member.id,
         region: known.member.region,
         voter: known.voter,
@@ -55,6 +56,7 @@ pub(super) async fn status(State(admin): State<AdminApi>) -> Result<Json<Cluster
         committed: status.committed,
         applied: status.applied,
         snapshot: status.snapshot,
+        version: Some(env!("CARGO_PKG_VERSION").into()),
         command_version: versions.in_use(),
         members: members.collect(),
         index,

@@ -15,7 +15,7 @@ use client::{Answer, ApiCall, ApiClient};
 use config::BackupKey;
 use model::cluster::{
     CheckVerdict, ClusterStatus, Confirmation, Founding, LeadershipTransfer, MemberSpec,
-    NodeRemoval, VerifyQuery,
+    MemberView, NodeRemoval, VerifyQuery,
 };
 use node::backup::{self, Opener};
 
@@ -344,6 +344,11 @@ fn to_upgrade(status: &ClusterStatus) -> Option<Vec<String>> {
     (!named.is_empty()).then(|| vec!["to upgrade".into(), named])
 }
 
+/// The release of a member. A node of 0.2 names none, but it knows the version of commands that each member reported.
+fn release(member: &MemberView) -> Option<&str> {
+    member.release.as_deref().or_else(|| state::versions::release(member.command_version))
+}
+
 fn status_rows(status: &ClusterStatus) -> Rows {
     let mut rows = vec![
         vec![format!("node {} ({})", status.id, cell(&status.region)), cell(&status.role)],
@@ -354,7 +359,7 @@ fn status_rows(status: &ClusterStatus) -> Rows {
     ];
     rows.extend(to_upgrade(status));
     rows.push(vec![]);
-    rows.push(headings(&["id", "region", "votes", "match", "lag", "reachable", "peer"]));
+    rows.push(headings(&["id", "region", "votes", "match", "lag", "reachable", "peer", "release"]));
     rows.extend(status.members.iter().map(|member| {
         vec![
             cell(&member.id),
@@ -364,6 +369,7 @@ fn status_rows(status: &ClusterStatus) -> Rows {
             cell(&member.lag),
             cell(&member.reachable),
             cell(&member.addresses.peer),
+            cell(&release(member)),
         ]
     }));
     rows

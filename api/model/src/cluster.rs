@@ -16,6 +16,9 @@ pub struct ClusterStatus {
     pub committed: Option<u64>,
     pub applied: Option<u64>,
     pub snapshot: Option<u64>,
+    /// The version of this node's program, such as `0.3.0`. A node of release 0.2 does not send it.
+    #[schema(nullable = false)]
+    pub version: Option<String>,
     /// Version of the commands that the cluster uses. It rises automatically once all members know a later one.
     pub command_version: u32,
     pub members: Vec<MemberView>,
@@ -51,6 +54,8 @@ pub struct MemberView {
     pub reachable: bool,
     /// Latest version of commands that its release knows, as it last reported.
     pub command_version: u32,
+    /// The release that `command_version` stands for, such as `0.3`; null if it is later than this node's.
+    pub release: Option<String>,
 }
 
 /// The addresses of a member.
