@@ -16,14 +16,17 @@ use super::extract::Query;
 use super::view;
 use super::{AdminApi, Problem};
 use model::export::{ExportFormat, ExportKind, ExportQuery};
+use model::movements::MovementDetails;
 use node::replica::Frozen;
 use node::replica::history::History;
 
-/// The columns of the levels, in the order of [`Level`]'s fields.
+/// The columns of the levels, in the order of [`LevelRow`]'s fields.
 pub const LEVEL_COLUMNS: [&str; 8] =
     ["sku", "location", "on_hand", "committed", "reserved", "escrowed", "incoming", "available"];
-/// The columns of the movements, in the order of [`Line`]'s fields.
-pub const MOVEMENT_COLUMNS: [&str; 16] = [
+/// The column that says who booked a movement. It is a text in CSV, and an object in JSON.
+pub const BOOKED_BY: &str = "booked_by";
+/// The columns of the movements, in the order of [`MovementDetails`]' fields.
+pub const MOVEMENT_COLUMNS: [&str; 17] = [
     "index",
     "time",
     "kind",
@@ -40,6 +43,7 @@ pub const MOVEMENT_COLUMNS: [&str; 16] = [
     "on_hand",
     "available",
     "hash",
+    BOOKED_BY,
 ];
 /// Bytes that are sent together, and how many such pieces may wait for a slow client.
 const PIECE_BYTES: usize = 64 * 1024;
@@ -148,7 +152,7 @@ fn write(
         ExportKind::Movements => {
             for line in history.all(frozen.index) {
                 let (index, movement, hash) = line.map_err(io::Error::other)?;
-                rows.put(&view::movement(index, movement, &hash))?;
+                rows.put_movement(view::movement(index, movement, &hash))?;
             }
         }
     }
@@ -185,6 +189,37 @@ impl<'o> RowWriter<'o> {
             }
             Self::Csv(writer) => Ok(writer.serialize(row)?),
         }
+    }
+
+    fn put_movement(&mut self, movement: MovementDetails) -> io::Result<()> {
+        if matches!(self, Self::Jsonl(_)) {
+            return self.put(&movement);
+        }
+        // A cell cannot hold an object, so the booker becomes a text. Serde writes tuples of up to 16 values.
+        let MovementDetails {
+            index,
+            time,
+            kind,
+            sku,
+            quantity,
+            location,
+            to_location,
+            channel,
+            delivery,
+            reference,
+            reason,
+            occurred_at,
+            kit,
+            on_hand,
+            available,
+            hash,
+            booked_by,
+        } = movement;
+        self.put(&(
+            (index, time, kind, sku, quantity, location, to_location, channel, delivery),
+            (reference, reason, occurred_at, kit, on_hand, available, hash),
+            booked_by.map(|booker| booker.to_string()),
+        ))
     }
 
     fn finish(self) -> io::Result<()> {

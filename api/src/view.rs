@@ -6,13 +6,13 @@ use std::str::FromStr;
 
 use state::Data;
 use state::allocation::Exposures;
-use state::ledger::{Level, Movement};
+use state::ledger::{Booker, Level, Movement};
 use state::listing::ListingKey;
 
 use super::Problem;
 use base::clock::{now_ms, rfc3339};
 use connectors::hex;
-use model::movements::MovementDetails;
+use model::movements::{BookedBy, MovementDetails};
 use model::stock::{AsOf, ListingDetails, StockDetails, UnitsByKind};
 use node::leader::poisson::float;
 use node::replica::history::Hash;
@@ -73,6 +73,15 @@ pub(super) fn movement(index: u64, movement: Movement, hash: &Hash) -> MovementD
         on_hand: movement.on_hand,
         available: movement.available,
         hash: hex(hash),
+        booked_by: movement.booked_by.map(booked_by),
+    }
+}
+
+fn booked_by(booker: Booker) -> BookedBy {
+    match booker {
+        Booker::Token(name) => BookedBy { token: Some(name), ..BookedBy::default() },
+        Booker::Channel(name) => BookedBy { channel: Some(name), ..BookedBy::default() },
+        Booker::Node(id) => BookedBy { node: Some(id), ..BookedBy::default() },
     }
 }
 

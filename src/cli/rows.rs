@@ -225,6 +225,8 @@ fn json_row(
     for (name, value) in row {
         match value {
             Value::Null => {}
+            // An export names the booker of a movement. An import ignores it, because it books under its own token.
+            Value::Object(_) if name == api::export::BOOKED_BY => {}
             Value::String(text) if text.is_empty() => {}
             Value::String(text) => cells.push((name, text)),
             Value::Number(number) => cells.push((name, number.to_string())),

@@ -167,7 +167,7 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
         StockCommand::Movements { sku, limit, target } => {
             let call = ApiCall::get(&["v1", "stock", &sku, "movements"]);
             let page = ask_at_most::<MovementDetails>(&target, call, limit).await?;
-            show(&target, &page, |page| movements(page.items.iter().map(|movement| &**movement)));
+            show(&target, &page, |page| movements_with_origin(&page.items));
             if page.next.is_some() {
                 say_error(&format!("there are more than these {limit}: see --limit"));
             }
@@ -284,6 +284,17 @@ fn levels(skus: &[Answer<StockDetails>]) -> Rows {
 
 fn movements<'a>(movements: impl Iterator<Item = &'a MovementDetails>) -> Rows {
     table!(movements, [time, kind, quantity, location, on_hand, available, delivery])
+}
+
+/// The same table, with who booked each movement and why.
+fn movements_with_origin(items: &[Answer<MovementDetails>]) -> Rows {
+    let origins = items.iter().map(|movement| {
+        let booker = movement.booked_by.as_ref().map(ToString::to_string);
+        vec![cell(&booker), cell(&movement.reference), cell(&movement.reason)]
+    });
+    let origins = std::iter::once(headings(&["booked_by", "reference", "reason"])).chain(origins);
+    let rows = movements(items.iter().map(|movement| &**movement));
+    rows.into_iter().zip(origins).map(|(row, origin)| [row, origin].concat()).collect()
 }
 
 /// One row for each waiting order, and one for units without a known order.

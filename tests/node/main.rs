@@ -10,6 +10,7 @@ mod answers;
 mod asked;
 mod attacks;
 mod backup;
+mod bookers;
 mod clients;
 mod config;
 mod cut_off;

@@ -1,5 +1,7 @@
 //! Movements: the lines of the ledger, and requests to book them.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -27,6 +29,35 @@ pub struct MovementDetails {
     pub available: i64,
     /// Its hash in the chain: SHA-256 of the previous hash and this movement.
     pub hash: String,
+    /// Who booked it. Null if the cluster did so by itself, or if it was booked while a member ran release 0.2.
+    pub booked_by: Option<BookedBy>,
+}
+
+// A struct and not an enum, so that a client can read a kind of booker of a later release.
+/// Who booked a movement. It has exactly one of the fields.
+#[derive(Default, Deserialize, Serialize, ToSchema)]
+pub struct BookedBy {
+    /// The name of the token of the request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub token: Option<String>,
+    /// The channel whose webhook or poll reported it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub channel: Option<String>,
+    /// The node that granted a reservation from its quota.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node: Option<u64>,
+}
+
+/// The form for a cell of a table: `token:NAME`, `channel:NAME` or `node:ID`.
+impl fmt::Display for BookedBy {
+    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self { token: Some(name), .. } => write!(to, "token:{name}"),
+            Self { channel: Some(name), .. } => write!(to, "channel:{name}"),
+            Self { node: Some(id), .. } => write!(to, "node:{id}"),
+            Self { token: None, channel: None, node: None } => to.write_str("unknown"),
+        }
+    }
 }
 
 /// Movements to book together.
