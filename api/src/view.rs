@@ -81,7 +81,6 @@ fn booked_by(booker: Booker) -> BookedBy {
     match booker {
         Booker::Token(name) => BookedBy { token: Some(name), ..BookedBy::default() },
         Booker::Channel(name) => BookedBy { channel: Some(name), ..BookedBy::default() },
-        Booker::Node(id) => BookedBy { node: Some(id), ..BookedBy::default() },
     }
 }
 

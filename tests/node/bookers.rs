@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::support::{CHANNEL, Cluster, Node, TOKEN, WRITER, orders, stockraft, until_true};
+use testkit::{CHANNEL, Cluster, Node, TOKEN, WRITER, orders, stockraft, until_true};
 
 /// Runs a command that must succeed, and returns its output.
 async fn run(node: &Node, token: &str, arguments: &[&str]) -> String {
@@ -23,13 +23,9 @@ async fn bookers(node: &Node, kind: &str) -> Vec<Value> {
 
 // Without the booker, nobody can tell which person or program made a wrong correction.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_movement_names_its_token_channel_or_node() {
+async fn a_movement_names_its_token_or_channel() {
     let cluster = Cluster::start(1, |_| ()).await;
     let node = &cluster.nodes[0];
-    until_true("the cluster records bookers", async || {
-        node.get("/cluster/status").await["command_version"] == state::versions::KNOWN
-    })
-    .await;
     run(node, TOKEN, &["stock", "receive", "MUG", "30", "--reference", "PO-7"]).await;
     run(node, WRITER, &["stock", "adjust", "MUG", "-2", "--reason", "broken\n\u{1b}[2J"]).await;
     assert_eq!(node.webhook(&orders::create(1, "MUG", 1)).await.unwrap().status, 200);
@@ -42,13 +38,16 @@ async fn a_movement_names_its_token_channel_or_node() {
     assert_eq!(node.api("PUT", "/v1/skus/MUG", &headers, quota).await.unwrap().status, 200);
     until_true("the node has a quota", async || node.get("/v1/stock/MUG").await["escrowed"] == 4)
         .await;
-    run(node, WRITER, &["reservation", "create", "MUG=1"]).await;
+    run(node, TOKEN, &["reservation", "create", "MUG=1"]).await;
     until_true("both holds are booked", async || bookers(node, "hold").await.len() == 2).await;
 
     assert_eq!(bookers(node, "receipt").await, [json!({ "token": "all" })]);
     assert_eq!(bookers(node, "adjustment").await, [json!({ "token": "writer" })]);
     assert_eq!(bookers(node, "sale").await, [json!({ "channel": CHANNEL })]);
-    assert_eq!(bookers(node, "hold").await, [json!({ "node": 1 }), json!({ "token": "writer" })]);
+    assert_eq!(
+        bookers(node, "hold").await,
+        [json!({ "token": "all" }), json!({ "token": "writer" })]
+    );
     assert!(bookers(node, "grant").await.iter().all(Value::is_null));
 
     let table = run(node, TOKEN, &["stock", "movements", "MUG"]).await;
@@ -61,7 +60,7 @@ async fn a_movement_names_its_token_channel_or_node() {
     ] {
         assert!(lines.iter().any(|line| line.ends_with(end)), "{end}: {table}");
     }
-    assert!(table.contains("channel:north") && table.contains("node:1"), "{table}");
+    assert!(table.contains("channel:north"), "{table}");
 
     // An export with bookers can still be imported.
     let dir = tempfile::tempdir().unwrap();

@@ -43,19 +43,15 @@ pub struct BookedBy {
     /// The channel whose webhook or poll reported it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub channel: Option<String>,
-    /// The node that granted a reservation from its quota.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub node: Option<u64>,
 }
 
-/// The form for a cell of a table: `token:NAME`, `channel:NAME` or `node:ID`.
+/// The form for a cell of a table: `token:NAME` or `channel:NAME`.
 impl fmt::Display for BookedBy {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self { token: Some(name), .. } => write!(to, "token:{name}"),
             Self { channel: Some(name), .. } => write!(to, "channel:{name}"),
-            Self { node: Some(id), .. } => write!(to, "node:{id}"),
-            Self { token: None, channel: None, node: None } => to.write_str("unknown"),
+            Self { token: None, channel: None } => to.write_str("unknown"),
         }
     }
 }
