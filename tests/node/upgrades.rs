@@ -1,10 +1,12 @@
-//! Promise: nodes of two releases form one cluster, and no node receives a command that it does not know.
+//! Promise: nodes of two releases form one cluster, and no node receives a command or a fact that it does not know.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use testkit::http::Answer;
-use testkit::{Cluster, Node, TOKEN, stockraft, until_true};
+use testkit::issuer::Issuer;
+use testkit::{Cluster, Node, TOKEN, orders, senders, stockraft, until_true};
 
-/// Makes a node behave like the next release, in which the order of the locations is a newer command.
+/// Makes a node behave like the next release, in which the order of the locations is a newer command, and a
+/// movement that a channel reports is a newer kind of fact.
 fn upgrade(node: &mut Node) {
     node.env.push(("STOCKRAFT_PLANTED_BUG".into(), "next-release".into()));
 }
@@ -42,7 +44,7 @@ async fn a_newer_command_waits_until_the_last_member_is_upgraded() {
         cluster.nodes[n].start().await;
     }
     until_true("the upgrades are reported", async || {
-        versions(&cluster.nodes[2].get("/cluster/status").await) == [2, 2, 1]
+        versions(&cluster.nodes[2].get("/cluster/status").await) == [3, 3, 2]
     })
     .await;
     // This does not depend on the leader: a proposal of an upgraded node may be forwarded to the older one.
@@ -78,7 +80,7 @@ async fn a_newer_command_waits_until_the_last_member_is_upgraded() {
     .await;
     cluster.settle().await;
     let status = cluster.nodes[1].get("/cluster/status").await;
-    assert_eq!((&status["command_version"], versions(&status)), (&2.into(), vec![2; 3]));
+    assert_eq!((&status["command_version"], versions(&status)), (&3.into(), vec![3; 3]));
 
     // From now on, neither a member nor a new node can run the older release.
     cluster.nodes[2].kill();
@@ -95,4 +97,50 @@ async fn a_newer_command_waits_until_the_last_member_is_upgraded() {
     let said = older.log();
     assert!(said.contains("install the release of the other nodes"), "{said}");
     assert_eq!(put_locations(&cluster.nodes[0], "\"newer\"").await.status, 200);
+}
+
+// In the inbox, a fact that cannot be proposed would hold up every sale behind it until the last member is upgraded.
+#[tokio::test(flavor = "multi_thread")]
+#[cfg_attr(not(debug_assertions), ignore = "a release cannot pretend to be the next one")]
+async fn a_newer_kind_of_fact_waits_aside_and_is_booked_once() {
+    const DEAD: &str = "/v1/topics/deliveries/dead";
+    let issuer = Issuer::start().await;
+    let channels = senders::config(&issuer);
+    let mut cluster = Cluster::start(3, |node| node.more.clone_from(&channels)).await;
+    for node in &mut cluster.nodes[..2] {
+        node.stop().await;
+        upgrade(node);
+        node.start().await;
+    }
+    let moved = json!({ "id": "grn-7", "kind": "receipt", "sku": "MUG", "quantity": 10 });
+    let time = base::clock::rfc3339(base::clock::now_ms());
+    let body = json!({ "type": "stock.moved", "timestamp": time, "data": moved }).to_string();
+    let receipt = senders::named("wms").sign(&[], body.as_bytes());
+    let node = &cluster.nodes[0];
+    assert_eq!(receipt.to(node).await.status, 200);
+    // The refund takes the same lane as the receipt.
+    for webhook in [orders::create(1, "MUG", 3), orders::refund(1, "MUG", 3, 1)] {
+        assert_eq!(node.webhook(&webhook).await.unwrap().status, 200);
+    }
+    cluster.settle().await;
+    let stock = cluster.nodes[2].get("/v1/stock/MUG").await;
+    assert_eq!((&stock["on_hand"], &stock["committed"]), (&json!(0), &json!(2)));
+    let waiting = cluster.nodes[2].list(DEAD, 10).await;
+    assert!(
+        waiting[0]["reason"].as_str().unwrap().contains("waits for the upgrade"),
+        "{waiting:?}"
+    );
+
+    // The node that took the webhook is not needed any more.
+    cluster.nodes[0].kill();
+    cluster.nodes[2].stop().await;
+    upgrade(&mut cluster.nodes[2]);
+    cluster.nodes[2].start().await;
+    let node = &cluster.nodes[1];
+    until_true("the fact is booked", async || node.list(DEAD, 10).await.is_empty()).await;
+    assert_eq!(node.get("/v1/stock/MUG").await["on_hand"], 10);
+    assert_eq!(receipt.to(node).await.status, 200);
+    cluster.nodes[0].start().await;
+    cluster.settle().await;
+    assert_eq!(cluster.nodes[0].get("/v1/stock/MUG").await["on_hand"], 10);
 }

@@ -85,7 +85,7 @@ fn apply(replica: &mut Replica, index: u64, at_ms: u64, command: &[u8]) {
 #[test]
 fn all_nodes_convert_the_same_state_at_the_same_entry() {
     let tick = codec::encode(&Command::Tick);
-    let mut movements = 0;
+    let (mut movements, mut all_digests) = (0, Vec::new());
     for log in logs() {
         let dirs = [tempdir().unwrap(), tempdir().unwrap()];
         let [mut from_log, mut from_snapshot] = dirs.each_ref().map(|dir| open(dir.path()));
@@ -116,7 +116,11 @@ fn all_nodes_convert_the_same_state_at_the_same_entry() {
         assert!(from_log.freeze().data == from_snapshot.freeze().data);
         let digests = [&from_log, &from_snapshot].map(|of| of.freeze().digest(&of.digester()));
         assert_eq!(digests[0], digests[1]);
+        all_digests.extend(digests[0]);
     }
+    // Release 0.2 computed this hash. Other members may have converted their data with that release.
+    let hash = connectors::hex(&connectors::key(&all_digests));
+    assert_eq!(hash, "311caef43b818c2af220a5c47e0d0442", "the conversion has changed");
     assert!(movements > 0, "nothing was tried");
 }
 

@@ -1,0 +1,58 @@
+//! Promise: each variant that came after format 2 carries the mark of its format.
+
+use serde::de::DeserializeOwned;
+use serde::de::value::{Error, StrDeserializer};
+
+/// Asserts that an enum has so many variants without a mark, and that all later ones have one.
+fn check<T: DeserializeOwned>(in_format_2: usize) {
+    // The error about an unknown variant lists all variants, in their order.
+    let error = T::deserialize(StrDeserializer::<Error>::new("?")).err();
+    let error = error.map(|error| error.to_string()).unwrap_or_default();
+    let variants: Vec<&str> = error.split('`').skip(3).step_by(2).collect();
+    let name = std::any::type_name::<T>();
+    assert!(variants.len() >= in_format_2, "{name} lacks a variant: {error}");
+    for (n, variant) in variants.into_iter().enumerate() {
+        let is_marked = formats::since(variant).is_some();
+        assert_eq!(
+            is_marked,
+            n >= in_format_2,
+            "{name}::{variant}: a new variant goes last, with a mark"
+        );
+    }
+}
+
+// A variant without a mark would be sent to nodes that cannot read it, and they would stop.
+#[test]
+fn later_variants_are_marked() {
+    check::<state::command::Command>(31);
+    check::<state::command::ApiRequest>(7);
+    check::<state::command::RequestedChange>(8);
+    check::<state::command::Fact>(14);
+    check::<state::command::Settled>(5);
+    check::<state::escrow::Size>(2);
+    check::<state::escrow::events::QuotaEventKind>(7);
+    check::<state::ledger::MovementKind>(12);
+    check::<state::listing::Class>(3);
+    check::<state::names::NameSource>(2);
+    check::<state::names::Waiter>(2);
+    check::<state::notices::NoticeEvent>(4);
+    check::<state::order::Removal>(4);
+    check::<state::origin::Lane>(2);
+    check::<state::policy::Mode>(2);
+    check::<state::policy::Weights>(2);
+    check::<state::policy::Buffer>(3);
+    check::<state::policy::Each<i64>>(2);
+    check::<state::queue::StartedState>(4);
+    check::<state::queue::ask::QueueRequestKind>(18);
+    check::<state::queue::ask::From>(4);
+    check::<state::queue::ask::QueueAnswer>(5);
+    check::<state::queue::ask::Published>(3);
+    check::<state::queue::ask::QueueRefusal>(7);
+    check::<state::reply::Reply>(12);
+    check::<state::reply::AnsweredRequest>(6);
+    check::<state::reply::RequestRefusal>(7);
+    check::<state::reply::MovementOutcome>(4);
+    check::<state::reply::PushStep>(2);
+    check::<state::reply::StoredContent>(4);
+    check::<state::reservation::ReservationStatus>(4);
+}
