@@ -469,4 +469,6 @@ fn generation_dir(dir: &Path, generation: u64) -> PathBuf {
 }
 
 #[cfg(test)]
+mod released;
+#[cfg(test)]
 mod tests;
