@@ -1,9 +1,8 @@
-//! Makes the data for the upgrade tests with the program of release 0.1:
-//!
-//! ```sh
-//! RELEASED=path/to/stockraft-0.1 cargo test --test node released::make -- --ignored
-//! ```
+//! Pins a release with its own program: data, answers, API, flags and metrics. `tests/released/README.md` has the
+//! steps.
 
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -13,12 +12,67 @@ use serde_json::{Value, json};
 use testkit::clock::faketime;
 use testkit::{Cluster, Node, TOKEN, found, orders, until_true};
 
-use super::{LEFT, answers, file, plan, tar, turn};
+use super::offered::{BusyNode, flags};
+use super::{LEFT, RELEASE_0_2, Release, plan, retain, send, tar, turn};
 
+/// The release that is pinned.
+const NEWEST: Release = RELEASE_0_2;
 /// The seconds between the recorded answers and the clocks of the upgraded nodes. After this time, no update in
 /// flight can explain a difference any more.
 const LATER_S: i64 = 16 * 60;
 const SKUS: [(&str, i64); 3] = [("CUP", 30), ("MUG", 70), ("TEE", 20)];
+
+/// The paths that each node is asked for, besides those of reservations.
+const PATHS: [&str; 13] = [
+    "/v1/drifts",
+    "/v1/listings",
+    "/v1/locations",
+    "/v1/notices",
+    "/v1/orders/north/1000",
+    "/v1/orders/north/1100",
+    "/v1/policies",
+    "/v1/skus/SET",
+    "/v1/stock/CUP",
+    "/v1/stock/MUG",
+    "/v1/stock/MUG/movements",
+    "/v1/stock/TEE",
+    "/v1/topics/labels/messages",
+];
+/// Fields that depend on the time of the request, or on rules that a release may change.
+const PASSING: [&str; 10] = [
+    "as_of",
+    "available_to_sell",
+    "deadline",
+    "desired",
+    "exposure",
+    "overlap",
+    "sent",
+    "stale_since",
+    "target",
+    "warnings",
+];
+
+fn file(name: &str) -> PathBuf {
+    NEWEST.file(name)
+}
+
+fn program() -> PathBuf {
+    std::env::var_os("RELEASED").expect("RELEASED names the program of the release").into()
+}
+
+/// The answers of a node without the fields in [`PASSING`].
+async fn answers(node: &Node) -> Value {
+    let reservations = node.list("/v1/reservations", 10).await;
+    let ids = reservations.iter().map(|reservation| reservation["id"].as_str().unwrap());
+    let paths = ids.map(|id| format!("/v1/reservations/{id}")).chain(PATHS.map(String::from));
+    let mut answers = serde_json::Map::new();
+    for path in paths {
+        let mut answer = node.get(&path).await;
+        retain(&mut answer, &|name| !PASSING.contains(&name));
+        answers.insert(path, answer);
+    }
+    answers.into()
+}
 
 async fn store(name: &str) -> SimulatedShop {
     let items = (8_001..).zip(SKUS).map(|(listing, (sku, units))| ShopItem {
@@ -35,14 +89,6 @@ async fn store(name: &str) -> SimulatedShop {
         ..ShopOptions::new(name, ShopKind::Shopify)
     };
     SimulatedShop::start(options).await.unwrap()
-}
-
-async fn send(node: &Node, method: &str, path: &str, body: &Value) -> Value {
-    let authorization = format!("Bearer {TOKEN}");
-    let headers = [("authorization", authorization.as_str()), ("content-type", "application/json")];
-    let answer = node.api(method, path, &headers, body.to_string()).await.unwrap();
-    assert!(answer.status < 300, "{method} {path}: {}", answer.text());
-    answer.json()
 }
 
 async fn order(node: &Node, order: u64, sku: &str, quantity: u32) {
@@ -67,20 +113,39 @@ async fn pushed(node: &Node) {
     }
 }
 
+fn write_lines(path: &Path, lines: BTreeSet<String>) {
+    std::fs::write(path, lines.into_iter().map(|line| line + "\n").collect::<String>()).unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "it writes what the test beside it reads"]
-async fn make() {
-    let program = std::env::var_os("RELEASED").expect("RELEASED names the program of release 0.1");
+#[ignore = "it pins a new release"]
+async fn pin_what_is_offered() {
+    write_lines(&file("flags.txt"), flags(&program(), &[]));
+    let node = BusyNode::start(&program()).await;
+    // Failed calls have been counted by then. Check the result against the page on monitoring.
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    write_lines(&file("metrics.txt"), node.metrics().await);
+
+    let cluster = Cluster::start(1, |node| node.program = program()).await;
+    let document = cluster.nodes[0].get("/openapi.json").await;
+    std::fs::write(file("openapi.json"), format!("{document:#}\n")).unwrap();
+    assert!(Command::new("gzip").arg("-9nf").arg(file("openapi.json")).status().unwrap().success());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "it pins a new release"]
+async fn pin_data() {
     let _turn = turn().await;
     let (south, west) = (store("south").await, store("west").await);
     let addresses = [&south, &west].map(|store| store.address().to_string());
     let mut cluster = plan(addresses.each_ref().map(String::as_str), &faketime().unwrap());
     for node in &mut cluster.nodes {
-        node.program = program.clone().into();
+        node.program = program();
         node.start().await;
     }
     found(&cluster.nodes.iter().collect::<Vec<_>>()).await;
     begin(&cluster, &south, &west).await;
+    grant_quotas(&cluster.nodes[0]).await;
     snapshot(&cluster.nodes[0]).await;
     sell(&cluster, &south).await;
     snapshot(&cluster.nodes[1]).await;
@@ -93,13 +158,14 @@ async fn make() {
     let known = serde_json::to_string_pretty(&known).unwrap();
     std::fs::write(file("answers.json"), known + "\n").unwrap();
     let url = format!("http://{}", cluster.nodes[0].admin().0);
-    let mut backup = Command::new(&program);
+    let mut backup = Command::new(program());
     backup.args(["cluster", "backup"]).arg(file("backup")).args(["--node", &url, "--token", TOKEN]);
     assert!(backup.status().unwrap().success());
     // Two nodes are gone, so the first can only store what it receives.
     cluster.nodes[2].kill();
     cluster.nodes[1].kill();
     order(&cluster.nodes[0], LEFT, "LEFT", 2).await;
+    reserve_seat(&cluster.nodes[0]).await;
     cluster.nodes[0].kill();
     let dir = cluster.nodes[0].dir.parent().unwrap();
     let packed = file("data.tgz");
@@ -134,6 +200,20 @@ async fn begin(cluster: &Cluster, south: &SimulatedShop, west: &SimulatedShop) {
     pushed(node).await;
 }
 
+async fn reserve_seat(node: &Node) {
+    let seat = json!({ "sku": "SEAT", "quantity": 1, "ttl_s": 2_000_000 });
+    send(node, "POST", "/v1/reservations", &seat).await;
+}
+
+/// Gives the nodes quotas of seats, and reserves a seat from the quota of this node.
+async fn grant_quotas(node: &Node) {
+    let receipt = json!({ "id": "seats", "kind": "receipt", "sku": "SEAT", "quantity": 90 });
+    send(node, "POST", "/v1/movements", &json!({ "movements": [receipt] })).await;
+    send(node, "PUT", "/v1/skus/SEAT", &json!({ "escrow": { "max": 30 } })).await;
+    until_true("the quotas", async || node.get("/v1/stock/SEAT").await["escrowed"] == 30).await;
+    reserve_seat(node).await;
+}
+
 /// Orders to all nodes, and an edit in a store by hand that somebody accepts.
 async fn sell(cluster: &Cluster, south: &SimulatedShop) {
     for (n, node) in (0..).zip(&cluster.nodes) {
@@ -144,14 +224,14 @@ async fn sell(cluster: &Cluster, south: &SimulatedShop) {
     cluster.settle().await;
     let node = &cluster.nodes[0];
     pushed(node).await;
-    for sku in ["CUP", "MUG"] {
-        south.set_available(sku, south.available(sku).unwrap() - 6).unwrap();
+    let edits = ["CUP", "MUG"].map(|sku| (sku, south.available(sku).unwrap() - 6));
+    for (sku, units) in edits {
+        south.set_available(sku, units).unwrap();
     }
     send(node, "POST", "/v1/channels/south/reconcile", &json!({})).await;
-    for sku in ["CUP", "MUG"] {
+    for (sku, units) in edits {
         until_true("the edits are read", async || {
-            let stock = node.get(&format!("/v1/stock/{sku}")).await;
-            stock["channels"]["south"]["observed"] == south.available(sku).unwrap()
+            node.get(&format!("/v1/stock/{sku}")).await["channels"]["south"]["observed"] == units
         })
         .await;
     }

@@ -1,10 +1,15 @@
-//! Promise: after an upgrade, the data of release 0.1 give the same answers as before, on all nodes.
+//! Promise: after an upgrade, the data of an earlier release give the same answers as before, on all nodes.
 //!
-//! `released/data.tgz` holds the data directories of three nodes of that release, and `released/answers.json` their
-//! last answers. Their snapshots cover different log entries, and each log continues after its snapshot.
+//! `tests/released/` has a folder for each release. Its `data.tgz` holds the data directories of three nodes, and
+//! `answers.json` their last answers. Their snapshots cover different log entries, and each log continues after its
+//! snapshot.
 
+mod api;
+mod former;
 mod make;
+mod offered;
 
+use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -13,29 +18,52 @@ use base::clock;
 use serde_json::Value;
 use testkit::clock::faketime;
 use testkit::{Cluster, Node, TOKEN, agree, orders, stockraft, until, until_true};
+use tokio::net::TcpSocket;
 
-/// The paths that each node is asked for.
-const PATHS: [&str; 14] = [
-    "/v1/drifts",
-    "/v1/listings",
-    "/v1/locations",
-    "/v1/notices",
-    "/v1/orders/north/1000",
-    "/v1/orders/north/1100",
-    "/v1/policies",
-    "/v1/reservations",
-    "/v1/skus/SET",
-    "/v1/stock/CUP",
-    "/v1/stock/MUG",
-    "/v1/stock/MUG/movements",
-    "/v1/stock/TEE",
-    "/v1/topics/labels/messages",
-];
+/// A release whose data are pinned.
+#[derive(Clone, Copy)]
+struct Release {
+    name: &'static str,
+    /// True if its first node granted a seat from its quota while it was alone.
+    has_quota: bool,
+}
+
+const RELEASE_0_1: Release = Release { name: "0.1", has_quota: false };
+const RELEASE_0_2: Release = Release { name: "0.2", has_quota: true };
+
 /// An order that one node had answered with 200 and that no other node had received.
 const LEFT: u64 = 9_000;
 
-fn file(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/node/released").join(name)
+/// The last answers of a release.
+struct KnownAnswers {
+    by_path: Value,
+    /// The offset in seconds that sets a clock to shortly after the answers.
+    later_s: i64,
+}
+
+impl Release {
+    fn file(self, name: &str) -> PathBuf {
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(self.name).join(name)
+    }
+
+    fn known(self) -> KnownAnswers {
+        let known = std::fs::read(self.file("answers.json")).unwrap();
+        let known: Value = serde_json::from_slice(&known).unwrap();
+        let later = known["clock_ms"].as_i64().unwrap() - i64::try_from(clock::now_ms()).unwrap();
+        KnownAnswers { by_path: known["answers"].clone(), later_s: later / 1000 + 5 }
+    }
+}
+
+/// An address that refuses connections for as long as the socket lives.
+fn gone_address() -> TcpSocket {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
+    socket
+}
+
+async fn send(node: &Node, method: &str, path: &str, body: &Value) -> Value {
+    let answer = node.call(method, path, Some(body)).await;
+    answer.unwrap_or_else(|why| panic!("{method} {path}: {why}"))
 }
 
 fn tar(arguments: &[&str], dir: &Path) {
@@ -66,44 +94,27 @@ fn shops(addresses: [&str; 2]) -> String {
     addresses.into_iter().zip(["south", "west"]).map(shop).collect()
 }
 
-/// Fields that depend on the time of the request, or on rules that a release may change.
-const PASSING: [&str; 10] = [
-    "as_of",
-    "available_to_sell",
-    "deadline",
-    "desired",
-    "exposure",
-    "overlap",
-    "sent",
-    "stale_since",
-    "target",
-    "warnings",
-];
-
-/// Fields that release 0.1 did not have.
-const ADDED: [&str; 1] = ["uncounted"];
-
-/// The answers of a node without the fields in [`PASSING`] and [`ADDED`].
-async fn answers(node: &Node) -> Value {
-    let mut answers = serde_json::Map::new();
-    for path in PATHS {
-        let mut answer = node.get(path).await;
-        lasting(&mut answer);
-        answers.insert(path.into(), answer);
-    }
-    answers.into()
-}
-
-fn lasting(answer: &mut Value) {
+/// Removes the fields, at any depth, for whose names `is_kept` returns false.
+fn retain(answer: &mut Value, is_kept: &impl Fn(&str) -> bool) {
     match answer {
         Value::Object(fields) => {
-            fields.retain(|name, _| {
-                !PASSING.contains(&name.as_str()) && !ADDED.contains(&name.as_str())
-            });
-            fields.values_mut().for_each(lasting);
+            fields.retain(|name, _| is_kept(name));
+            fields.values_mut().for_each(|field| retain(field, is_kept));
         }
-        Value::Array(items) => items.iter_mut().for_each(lasting),
+        Value::Array(items) => items.iter_mut().for_each(|item| retain(item, is_kept)),
         _ => {}
+    }
+}
+
+/// The names of the fields of an answer, at any depth.
+fn field_names(answer: &Value) -> BTreeSet<&str> {
+    match answer {
+        Value::Object(fields) => {
+            let inner = fields.values().flat_map(field_names);
+            fields.keys().map(String::as_str).chain(inner).collect()
+        }
+        Value::Array(items) => items.iter().flat_map(field_names).collect(),
+        _ => BTreeSet::new(),
     }
 }
 
@@ -112,18 +123,13 @@ async fn turn() -> TcpListener {
     until("the addresses are free", async || TcpListener::bind("127.80.0.9:7700").ok()).await
 }
 
-/// The recorded answers, and the offset in seconds that sets a clock to shortly after them.
-fn known() -> (Value, i64) {
-    let known = std::fs::read(file("answers.json")).unwrap();
-    let known: Value = serde_json::from_slice(&known).unwrap();
-    let later = known["clock_ms"].as_i64().unwrap() - i64::try_from(clock::now_ms()).unwrap();
-    (known["answers"].clone(), later / 1000 + 5)
-}
-
-async fn says(node: &Node, known: &Value) {
-    let told = answers(node).await;
-    for (path, answer) in known.as_object().unwrap() {
-        assert_eq!(&told[path], answer, "{path} of node {}", node.id);
+/// Compares the answers of a node with those of a release. Fields that later releases added are left out.
+async fn says(node: &Node, known: &KnownAnswers) {
+    for (path, answer) in known.by_path.as_object().unwrap() {
+        let names = field_names(answer);
+        let mut present = node.get(path).await;
+        retain(&mut present, &|name| names.contains(name));
+        assert_eq!(&present, answer, "{path} of node {}", node.id);
     }
 }
 
@@ -131,14 +137,24 @@ async fn says(node: &Node, known: &Value) {
 // disagree, nobody can say any more which number is right.
 #[tokio::test(flavor = "multi_thread")]
 async fn three_nodes_of_release_0_1_are_upgraded_and_agree() {
+    upgrade_three_nodes(RELEASE_0_1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn three_nodes_of_release_0_2_are_upgraded_and_agree() {
+    upgrade_three_nodes(RELEASE_0_2).await;
+}
+
+async fn upgrade_three_nodes(release: Release) {
     let Some(faketime) = faketime() else { return };
-    let (_turn, (known, later_s)) = (turn().await, known());
-    // The stores are gone: nothing listens at this address.
-    let mut cluster = plan(["127.0.0.1:9"; 2], &faketime);
+    let _turn = turn().await;
+    let (known, gone) = (release.known(), gone_address());
+    let stores = gone.local_addr().unwrap().to_string();
+    let mut cluster = plan([stores.as_str(); 2], &faketime);
     for node in &mut cluster.nodes {
-        let (packed, data) = (file("data.tgz"), format!("node-{}/data", node.id));
+        let (packed, data) = (release.file("data.tgz"), format!("node-{}/data", node.id));
         tar(&["-xzf", packed.to_str().unwrap(), &data], node.dir.parent().unwrap());
-        node.set_clock(later_s);
+        node.set_clock(known.later_s);
     }
     // The first node accepts webhooks before there is a majority.
     cluster.nodes[0].start().await;
@@ -162,11 +178,17 @@ async fn three_nodes_of_release_0_1_are_upgraded_and_agree() {
         nodes[2].get("/v1/stock/LEFT").await["committed"] == 3
     })
     .await;
+    if release.has_quota {
+        until_true("the seat that was left over is reserved, and the earlier one", async || {
+            nodes[2].get("/v1/stock/SEAT").await["reserved"] == 2
+        })
+        .await;
+    }
     agree(&nodes).await;
 
     let sold = orders::create(LEFT + 200, "MUG", 1);
     assert_eq!(nodes[1].webhook(&sold).await.unwrap().status, 200);
-    let committed = known["/v1/stock/MUG"]["committed"].as_i64().unwrap();
+    let committed = known.by_path["/v1/stock/MUG"]["committed"].as_i64().unwrap();
     until_true("a new order is committed", async || {
         nodes[0].get("/v1/stock/MUG").await["committed"] == committed + 1
     })
@@ -183,18 +205,28 @@ async fn three_nodes_of_release_0_1_are_upgraded_and_agree() {
 // If all disks are lost, only a backup is left, and it may be older than the program.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_of_release_0_1_is_restored() {
+    restore_backup(RELEASE_0_1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_of_release_0_2_is_restored() {
+    restore_backup(RELEASE_0_2).await;
+}
+
+async fn restore_backup(release: Release) {
     let Some(faketime) = faketime() else { return };
-    let (_turn, (known, later_s)) = (turn().await, known());
+    let (known, gone) = (release.known(), gone_address());
+    let stores = gone.local_addr().unwrap().to_string();
     let mut cluster = Cluster::plan(1, |node| {
         node.with_clock(&faketime);
-        node.set_clock(later_s);
-        node.more = shops(["127.0.0.1:9"; 2]);
+        node.set_clock(known.later_s);
+        node.more = shops([stores.as_str(); 2]);
     });
     let node = &mut cluster.nodes[0];
     node.start().await;
     let url = format!("http://{}", node.admin().0);
     let mut restore = stockraft();
-    restore.args(["cluster", "restore"]).arg(file("backup"));
+    restore.args(["cluster", "restore"]).arg(release.file("backup"));
     let done = restore.args(["--node", &url, "--token", TOKEN]).output().unwrap();
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
     says(node, &known).await;
