@@ -9,7 +9,7 @@ FUZZ_DIR = $(or $(CARGO_TARGET_DIR),target)/fuzz
 # Most tests wait for sockets and clocks: more of them at once than there are processors.
 test: export RUST_TEST_THREADS ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 
-.PHONY: run package test chaos check fix bench bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package test test-upgrade chaos check fix bench bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
 
 run: ## a whole cluster on loopback with simulated stores; Ctrl-C ends it with a verdict
 	$(CARGO) run --locked -- demo
@@ -26,6 +26,9 @@ package: ## an optimised binary for servers, in target/package, with its symbols
 test: ## everything that is promised; root, mount and ip are needed where disks and networks fail
 	CARGO="$(CARGO)" tests/run
 
+test-upgrade: ## builds release 0.2 from the history, and replaces its nodes under traffic; RELEASED=FILE names a built one
+	CARGO="$(CARGO)" tests/upgrade/run
+
 MINUTES ?= 5
 chaos: ## three regions, everything that fails, all promises: `make chaos MINUTES=60`; SEED=7 repeats a plan
 	MINUTES=$(MINUTES) SEED=$(SEED) $(CARGO) test --locked --test chaos -- --nocapture
@@ -34,6 +37,7 @@ check: ## format, lints, documentation, licences
 	$(CARGO) fmt --all --check
 	$(CARGO) fmt $(FUZZ) --check
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
+	$(CARGO) clippy --test upgrade --locked -- -D warnings
 	@if command -v $${CXX:-c++} >/dev/null; then \
 	$(CARGO) clippy $(FUZZ) --target-dir $(or $(CARGO_TARGET_DIR),target) --lib --bins --locked -- -D warnings; \
 	else echo "skipped: no C++ compiler is installed, so the fuzz targets were not checked"; fi

@@ -1,0 +1,272 @@
+//! Three nodes under traffic, each of which runs release 0.2 or this build.
+
+use std::path::PathBuf;
+use std::process::Output;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use testkit::book::{Book, Traffic, ledger};
+use testkit::http::{Doors, Http};
+use testkit::{Cluster, Node, TOKEN, until, until_true};
+
+use crate::clerk::{Clerk, IN_QUOTAS, RECEIVED, RESERVED, RequestBook};
+
+/// The words by which release 0.2 names the cure when it meets newer data.
+pub(crate) const CURE: &str = "install the release of the other nodes";
+/// The pause between two orders of one sender.
+const ORDER_PACE: Duration = Duration::from_millis(80);
+/// Log entries that a node keeps behind its snapshot.
+const KEEP_LOG: usize = 5;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Release {
+    /// Release 0.2.
+    Old,
+    /// This build.
+    New,
+}
+
+impl Release {
+    pub(crate) fn program(self) -> PathBuf {
+        match self {
+            Self::Old => std::env::var_os("RELEASED").expect("run `make test-upgrade`").into(),
+            Self::New => testkit::program(),
+        }
+    }
+
+    /// The latest version of commands that it knows.
+    const fn version(self) -> u32 {
+        match self {
+            Self::Old => 1,
+            Self::New => state::versions::KNOWN,
+        }
+    }
+
+    /// Runs `stockraft cluster …` of this release against a node.
+    pub(crate) async fn cluster_command(self, node: &Node, arguments: &[&str]) -> Output {
+        let url = format!("http://{}", node.admin().0);
+        let mut command = tokio::process::Command::new(self.program());
+        command.arg("cluster").args(arguments).args(["--node", &url, "--token", TOKEN]);
+        command.output().await.unwrap()
+    }
+
+    /// Runs `stockraft cluster verify` of this release against a node, until all nodes have reported.
+    pub(crate) async fn verify(self, node: &Node) {
+        until_true("all nodes report on their replicas", async || {
+            let output = self.cluster_command(node, &["verify", "--output", "json"]).await;
+            // There is no verdict while a leader is elected.
+            let verdict: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+            for report in verdict["nodes"].as_array().into_iter().flatten() {
+                let is_right = report["fault"].is_null() && report["differs"] == json!([]);
+                assert!(is_right, "node {} says {verdict}", node.id);
+            }
+            output.status.success() && verdict["ok"] == true
+        })
+        .await;
+    }
+}
+
+/// Gives a node the settings of these tests.
+pub(crate) fn prepare(node: &mut Node, release: Release) {
+    node.program = release.program();
+    node.timing_ms = Some([250, 1_200]);
+    node.raft = format!("keep_log = {KEEP_LOG}\n");
+}
+
+async fn set_quotas(node: &Node, units: i64) {
+    let (path, body) = (format!("/v1/skus/{IN_QUOTAS}"), json!({ "escrow": { "max": units } }));
+    until_true("the quotas are set", async || node.call("PUT", &path, Some(&body)).await.is_ok())
+        .await;
+    until_true("the quotas have their size", async || {
+        node.get(&format!("/v1/stock/{IN_QUOTAS}")).await["escrowed"] == units
+    })
+    .await;
+}
+
+/// Posts a request that may be repeated, until it is answered 200.
+async fn post(node: &Node, path: &str, body: &Value) {
+    until_true(path, async || node.post(path, body).await.status == 200).await;
+}
+
+/// The senders of webhooks and of requests.
+struct Senders {
+    webhooks: Traffic,
+    clerk: Clerk,
+}
+
+pub(crate) struct Fleet {
+    pub(crate) cluster: Cluster,
+    orders: Book,
+    requests: RequestBook,
+    senders: Option<Senders>,
+}
+
+impl Fleet {
+    /// Founds a cluster of release 0.2, gives it stock and quotas, and starts the traffic.
+    pub(crate) async fn found() -> Self {
+        assert!(Release::New.version() > Release::Old.version(), "this build has no new version");
+        let cluster = Cluster::start(3, |node| prepare(node, Release::Old)).await;
+        let opening = [RECEIVED, RESERVED, IN_QUOTAS].map(|sku| {
+            json!({ "id": sku, "kind": "receipt", "sku": sku, "quantity": 100_000, "reference": "opening" })
+        });
+        post(&cluster.nodes[0], "/v1/movements", &json!({ "movements": opening })).await;
+        set_quotas(&cluster.nodes[0], 300).await;
+        let (orders, requests) = (Book::default(), RequestBook::default());
+        let public: Vec<_> = cluster.nodes.iter().map(Node::public).collect();
+        let webhooks = Traffic::paced(&orders, &Doors::new(&public), 2, ORDER_PACE, &Http::new());
+        let clerk = Clerk::start(&requests, cluster.nodes.iter().map(Node::admin).collect());
+        let fleet = Self { cluster, orders, requests, senders: Some(Senders { webhooks, clerk }) };
+        fleet.work().await;
+        fleet
+    }
+
+    pub(crate) fn node(&self, n: usize) -> &Node {
+        &self.cluster.nodes[n]
+    }
+
+    pub(crate) fn node_mut(&mut self, n: usize) -> &mut Node {
+        &mut self.cluster.nodes[n]
+    }
+
+    pub(crate) async fn status(&self, n: usize) -> Value {
+        self.node(n).get("/cluster/status").await
+    }
+
+    /// Waits until some more orders, receipts and reservations were acknowledged.
+    pub(crate) async fn work(&self) {
+        let Senders { webhooks, clerk } = self.senders.as_ref().expect("the traffic runs");
+        tokio::join!(webhooks.more(10), clerk.more(KEEP_LOG));
+    }
+
+    /// Stops a node if it runs, and starts it with a release.
+    pub(crate) async fn restart(&mut self, n: usize, release: Release) {
+        let node = self.node_mut(n);
+        if node.runs() {
+            assert!(node.stop().await.success(), "{}", node.log());
+        }
+        node.program = release.program();
+        node.start().await;
+    }
+
+    /// Installs a release on a node as the page on upgrades says, and waits until the node has reported its version.
+    pub(crate) async fn install(&mut self, n: usize, release: Release) {
+        self.restart(n, release).await;
+        until_true("the node is ready", async || {
+            let answer = self.node(n).api("GET", "/readyz?leader", &[], "").await;
+            answer.is_ok_and(|answer| answer.status == 200)
+        })
+        .await;
+        until_true("its version is reported", async || self.has_reported(n, release).await).await;
+    }
+
+    /// Returns true if a node runs, and knows that the cluster has its report of a release.
+    pub(crate) async fn has_reported(&self, n: usize, release: Release) -> bool {
+        let status = self.node(n).try_get("/cluster/status").await;
+        status.is_some_and(|status| status["members"][n]["command_version"] == release.version())
+    }
+
+    /// Waits until all running nodes use the version of this build.
+    pub(crate) async fn switched(&self) {
+        for node in self.cluster.nodes.iter().filter(|node| node.runs()) {
+            until_true("the cluster uses the new version", async || {
+                node.get("/cluster/status").await["command_version"] == Release::New.version()
+            })
+            .await;
+        }
+    }
+
+    /// Upgrades all nodes, and lets the cluster work after the switch.
+    pub(crate) async fn upgrade(&mut self) {
+        for n in 0..3 {
+            self.install(n, Release::New).await;
+        }
+        self.switched().await;
+        self.work().await;
+    }
+
+    /// Asserts that no node uses the version of this build.
+    pub(crate) async fn assert_not_switched(&self) {
+        for n in 0..3 {
+            assert_eq!(self.status(n).await["command_version"], Release::Old.version());
+        }
+    }
+
+    /// Makes a node the leader.
+    pub(crate) async fn lead(&self, n: usize) {
+        until_true("the node leads", async || {
+            let to = json!({ "to": self.node(n).id });
+            let answer = self.node(n).post("/cluster/transfer-leadership", &to).await;
+            assert!(matches!(answer.status, 200 | 409 | 503), "{}", answer.text());
+            self.status(n).await["role"] == "leader"
+        })
+        .await;
+    }
+
+    /// Has a node write a snapshot of all that it has applied. Returns the last index in it.
+    pub(crate) async fn snapshot(&self, n: usize) -> u64 {
+        let applied = self.status(n).await["applied"].as_u64().unwrap();
+        post(self.node(n), "/cluster/snapshot", &json!({})).await;
+        until("the snapshot is written", async || {
+            self.status(n).await["snapshot"].as_u64().filter(|index| *index >= applied)
+        })
+        .await
+    }
+
+    /// Purges the logs of the first two nodes, so that the third can only catch up by a snapshot. Returns an index
+    /// that each of their snapshots covers.
+    pub(crate) async fn leave_third_behind(&self) -> u64 {
+        self.work().await;
+        let index = self.snapshot(0).await.min(self.snapshot(1).await);
+        self.work().await;
+        index
+    }
+
+    /// Asks each node to verify the cluster. The command line alternates between the releases.
+    pub(crate) async fn verify(&self) {
+        let releases = [Release::Old, Release::New].into_iter().cycle();
+        for (node, release) in self.cluster.nodes.iter().zip(releases) {
+            release.verify(node).await;
+        }
+    }
+
+    /// Starts release 0.2 on a node that does not run. It must stop by itself and name the cure.
+    pub(crate) async fn assert_old_release_stops(&mut self, n: usize) {
+        let node = self.node_mut(n);
+        let logged = node.log().len();
+        node.program = Release::Old.program();
+        node.spawn();
+        until_true("release 0.2 stops", async || node.has_ended()).await;
+        assert_cure(&node.log()[logged..]);
+    }
+
+    /// Stops the traffic, takes the quotas back, and waits until all nodes have applied everything.
+    pub(crate) async fn come_to_rest(&mut self) {
+        if let Some(Senders { webhooks, clerk }) = self.senders.take() {
+            tokio::join!(webhooks.stop(), clerk.stop());
+        }
+        // Quotas are refilled and returned in the background, which would change a ledger while it is read.
+        set_quotas(self.node(0), 0).await;
+        self.cluster.settle().await;
+    }
+
+    /// Compares the ledger of a node with the books of the senders, and returns it.
+    pub(crate) async fn check_ledger(&self, node: &Node) -> Vec<Value> {
+        self.orders.check(node).await;
+        let lines = ledger(node).await;
+        self.requests.check(&lines);
+        lines
+    }
+
+    /// Ends a test: all replicas are equal, and the ledger has everything that was acknowledged exactly once. Returns
+    /// the ledger of the third node, to which most happens.
+    pub(crate) async fn finish(&mut self) -> Vec<Value> {
+        self.work().await;
+        self.come_to_rest().await;
+        self.verify().await;
+        self.check_ledger(self.node(2)).await
+    }
+}
+
+pub(crate) fn assert_cure(said: &str) {
+    assert!(said.contains(CURE), "release 0.2 does not say `{CURE}`, but:\n{said}");
+}

@@ -1,0 +1,59 @@
+//! The upgrade of one node after another, with a step back before the last.
+
+use serde_json::{Value, json};
+use testkit::CHANNEL;
+
+use crate::clerk::{IN_QUOTAS, RECEIVED};
+use crate::fleet::Fleet;
+use crate::fleet::Release::{self, New, Old};
+
+/// Installs a release on a node, lets that node lead for a while, and verifies the cluster.
+async fn step(fleet: &mut Fleet, n: usize, release: Release) {
+    fleet.install(n, release).await;
+    fleet.work().await;
+    fleet.lead(n).await;
+    fleet.work().await;
+    fleet.verify().await;
+}
+
+// A seller cannot close the shops for an upgrade, and must be able to turn back while one node is left.
+#[tokio::test(flavor = "multi_thread")]
+async fn three_nodes_are_replaced_one_by_one_under_traffic() {
+    let mut fleet = Fleet::found().await;
+    step(&mut fleet, 0, New).await;
+    step(&mut fleet, 1, New).await;
+    // Release 0.2 reads a snapshot, a log, an inbox and a quota journal that this build has written.
+    fleet.snapshot(1).await;
+    fleet.work().await;
+    step(&mut fleet, 1, Old).await;
+    step(&mut fleet, 1, New).await;
+    fleet.assert_not_switched().await;
+    let before = fleet.status(0).await["applied"].as_u64().unwrap();
+
+    step(&mut fleet, 2, New).await;
+    fleet.switched().await;
+    let after = fleet.status(0).await["applied"].as_u64().unwrap();
+    fleet.work().await;
+    let ledger = fleet.finish().await;
+    for n in [0, 1] {
+        assert!(fleet.check_ledger(fleet.node(n)).await == ledger, "the ledgers differ");
+    }
+    assert_bookers(&ledger, before, after);
+}
+
+/// Asserts that no movement up to the index `before` says who booked it, and that those behind `after` do.
+fn assert_bookers(ledger: &[Value], before: u64, after: u64) {
+    let index = |line: &Value| line["index"].as_u64().unwrap();
+    for line in ledger.iter().filter(|line| index(line) <= before) {
+        assert!(line["booked_by"].is_null(), "{line}");
+    }
+    let later: Vec<&Value> = ledger.iter().filter(|line| index(line) > after).collect();
+    let newest = |field: &str, value: &str, kind: &str| {
+        let lines = later.iter().filter(|line| line[field] == value && line["kind"] == kind);
+        &lines.max_by_key(|line| index(line)).expect(kind)["booked_by"]
+    };
+    assert_eq!(newest("sku", RECEIVED, "receipt"), &json!({ "token": "all" }));
+    assert_eq!(newest("channel", CHANNEL, "sale"), &json!({ "channel": CHANNEL }));
+    let from_quota = |line: &&Value| line["sku"] == IN_QUOTAS && line["booked_by"]["node"].is_u64();
+    assert!(later.iter().any(from_quota), "no reservation from a quota names its node");
+}
