@@ -288,7 +288,10 @@ async fn channels(target: &NodeAddress) -> Option<BTreeSet<String>> {
 }
 
 /// All rows of a file, or its first error with the line.
-fn read(path: &Path, channels: Option<&BTreeSet<String>>) -> Result<Vec<ListingRow>, String> {
+pub(super) fn read(
+    path: &Path,
+    channels: Option<&BTreeSet<String>>,
+) -> Result<Vec<ListingRow>, String> {
     let name = path.display();
     let rows = FileRows::open(path)?;
     if let Some(columns) = rows.columns() {

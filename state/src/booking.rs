@@ -96,8 +96,8 @@ impl State {
         for (sku, quantity) in booking.moves() {
             let mut stock = self.data.stock.get(sku).cloned().unwrap_or_default();
             let stock_mut = Arc::make_mut(&mut stock);
-            let booker = self.booker(work, booking);
-            let movement = booking.write(work.stamp, stock_mut, (sku, quantity), booker)?;
+            let origin = self.booker(work, booking);
+            let movement = booking.write(work.stamp, stock_mut, (sku, quantity), origin)?;
             booked.push((stock, movement));
         }
         self.note_share(work, booking);
