@@ -112,9 +112,14 @@ fn first_command(cluster: &impl ClusterView, version: u32) -> Option<Command> {
         return Some(Command::Tick);
     }
     // A new cluster does not wait for the reports of its members, which may not have started yet.
-    let is_behind =
-        |state: &State| !state.data().seeded && state.data().versions.in_use() < version;
-    cluster.look(is_behind).then_some(Command::UseVersion(version))
+    let status = cluster.status();
+    let is_new = |state: &State| !state.data().seeded && state.data().versions.in_use() < version;
+    if !cluster.look(is_new) {
+        return None;
+    }
+    // A replica that has not applied its log only looks new, and its cluster may have older members.
+    let is_caught_up = status.applied >= status.last_log;
+    Some(if is_caught_up { Command::UseVersion(version) } else { Command::Tick })
 }
 
 /// The next channel whose last drift check was at least `every` milliseconds ago.
