@@ -42,7 +42,7 @@ async fn what_it_prints_connects_a_node() {
         std::fs::write(&listings, running.listings()).unwrap();
         let rows = read(&listings, Some(&["my-shop".to_owned()].into())).unwrap();
         assert_eq!(rows.len(), 3, "{kind:?}");
-        assert!(rows.iter().all(|row| !row.id.is_empty()), "{rows:?}");
+        assert!(rows.iter().all(|row| !row.listed.id.is_empty()), "{kind:?}");
         let target = running.targets(&["http://127.0.0.1:8080/webhooks".into()]);
         let by_webhook = target[0].starts_with("http://127.0.0.1:8080/webhooks/my-shop");
         assert_eq!(by_webhook, *kind != SimulatedKind::Amazon, "{target:?}");
