@@ -54,6 +54,5 @@ fn assert_bookers(ledger: &[Value], before: u64, after: u64) {
     };
     assert_eq!(newest("sku", RECEIVED, "receipt"), &json!({ "token": "all" }));
     assert_eq!(newest("channel", CHANNEL, "sale"), &json!({ "channel": CHANNEL }));
-    let from_quota = |line: &&Value| line["sku"] == IN_QUOTAS && line["booked_by"]["node"].is_u64();
-    assert!(later.iter().any(from_quota), "no reservation from a quota names its node");
+    assert_eq!(newest("sku", IN_QUOTAS, "hold"), &json!({ "token": "all" }));
 }
