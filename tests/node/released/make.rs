@@ -176,6 +176,11 @@ async fn pin_data() {
 /// Listings on both stores, read once; a policy that splits them; a kit, a reservation and a message.
 async fn begin(cluster: &Cluster, south: &SimulatedShop, west: &SimulatedShop) {
     let node = &cluster.nodes[0];
+    // Receipts come first: a listing that is read before any stock is known waits for a count.
+    for (sku, quantity) in SKUS.into_iter().chain([("LEFT", 5)]) {
+        let receipt = json!({ "id": format!("first {sku}"), "kind": "receipt", "sku": sku, "quantity": quantity });
+        send(node, "POST", "/v1/movements", &json!({ "movements": [receipt] })).await;
+    }
     let mut listings = Vec::new();
     for (n, (sku, _)) in (1..).zip(SKUS) {
         for store in [south, west] {
@@ -186,10 +191,6 @@ async fn begin(cluster: &Cluster, south: &SimulatedShop, west: &SimulatedShop) {
     send(node, "POST", "/v1/listings", &json!({ "listings": listings })).await;
     let split = json!({ "sku": "*", "mode": "split", "weights": { "south": 2, "west": 1 } });
     send(node, "PUT", "/v1/policies", &json!({ "policies": [split] })).await;
-    for (sku, quantity) in SKUS.into_iter().chain([("LEFT", 5)]) {
-        let receipt = json!({ "id": format!("first {sku}"), "kind": "receipt", "sku": sku, "quantity": quantity });
-        send(node, "POST", "/v1/movements", &json!({ "movements": [receipt] })).await;
-    }
     let parts =
         json!({ "components": [{ "sku": "MUG", "quantity": 1 }, { "sku": "CUP", "quantity": 1 }] });
     send(node, "PUT", "/v1/skus/SET", &parts).await;
