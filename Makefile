@@ -37,7 +37,7 @@ check: ## format, lints, documentation, licences
 	$(CARGO) fmt --all --check
 	$(CARGO) fmt $(FUZZ) --check
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
-	$(CARGO) clippy --test upgrade --locked -- -D warnings
+	$(CARGO) clippy --workspace --test upgrade --locked -- -D warnings
 	@if command -v $${CXX:-c++} >/dev/null; then \
 	$(CARGO) clippy $(FUZZ) --target-dir $(or $(CARGO_TARGET_DIR),target) --lib --bins --locked -- -D warnings; \
 	else echo "skipped: no C++ compiler is installed, so the fuzz targets were not checked"; fi
