@@ -40,7 +40,7 @@ type Header = (Option<LogId>, (Option<LogId>, Members), u64);
 fn malformed() -> Vec<(&'static str, Vec<u8>)> {
     let whole = codec::encode(&append(None, &[]));
     let mut newer = whole.clone();
-    newer[0] += 1;
+    newer[0] = codec::NEWEST_FORMAT + 1;
     vec![
         ("a frame of 4 GiB", vec![0xff; 4]),
         ("a frame just above the limit", (16_u32 * 1024 * 1024 + 1).to_be_bytes().to_vec()),
