@@ -20,7 +20,7 @@ use model::movements::MovementDetails;
 use node::replica::Frozen;
 use node::replica::history::History;
 
-/// The columns of the levels, in the order of [`LevelRow`]'s fields.
+/// The columns of the levels, in the order of `LevelRow`'s fields.
 pub const LEVEL_COLUMNS: [&str; 8] =
     ["sku", "location", "on_hand", "committed", "reserved", "escrowed", "incoming", "available"];
 /// The column that says who booked a movement. It is a text in CSV, and an object in JSON.

@@ -61,17 +61,18 @@ impl Ended {
     }
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "as the node's own")]
+/// Creates the client.
 pub const fn https() -> Result<Https, Ended> {
     Ok(Https)
 }
 
+/// The text of an error.
 pub fn root(error: &dyn Error) -> String {
     error.to_string()
 }
 
 impl Https {
-    #[expect(clippy::unused_async, reason = "as the node's own")]
+    /// Gives the next answer.
     pub async fn request(
         &self,
         request: Request<Full<Bytes>>,

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 /// The number of keys. Messages with the same key must stay in order.
 const KEYS: u64 = 20;
 
-/// Messages whose key is their number modulo [`KEYS`].
+/// Messages whose key is their number modulo `KEYS`.
 #[derive(Default)]
 pub struct Told {
     /// Messages whose acknowledgement was answered with `done`.
