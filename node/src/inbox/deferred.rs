@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use cluster::{Role, codec};
 use connectors::key;
+use serde::{Deserialize, Serialize};
 use state::Command;
 use state::command::{ApiRequest, Delivery, Fact};
 use state::data::DeadLetter;
@@ -30,6 +31,14 @@ const LOOK: Duration = Duration::from_secs(5);
 const LETTERS_MAX: usize = 500;
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The body of the dead letter.
+#[derive(Serialize, Deserialize)]
+struct WaitingFacts {
+    /// The version of commands that they wait for.
+    version: u32,
+    facts: Vec<Fact>,
+}
+
 /// Makes a delivery fit the version in use. Later fields of a fact get their defaults, as at a node of that version.
 /// Facts of a later kind become one dead letter.
 pub(super) fn fit(mut delivery: Delivery, in_use: u32) -> Delivery {
@@ -44,7 +53,8 @@ pub(super) fn fit(mut delivery: Delivery, in_use: u32) -> Delivery {
         }
     }
     if !later.is_empty() {
-        delivery.facts.push(Fact::Dead { reason: REASON.into(), body: codec::encode(&later) });
+        let body = codec::encode(&WaitingFacts { version: versions::known(), facts: later });
+        delivery.facts.push(Fact::Dead { reason: REASON.into(), body });
     }
     delivery
 }
@@ -91,7 +101,11 @@ async fn deliver_again(
     for (place, letter) in dead.entries().iter().filter(|(_, letter)| letter.reason == REASON) {
         let Some(StoredContent::Body(body)) = bodies.get(place.0, place.1)? else { continue };
         // A later release may have written it, for a switch that is still to come.
-        let Ok(facts) = codec::decode(&body) else { continue };
+        let waiting = codec::decode::<WaitingFacts>(&body).ok();
+        let Some(WaitingFacts { facts, .. }) = waiting.filter(|waiting| waiting.version <= in_use)
+        else {
+            continue;
+        };
         written.push(inbox.put(Lane::Normal, delivery(letter, facts, &body))?);
         letters.push((*place, None));
         if letters.len() == LETTERS_MAX {
