@@ -239,7 +239,7 @@ fn shown(payload: &Value, version: u64) -> Result<Understood, String> {
         quantity: Scalar,
     }
     let read: Shown = shaped(payload)?;
-    let place = read.fulfillment_channel_code.filter(|code| code != "DEFAULT");
+    let place = read.fulfillment_channel_code.filter(|code| !code.is_empty() && code != "DEFAULT");
     if place.as_ref().is_some_and(|code| code.starts_with("AMAZON")) {
         return Ok(Understood::Ignored("a quantity of Amazon's own warehouses".into()));
     }
@@ -247,7 +247,9 @@ fn shown(payload: &Value, version: u64) -> Result<Understood, String> {
     Ok(Understood::Facts(vec![Fact::Shown {
         listing: sku.clone(),
         sku: Some(sku),
-        location: place,
+        location: place
+            .map(|code| crate::json::name("a FulfillmentChannelCode", &code))
+            .transpose()?,
         quantity: read.quantity.units()?,
         version,
     }]))
