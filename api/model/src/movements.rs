@@ -29,12 +29,12 @@ pub struct MovementDetails {
     pub available: i64,
     /// Its hash in the chain: SHA-256 of the previous hash and this movement.
     pub hash: String,
-    /// Who booked it. Null if the cluster did so by itself, or if it was booked while a member ran release 0.2.
+    /// The token or channel that booked it. Null if the cluster did so by itself, or if it was booked while a member ran release 0.2.
     pub booked_by: Option<BookedBy>,
 }
 
 // A struct and not an enum, so that a client can read a kind of booker of a later release.
-/// Who booked a movement. It has exactly one of the fields.
+/// The token or channel that booked a movement. It has exactly one of the fields.
 #[derive(Default, Deserialize, Serialize, ToSchema)]
 pub struct BookedBy {
     /// The name of the token of the request.
