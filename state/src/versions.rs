@@ -38,13 +38,17 @@ pub const KNOWN: u32 = 2;
 pub enum Feature {
     /// A movement records who booked it.
     Bookers,
+    /// Listings follow what real channels do: they refuse one number, hold units, lag, and have a second writer.
+    Offers,
+    /// Every order ends, and an order is more than its number: it may be a copy, history, or a number used again.
+    Orders,
 }
 
 impl Feature {
     /// The first version that has the rule. It never changes once it is released.
     const fn since(self) -> u32 {
         match self {
-            Self::Bookers => 2,
+            Self::Bookers | Self::Offers | Self::Orders => 2,
         }
     }
 }
