@@ -57,6 +57,7 @@ use marketplace::random::Random;
 use state::Command;
 use state::channel::Definition;
 use state::command::SkuSettings;
+use state::versions::{FIRST, KNOWN};
 use tokio::time::{sleep, sleep_until};
 
 use base::task;
@@ -139,7 +140,8 @@ struct SimPlan {
     distance_ms: u64,
     /// Sales in a region during each cut.
     backlog: u64,
-    /// True if the cluster switches to the newest version of commands in the middle of the run.
+    /// True if the cluster begins with the first version of commands, and switches to the newest in the middle of the
+    /// run. Other runs begin with the newest.
     upgrade: bool,
     /// Events that are left out.
     without: BTreeSet<u64>,
@@ -206,7 +208,8 @@ fn processor_time() -> Duration {
 }
 
 async fn whole(plan: &SimPlan, config: Config, markets: Vec<Market>) -> RunResult {
-    let sim = Sim::new(plan.seed, plan.kinds.clone(), config, markets);
+    let version = if plan.upgrade { FIRST } else { KNOWN };
+    let sim = Sim::new(plan.seed, version, plan.kinds.clone(), config, markets);
     sim.with(|world| {
         world.story = plan.telling.then(Vec::new);
         world.distance = Duration::from_millis(plan.distance_ms);
@@ -253,9 +256,9 @@ async fn whole(plan: &SimPlan, config: Config, markets: Vec<Market>) -> RunResul
 
 /// Lets the cluster use the newest version of commands, unless it does so already.
 fn switch_version(world: &mut world::World) {
-    if world.log.head.state.data().versions.in_use() < state::versions::KNOWN {
+    if world.log.head.state.data().versions.in_use() < KNOWN {
         let at_ms = world.now;
-        world.commit(at_ms, codec::encode(&Command::UseVersion(state::versions::KNOWN)));
+        world.commit(at_ms, codec::encode(&Command::UseVersion(KNOWN)));
     }
 }
 

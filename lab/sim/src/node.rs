@@ -97,6 +97,13 @@ impl SimNode {
     pub(super) const fn clock(&self, now: u64) -> u64 {
         now.saturating_add_signed(self.clock_ahead)
     }
+
+    /// Lets the inbox take the facts of the version that the replica uses.
+    fn share_version(&self) {
+        if let Some(inbox) = &self.inbox {
+            inbox.use_version(self.replica.state.data().versions.in_use());
+        }
+    }
 }
 
 /// Starts a node like a new process.
@@ -156,6 +163,7 @@ pub(super) fn start(sim: &Sim, n: usize) {
         let node = world.node(n);
         (node.door, node.inbox, node.tasks) =
             (Some(SimDoor { local, quorum, stop }), Some(inbox), tasks);
+        node.share_version();
         node.topics = Some(topics);
         node.escrow = Some(escrow);
         world.elect();
@@ -183,7 +191,7 @@ impl SimProcess<'_> {
             Arc::clone(&config),
             peer(),
             Arc::clone(&self.clock),
-            state::versions::FIRST,
+            sim.first_version(),
             stop(),
         );
         let eyes = (Arc::clone(&self.clock), Arc::clone(&self.measures));
@@ -300,6 +308,7 @@ pub(super) fn elect_soon(sim: &Sim) {
 pub(super) fn applied(world: &mut World, n: usize) {
     let now = world.now;
     let node = world.node(n);
+    node.share_version();
     let index = node.replica.index;
     for watched in &node.watched {
         watched.send_replace(index);

@@ -47,6 +47,7 @@ struct WorldInner {
     world: Mutex<World>,
     config: Arc<Config>,
     seed: u64,
+    first_version: u32,
 }
 
 /// Everything that is simulated.
@@ -86,7 +87,13 @@ pub(super) struct World {
 }
 
 impl Sim {
-    pub(super) fn new(seed: u64, kinds: Kinds, config: Config, markets: Vec<Market>) -> Self {
+    pub(super) fn new(
+        seed: u64,
+        first_version: u32,
+        kinds: Kinds,
+        config: Config,
+        markets: Vec<Market>,
+    ) -> Self {
         let nodes = (0..NODES).map(|_| SimNode::default()).collect();
         let world = World {
             now: BEGIN_MS,
@@ -112,7 +119,7 @@ impl Sim {
             story: None,
         };
         let (began, world, config) = (Instant::now(), Mutex::new(world), Arc::new(config));
-        Self(Arc::new(WorldInner { began, world, config, seed }))
+        Self(Arc::new(WorldInner { began, world, config, seed, first_version }))
     }
 
     pub(super) fn config(&self) -> Arc<Config> {
@@ -121,6 +128,11 @@ impl Sim {
 
     pub(super) fn seed(&self) -> u64 {
         self.0.seed
+    }
+
+    /// The version of commands with which the cluster begins.
+    pub(super) fn first_version(&self) -> u32 {
+        self.0.first_version
     }
 
     /// How long the run has lasted.

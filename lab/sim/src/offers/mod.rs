@@ -71,6 +71,8 @@ struct Scene {
     /// Duration of the sales.
     seconds: u32,
     conditions: Conditions,
+    /// The version of commands, which decides the nodes' rules.
+    version: u32,
     /// True if the yardstick replaces the nodes.
     is_plain: bool,
 }
@@ -131,7 +133,8 @@ async fn whole(
     is_telling: bool,
 ) -> Result<(Verdict, Vec<String>), String> {
     let Conditions { policy, has_faults } = scene.conditions;
-    let sim = Sim::new(scene.seed, Kinds::named(&["none".into()]), config, Vec::new());
+    let sim =
+        Sim::new(scene.seed, scene.version, Kinds::named(&["none".into()]), config, Vec::new());
     let season = Season::new(
         scene.seed,
         (scene.sales.into(), scene.seconds),
@@ -364,7 +367,8 @@ mod tests {
     fn the_yardstick_reaches_every_figure() {
         for is_split in [false, true] {
             let conditions = Conditions { policy: policy(is_split), has_faults: false };
-            let scene = Scene { seed: 1, sales: 8, seconds: 120, conditions, is_plain: true };
+            let scene =
+                Scene { seed: 1, sales: 8, seconds: 120, conditions, version: 1, is_plain: true };
             let found = simulate(scene, false).unwrap();
             assert!(found.verdict.whole.sold > 500, "next to nothing was sold");
             assert_eq!(misses(&found.verdict, conditions), Vec::<String>::new());

@@ -3,12 +3,15 @@
 use std::time::Duration;
 
 use oracle::{Conditions, Verdict, misses};
+use state::versions::{FIRST, KNOWN, release};
 
 use super::kinds::KINDS;
 use super::{Scene, policy, simulate};
 
 pub(super) const SHARED: &str = "shared";
 pub(super) const SPLIT: &str = "split";
+const CALM: &str = "calm";
+const FAULTS: &str = "faults";
 
 /// Options for runs in which shops are judged by their own orders.
 #[derive(Clone, Debug, clap::Args)]
@@ -26,12 +29,27 @@ pub(crate) struct OfferOptions {
     #[arg(long, value_delimiter = ',', default_values_t = [SHARED.to_string(), SPLIT.to_string()],
           value_parser = [SHARED, SPLIT], requires = "offers")]
     modes: Vec<String>,
+    /// With --offers: what goes wrong, with a run for each.
+    #[arg(long, value_delimiter = ',', default_values = [CALM, FAULTS], value_parser = [CALM, FAULTS],
+          requires = "offers")]
+    troubles: Vec<String>,
+    /// With --offers: the release whose rules the nodes follow, such as 0.2. By default this one.
+    #[arg(long = "rules", value_name = "RELEASE", value_parser = version_of, requires = "offers")]
+    version: Option<u32>,
     /// With --offers: print the events of a SKU, and of its offer on a channel: `SKU-03`, `SKU-03,ebay`.
     #[arg(long, value_delimiter = ',', requires = "offers")]
     story: Vec<String>,
     /// With --offers: leave out the yardstick, a simple hub that sets the newest target at each event.
     #[arg(long, requires = "offers")]
     no_yardstick: bool,
+}
+
+/// The version of commands of a release.
+fn version_of(name: &str) -> Result<u32, String> {
+    (FIRST..=KNOWN).find(|version| release(*version) == Some(name)).ok_or_else(|| {
+        let known: Vec<&str> = (FIRST..=KNOWN).filter_map(release).collect();
+        format!("known are {}", known.join(", "))
+    })
 }
 
 /// Runs every combination, and prints a row for each. The error names the figures that were not reached.
@@ -49,7 +67,7 @@ pub(crate) fn run(
     for mode in &options.modes {
         let is_split = mode == SPLIT;
         for sales in &options.sales {
-            for has_faults in [false, true] {
+            for has_faults in options.troubles.iter().map(|trouble| trouble == FAULTS) {
                 if has_faults && is_calm {
                     continue;
                 }
@@ -58,8 +76,9 @@ pub(crate) fn run(
                         continue;
                     }
                     let conditions = Conditions { policy: policy(is_split), has_faults };
-                    let seconds = minutes * 60;
-                    let scene = Scene { seed, sales: *sales, seconds, conditions, is_plain };
+                    let (seconds, version) = (minutes * 60, options.version.unwrap_or(KNOWN));
+                    let scene =
+                        Scene { seed, sales: *sales, seconds, conditions, version, is_plain };
                     let mut verdict = Verdict::default();
                     for n in 0..seeds.max(1) {
                         let is_telling = !options.story.is_empty() && !is_plain;
@@ -99,6 +118,6 @@ pub(crate) fn run(
 fn name(scene: &Scene) -> String {
     let Scene { sales, conditions, .. } = scene;
     let mode = if conditions.policy.is_split() { SPLIT } else { SHARED };
-    let faults = if conditions.has_faults { "faults" } else { "calm" };
+    let faults = if conditions.has_faults { FAULTS } else { CALM };
     format!("{mode}, {sales}/s, {faults}")
 }
