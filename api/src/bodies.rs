@@ -1,6 +1,7 @@
 //! The bodies of messages: read, shown and searched.
 
 use serde_json::Value;
+use serde_json::value::{RawValue, to_raw_value};
 use state::data::DeadLetter;
 use state::queue::Message;
 use state::reply::StoredContent;
@@ -31,8 +32,13 @@ pub(super) fn read(
 
 /// JSON as it is, anything else as text.
 fn shown(body: &[u8]) -> Value {
-    serde_json::from_slice(body)
+    ::channels::json::read(body)
         .unwrap_or_else(|_| Value::String(String::from_utf8_lossy(body).into_owned()))
+}
+
+/// A body as the text of an answer. The trees of a whole page of bodies could take a hundred times their bytes.
+pub(super) fn written(body: &Value) -> Box<RawValue> {
+    to_raw_value(body).unwrap_or_default()
 }
 
 /// Returns true if a dead letter matches. Only its channel and its delivery are known here.

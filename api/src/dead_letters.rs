@@ -2,7 +2,7 @@
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use serde_json::Value;
+use serde_json::value::RawValue;
 use state::Key;
 use state::limits::REQUEST_MESSAGES_MAX;
 use state::queue::ask::QueueRequestKind;
@@ -52,6 +52,7 @@ pub(super) async fn messages(
             let (key, body) = bodies::read(&mut bodies, &message)?.unwrap_or_default();
             let taken = bodies::takes(&filter, key.as_deref(), &body);
             let enqueued_at = rfc3339(message.time);
+            let body = bodies::written(&body);
             let waiting = || KeptMessage { id: message_id(id), key, body, enqueued_at };
             Ok(taken.then(|| (waiting(), message.bytes)))
         })
@@ -142,7 +143,7 @@ struct DeadLetterWithBody<'a> {
     dead: &'a queue::GivenUpMessage,
     message: &'a queue::Message,
     key: Option<String>,
-    body: Value,
+    body: Box<RawValue>,
 }
 
 fn found<T>(
@@ -166,6 +167,7 @@ fn found<T>(
         let Some(message) = message else { return Ok(None) };
         let (key, body) = bodies::read(&mut bodies, message)?.unwrap_or_default();
         let taken = bodies::takes(filter, key.as_deref(), &body);
+        let body = bodies::written(&body);
         Ok(taken.then(|| made(DeadLetterWithBody { id, dead, message, key, body })))
     })
 }

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ::channels::json::{VALUES_MAX, check_values};
 use axum::RequestPartsExt as _;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::http::{StatusCode, request::Parts};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::{BODY_BYTES_MAX, Problem};
 
@@ -46,6 +47,8 @@ impl<S: Send + Sync> FromRequest<S> for RequestBody {
 impl RequestBody {
     /// The body as JSON.
     pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, Problem> {
+        check_values(&self.0, VALUES_MAX)
+            .map_err(|why| Problem::too_large(format!("the body is too large: {why}")))?;
         serde_json::from_slice(&self.0).map_err(|error| match error.classify() {
             serde_json::error::Category::Data => {
                 Problem::unprocessable("invalid_body", error.to_string())
@@ -62,7 +65,7 @@ impl RequestBody {
     /// The body as JSON, which may only have these members. For types with flattened parts, which would ignore an
     /// unknown member: a misspelt filter would match everything.
     pub(super) fn json_of<T: DeserializeOwned>(&self, members: &[&str]) -> Result<T, Problem> {
-        let sent: BTreeMap<String, serde_json::Value> = self.json()?;
+        let sent: BTreeMap<String, IgnoredAny> = self.json()?;
         match sent.keys().find(|member| !members.contains(&member.as_str())) {
             None => self.json(),
             Some(member) => {

@@ -7,6 +7,7 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use serde_json::value::RawValue;
 use state::Key;
 use state::limits::{LEASE_MESSAGES_MAX, MESSAGE_BYTES_MAX};
 use state::origin::Lane;
@@ -171,7 +172,8 @@ pub(super) struct LeasedMessage {
     /// Send this lease when the message is finished. Older leases of the message are no longer valid.
     lease: String,
     id: String,
-    body: Value,
+    #[schema(value_type = Value)]
+    body: Box<RawValue>,
     key: Option<String>,
     /// How often it was leased, this time included.
     attempts: u32,
@@ -394,7 +396,7 @@ impl AdminApi {
                 Some(LeasedMessage {
                     lease: lease_id(number, &leased.lease),
                     id: message_id(leased.lease.message),
-                    body,
+                    body: super::bodies::written(&body),
                     key,
                     attempts: leased.attempts,
                     enqueued_at: rfc3339(leased.message.time),

@@ -243,18 +243,14 @@ fn an_adapter_lists_deliveries_in_pages() {
     assert!(matches!(&read.records[3].understood, Understood::Ignored(_)));
     for last in [
         json!({ "deliveries": [] }),
+        json!({ "deliveries": null }),
         json!({ "deliveries": [], "next": null }),
         json!({ "deliveries": [], "next": "" }),
     ] {
         assert_eq!(page(&last).unwrap().next, None, "{last}");
     }
     let long = "x".repeat(257);
-    for wrong in [
-        json!({}),
-        json!([]),
-        json!({ "deliveries": null }),
-        json!({ "deliveries": [], "next": long }),
-    ] {
+    for wrong in [json!({}), json!([]), json!({ "deliveries": [], "next": long })] {
         assert!(page(&wrong).is_err(), "{wrong}");
     }
 }

@@ -11,6 +11,7 @@ mod support;
 mod amazon;
 mod ebay;
 mod generic;
+mod json;
 mod odoo;
 mod odoo_and_generic;
 mod odoo_sales;

@@ -19,7 +19,7 @@ impl Account {
         token: token::TokenSettings,
         dress: fn(ApiCall, &str) -> ApiCall,
     ) -> Result<Self, String> {
-        Ok(Self { api: ChannelApi::new(base_url)?, token: ApiToken::new(token)?, dress })
+        Ok(Self { api: ChannelApi::of_json(base_url)?, token: ApiToken::new(token)?, dress })
     }
 
     /// Makes a call that changes nothing.

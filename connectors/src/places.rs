@@ -5,6 +5,9 @@ use serde_json::Value;
 use super::api::ApiError;
 use super::source::ChannelSource;
 
+/// Most pages of a list of places.
+pub(super) const PAGES_MAX: usize = 200;
+
 /// A place from which a channel sells or ships, as the channel lists it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListedPlace {
@@ -36,9 +39,17 @@ pub(super) fn listed(
     places: Option<&Value>,
     read: impl Fn(&Value) -> Option<ListedPlace>,
 ) -> Result<Vec<ListedPlace>, ApiError> {
+    if places.is_some_and(Value::is_null) {
+        return Ok(Vec::new());
+    }
     let places = places.and_then(Value::as_array);
     let places = places.and_then(|places| places.iter().map(read).collect());
     places.ok_or_else(|| ApiError::Unreadable("it is no list of places".into()))
+}
+
+/// The error for a list of places that goes on after [`PAGES_MAX`] pages.
+pub(super) fn endless() -> ApiError {
+    ApiError::Unusable(format!("the list of places has more than {PAGES_MAX} pages"))
 }
 
 /// A text field of a place.

@@ -120,7 +120,7 @@ impl Pauses {
 /// Parses an answer. If it cannot be parsed, it is unknown what was done.
 pub fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, PushError> {
     let unreadable = |error| PushError::Unknown(format!("the answer cannot be read: {error}"));
-    serde_json::from_slice(body).map_err(unreadable)
+    channels::json::read(body).map_err(unreadable)
 }
 
 /// How long to wait after a failed reading.

@@ -12,6 +12,7 @@
 mod agreed;
 mod answers;
 mod config;
+mod json;
 mod keys;
 pub mod mutate;
 mod parse;
@@ -40,7 +41,7 @@ pub fn memory_max(target: &str, input: usize) -> Option<usize> {
 }
 
 /// All targets by name.
-pub const TARGETS: [(&str, Target); 27] = [
+pub const TARGETS: [(&str, Target); 28] = [
     ("answers", answers::any),
     ("command", agreed::command),
     ("config", config::any),
@@ -48,6 +49,7 @@ pub const TARGETS: [(&str, Target); 27] = [
     ("frame", records::frame),
     ("history", records::history),
     ("inbox", records::inbox),
+    ("json", json::any),
     ("keys", keys::any),
     ("parse_amazon", parse::amazon),
     ("parse_ebay", parse::ebay),

@@ -29,6 +29,7 @@ mod holds;
 mod incarnations;
 mod kills;
 mod large;
+mod large_answers;
 mod listings;
 mod monitoring;
 mod mugs;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::Value;
+use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
 /// The topic that lists deliveries that could not be applied. Its dead letters are of the type [`DeadDelivery`].
@@ -165,7 +165,8 @@ pub struct MessageFilters {
 pub struct KeptMessage {
     pub id: String,
     pub key: Option<String>,
-    pub body: Value,
+    #[schema(value_type = Value)]
+    pub body: Box<RawValue>,
     pub enqueued_at: String,
 }
 
@@ -192,7 +193,8 @@ pub struct DeadLetterDetails {
     pub time: String,
     pub enqueued_at: String,
     pub key: Option<String>,
-    pub body: Value,
+    #[schema(value_type = Value)]
+    pub body: Box<RawValue>,
 }
 
 /// The dead letters to redrive: these ids, or all that match the other fields. An empty request means everything.

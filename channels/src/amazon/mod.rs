@@ -158,6 +158,7 @@ struct OrderChange {
 struct Summary {
     order_status: String,
     fulfillment_type: Option<String>,
+    #[serde(deserialize_with = "json::lines")]
     order_items: Vec<Item>,
 }
 

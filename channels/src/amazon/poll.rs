@@ -44,7 +44,7 @@ struct Order {
     id: Scalar,
     last_updated_time: String,
     fulfillment: Option<OrderFulfillment>,
-    #[serde(rename = "orderItems")]
+    #[serde(rename = "orderItems", deserialize_with = "json::lines")]
     items: Vec<Item>,
 }
 

@@ -43,7 +43,7 @@ struct Order {
     payment: Option<String>,
     #[serde(rename = "cancelStatus")]
     cancel: Option<CancelStatus>,
-    #[serde(rename = "lineItems")]
+    #[serde(rename = "lineItems", deserialize_with = "json::lines")]
     lines: Vec<Line>,
 }
 

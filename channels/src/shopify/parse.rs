@@ -80,6 +80,7 @@ struct OrderBody {
     location_id: Option<u64>,
     #[serde(default)]
     test: bool,
+    #[serde(deserialize_with = "json::lines")]
     line_items: Vec<LineBody>,
     refunds: Option<Vec<RefundBody>>,
     #[serde(default)]

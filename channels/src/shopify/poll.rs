@@ -191,7 +191,7 @@ fn data<T: for<'de> Deserialize<'de>>(body: &[u8]) -> Result<T, String> {
         return Err(format!("the API answers: {}", json::shortened(message.unwrap_or("an error"))));
     }
     let data = answer.data.ok_or("an answer without data")?;
-    T::deserialize(data).map_err(|error| format!("unexpected shape: {error}"))
+    json::shaped(&data)
 }
 
 #[derive(Deserialize)]

@@ -30,7 +30,7 @@ impl Claim {
     fn of(request: &SignedRequest<'_>) -> Result<Self, BadSignature> {
         let text = STANDARD.decode(header(request.headers, &["x-ebay-signature"])?);
         let claim: Self =
-            serde_json::from_slice(&text.map_err(|_| BadSignature)?).map_err(|_| BadSignature)?;
+            crate::json::read(&text.map_err(|_| BadSignature)?).map_err(|_| BadSignature)?;
         let plain = |c: u8| c.is_ascii_alphanumeric() || c == b'-';
         let named = (1..=64).contains(&claim.kid.len()) && claim.kid.bytes().all(plain);
         if named && claim.alg.eq_ignore_ascii_case("ecdsa") { Ok(claim) } else { Err(BadSignature) }

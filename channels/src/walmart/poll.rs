@@ -66,7 +66,7 @@ struct ShipNode {
 
 #[derive(Deserialize)]
 struct OrderLines {
-    #[serde(rename = "orderLine")]
+    #[serde(rename = "orderLine", deserialize_with = "json::lines")]
     list: Vec<OrderLine>,
 }
 

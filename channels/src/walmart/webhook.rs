@@ -15,7 +15,7 @@ struct Order {
     id: Scalar,
     #[serde(rename = "shipNodeType")]
     ship_node_type: Option<String>,
-    #[serde(rename = "orderLines")]
+    #[serde(rename = "orderLines", deserialize_with = "json::lines")]
     lines: Vec<OrderLine>,
 }
 

@@ -21,6 +21,7 @@ struct Order {
     date_modified_gmt: String,
     /// The time at which the order was last completed, whatever happened to it since.
     date_completed_gmt: Option<String>,
+    #[serde(deserialize_with = "json::lines")]
     line_items: Vec<Line>,
 }
 
@@ -74,6 +75,7 @@ pub(super) fn of_version_1(order: &Value) -> Option<Result<Understood, String>> 
     struct Former {
         id: u64,
         date_modified: String,
+        #[serde(deserialize_with = "json::lines")]
         line_items: Vec<Value>,
     }
     let has_both = order.get("date_modified_gmt").is_some();

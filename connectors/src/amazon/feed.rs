@@ -28,6 +28,8 @@ const CONTENT_TYPE: &str = "application/json; charset=UTF-8";
 const TRANSFER: Duration = Duration::from_secs(120);
 /// Most bytes of an unpacked report: enough for 25,000 rows with some issues each.
 const REPORT_BYTES_MAX: u64 = 64 << 20;
+/// Most JSON values of a report. More than other answers may have, since no tree is built of it.
+const REPORT_VALUES_MAX: usize = 4_000_000;
 /// The wait after a rate limit. One feed is allowed every two minutes, after a burst.
 const LIMITED_MS: u64 = 60_000;
 /// How often a missing report is requested.
@@ -56,7 +58,7 @@ struct Feed {
 
 #[derive(Deserialize)]
 struct Report {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "channels::json::or_default")]
     issues: Vec<Issue>,
     summary: Option<Summary>,
 }
@@ -65,11 +67,11 @@ struct Report {
 #[serde(rename_all = "camelCase")]
 struct Issue {
     message_id: Option<usize>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "channels::json::or_default")]
     code: String,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "channels::json::or_default")]
     severity: String,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "channels::json::or_default")]
     message: String,
 }
 
@@ -225,7 +227,8 @@ impl AmazonClient {
             Some("GZIP") => unpacked(&body).map_err(PushError::Unknown)?,
             Some(other) => return Err(PushError::Unknown(format!("{other:?} is not spoken"))),
         };
-        read(&body)
+        channels::json::check_values(&body, REPORT_VALUES_MAX).map_err(PushError::Unknown)?;
+        serde_json::from_slice(&body).map_err(|error| PushError::Unknown(error.to_string()))
     }
 
     /// Uploads a document. This changes nothing until a feed is created from it.

@@ -10,7 +10,7 @@ use base::clock;
 
 const PATH: &str = "/orders/2026-01-01/orders";
 /// Most orders on one page, as the API allows.
-const PAGE: &str = "100";
+pub(crate) const PAGE: usize = 100;
 
 /// A seller's orders.
 pub struct AmazonOrders {
@@ -39,7 +39,7 @@ impl AmazonOrders {
                 .query("marketplaceIds", &self.marketplaces)
                 // Orders that Amazon ships move no stock here, and would use up the few pages that are allowed.
                 .query("fulfilledBy", "MERCHANT")
-                .query("maxResultsPerPage", PAGE);
+                .query("maxResultsPerPage", &PAGE.to_string());
             page.into_iter().fold(call, |call, page| call.query("paginationToken", page))
         };
         self.send(call).await?.success()

@@ -4,11 +4,9 @@ use serde_json::Value;
 
 use super::orders::AmazonOrders;
 use crate::api::{ApiCall, ApiError};
-use crate::places::{ListedPlace, listed, text};
+use crate::places::{ListedPlace, PAGES_MAX, endless, listed, text};
 
 const PATH: &str = "/supplySources/2020-07-01/supplySources";
-/// Pages that are read: a list that goes round has no end.
-const PAGES_MAX: usize = 50;
 
 impl AmazonOrders {
     /// All supply sources.
@@ -32,9 +30,9 @@ impl AmazonOrders {
             })?);
             page = text(&answer, "nextPageToken").filter(|next| !next.is_empty());
             if page.is_none() {
-                break;
+                return Ok(places);
             }
         }
-        Ok(places)
+        Err(endless())
     }
 }

@@ -84,11 +84,11 @@ struct Submission {
 
 #[derive(Deserialize)]
 struct Issue {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "channels::json::or_default")]
     code: String,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "channels::json::or_default")]
     message: String,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "channels::json::or_default")]
     severity: String,
 }
 

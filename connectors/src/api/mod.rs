@@ -2,6 +2,9 @@
 //!
 //! No redirect is followed: a credential is only sent to the host that the config names.
 //!
+//! An answer of a JSON API ([`ChannelApi::of_json`]) reaches its client without the text around the JSON, and only if its
+//! tree fits into memory.
+//!
 //! | module | holds |
 //! | --- | --- |
 //! | `call` | one call before it is sent |
@@ -18,11 +21,12 @@ use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::{BodyExt, LengthLimitError, Limited};
-use hyper::Request;
+use http_body_util::BodyExt as _;
 use hyper::header::HeaderName;
+use hyper::{Request, StatusCode};
 
 use base::http::{Https, https, root};
+use channels::json;
 use config::{Secret, check_base_url};
 
 pub use answer::{ApiAnswer, quoted};
@@ -83,6 +87,15 @@ pub enum NoAnswer {
     /// The answer exceeds its limit.
     #[error("the answer is longer than {0} bytes")]
     TooLong(usize),
+    /// The answer would take too much memory.
+    #[error("the answer is too large: {0}")]
+    TooLarge(String),
+    /// The status says success, but the body is something else than JSON.
+    #[error(
+        "the answer is no JSON: {0}. An error of a plugin, a login, a firewall or a cache may answer in place of the \
+         API. Check api.base_url and the shop's error log"
+    )]
+    NoJson(String),
 }
 
 impl From<NoAnswer> for ApiError {
@@ -90,7 +103,8 @@ impl From<NoAnswer> for ApiError {
         match broken {
             NoAnswer::Invalid(why) => Self::Refused(why),
             NoAnswer::Unsent(why) | NoAnswer::Unanswered(why) => Self::Unreachable(why),
-            NoAnswer::TooLong(_) => Self::Unreadable(broken.to_string()),
+            NoAnswer::TooLong(_) | NoAnswer::TooLarge(_) => Self::Unreadable(broken.to_string()),
+            NoAnswer::NoJson(_) => Self::Unusable(broken.to_string()),
         }
     }
 }
@@ -147,6 +161,7 @@ pub struct ChannelApi {
     base: String,
     answer_bytes_max: usize,
     timeout: Duration,
+    is_json: bool,
 }
 
 impl ChannelApi {
@@ -157,6 +172,11 @@ impl ChannelApi {
         Self::without_credentials(base_url)
     }
 
+    /// Like [`new`](Self::new), for an API that answers JSON. The body of each answer is then safe to parse.
+    pub fn of_json(base_url: &str) -> Result<Self, String> {
+        Ok(Self { is_json: true, ..Self::new(base_url)? })
+    }
+
     /// Like [`new`](Self::new), but http is allowed for any host. Only for content that is verified otherwise, and
     /// never with a credential.
     pub fn without_credentials(base_url: &str) -> Result<Self, String> {
@@ -165,6 +185,7 @@ impl ChannelApi {
             base: base_url.trim_end_matches('/').into(),
             answer_bytes_max: ANSWER_BYTES_MAX,
             timeout: TIMEOUT,
+            is_json: false,
         })
     }
 
@@ -191,7 +212,9 @@ impl ChannelApi {
         }
         let late =
             |_| NoAnswer::Unanswered(format!("no answer in {} s", self.timeout.as_secs_f32()));
-        tokio::time::timeout(self.timeout, self.exchange(request)).await.map_err(late)?
+        let answer =
+            tokio::time::timeout(self.timeout, self.exchange(request)).await.map_err(late)??;
+        if self.is_json { only_json(answer) } else { Ok(answer) }
     }
 
     async fn exchange(&self, request: Request<call::Body>) -> Result<ApiAnswer, NoAnswer> {
@@ -199,16 +222,18 @@ impl ChannelApi {
             let why = root(&error);
             if error.is_connect() { NoAnswer::Unsent(why) } else { NoAnswer::Unanswered(why) }
         })?;
-        let (head, body) = response.into_parts();
-        let body = Limited::new(body, self.answer_bytes_max).collect().await;
-        let body = body.map_err(|error| {
-            if error.is::<LengthLimitError>() {
-                NoAnswer::TooLong(self.answer_bytes_max)
-            } else {
-                NoAnswer::Unanswered(root(&*error))
+        let (head, mut body) = response.into_parts();
+        // Each piece is copied at once. A list of pieces of one byte each would take many times the limit.
+        let mut bytes = Vec::new();
+        while let Some(frame) = body.frame().await {
+            let frame = frame.map_err(|error| NoAnswer::Unanswered(root(&error)))?;
+            let Ok(piece) = frame.into_data() else { continue };
+            if bytes.len() + piece.len() > self.answer_bytes_max {
+                return Err(NoAnswer::TooLong(self.answer_bytes_max));
             }
-        })?;
-        Ok(ApiAnswer { status: head.status, headers: head.headers, body: body.to_bytes() })
+            bytes.extend_from_slice(&piece);
+        }
+        Ok(ApiAnswer { status: head.status, headers: head.headers, body: bytes.into() })
     }
 
     /// Returns the query of the next page that an answer names, if it is on this API and this path.
@@ -224,6 +249,30 @@ impl ChannelApi {
             own.split_once("://").and_then(|(_, rest)| rest.find('/').map(|at| &rest[at..]));
         if at.is_empty() || at == own || Some(at) == own_path { Ok(query) } else { Err(foreign()) }
     }
+}
+
+/// Cuts the body of an answer down to its JSON. An error needs no JSON: its status says enough.
+fn only_json(mut answer: ApiAnswer) -> Result<ApiAnswer, NoAnswer> {
+    match json::find(&answer.body) {
+        Some(found) => answer.body = answer.body.slice(found),
+        None if answer.status.is_success() && answer.status != StatusCode::NO_CONTENT => {
+            return Err(NoAnswer::NoJson(json::describe(&answer.body)));
+        }
+        None => {}
+    }
+    json::check_values(&answer.body, json::VALUES_MAX).map_err(NoAnswer::TooLarge)?;
+    Ok(answer)
+}
+
+/// Refuses a page with more records than were asked for.
+pub fn check_page(records: usize, asked: usize) -> Result<(), ApiError> {
+    if records > asked {
+        return Err(ApiError::Unusable(format!(
+            "a page has {records} records, and at most {asked} were asked for. A plugin, an adapter or a proxy may \
+             ignore the size of a page"
+        )));
+    }
+    Ok(())
 }
 
 #[cfg(test)]

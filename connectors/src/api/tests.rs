@@ -154,3 +154,34 @@ fn a_next_page_is_on_the_same_host_and_path() {
 fn a_credential_is_not_shown() {
     assert_eq!(format!("{:?}", Credential::from("hunter22")), "Credential");
 }
+
+/// One plugin that prints a warning would stop all pushes and polls, and the operator would not learn what it printed.
+#[tokio::test]
+async fn text_around_json_is_skipped_and_other_text_is_quoted() {
+    let of = |status, body| async move {
+        let fake = Fake::always(status, body).await;
+        ChannelApi::of_json(&fake.url).unwrap().send(ApiCall::get("/")).await
+    };
+    let warned = "\u{feff}<br />\n<b>Deprecated</b>: x in <b>a.php</b><br />\n[1]\n<!-- cached -->";
+    assert_eq!(of(200, warned).await.unwrap().body, "[1]");
+    let unknown = of(404, "\nNotice: x in a.php\n{\"code\":\"no\"}").await.unwrap();
+    assert_eq!(unknown.known(), Ok(None));
+    let page = "<html><title>Log in</title><script>\n{}\n</script></html>";
+    assert_eq!(of(404, page).await.unwrap().known(), Err(ApiError::NotFound));
+    let broken = of(200, page).await.unwrap_err();
+    assert!(matches!(crate::PushError::from(broken.clone()), crate::PushError::Unknown(_)));
+    let ApiError::Unusable(why) = broken.into() else { panic!("it needs no newer release") };
+    assert!(why.contains("\"Log in\"") && why.contains("error log"), "{why}");
+}
+
+/// The clients parse errors too, so the bound must hold whatever the status is.
+#[tokio::test]
+async fn an_answer_with_too_many_values_reaches_no_client() {
+    let many = Bytes::from(format!("[{}{{}}]", r#"{"a":0},"#.repeat(json::VALUES_MAX / 6)));
+    for status in [200, 400] {
+        let many = many.clone();
+        let fake = Fake::start(move |_| std::future::ready(reply_with(status, many.clone()))).await;
+        let answer = ChannelApi::of_json(&fake.url).unwrap().send(ApiCall::get("/")).await;
+        assert!(matches!(answer, Err(NoAnswer::TooLarge(_))), "{status}");
+    }
+}

@@ -5,4 +5,5 @@ mod orders;
 pub mod quantities;
 mod span;
 
+pub(crate) use orders::PAGE;
 pub use orders::{Ebay, EbaySettings};

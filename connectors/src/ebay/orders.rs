@@ -10,7 +10,7 @@ use super::span::Span;
 
 const PATH: &str = "/sell/fulfillment/v1/order";
 /// Most orders on one page, as the API allows.
-const PAGE: &str = "200";
+pub(crate) const PAGE: usize = 200;
 /// The scope of calls that need no seller, such as reading public keys.
 const SCOPE: &str = "https://api.ebay.com/oauth/api_scope";
 
@@ -66,7 +66,7 @@ impl Ebay {
         // Without a scope, a refreshed token has all that the seller granted.
         let grant = |token| TokenGrant::RefreshToken { token, scope: None };
         Ok(Self {
-            api: ChannelApi::new(&settings.base_url)?,
+            api: ChannelApi::of_json(&settings.base_url)?,
             application: token(TokenGrant::ClientCredentials { scope: Some(SCOPE.into()) })?,
             seller: settings.refresh_token.clone().map(grant).map(token).transpose()?,
         })
@@ -91,7 +91,8 @@ impl Ebay {
         };
         let (filter, offset) = (span.filter(), span.offset.to_string());
         let call = || {
-            let call = ApiCall::get(PATH).query("filter", &filter).query("limit", PAGE);
+            let call =
+                ApiCall::get(PATH).query("filter", &filter).query("limit", &PAGE.to_string());
             call.query("offset", &offset)
         };
         let body = self.of_seller(call).await?.success()?;

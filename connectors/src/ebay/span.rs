@@ -70,8 +70,7 @@ impl Span {
 
     /// The span to request after this answer; `None` once everything was read.
     pub(super) fn after(self, answer: &[u8]) -> Result<Option<Self>, ApiError> {
-        let answer: Answer = serde_json::from_slice(answer)
-            .map_err(|error| ApiError::Unreadable(error.to_string()))?;
+        let answer: Answer = channels::json::read(answer).map_err(ApiError::Unreadable)?;
         if answer.next.is_none_or(|next| next.is_empty()) {
             return Ok((self.length > 0).then(|| self.following()));
         }

@@ -43,7 +43,7 @@ impl Adapter {
     #[must_use]
     pub fn new(channel: &config::ChannelConfig) -> Option<Self> {
         let url = &channel.api.as_ref()?.base_url;
-        let api = ChannelApi::new(url).ok()?.bounded(ANSWER_BYTES_MAX);
+        let api = ChannelApi::of_json(url).ok()?.bounded(ANSWER_BYTES_MAX);
         let path = if url.ends_with('/') { "/" } else { "" };
         Some(Self { api, path, keys: channel.signing_keys() })
     }
@@ -103,19 +103,12 @@ fn clock_fault(answer: &ApiAnswer) -> Option<String> {
 
 /// Parses an answer, or says what it is instead.
 fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
-    let start = body.trim_ascii_start().first();
-    let decoded: Value = serde_json::from_slice(body).map_err(|_| match start {
-        None => "it is empty".to_string(),
-        Some(b'<') => {
-            "it is a web page. An adapter answers JSON, without a login, and prints no warnings"
-                .into()
-        }
-        Some(_) => "it is no JSON".into(),
-    })?;
+    let decoded: Value = channels::json::read(body)
+        .map_err(|_| format!("no JSON: {}", channels::json::describe(body)))?;
     let error = decoded.get("error").filter(|error| !error.is_null());
     if let Some(error) = error {
         let words = error.as_str().map_or_else(|| error.to_string(), Into::into);
         return Err(format!("it says {:?}", quoted(&words)));
     }
-    serde_json::from_value(decoded).map_err(|error| error.to_string())
+    channels::json::shaped(&decoded)
 }

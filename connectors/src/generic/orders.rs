@@ -5,8 +5,11 @@ use channels::poll::RecordsPage;
 use serde_json::{Value, json};
 
 use super::{Adapter, new_id, read, refusal};
-use crate::api::ApiError;
+use crate::api::{ApiError, check_page};
 use base::clock;
+
+/// Most deliveries on one page. The adapter chooses the size of its pages.
+const PAGE_MAX: usize = 10_000;
 
 /// An adapter as a source of orders.
 pub struct AdapterOrders {
@@ -35,6 +38,9 @@ impl AdapterOrders {
         }
         let body = answer.success()?;
         read::<Value>(&body).map_err(ApiError::Unreadable)?;
-        generic::poll::deliveries(&body, &self.settings).map_err(ApiError::Unreadable)
+        let page =
+            generic::poll::deliveries(&body, &self.settings).map_err(ApiError::Unreadable)?;
+        check_page(page.records.len(), PAGE_MAX)?;
+        Ok(page)
     }
 }

@@ -14,7 +14,7 @@ use state::limits::LATE_MS;
 
 use super::Odoo;
 use super::version::Version;
-use crate::api::{ApiError, ChangesPage};
+use crate::api::{ApiError, ChangesPage, check_page};
 use base::clock;
 
 /// Records on one page.
@@ -183,6 +183,7 @@ impl Odoo {
         });
         let body = self.search(model, &asked).await?;
         let records = records(&body)?;
+        check_page(records.len(), limit)?;
         let last = records.last().and_then(|record| record.get("id")?.as_u64());
         let next = last.filter(|_| records.len() >= limit).map(|id| id.to_string());
         Ok(ChangesPage { body, next })

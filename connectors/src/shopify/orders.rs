@@ -122,7 +122,7 @@ impl ShopifyOrders {
 
     async fn ask(&self, query: &str, variables: &Value) -> Result<(Bytes, GraphQl), ApiError> {
         let body = self.store.ask(query, variables).await?.success()?;
-        let answer = serde_json::from_slice(&body)
+        let answer = channels::json::read(&body)
             .map_err(|error| ApiError::Unreadable(format!("it is no GraphQL: {error}")))?;
         Ok((body, answer))
     }

@@ -82,7 +82,7 @@ impl ShopifyStore {
             }
         };
         let path = format!("/admin/api/{}/graphql.json", settings.version);
-        Ok(Self { api: ChannelApi::new(&settings.base_url)?, path, access })
+        Ok(Self { api: ChannelApi::of_json(&settings.base_url)?, path, access })
     }
 
     /// Sends a query.

@@ -10,7 +10,7 @@ use serde_json::Value;
 use state::limits::ORDER_KEEP_MS;
 use state::{Millis, State};
 
-use super::api::ApiError;
+use super::api::{ApiError, check_page};
 use super::ebay::Ebay;
 use super::odoo::Odoo;
 use super::shopify::orders::HasPlaces;
@@ -169,17 +169,23 @@ impl OrderSource for ChannelSource {
 
     async fn changes(&self, since_ms: u64, page: Option<&str>) -> Result<RecordsPage, ApiError> {
         let read = match self {
-            Self::Shopify(orders) => shopify::poll::orders(&orders.changes(since_ms, page).await?),
+            Self::Shopify(orders) => {
+                let page = shopify::poll::orders(&orders.changes(since_ms, page).await?);
+                return within(page, shopify::poll::ORDERS_MAX as usize);
+            }
             Self::WooCommerce(orders) => {
                 let listed = orders.changes(since_ms, page).await?;
                 let page = woocommerce::poll::orders(&listed.body);
                 page.map(|page| RecordsPage { next: listed.next, ..page })
             }
-            Self::Amazon(orders) => amazon::poll::orders(&orders.changes(since_ms, page).await?),
+            Self::Amazon(orders) => {
+                let page = amazon::poll::orders(&orders.changes(since_ms, page).await?);
+                return within(page, super::amazon::orders::PAGE);
+            }
             Self::Ebay(orders) => {
                 let listed = orders.changes(since_ms, page).await?;
-                let page = ebay::poll::orders(&listed.body);
-                page.map(|page| RecordsPage { next: listed.next, ..page })
+                let page = within(ebay::poll::orders(&listed.body), super::ebay::PAGE)?;
+                Ok(RecordsPage { next: listed.next, ..page })
             }
             Self::Walmart(orders) => {
                 let listed = orders.changes(since_ms, page).await?;
@@ -189,7 +195,7 @@ impl OrderSource for ChannelSource {
                 } else {
                     walmart::poll::orders(&listed.body)
                 };
-                page.map(|page| RecordsPage { next: listed.next, ..page })
+                Ok(RecordsPage { next: listed.next, ..within(page, super::walmart::orders::PAGE)? })
             }
             Self::Odoo(odoo, known, since) => {
                 return changes(odoo, (known, since), since_ms, page).await;
@@ -231,6 +237,13 @@ impl OrderSource for ChannelSource {
             _ => None,
         }
     }
+}
+
+/// A parsed page, unless it has more records than were asked for.
+fn within(page: Result<RecordsPage, String>, asked: usize) -> Result<RecordsPage, ApiError> {
+    let page = page.map_err(ApiError::Unreadable)?;
+    check_page(page.records.len(), asked)?;
+    Ok(page)
 }
 
 /// Since when the ledger counts an order's movements. For a new order: since when it would.

@@ -191,3 +191,20 @@ fn what_was_shipped_counts_since_its_order_is_known() {
     assert_eq!(since(&state, "odoo", Some("7")), connected);
     assert_eq!(since(&state, "odoo", Some("8")), connected + day / 2);
 }
+
+/// Each record of a page is stored and committed, so a shop must not decide how many there are.
+#[tokio::test]
+async fn a_page_with_more_records_than_were_asked_for_is_refused() {
+    let page = |records: usize| {
+        let nodes = vec![json!({}); records];
+        json!({ "data": { "orders": { "nodes": nodes, "pageInfo": { "hasNextPage": false } } } })
+    };
+    for (records, is_taken) in [(11, true), (12, false)] {
+        let fake = Fake::start(move |_| ready(reply_with(200, page(records).to_string()))).await;
+        assert_eq!(shopify(&fake).changes(0, None).await.is_ok(), is_taken);
+    }
+    let many = json!(vec![json!({ "id": 1 }); 201]).to_string();
+    let fake = Fake::start(move |_| ready(reply_with(200, many.clone()))).await;
+    let refused = odoo(&fake).changes(0, Some("quants:")).await.unwrap_err();
+    assert!(refused.to_string().contains("201 records"), "{refused}");
+}

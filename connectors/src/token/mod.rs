@@ -11,6 +11,8 @@ use tokio::time::Instant;
 use super::PushError;
 use super::api::{ApiAnswer, ApiCall, ApiError, ChannelApi, Credential, NoAnswer};
 
+/// The error for an answer of the token's URL that is no JSON.
+const NO_JSON: &str = "no token: the answer is no JSON. Check api.base_url and api.token_url";
 /// The life of a token whose answer names none, in seconds.
 const LIFE_S: u64 = 300;
 /// The longest life that is believed, in seconds.
@@ -104,7 +106,7 @@ struct TokenResponse {
 impl ApiToken {
     /// Creates the token without a call. The error says what is wrong with the URL.
     pub fn new(settings: TokenSettings) -> Result<Self, String> {
-        let api = ChannelApi::new(&settings.url)?;
+        let api = ChannelApi::of_json(&settings.url)?;
         Ok(Self { api, settings, kept: Mutex::default() })
     }
 
@@ -181,12 +183,16 @@ impl ApiToken {
                 call
             }
         };
-        let body =
-            self.api.send(call.form(&form)).await?.success().map_err(|error| match error {
-                // RFC 6749 answers 400 to an invalid grant or client.
-                ApiError::Refused(why) => ApiError::Unauthorised(format!("no token: {why}")),
-                error => error,
-            })?;
+        let answer = self.api.send(call.form(&form)).await.map_err(|error| match error {
+            // The start of the answer could be a token in another format.
+            NoAnswer::NoJson(_) => ApiError::Unusable(NO_JSON.into()),
+            error => error.into(),
+        })?;
+        let body = answer.success().map_err(|error| match error {
+            // RFC 6749 answers 400 to an invalid grant or client.
+            ApiError::Refused(why) => ApiError::Unauthorised(format!("no token: {why}")),
+            error => error,
+        })?;
         // The parser's error could repeat the token.
         serde_json::from_slice(&body)
             .map_err(|_| ApiError::Unreadable("no access token is in it".into()))

@@ -35,7 +35,7 @@ struct AcceptedFeed {
 struct Status {
     #[serde(rename = "feedStatus")]
     state: String,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "channels::json::or_default")]
     items_received: usize,
     item_details: Option<Details>,
 }
@@ -64,16 +64,16 @@ struct Errors {
 
 #[derive(Deserialize)]
 struct Fault {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "channels::json::or_default")]
     code: String,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "channels::json::or_default")]
     description: String,
 }
 
 #[derive(Deserialize)]
 struct Listed {
     meta: Option<Meta>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "channels::json::or_default")]
     elements: Elements,
 }
 

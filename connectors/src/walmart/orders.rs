@@ -13,7 +13,7 @@ use base::clock;
 
 const PATH: &str = "/v3/orders";
 /// Most orders on one page, as the API allows.
-const PAGE: &str = "200";
+pub(crate) const PAGE: usize = 200;
 /// How long ago an order may have been created: the 180 days that Walmart allows, less an hour for clocks that differ.
 /// Walmart's own default of a week would hide late changes of older orders.
 const CREATED_MS: u64 = (180 * 24 - 1) * 3_600_000;
@@ -85,7 +85,7 @@ impl WalmartOrders {
             let until = span.until.map(clock::rfc3339);
             let call =
                 until.iter().fold(call, |call, until| call.query("lastModifiedEndDate", until));
-            call.query("limit", PAGE)
+            call.query("limit", &PAGE.to_string())
         };
         Ok(self.send(call).await?.known()?.unwrap_or_default())
     }

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::unread_key;
-use crate::api::{ApiAnswer, ApiCall, ApiError, ChangesPage, ChannelApi, Credential};
+use crate::api::{ApiAnswer, ApiCall, ApiError, ChangesPage, ChannelApi, Credential, check_page};
 use base::clock;
 
 /// Most orders on one page, as the API allows.
@@ -55,7 +55,7 @@ pub struct WoocommerceOrders {
 impl WoocommerceOrders {
     /// Creates the client without a call. The error says what is wrong with the URL.
     pub fn new(settings: WoocommerceSettings) -> Result<Self, String> {
-        Ok(Self { api: ChannelApi::new(&settings.base_url)?, settings })
+        Ok(Self { api: ChannelApi::of_json(&settings.base_url)?, settings })
     }
 
     /// One order; `None` if the store does not know it.
@@ -149,6 +149,7 @@ fn next(
 ) -> Result<Option<String>, ApiError> {
     let orders: Vec<Value> = serde_json::from_slice(body)
         .map_err(|_| ApiError::Unreadable("it is no list of orders".into()))?;
+    check_page(orders.len(), PAGE)?;
     let Some(last) = orders.last() else { return Ok(None) };
     // A store may return fewer orders than requested.
     let more = pages.map_or(orders.len() >= PAGE, |pages| pages > number);

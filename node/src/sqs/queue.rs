@@ -97,10 +97,10 @@ impl SqsQueue {
         let secret = settings.secret_access_key.expose();
         let id = settings.access_key_id.as_str();
         Ok(Self {
-            polled: ChannelApi::new(&origin)?
+            polled: ChannelApi::of_json(&origin)?
                 .bounded(RECEIVED_BYTES_MAX)
                 .lasting(settings.wait + SLACK),
-            api: ChannelApi::new(&origin)?,
+            api: ChannelApi::of_json(&origin)?,
             origin,
             url: settings.queue_url.clone(),
             signer: Signer {
@@ -186,7 +186,7 @@ impl SqsQueue {
 }
 
 fn read<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, ApiError> {
-    serde_json::from_slice(body).map_err(|error| ApiError::Unreadable(error.to_string()))
+    channels::json::read(body).map_err(ApiError::Unreadable)
 }
 
 /// The body of a success, or the error that the answer's error name stands for. The name decides before the status

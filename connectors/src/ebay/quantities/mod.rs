@@ -4,6 +4,7 @@
 //! set, so a listing's mapping should name its offer. Bulk calls are answered 200 or 207, with a result for each row. A
 //! 400 may also have results if no row was accepted. eBay compares nothing: the last call wins.
 
+use channels::json;
 use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -51,7 +52,7 @@ struct Refusal {
 #[serde(rename_all = "camelCase")]
 struct Response {
     status_code: u16,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "json::or_default")]
     sku: String,
     #[serde(default)]
     errors: Vec<Fault>,
@@ -61,9 +62,9 @@ struct Response {
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Fault {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "json::or_default")]
     error_id: u64,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "json::or_default")]
     message: String,
 }
 
@@ -84,7 +85,7 @@ impl EbayClient {
         if answer.status == StatusCode::BAD_REQUEST {
             return refused(&answer, &requests);
         }
-        let answer: Result<Responses, _> = serde_json::from_slice(&answer.changed()?);
+        let answer: Result<Responses, _> = json::read(&answer.changed()?);
         let answer =
             answer.map_err(|_| PushError::Unknown("the answer has no responses".into()))?;
         Ok(answer.responses)
@@ -238,12 +239,12 @@ impl Response {
 /// The results in a 400. If it names no row and only one was sent, that one is meant.
 fn refused(answer: &ApiAnswer, requests: &[Value]) -> Result<Vec<Response>, PushError> {
     let body = &answer.body;
-    if let Ok(Responses { responses }) = serde_json::from_slice(body)
+    if let Ok(Responses { responses }) = json::read(body)
         && !responses.is_empty()
     {
         return Ok(responses);
     }
-    match (serde_json::from_slice::<Refusal>(body), requests) {
+    match (json::read::<Refusal>(body), requests) {
         (Ok(Refusal { errors }), [alone]) if !errors.is_empty() => {
             let sku = alone.get("sku").and_then(Value::as_str).unwrap_or_default().into();
             Ok(vec![Response { status_code: 400, sku, errors, inventory_item: None }])

@@ -255,7 +255,7 @@ async fn an_answer_that_is_none_says_what_it_is() {
             html,
             "the database is down",
         ),
-        (with(200, "x-a", "b", r#"{"rows":null,"deliveries":null}"#), html, "null"),
+        (with(200, "x-a", "b", r#"{"rows":7,"deliveries":7}"#), html, "expected a sequence"),
         (
             with(302, "location", "https://a.example/login?next=hidden", page),
             refused,

@@ -9,8 +9,8 @@
 use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
-use hyper::StatusCode;
 use hyper::header::LOCATION;
+use hyper::{HeaderMap, StatusCode};
 use serde_json::{Map, Value, json};
 
 use super::locations::KnownLocations;
@@ -68,7 +68,7 @@ pub(super) struct OdooSession {
 impl Odoo {
     /// Creates the client without a call. The error says what is wrong with the URL.
     pub fn new(settings: OdooSettings) -> Result<Self, String> {
-        let api = ChannelApi::new(&settings.base_url)?;
+        let api = ChannelApi::of_json(&settings.base_url)?;
         Ok(Self { api, settings, session: Mutex::default(), checked: KnownLocations::default() })
     }
 
@@ -102,7 +102,7 @@ impl Odoo {
 
     /// The server's version. Odoo 19 and later have a page for it. JSON-RPC has a call, which ends with Odoo 22.
     async fn version(&self) -> Result<Version, ApiError> {
-        let answer = self.api.send(self.named(ApiCall::get("/web/version"))).await?;
+        let answer = or_page(self.api.send(self.named(ApiCall::get("/web/version"))).await)?;
         let info = body(&answer).pointer("/version_info").and_then(Version::of);
         if let Some(version) = info {
             return Ok(version);
@@ -110,7 +110,7 @@ impl Odoo {
         if answer.status.is_server_error() || answer.status == StatusCode::TOO_MANY_REQUESTS {
             answer.success()?;
         }
-        let answer = self.rpc("common", "version", &json!([])).await?;
+        let answer = or_page(self.rpc("common", "version", &json!([])).await)?;
         let info = body(&answer).pointer("/server_version_info").and_then(Version::of);
         match info {
             Some(version) if version < Version::FIRST => Err(ApiError::Unusable(format!(
@@ -203,6 +203,12 @@ impl Odoo {
         let asked = json!({ "jsonrpc": "2.0", "method": "call", "id": 1, "params": params });
         Ok(unwrapped(self.api.send(ApiCall::post("/jsonrpc").json(&asked)).await?))
     }
+}
+
+/// Turns a web page into an empty answer. A site may show one at each path that its version does not have.
+fn or_page(answer: Result<ApiAnswer, NoAnswer>) -> Result<ApiAnswer, NoAnswer> {
+    let Err(NoAnswer::NoJson(_)) = answer else { return answer };
+    Ok(ApiAnswer { status: StatusCode::OK, headers: HeaderMap::new(), body: Bytes::new() })
 }
 
 /// The arguments in the form of JSON-RPC: the first without a name, and the others with their names.

@@ -107,7 +107,7 @@ impl OdooStockClient {
                 PushError::Suspect(why) => PushError::Refused(why),
                 error => compared::unset(error),
             })?;
-        serde_json::from_value(records)
+        channels::json::shaped(&records)
             .map_err(|_| PushError::Refused(format!("the answer is no list of {model}")))
     }
 

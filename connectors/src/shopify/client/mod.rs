@@ -79,7 +79,7 @@ pub(super) struct GraphQl {
 
 #[derive(Deserialize)]
 struct TopError {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "channels::json::or_default")]
     message: String,
     extensions: Option<ErrorCode>,
 }
@@ -113,7 +113,7 @@ struct UserError {
     code: Option<String>,
     #[serde(default)]
     field: Option<Vec<String>>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "channels::json::or_default")]
     message: String,
 }
 
@@ -132,7 +132,7 @@ impl ShopifyClient {
     async fn call(&self, query: &str, variables: &Value) -> Result<TimedAnswer<Value>, PushError> {
         let answer = self.store.change(query, variables).await?;
         check_status(&answer)?;
-        let answer: GraphQl = serde_json::from_slice(&answer.body)
+        let answer: GraphQl = channels::json::read(&answer.body)
             .map_err(|error| PushError::Unknown(format!("the answer is no GraphQL: {error}")))?;
         if let Some(error) = answer.error() {
             return Err(error);
@@ -183,7 +183,7 @@ impl QuantityApi for ShopifyClient {
         let answered = self.call(SET, &json!({ "input": input, "key": key })).await?;
         let errors = answered.value.pointer("/inventorySetQuantities/userErrors").cloned();
         let errors: Vec<UserError> = errors
-            .and_then(|errors| serde_json::from_value(errors).ok())
+            .and_then(|errors| channels::json::shaped(&errors).ok())
             .ok_or_else(|| PushError::Unknown("the answer has no userErrors".into()))?;
         let outcomes = outcomes(rows.len(), &errors)?;
         let mut known = self.aside();

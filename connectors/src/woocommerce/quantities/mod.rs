@@ -71,7 +71,7 @@ impl WoocommerceClient {
     pub fn new(channel: &config::ChannelConfig) -> Option<Self> {
         let api = channel.api.as_ref()?;
         let (settings, rows_max) = (WoocommerceSettings::of(api)?, api.rows_max(BATCH_MAX));
-        let api = ChannelApi::new(&settings.base_url).ok()?;
+        let api = ChannelApi::of_json(&settings.base_url).ok()?;
         Some(Self { api, settings, rows_max, compared: Compared::default() })
     }
 

@@ -93,13 +93,13 @@ fn removed(line: &RemovalLine) -> Value {
 
 /// A body as JSON if it is JSON, else as text.
 fn parsed(raw: &[u8]) -> Value {
-    serde_json::from_slice(raw).unwrap_or_else(|_| String::from_utf8_lossy(raw).into())
+    channels::json::read(raw).unwrap_or_else(|_| String::from_utf8_lossy(raw).into())
 }
 
 /// Returns true if the body shows that an order without units is still open: at `WooCommerce` it may wait for its
 /// payment, and Odoo may ship it from another location than the ledger's.
 pub(super) fn is_alive(raw: &[u8]) -> bool {
-    let order: Value = serde_json::from_slice(raw).unwrap_or_default();
+    let order: Value = channels::json::read(raw).unwrap_or_default();
     let text = |at| order.pointer(at).and_then(Value::as_str);
     matches!(text("/status"), Some("pending" | "checkout-draft" | "auto-draft"))
         || text("/order/state").is_some_and(|state| state != "cancel")

@@ -1,15 +1,46 @@
 //! Reads untrusted JSON. All parsers of channels use these functions.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `size` | bounds the memory of a document before it is parsed |
+//! | `noise` | finds the JSON between a byte order mark and warnings, or says what came instead |
+//! | `nulls` | reads `null` as an empty list |
+
+mod noise;
+mod nulls;
+mod size;
 
 use serde::Deserialize;
+use serde::de::Error as _;
+use serde_json::Value;
 use state::limits::{NAME_LEN_MAX, ORDER_LINES_MAX, QUANTITY_MAX};
 
-/// Reads a body. The error says whether the body is not JSON or has an unexpected shape, and where. `serde_json`
-/// limits the nesting to 128 levels.
+pub use noise::{describe, find};
+use nulls::NullAsList;
+pub use size::{VALUES_MAX, check_values, values};
+
+/// Reads a body of at most [`VALUES_MAX`] values. The error says whether the body is too large, is not JSON or has an
+/// unexpected shape, and where. `serde_json` limits the nesting to 128 levels. A member that is a list may be `null`.
 pub fn read<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, String> {
-    serde_json::from_slice(body).map_err(|error| {
+    check_values(body, VALUES_MAX)?;
+    let why = |error: serde_json::Error| {
         let category = if error.is_data() { "unexpected shape" } else { "bad JSON" };
         format!("{category}: {error}")
+    };
+    // Few bodies have such a `null`, and the others need no tree.
+    serde_json::from_slice(body).or_else(|error| {
+        if !is_null_list(&error) {
+            return Err(why(error));
+        }
+        match serde_json::from_slice(body).map_err(why)? {
+            Value::Null => Err(why(error)),
+            tree => T::deserialize(NullAsList(&tree)).map_err(why),
+        }
     })
+}
+
+fn is_null_list(error: &serde_json::Error) -> bool {
+    error.to_string().starts_with("invalid type: null, expected a sequence")
 }
 
 /// Checks that a quantity of units is one that an order or a reading may have.
@@ -131,9 +162,32 @@ impl Measure {
     }
 }
 
-/// Converts a [`serde_json::Value`] to a type.
-pub fn shaped<'a, T: Deserialize<'a>>(value: &'a serde_json::Value) -> Result<T, String> {
-    T::deserialize(value).map_err(|error| format!("unexpected shape: {error}"))
+/// Converts a [`Value`] to a type. A member that is a list may be `null`.
+pub fn shaped<'a, T: Deserialize<'a>>(value: &'a Value) -> Result<T, String> {
+    let read = T::deserialize(value).or_else(|error| {
+        let is_member = is_null_list(&error) && !value.is_null();
+        if is_member { T::deserialize(NullAsList(value)) } else { Err(error) }
+    });
+    read.map_err(|error| format!("unexpected shape: {error}"))
+}
+
+/// Deserialises the lines of an order: the one list that may not be `null`. An order without lines would give all its
+/// units back.
+pub fn lines<'de, T, D>(deserializer: D) -> Result<Vec<T>, D::Error>
+where
+    T: Deserialize<'de>,
+    D: serde::Deserializer<'de>,
+{
+    Option::deserialize(deserializer)?.ok_or_else(|| D::Error::custom("the order's lines are null"))
+}
+
+/// Deserialises a member whose `null` means the same as its absence. Use it with `#[serde(default)]`.
+pub fn or_default<'de, T, D>(deserializer: D) -> Result<T, D::Error>
+where
+    T: Default + Deserialize<'de>,
+    D: serde::Deserializer<'de>,
+{
+    Option::deserialize(deserializer).map(Option::unwrap_or_default)
 }
 
 /// Refuses an order that has more lines than the state accepts.

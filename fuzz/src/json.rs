@@ -1,0 +1,22 @@
+//! Text around the JSON of an answer, and the count of its values.
+
+use channels::json;
+use serde_json::Value;
+
+pub(crate) fn any(input: &[u8]) {
+    assert!(!json::describe(input).contains(char::is_control));
+    let Some(found) = json::find(input) else { return };
+    let found = input.get(found).expect("it lies within the input");
+    assert_eq!(json::find(found), Some(0..found.len()));
+    if let Ok(tree) = json::read::<Value>(found) {
+        assert!(nodes(&tree) <= json::values(found));
+    }
+}
+
+fn nodes(tree: &Value) -> usize {
+    1 + match tree {
+        Value::Array(items) => items.iter().map(nodes).sum(),
+        Value::Object(members) => members.values().map(nodes).sum(),
+        _ => 0,
+    }
+}
