@@ -472,3 +472,29 @@ fn a_line_without_a_variant_moves_nothing() {
     let [Fact::Image { whole, lines, .. }] = &facts[..] else { panic!("{facts:?}") };
     assert_eq!((*whole, lines.len(), lines[0].id.as_str()), (false, 1, "11000"));
 }
+
+// A new order has no fulfillment order until Shopify has routed it. It would stay at the wrong location.
+#[test]
+fn an_order_that_is_not_routed_yet_is_asked_for_again() {
+    let page = page(&[two_lines().answer()], None).to_string();
+    let page = poll::with_assigned(page.as_bytes(), assigned(&[]).to_string().as_bytes()).unwrap();
+    let polled = facts(poll::orders(&page).unwrap().records.remove(0).understood);
+    assert!(matches!(&polled[..], [Fact::Image { .. }, Fact::Unplaced { order }] if order == "57"));
+    let id = "gid://shopify/FulfillmentOrder/1";
+    for (topic, member) in [("order_routing_complete", ""), ("moved", "moved_")] {
+        let body = json!({ format!("{member}fulfillment_order"): { "id": id, "status": "open" } });
+        let topic = format!("fulfillment_orders/{topic}");
+        let told = parsed(parse, &[("X-Shopify-Topic", &topic)], body.to_string().as_bytes());
+        assert_eq!(facts(told.understood), [Fact::Reload { order: id.into(), version: 0 }]);
+    }
+}
+
+// If the webhook is lost, a unit that came back to the counter would be on sale at the warehouse.
+#[test]
+fn a_polled_refund_says_where_units_came_back() {
+    let mut answer = Order { refunds: vec![vec![(0, 1, 1)]], ..two_lines() }.answer();
+    answer["refunds"][0]["refundLineItems"]["nodes"][0]["location"] =
+        json!({ "id": "gid://shopify/Location/2" });
+    let back = ("refund 900/11000/return".into(), "gid://shopify/Location/2".into());
+    assert_eq!(facts(one(&answer))[0], Fact::Places(vec![back]));
+}

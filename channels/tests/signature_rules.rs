@@ -223,10 +223,12 @@ fn basic_authentication_and_tokens_are_exact() {
     let pair = |pair: &str| format!("Basic {}", STANDARD.encode(pair));
     for good in ["walmart:new:password", "walmart:old"] {
         assert!(judge(&basic, "authorization", &pair(good)), "{good}");
+        assert!(judge(&basic, "authorization", &STANDARD.encode(good)), "{good}");
     }
     assert!(judge(&basic, "authorization", &pair("walmart:old").replace("Basic", "basic")));
     for bad in ["walmart:", ":old", "walmart:older", "walmart:ol", "Walmart:old", "old", ""] {
         assert!(!judge(&basic, "authorization", &pair(bad)), "{bad}");
+        assert!(!judge(&basic, "authorization", &STANDARD.encode(bad)), "{bad}");
     }
     assert!(!judge(&basic, "authorization", "Basic walmart:old"));
     assert!(!judge(&basic, "x-auth", &pair("walmart:old")));

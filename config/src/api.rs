@@ -39,7 +39,8 @@ pub struct ApiConfig {
     pub marketplaces: Vec<String>,
     /// Amazon: the merchant token, which identifies the seller's listings.
     pub seller_id: Option<String>,
-    /// Amazon: how long the next sale of a listing waits until Amazon shows an accepted quantity.
+    /// Amazon: how long the next sale of a listing waits until Amazon shows an accepted quantity. Amazon and Walmart:
+    /// how long readings may keep the old quantity after a confirmed one.
     pub applied_within: Option<Millis>,
     /// Walmart: the type of feed that sets many quantities, `inventory` or `MP_INVENTORY`.
     pub feed_type: Option<String>,
@@ -106,7 +107,7 @@ const fn keys(kind: ChannelKind) -> (&'static [&'static str], &'static [&'static
         }
         ChannelKind::Walmart => (
             &["client_id", "client_secret"],
-            &["token_url", "location_id", "feed_type", "adds_reserved"],
+            &["token_url", "location_id", "feed_type", "adds_reserved", "applied_within"],
         ),
         ChannelKind::Odoo => (&["token"], &["database", "login", "location_id"]),
         // Requests are signed with the channel's own secrets.

@@ -7,7 +7,7 @@
 //! | `shopify`, `woocommerce`, `amazon`, `ebay`, `walmart`, `odoo`, `generic` | clients, by kind |
 //! | `source`, `target` | a channel of any kind, as a source of orders and as a target of quantities |
 //! | `places` | places that a channel lists by itself, such as its warehouses |
-//! | `outcome`, `compared`, `pushed` | results of pushes, and parts that several clients need for them |
+//! | `outcome`, `compared`, `pushed`, `lagging` | results of pushes, and parts that several clients need for them |
 //! | `api`, `account`, `token` | calls over HTTP, and the tokens that they carry |
 #![forbid(unsafe_code)]
 
@@ -17,6 +17,7 @@ pub mod api;
 pub mod compared;
 pub mod ebay;
 pub mod generic;
+pub mod lagging;
 pub mod odoo;
 pub mod outcome;
 pub mod places;

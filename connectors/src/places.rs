@@ -7,6 +7,8 @@ use super::source::ChannelSource;
 
 /// Most pages of a list of places.
 pub(super) const PAGES_MAX: usize = 200;
+/// Places after which no further page is read: ten times as many as a channel may have in the ledger.
+pub(super) const PLACES_MAX: usize = 10 * state::limits::PLACES_MAX;
 
 /// A place from which a channel sells or ships, as the channel lists it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,9 +49,11 @@ pub(super) fn listed(
     places.ok_or_else(|| ApiError::Unreadable("it is no list of places".into()))
 }
 
-/// The error for a list of places that goes on after [`PAGES_MAX`] pages.
+/// The error for a list of places that goes on after [`PAGES_MAX`] pages or [`PLACES_MAX`] places.
 pub(super) fn endless() -> ApiError {
-    ApiError::Unusable(format!("the list of places has more than {PAGES_MAX} pages"))
+    ApiError::Unusable(format!(
+        "the list of places has more than {PAGES_MAX} pages or {PLACES_MAX} places"
+    ))
 }
 
 /// A text field of a place.

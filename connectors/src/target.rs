@@ -45,15 +45,17 @@ impl PushTarget {
     /// The API of a channel in the config; `None` if it has none, or one that cannot be used.
     #[must_use]
     pub fn new(channel: &ChannelConfig) -> Option<Self> {
+        let lag = channel.api.as_ref().and_then(|api| api.applied_within);
+        let lag = lag.map_or(crate::lagging::LAG, config::Millis::duration);
         match channel.kind {
             ChannelKind::Shopify => Shopify::new(channel).map(Self::Shopify),
             ChannelKind::Amazon => {
                 let settings = amazon::AmazonSettings::of(channel.api.as_ref()?)?;
-                Amazon::new(&settings).ok().map(Box::new).map(Self::Amazon)
+                Some(Self::Amazon(Box::new(Amazon::new(&settings).ok()?.lagging(lag))))
             }
             ChannelKind::Walmart => {
                 let settings = walmart::WalmartSettings::of(channel.api.as_ref()?)?;
-                Walmart::new(&settings).ok().map(Box::new).map(Self::Walmart)
+                Some(Self::Walmart(Box::new(Walmart::new(&settings).ok()?.lagging(lag))))
             }
             ChannelKind::Woocommerce => WooCommerce::new(channel).map(Self::WooCommerce),
             ChannelKind::Ebay => Ebay::new(channel).map(Box::new).map(Self::Ebay),

@@ -31,6 +31,7 @@ pub(super) fn parse(topic: &str, body: Verified<'_>) -> Understood {
         "orders/edited" => edit(body),
         "refunds/create" => refund(body),
         "fulfillments/create" | "fulfillments/update" => fulfillment(body),
+        "fulfillment_orders/order_routing_complete" | "fulfillment_orders/moved" => routed(body),
         "inventory_levels/update" | "inventory_levels/connect" => level(body),
         "inventory_items/create" | "inventory_items/update" => item(body),
         "products/create" | "products/update" => product(body),
@@ -289,6 +290,24 @@ fn edit(body: &[u8]) -> Result<Understood, String> {
     let at = edit.committed_at.or(edit.created_at);
     let version = when_said("committed_at", at.as_deref())?;
     Ok(Understood::Facts(vec![Fact::Reload { order: edit.order_id.to_string(), version }]))
+}
+
+/// A fulfillment order has a new location. The body names neither its order nor all its lines, so the order is fetched
+/// by the id of the fulfillment order.
+fn routed(body: &[u8]) -> Result<Understood, String> {
+    #[derive(Deserialize)]
+    struct Body {
+        #[serde(alias = "moved_fulfillment_order")]
+        fulfillment_order: FulfillmentOrder,
+    }
+    #[derive(Deserialize)]
+    struct FulfillmentOrder {
+        id: json::Scalar,
+    }
+    let Body { fulfillment_order } = json::read(body)?;
+    let id = fulfillment_order.id.text();
+    let id = id.parse().or_else(|_| id_of("FulfillmentOrder", &id))?;
+    Ok(Understood::Facts(vec![Fact::Reload { order: gid("FulfillmentOrder", id), version: 0 }]))
 }
 
 /// The quantity of one item at one place. `available` is `null` if the item is not tracked, and negative if more was

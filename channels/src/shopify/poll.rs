@@ -3,7 +3,8 @@
 //! A query may cost 1,000 points. Connections cost as much as they may return, and nested connections are multiplied.
 //! Both queries stay below the limit by the simplest count: one point for an object, and two for a connection plus
 //! its objects. So a page has few orders with few lines each. An order that does not fit gives a [`Fact::Reload`],
-//! and [`ORDER_QUERY`] fetches it alone.
+//! and [`ORDER_QUERY`] fetches it alone. Lists that do not fit into that answer either are read page by page
+//! ([`NestedList`]).
 //!
 //! Two things differ from webhooks. The API says whether a variant is tracked now, not whether it was when it was
 //! ordered. And a deleted variant is `null`, like that of a custom line. Neither gives anything back to stock (see
@@ -17,6 +18,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::Value;
 use state::command::Fact;
+use state::order::Removal;
 
 use super::id_of;
 use super::order::{self, Assigned, Fulfillment, Item, Line, Order, Refund};
@@ -24,32 +26,112 @@ use crate::json;
 use crate::poll::{PolledRecord, RecordsPage};
 use crate::{Understood, time};
 
+/// The fields of each kind of object in an order, without its lists.
+macro_rules! fields {
+    (line) => {
+        "id sku quantity currentQuantity unfulfilledQuantity isGiftCard variant { id inventoryItem { tracked } }"
+    };
+    (refund) => {
+        "id createdAt"
+    };
+    (refunded) => {
+        "lineItem { id } quantity restockType location { id }"
+    };
+    (fulfillment) => {
+        "id createdAt status location { id }"
+    };
+    (shipped) => {
+        "lineItem { id } quantity"
+    };
+    (fulfillment_order) => {
+        "id status assignedLocation { location { id } }"
+    };
+    (assigned) => {
+        "lineItem { id } totalQuantity remainingQuantity"
+    };
+}
+
+/// The start of a connection: its first nodes, and whether there are more.
+macro_rules! first {
+    ($name:literal, $first:literal, $($fields:expr),+) => {
+        concat!(" ", $name, "(first: ", $first, ") { nodes { ", $($fields),+, " } pageInfo { hasNextPage } }")
+    };
+}
+
 /// The fields of an order. The arguments limit how many objects of each list are returned.
 macro_rules! order_fields {
     ($lines:literal, $refunds:literal, $refunded:literal, $fulfillments:literal, $fulfilled:literal) => {
         concat!(
-            "id updatedAt test retailLocation { id } ",
-            "lineItems(first: ",
-            $lines,
-            ") { nodes { id sku quantity currentQuantity unfulfilledQuantity isGiftCard ",
-            "variant { id inventoryItem { tracked } } } pageInfo { hasNextPage } } ",
-            "refunds(first: ",
-            $refunds,
-            ") { id createdAt refundLineItems(first: ",
-            $refunded,
-            ") { nodes { lineItem { id } quantity restockType } pageInfo { hasNextPage } } } ",
-            "fulfillments(first: ",
-            $fulfillments,
-            ") { id createdAt status location { id } fulfillmentLineItems(first: ",
-            $fulfilled,
-            ") { nodes { lineItem { id } quantity } pageInfo { hasNextPage } } }",
+            "id updatedAt test retailLocation { id }",
+            first!("lineItems", $lines, fields!(line)),
+            concat!(" refunds(first: ", $refunds, ") { ", fields!(refund)),
+            first!("refundLineItems", $refunded, fields!(refunded)),
+            concat!(" } fulfillments(first: ", $fulfillments, ") { ", fields!(fulfillment)),
+            first!("fulfillmentLineItems", $fulfilled, fields!(shipped)),
+            " }",
         )
     };
 }
 
-/// One order, with the variable `id`: `gid://shopify/Order/5678901234567`. Costs at most 943 points.
+/// One order, with the variable `id`: `gid://shopify/Order/5678901234567`. Costs less than 1,000 points.
 pub const ORDER_QUERY: &str =
-    concat!("query Order($id: ID!) { order(id: $id) { ", order_fields!(100, 5, 20, 5, 40), " } }");
+    concat!("query Order($id: ID!) { order(id: $id) { ", order_fields!(100, 5, 10, 5, 40), " } }");
+
+/// All refunds and shipments of the order `id`, without their lines. These lists have no pages: `first` only cuts them.
+pub const LISTS_QUERY: &str = concat!(
+    "query Lists($id: ID!) { order(id: $id) { refunds { ",
+    fields!(refund),
+    " } fulfillments { ",
+    fields!(fulfillment),
+    " } } }"
+);
+
+/// The member that a client adds to an order whose refunds and shipments are those of [`LISTS_QUERY`].
+pub const LISTS_ARE_WHOLE: &str = "listsAreWhole";
+
+/// The time of the last change of the order `id`.
+pub const UPDATED_QUERY: &str = "query Updated($id: ID!) { order(id: $id) { updatedAt } }";
+
+/// The order of the fulfillment order `id`.
+pub const ORDER_OF_QUERY: &str =
+    "query OrderOf($id: ID!) { fulfillmentOrder(id: $id) { order { id } } }";
+
+/// A list within an order that has pages.
+#[derive(Clone, Copy, Debug)]
+pub struct NestedList {
+    /// The field of the query that finds the list's object by its id.
+    pub parent: &'static str,
+    /// The list's field in that object.
+    pub field: &'static str,
+    nodes: &'static str,
+}
+
+impl NestedList {
+    /// The lines of an order.
+    pub const LINES: Self = Self { parent: "order", field: "lineItems", nodes: fields!(line) };
+    /// The lines of a refund.
+    pub const REFUNDED: Self =
+        Self { parent: "refund", field: "refundLineItems", nodes: fields!(refunded) };
+    /// The lines of a shipment.
+    pub const SHIPPED: Self =
+        Self { parent: "fulfillment", field: "fulfillmentLineItems", nodes: fields!(shipped) };
+    /// The fulfillment orders of an order, without their lines.
+    pub const FULFILLMENT_ORDERS: Self =
+        Self { parent: "order", field: "fulfillmentOrders", nodes: fields!(fulfillment_order) };
+    /// The lines of a fulfillment order.
+    pub const ASSIGNED: Self =
+        Self { parent: "fulfillmentOrder", field: "lineItems", nodes: fields!(assigned) };
+
+    /// The query for one page, with the variables `id` and `after`. Costs at most 303 points.
+    #[must_use]
+    pub fn query(self) -> String {
+        let Self { parent, field, nodes } = self;
+        format!(
+            "query Page($id: ID!, $after: String) {{ {parent}(id: $id) {{ {field}(first: 100, after: $after) {{ \
+             nodes {{ {nodes} }} pageInfo {{ hasNextPage endCursor }} }} }} }}"
+        )
+    }
+}
 
 /// A page of orders, oldest change first, with the variables `query` (`updated_at:>='2026-11-20T15:00:00Z'`),
 /// `first` (at most [`ORDERS_MAX`]) and `after` (`null`, or [`RecordsPage::next`] of the page before). Costs at most
@@ -57,7 +139,7 @@ pub const ORDER_QUERY: &str =
 pub const ORDERS_QUERY: &str = concat!(
     "query Orders($query: String!, $first: Int!, $after: String) { ",
     "orders(first: $first, after: $after, sortKey: UPDATED_AT, query: $query) { nodes { ",
-    order_fields!(5, 3, 3, 3, 4),
+    order_fields!(5, 3, 2, 3, 4),
     " } pageInfo { hasNextPage endCursor } } }"
 );
 
@@ -69,10 +151,14 @@ pub const ORDERS_MAX: u32 = 11;
 /// [`ASSIGNED_OF_PAGE`]. The query needs the scope `read_merchant_managed_fulfillment_orders`, so it is separate from
 /// the others.
 pub const ASSIGNED_QUERY: &str = concat!(
-    "query Assigned($ids: [ID!]!, $orders: Int!, $lines: Int!) { nodes(ids: $ids) { ... on Order { id ",
-    "fulfillmentOrders(first: $orders) { nodes { status assignedLocation { location { id } } ",
-    "lineItems(first: $lines) { nodes { lineItem { id } totalQuantity remainingQuantity } ",
-    "pageInfo { hasNextPage } } } pageInfo { hasNextPage } } } } }"
+    "query Assigned($ids: [ID!]!, $orders: Int!, $lines: Int!) { nodes(ids: $ids) { ... on Order { id",
+    first!(
+        "fulfillmentOrders",
+        "$orders",
+        fields!(fulfillment_order),
+        first!("lineItems", "$lines", fields!(assigned))
+    ),
+    " } } }"
 );
 
 /// Fulfillment orders and their lines for a single order. Costs 853 points.
@@ -80,9 +166,9 @@ pub const ASSIGNED_OF_ORDER: (u32, u32) = (10, 40);
 /// Fulfillment orders and their lines for each order of a page. Costs 528 points.
 pub const ASSIGNED_OF_PAGE: (u32, u32) = (3, 5);
 
-/// The most refunds and the most fulfillments that each query requests. These lists have no next page, so a full list
-/// may be incomplete.
-const ORDER_LIST_MAX: usize = 5;
+/// The most refunds and the most fulfillments that [`ORDER_QUERY`] requests. A full list may be incomplete.
+pub const ORDER_LIST_MAX: usize = 5;
+/// The same for [`ORDERS_QUERY`].
 const ORDERS_LIST_MAX: usize = 3;
 
 /// Parses the answer to [`ORDER_QUERY`]. Returns `None` if the store does not know the order, or does not show orders
@@ -122,9 +208,23 @@ pub fn orders(body: &[u8]) -> Result<RecordsPage, String> {
     let reload = |order: u64, version| {
         Ok(Understood::Facts(vec![Fact::Reload { order: order.to_string(), version }]))
     };
-    let understand =
-        |order: &Value| json::shaped::<Node>(order)?.understood(ORDERS_LIST_MAX, reload);
+    let understand = |order: &Value| {
+        let node: Node = json::shaped(order)?;
+        let unrouted = node.is_unrouted().then(|| id_of("Order", &node.id)).transpose()?;
+        let mut understood = node.understood(ORDERS_LIST_MAX, reload)?;
+        if let Understood::Facts(facts) = &mut understood {
+            facts.extend(unrouted.map(|id| Fact::Unplaced { order: id.to_string() }));
+        }
+        Ok(understood)
+    };
     Ok(RecordsPage::of_orders(&nodes, next, understand, changed_ms))
+}
+
+/// Returns true if the store was asked from where it ships this order, and has not decided that yet. A background job
+/// routes each new order.
+#[must_use]
+pub fn is_unrouted(order: &Value) -> bool {
+    json::shaped::<Node>(order).is_ok_and(|order| order.is_unrouted())
 }
 
 /// The ids of the orders in an answer to [`ORDER_QUERY`] or [`ORDERS_QUERY`].
@@ -217,6 +317,9 @@ struct Node {
     line_items: Connection<LineNode>,
     refunds: Vec<RefundNode>,
     fulfillments: Vec<FulfillmentNode>,
+    /// See [`LISTS_ARE_WHOLE`].
+    #[serde(default)]
+    lists_are_whole: bool,
     /// The location of a sale over the counter.
     retail_location: Option<Named>,
     /// The places that ship the order, if they were requested.
@@ -295,6 +398,8 @@ struct MovedNode {
     line_item: Named,
     quantity: Option<i64>,
     restock_type: Option<String>,
+    /// The location to which refunded units came back.
+    location: Option<Named>,
 }
 
 #[derive(Deserialize)]
@@ -303,6 +408,17 @@ struct Named {
 }
 
 impl Node {
+    fn is_unrouted(&self) -> bool {
+        let is_tracked =
+            |line: &LineNode| line.variant.as_ref().is_some_and(|of| of.inventory_item.tracked);
+        self.fulfillment_orders.as_ref().is_some_and(|of| of.nodes.is_empty())
+            && self.retail_location.is_none()
+            && self.fulfillments.is_empty()
+            && self.refunds.is_empty()
+            && !self.test
+            && self.line_items.nodes.iter().any(is_tracked)
+    }
+
     /// Converts the order to facts. `larger` handles an order that did not fit into the answer.
     fn understood(
         self,
@@ -314,9 +430,9 @@ impl Node {
             return Ok(Understood::Ignored("a test order".to_string()));
         }
         let version = time::rfc3339(&self.updated_at)?;
+        let is_full = self.refunds.len().max(self.fulfillments.len()) >= list_max;
         let goes_on = self.line_items.page_info.has_next_page
-            || self.refunds.len() >= list_max
-            || self.fulfillments.len() >= list_max
+            || is_full && !self.lists_are_whole
             || self.refunds.iter().any(|refund| refund.refund_line_items.page_info.has_next_page)
             || self
                 .fulfillments
@@ -327,8 +443,7 @@ impl Node {
             let goes_on = |of: &FulfillmentOrderNode| of.line_items.page_info.has_next_page;
             of.page_info.has_next_page || of.nodes.iter().any(goes_on)
         });
-        // If an order that was fetched alone has more fulfillment orders than fit, those that fit are used.
-        if goes_on || assigned_goes_on && list_max == ORDERS_LIST_MAX {
+        if goes_on || assigned_goes_on {
             return larger(id, version);
         }
         let assigned = assigned.into_iter().flat_map(|of| &of.nodes);
@@ -408,8 +523,15 @@ impl RefundNode {
             Ok((line.item(items)?, line.quantity()?, removal))
         });
         let created = self.created_at.as_deref().map(time::rfc3339).transpose()?;
+        let mut back_at = BTreeMap::new();
+        for line in &self.refund_line_items.nodes {
+            let removal = order::removal(line.restock_type.as_deref().unwrap_or_default())?;
+            if let (Removal::Returned, Some(location)) = (removal, &line.location) {
+                back_at.insert(id_of("LineItem", &line.line_item.id)?, location.place()?);
+            }
+        }
         Ok(Refund {
-            back_at: BTreeMap::new(),
+            back_at,
             id: id_of("Refund", &self.id)?,
             version: created.unwrap_or(version),
             lines: lines.collect::<Result<_, String>>()?,

@@ -43,6 +43,8 @@ pub(super) fn verify_path(
 pub struct PrefixedToken {
     header: HeaderName,
     prefix: String,
+    /// True if the secret may also stand alone.
+    is_prefix_optional: bool,
     tokens: SecretHashes,
 }
 
@@ -55,10 +57,12 @@ impl PrefixedToken {
         secrets: &[S],
     ) -> Result<Self, String> {
         let header = header.parse().map_err(|_| format!("{header:?} is no name of a header"))?;
-        Ok(Self { header, prefix: prefix.into(), tokens: SecretHashes::of_texts(secrets)? })
+        let tokens = SecretHashes::of_texts(secrets)?;
+        Ok(Self { header, prefix: prefix.into(), is_prefix_optional: false, tokens })
     }
 
-    /// HTTP basic authentication: a token that is the base64 of user, colon and password.
+    /// HTTP basic authentication: a token that is the base64 of user, colon and password. The word `Basic` may be
+    /// missing: Walmart's reference gives the header without it.
     pub(super) fn basic<S: AsRef<str>>(
         header: Option<&str>,
         user: &str,
@@ -69,16 +73,19 @@ impl PrefixedToken {
         }
         let pair = |password| STANDARD.encode(format!("{user}:{password}"));
         let tokens: Vec<String> = keys::texts(passwords)?.into_iter().map(pair).collect();
-        Self::new(header.unwrap_or(AUTHORIZATION.as_str()), "Basic ", &tokens)
+        let token = Self::new(header.unwrap_or(AUTHORIZATION.as_str()), "Basic ", &tokens)?;
+        Ok(Self { is_prefix_optional: true, ..token })
     }
 
     /// Accepts the prefix in upper or lower case (RFC 9110 11.1). The rest must be exactly a secret.
     pub(super) fn verify(&self, request: &SignedRequest<'_>) -> Result<(), BadSignature> {
         let claim = header(request.headers, &[self.header.as_str()])?;
-        let (prefix, token) = claim.split_at_checked(self.prefix.len()).ok_or(BadSignature)?;
-        if !prefix.eq_ignore_ascii_case(self.prefix.as_bytes()) {
-            return Err(BadSignature);
+        match claim.split_at_checked(self.prefix.len()) {
+            Some((prefix, token)) if prefix.eq_ignore_ascii_case(self.prefix.as_bytes()) => {
+                self.tokens.verify(token)
+            }
+            _ if self.is_prefix_optional => self.tokens.verify(claim),
+            _ => Err(BadSignature),
         }
-        self.tokens.verify(token)
     }
 }

@@ -18,6 +18,7 @@ use serde_json::{Value, json};
 use super::quantities::{AmazonClient, availability, complaint, taken};
 use crate::api::{ApiAnswer, ApiCall, ChannelApi, gate};
 use crate::compared::unset;
+use crate::lagging::ReadStock;
 use crate::outcome::{PushError, QuantityRow, RowOutcome, TimedAnswer};
 use crate::pushed::{read, wait_of};
 
@@ -32,6 +33,8 @@ const REPORT_BYTES_MAX: u64 = 64 << 20;
 const REPORT_VALUES_MAX: usize = 4_000_000;
 /// The wait after a rate limit. One feed is allowed every two minutes, after a burst.
 const LIMITED_MS: u64 = 60_000;
+/// After a raise by so few units, a reading of the old quantity more likely shows sales than a lag.
+const SOLD_MEANWHILE_MAX: i64 = 2;
 /// How often a missing report is requested.
 const TRIES: u32 = 4;
 
@@ -137,7 +140,13 @@ impl AmazonClient {
             Ok(_) => became.of(id, sent),
             Err(outcome) => outcome,
         });
-        Ok(TimedAnswer { value: value.collect(), wait: Duration::ZERO })
+        let value: Vec<RowOutcome> = value.collect();
+        for (row, _) in rows.iter().zip(&value).filter(|(_, of)| **of == RowOutcome::Confirmed) {
+            if !(0..=SOLD_MEANWHILE_MAX).contains(&(row.quantity - row.from)) {
+                self.recent.record(&row.place, ReadStock::plain(row.from), row.quantity);
+            }
+        }
+        Ok(TimedAnswer { value, wait: Duration::ZERO })
     }
 
     /// Uploads messages, creates a feed from them, and waits for its report. Returns an error only if nothing was done:

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::orders::AmazonOrders;
 use crate::api::{ApiCall, ApiError};
-use crate::places::{ListedPlace, PAGES_MAX, endless, listed, text};
+use crate::places::{ListedPlace, PAGES_MAX, PLACES_MAX, endless, listed, text};
 
 const PATH: &str = "/supplySources/2020-07-01/supplySources";
 
@@ -31,6 +31,9 @@ impl AmazonOrders {
             page = text(&answer, "nextPageToken").filter(|next| !next.is_empty());
             if page.is_none() {
                 return Ok(places);
+            }
+            if places.len() > PLACES_MAX {
+                break;
             }
         }
         Err(endless())

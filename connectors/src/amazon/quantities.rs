@@ -16,6 +16,7 @@ use super::{AmazonSettings, account};
 use crate::account::Account;
 use crate::api::{ApiAnswer, ApiCall};
 use crate::compared::{followed, unset};
+use crate::lagging::{ReadStock, RecentSettings};
 use crate::outcome::{
     Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
 };
@@ -67,6 +68,8 @@ pub struct AmazonClient {
     pub(super) feeds: FeedPatience,
     /// The pause between patches, by the rate that Amazon last stated for this account.
     patch_gap: Mutex<Duration>,
+    /// The quantities that reports of feeds confirmed.
+    pub(super) recent: RecentSettings,
 }
 
 /// A listing as it was read right before it is set.
@@ -142,7 +145,19 @@ impl AmazonClient {
 
             patch_gap: Mutex::new(gap()),
             feeds: FeedPatience::FEED,
+            recent: RecentSettings::new(Duration::ZERO),
         })
+    }
+
+    /// Sets how long readings may lag behind the report of a feed.
+    #[must_use]
+    pub fn lagging(self, lag: Duration) -> Self {
+        Self { recent: RecentSettings::new(lag), ..self }
+    }
+
+    /// The quantity that a reading stands for.
+    fn corrected(&self, place: &OfferAddress, shown: i64) -> i64 {
+        self.recent.correct(place, ReadStock::plain(shown)).shown
     }
 
     /// The marketplace of a listing.
@@ -167,6 +182,7 @@ impl AmazonClient {
             let call = ApiCall::patch(ITEMS).segment(&self.seller_id).segment(&row.place.listing);
             call.query("marketplaceIds", self.marketplace(&row.place)).json(&body)
         };
+        self.recent.expect(&row.place, row.quantity);
         let answer = self.account.change(call).await?;
         if let Some(gap) = stated_gap(&answer) {
             *self.patch_gap.lock().unwrap_or_else(PoisonError::into_inner) = gap;
@@ -211,11 +227,15 @@ impl AmazonClient {
             };
             items.extend(found);
         }
-        Ok(rows.iter().map(|row| judge(row, items.get(&row.place.listing))).collect())
+        let listing = |row: &QuantityRow| {
+            let listing = judge(row, items.get(&row.place.listing))?;
+            Ok(SettableListing { shown: self.corrected(&row.place, listing.shown), ..listing })
+        };
+        Ok(rows.iter().map(listing).collect())
     }
 
     /// Amazon's data of listings in one marketplace, by seller SKU. A SKU that cannot be part of a list is requested
-    /// separately, and so is a single one.
+    /// separately, and so is a single one. So is one that the search leaves out: its index may lack a listing that exists.
     async fn items(
         &self,
         places: &[&OfferAddress],
@@ -234,18 +254,6 @@ impl AmazonClient {
             single.append(&mut listed);
         }
         let mut items = BTreeMap::new();
-        for place in single {
-            let call = || {
-                let call = ApiCall::get(ITEMS).segment(&self.seller_id).segment(&place.listing);
-                call.query("marketplaceIds", self.marketplace(place)).query("includedData", data)
-            };
-            let answer = self.asked(call).await?;
-            if answer.status.as_u16() == 404 && complaint(&answer).is_some() {
-                continue;
-            }
-            let item: Item = read(&taken(answer)?)?;
-            items.insert(place.listing.clone(), item);
-        }
         if let Some(first) = listed.first() {
             let skus: Vec<&str> = listed.iter().map(|place| place.listing.as_str()).collect();
             let call = || {
@@ -258,7 +266,21 @@ impl AmazonClient {
             };
             let body = taken(self.asked(call).await?)?;
             let found: Found = read(&body)?;
-            items.extend(found.items.into_iter().map(|item| (item.sku.clone(), item)));
+            let asked = found.items.into_iter().filter(|item| skus.contains(&item.sku.as_str()));
+            items.extend(asked.map(|item| (item.sku.clone(), item)));
+        }
+        single.extend(listed.into_iter().filter(|place| !items.contains_key(&place.listing)));
+        for place in single {
+            let call = || {
+                let call = ApiCall::get(ITEMS).segment(&self.seller_id).segment(&place.listing);
+                call.query("marketplaceIds", self.marketplace(place)).query("includedData", data)
+            };
+            let answer = self.asked(call).await?;
+            if answer.status.as_u16() == 404 && complaint(&answer).is_some() {
+                continue;
+            }
+            let item: Item = read(&taken(answer)?)?;
+            items.insert(place.listing.clone(), item);
         }
         Ok(items)
     }
@@ -338,7 +360,8 @@ impl QuantityApi for AmazonClient {
         }
         let shown = places.iter().map(|place| {
             let item: Option<&Item> = items.get(&place.listing);
-            item.map(|item| item.shown(&place.location)).transpose()
+            let shown = item.map(|item| item.shown(&place.location)).transpose()?;
+            Ok(shown.map(|shown| self.corrected(place, shown)))
         });
         // Which of several it is shows in a smaller reading.
         let shown: Result<_, _> = shown.collect();

@@ -75,6 +75,7 @@ impl ApiAnswer {
             "/errors/0/longMessage",
             "/errors/0/message",
             "/errors/0/description",
+            "/errors/error/0/description",
             "/error/0/description",
             "/message",
             "/error_description",

@@ -36,7 +36,7 @@ pub use call::ApiCall;
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The default limit of an answer in bytes: a page of two hundred orders, with room for shops whose extensions add much
 /// to each.
-const ANSWER_BYTES_MAX: usize = 16 << 20;
+pub(crate) const ANSWER_BYTES_MAX: usize = 16 << 20;
 
 /// The header with the epoch of a push. No channel needs it. A record of calls then shows which node made a call, and
 /// whether one came too late.

@@ -5,5 +5,6 @@ pub mod client;
 pub mod orders;
 mod places;
 mod store;
+mod whole;
 
 pub use store::{Access, ShopifySettings};

@@ -5,19 +5,21 @@
 //! The fulfillment orders of an order say from which places it is shipped. They need a scope of their own, so they are
 //! requested separately. Without the scope, only they are missing.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use channels::shopify::poll::{
-    self, ASSIGNED_OF_ORDER, ASSIGNED_OF_PAGE, ASSIGNED_QUERY, ORDER_QUERY, ORDERS_MAX,
-    ORDERS_QUERY,
+    self, ASSIGNED_OF_ORDER, ASSIGNED_OF_PAGE, ASSIGNED_QUERY, ORDER_OF_QUERY, ORDER_QUERY,
+    ORDERS_MAX, ORDERS_QUERY,
 };
 use serde_json::{Value, json};
 
 use super::ShopifySettings;
 use super::client::GraphQl;
 use super::store::ShopifyStore;
+use super::whole::OrderCalls;
 use crate::api::ApiError;
 use crate::outcome::PushError;
 use base::clock;
@@ -25,6 +27,12 @@ use base::clock;
 /// The note for `channel status` if the scope for fulfillment orders is missing.
 const UNPLACED: &str = "the shop does not tell from which place it will ship an order, so online orders count at the channel's own \
      location until they are shipped";
+
+/// How often an order is asked for again that has no fulfillment order. The poller's pauses add up to a minute. An
+/// order that only a third party ships has none for good, if the app may not see those.
+const ROUTING_TRIES: u32 = 5;
+/// Most orders that wait to be routed. Others are taken as they are.
+const UNROUTED_MAX: usize = 10_000;
 
 /// Returns true if the ledger has several places for the channel.
 pub type HasPlaces = Arc<dyn Fn() -> bool + Send + Sync>;
@@ -37,6 +45,8 @@ pub struct ShopifyOrders {
     has_places: HasPlaces,
     /// The reason why the store does not say from which places it ships.
     unplaced: Mutex<Option<String>>,
+    /// How often each order was found not routed yet.
+    unrouted: Mutex<BTreeMap<String, u32>>,
 }
 
 impl ShopifyOrders {
@@ -47,6 +57,7 @@ impl ShopifyOrders {
             page: AtomicU32::new(ORDERS_MAX),
             has_places: Arc::new(|| false),
             unplaced: Mutex::default(),
+            unrouted: Mutex::default(),
         })
     }
 
@@ -62,18 +73,46 @@ impl ShopifyOrders {
         self.unplaced.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// A store's answer for one order, by its number or its gid.
+    /// A store's answer for one order with all its lists, by its number, its gid, or the gid of one of its fulfillment
+    /// orders.
     pub async fn order(&self, id: &str) -> Result<Bytes, ApiError> {
-        let kind = "gid://shopify/Order/";
-        let gid = format!("{kind}{}", id.strip_prefix(kind).unwrap_or(id));
-        let (body, answer) = self.ask(ORDER_QUERY, &json!({ "id": gid })).await?;
-        failed(&answer)?;
-        self.with_assigned(body, ASSIGNED_OF_ORDER).await
+        let gid = self.gid(id).await?;
+        let body = self.body(ORDER_QUERY, &json!({ "id": gid })).await?;
+        let body = self.with_assigned(body, ASSIGNED_OF_ORDER).await?;
+        let mut answer: Value = channels::json::read(&body).map_err(ApiError::Unreadable)?;
+        let Some(order) = answer.pointer_mut("/data/order") else { return Ok(body) };
+        if self.awaits_routing(gid, poll::is_unrouted(order)) {
+            return Err(ApiError::Unreachable("Shopify has not routed the order yet".into()));
+        }
+        OrderCalls::new(self).complete(order).await?;
+        Ok(answer.to_string().into())
+    }
+
+    /// The gid of an order.
+    async fn gid(&self, id: &str) -> Result<String, ApiError> {
+        if !id.starts_with("gid://shopify/FulfillmentOrder/") {
+            let kind = "gid://shopify/Order/";
+            return Ok(format!("{kind}{}", id.strip_prefix(kind).unwrap_or(id)));
+        }
+        let answer = self.answer(ORDER_OF_QUERY, &json!({ "id": id })).await?;
+        let gid = answer.pointer("/data/fulfillmentOrder/order/id").and_then(Value::as_str);
+        gid.map(Into::into).ok_or_else(|| ApiError::Refused("the store does not know it".into()))
+    }
+
+    /// Counts an answer for an order. Returns true if the order is to be asked for again.
+    fn awaits_routing(&self, gid: String, is_unrouted: bool) -> bool {
+        let mut unrouted = self.unrouted.lock().unwrap_or_else(PoisonError::into_inner);
+        let tries = unrouted.remove(&gid).unwrap_or(0);
+        let awaits = is_unrouted && tries < ROUTING_TRIES && unrouted.len() < UNROUTED_MAX;
+        if awaits {
+            unrouted.insert(gid, tries + 1);
+        }
+        awaits
     }
 
     /// One page of the orders changed since a time. `page` is the `endCursor` of the previous page.
     pub async fn changes(&self, since_ms: u64, page: Option<&str>) -> Result<Bytes, ApiError> {
-        let query = format!("updated_at:>='{}' AND status:any", clock::rfc3339(since_ms));
+        let query = format!("updated_at:>='{}'", clock::rfc3339(since_ms));
         loop {
             let first = self.page.load(Ordering::Relaxed);
             let variables = json!({ "first": first, "after": page, "query": query });
@@ -115,9 +154,13 @@ impl ShopifyOrders {
 
     /// The JSON of an answer without errors.
     pub(super) async fn answer(&self, query: &str, variables: &Value) -> Result<Value, ApiError> {
+        channels::json::read(&self.body(query, variables).await?).map_err(ApiError::Unreadable)
+    }
+
+    /// The body of an answer without errors.
+    pub(super) async fn body(&self, query: &str, variables: &Value) -> Result<Bytes, ApiError> {
         let (body, answer) = self.ask(query, variables).await?;
-        failed(&answer)?;
-        serde_json::from_slice(&body).map_err(|error| ApiError::Unreadable(error.to_string()))
+        failed(&answer).map(|()| body)
     }
 
     async fn ask(&self, query: &str, variables: &Value) -> Result<(Bytes, GraphQl), ApiError> {
@@ -193,6 +236,46 @@ mod tests {
         }
     }
 
+    /// An order would stay at the wrong location until the next poll, or be asked for without end. The webhook that
+    /// tells of its routing names only a fulfillment order.
+    #[tokio::test]
+    async fn an_order_that_is_not_routed_is_asked_for_some_more_times() {
+        let fake = Fake::start(|asked: FakeRequest| async move {
+            let all = |nodes: Value| json!({ "nodes": nodes, "pageInfo": { "hasNextPage": false } });
+            let line = json!({ "id": "gid://shopify/LineItem/1", "quantity": 1, "currentQuantity": 1,
+                "isGiftCard": false, "variant": { "id": "v", "inventoryItem": { "tracked": true } } });
+            let id = "gid://shopify/Order/5";
+            let data = match asked.json()["variables"]["id"].as_str() {
+                Some("gid://shopify/Order/5") => json!({ "order": { "id": id, "updatedAt": "", "test": false,
+                    "lineItems": all(json!([line])), "refunds": [], "fulfillments": [] } }),
+                Some(_) => json!({ "fulfillmentOrder": { "order": { "id": id } } }),
+                None => json!({ "nodes": [{ "id": id, "fulfillmentOrders": all(json!([])) }] }),
+            };
+            reply_with(200, json!({ "data": data }).to_string())
+        })
+        .await;
+        let orders = orders(&fake).placed(Arc::new(|| true));
+        for _ in 0..ROUTING_TRIES {
+            assert!(matches!(orders.order("5").await, Err(ApiError::Unreachable(_))));
+        }
+        let body = orders.order("gid://shopify/FulfillmentOrder/9").await.unwrap();
+        assert_eq!(poll::ids(&body), ["gid://shopify/Order/5"]);
+    }
+
+    /// The location of a fulfillment service could not be entered, and neither could the 251st shop of a chain.
+    #[tokio::test]
+    async fn all_locations_are_listed() {
+        let fake = Fake::start(|asked: FakeRequest| async move {
+            assert!(asked.json()["query"].as_str().unwrap().contains("includeLegacy: true"));
+            let is_first = asked.json()["variables"]["after"].is_null();
+            let page = json!({ "nodes": [{ "id": is_first.to_string(), "name": "a" }],
+                "pageInfo": { "hasNextPage": is_first, "endCursor": "c" } });
+            reply_with(200, json!({ "data": { "locations": page } }).to_string())
+        })
+        .await;
+        assert_eq!(orders(&fake).places().await.unwrap().len(), 2);
+    }
+
     /// A page that is too dear is too dear each time: nothing would ever be polled.
     #[tokio::test]
     async fn a_page_that_costs_too_much_is_halved() {
@@ -210,7 +293,7 @@ mod tests {
         assert_eq!(firsts, [11, 5, 5]);
         let variables = asked[0].json()["variables"].clone();
         assert_eq!(variables["after"], "cursor");
-        assert_eq!(variables["query"], "updated_at:>='1970-01-01T00:00:01.000Z' AND status:any");
+        assert_eq!(variables["query"], "updated_at:>='1970-01-01T00:00:01.000Z'");
         assert_eq!(asked[0].header("x-shopify-access-token"), "shpat_1");
         assert_eq!(asked[0].target, "/admin/api/2026-04/graphql.json");
     }

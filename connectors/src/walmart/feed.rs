@@ -8,11 +8,10 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::FeedType;
-use super::quantities::{
-    INVENTORIES, NO_NODE, NOT_FOUND, Stock, StockBefore, WalmartClient, complaint, each, taken,
-};
+use super::quantities::{INVENTORIES, NO_NODE, Stock, WalmartClient, complaint, each, taken};
 use crate::api::{ApiCall, gate};
 use crate::compared::unset;
+use crate::lagging::ReadStock;
 use crate::outcome::{OfferAddress, PushError, QuantityRow, RowOutcome, TimedAnswer};
 use crate::pushed::{read, wait_of};
 
@@ -23,6 +22,7 @@ const PAGE: usize = 50;
 const TRIES: u32 = 4;
 /// Separates the parts of a form, at the start of a line. The JSON in it is one line.
 const BOUNDARY: &str = "stockraft-feed";
+const NO_REASON: &str = "Walmart refuses the row of a feed (DATA_ERROR), and gives no reason";
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -94,6 +94,7 @@ struct SentRow<'a> {
     /// Its position among all rows.
     index: usize,
     row: &'a QuantityRow,
+    before: ReadStock,
     /// The quantity that Walmart must get in order to show the row's quantity.
     amount: i64,
 }
@@ -110,13 +111,13 @@ impl WalmartClient {
         let before = self.before_all(rows).await?;
         for (index, (row, before)) in rows.iter().zip(before).enumerate() {
             let node = row.place.location.as_str();
-            let amount = match before {
+            let before = match before {
                 _ if node.is_empty() && self.feed_type == FeedType::MpInventory => {
                     outcomes.push(Some(RowOutcome::Failed(NO_NODE.into())));
                     continue;
                 }
-                Err(why) => {
-                    outcomes.push(Some(RowOutcome::Failed(why.into())));
+                Err(outcome) => {
+                    outcomes.push(Some(outcome));
                     continue;
                 }
                 Ok(before) if before.shown != row.from => {
@@ -130,11 +131,12 @@ impl WalmartClient {
                     outcomes.push(Some(RowOutcome::Refused));
                     continue;
                 }
-                Ok(before) => row.quantity.max(0).saturating_add(before.reserved),
+                Ok(before) => before,
             };
+            let amount = row.quantity.max(0).saturating_add(before.reserved);
             outcomes.push(None);
             let node = if self.feed_type == FeedType::Inventory { node } else { "" };
-            nodes.entry(node).or_default().push(SentRow { index, row, amount });
+            nodes.entry(node).or_default().push(SentRow { index, row, before, amount });
         }
         let (mut wait, mut made) = (Duration::ZERO, false);
         for (node, mut part) in nodes {
@@ -154,8 +156,11 @@ impl WalmartClient {
                 }
             };
             made = true;
-            for SentRow { index, row, .. } in part {
+            for SentRow { index, row, before, amount } in part {
                 let became = items.get(&row.place.listing).cloned();
+                if became == Some(RowOutcome::Confirmed) {
+                    self.recent.record(&row.place, before, amount);
+                }
                 if let Some(outcome) = outcomes.get_mut(index) {
                     *outcome = Some(became.unwrap_or(RowOutcome::Unknown));
                 }
@@ -165,46 +170,72 @@ impl WalmartClient {
         Ok(TimedAnswer { value: value.collect(), wait })
     }
 
-    /// The quantities of each row before it is set, from the list of all items.
+    /// The stock of each row before it is set, or the result of a row that cannot be sent. The list of all items may
+    /// leave out hundreds that exist, so those are read one by one.
     async fn before_all(
         &self,
         rows: &[QuantityRow],
-    ) -> Result<Vec<Result<StockBefore, &'static str>>, PushError> {
+    ) -> Result<Vec<Result<ReadStock, RowOutcome>>, PushError> {
+        let stocks = self.listed(rows).await?;
+        let (mut all, mut is_down) = (Vec::with_capacity(rows.len()), false);
+        for QuantityRow { place, .. } in rows {
+            let before = match (self.obstacle(place).await?, stocks.get(&place.listing)) {
+                (Some(why), _) => Err(why),
+                (None, Some(stock)) => stock.at(&place.location).map(|read| {
+                    let all = ReadStock::plain(read.shown.saturating_add(read.reserved));
+                    self.recent.correct(place, if self.adds_reserved { read } else { all })
+                }),
+                (None, None) if is_down => {
+                    all.push(Err(RowOutcome::Refused));
+                    continue;
+                }
+                (None, None) => match self.before(place).await {
+                    Ok(answered) => {
+                        tokio::time::sleep(answered.wait).await;
+                        answered.value
+                    }
+                    Err(PushError::Suspect(why)) => {
+                        all.push(Err(RowOutcome::Failed(why)));
+                        continue;
+                    }
+                    Err(error) => {
+                        tracing::warn!(%error, "items that the list leaves out cannot be read");
+                        is_down = true;
+                        all.push(Err(RowOutcome::Refused));
+                        continue;
+                    }
+                },
+            };
+            all.push(before.map_err(|why| RowOutcome::Failed(why.into())));
+        }
+        Ok(all)
+    }
+
+    /// The items of these rows that the list of all items has. At most one page is read for each row: by then, single
+    /// calls would have been cheaper.
+    async fn listed(&self, rows: &[QuantityRow]) -> Result<BTreeMap<String, Stock>, PushError> {
         let mut missing: BTreeSet<&str> =
             rows.iter().map(|row| row.place.listing.as_str()).collect();
         let mut stocks = BTreeMap::new();
         let mut cursor: Option<String> = None;
-        loop {
+        for _ in rows {
             let call = || {
                 let call = ApiCall::get(INVENTORIES).query("limit", &PAGE.to_string());
                 cursor.iter().fold(call, |call, cursor| call.query("nextCursor", cursor))
             };
             let page: Listed = self.page(call).await.map_err(unset)?;
-            let is_last = page.elements.inventories.is_empty();
             for stock in page.elements.inventories {
                 if missing.remove(stock.sku.as_str()) {
                     stocks.insert(stock.sku.clone(), stock);
                 }
             }
-            let next = page.meta.and_then(|meta| meta.next_cursor);
-            // The cursor changes on each page. A list that repeats itself would never end.
-            let is_last = is_last || next == cursor;
-            cursor = next;
-            if is_last || missing.is_empty() || cursor.is_none() {
+            let next = page.meta.and_then(|meta| meta.next_cursor).filter(|next| !next.is_empty());
+            if missing.is_empty() || next.is_none() || next == cursor {
                 break;
             }
+            cursor = next;
         }
-        let before = |row: &QuantityRow| match stocks.get(&row.place.listing) {
-            None => Err(NOT_FOUND),
-            Some(stock) => stock.at(&row.place.location).map(|before| {
-                if self.adds_reserved {
-                    before
-                } else {
-                    StockBefore { shown: before.shown.saturating_add(before.reserved), reserved: 0 }
-                }
-            }),
-        };
-        Ok(rows.iter().map(before).collect())
+        Ok(stocks)
     }
 
     /// Reads a page, with several tries.
@@ -329,7 +360,9 @@ impl WalmartClient {
             let details = page.item_details.map(|details| details.item_ingestion_status);
             for item in details.into_iter().flatten() {
                 let Some(sku) = item.sku.clone() else { continue };
-                items.insert(sku, item.outcome());
+                if items.len() < received {
+                    items.insert(sku, item.outcome());
+                }
             }
         }
         items
@@ -345,7 +378,8 @@ impl Item {
                 let faults = faults.into_iter().flatten();
                 let faults: Vec<String> =
                     faults.map(|fault| format!("{}: {}", fault.code, fault.description)).collect();
-                RowOutcome::Failed(faults.join("; "))
+                let why = if faults.is_empty() { NO_REASON.into() } else { faults.join("; ") };
+                RowOutcome::Failed(why)
             }
             // `SYSTEM_ERROR`, `TIMEOUT_ERROR`, and items that are still being processed.
             _ => RowOutcome::Unknown,

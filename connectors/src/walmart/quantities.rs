@@ -3,16 +3,19 @@
 //! Walmart subtracts the units that it reserves for open orders from the quantity that it gets. To show N, a push must
 //! send N plus the reserved units (`adds_reserved`). No call compares or has an idempotency key. So the shown quantity
 //! is read right before each push, and a push without an answer is read back and not sent again.
+//! Readings may lag behind a push: [`crate::lagging`] corrects them.
 
 use std::time::Duration;
 
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::places::ThirdParties;
 use super::{FeedType, WalmartSettings, seller};
 use crate::account::Account;
 use crate::api::{ApiAnswer, ApiCall};
 use crate::compared::{followed, unset};
+use crate::lagging::{ReadStock, RecentSettings};
 use crate::outcome::{
     Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
 };
@@ -30,6 +33,8 @@ pub(super) const NOT_FOUND: &str = "Walmart knows no such SKU, or has not taken 
      or push it again later";
 pub(super) const NO_NODE: &str = "Walmart has not one ship node for it: set location_id to its ship node, in the channel's api or in \
      the SKU's listing";
+const THIRD_PARTY: &str = "a third party (3PL) or Walmart runs this ship node. Its orders are not counted, so a quantity would put \
+     sold units on sale again. Remove the row with this location_id";
 
 /// A client for a seller's stock.
 pub struct WalmartClient {
@@ -38,15 +43,8 @@ pub struct WalmartClient {
     pub(super) adds_reserved: bool,
     /// How long to wait for a feed.
     pub(super) feeds: FeedPatience,
-}
-
-/// The stock of a listing before a quantity is set.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct StockBefore {
-    /// The units that can be bought.
-    pub(super) shown: i64,
-    /// The units that Walmart reserves for open orders.
-    pub(super) reserved: i64,
+    pub(super) recent: RecentSettings,
+    third_parties: ThirdParties,
 }
 
 /// Walmart's data of one SKU.
@@ -86,7 +84,15 @@ impl WalmartClient {
             feed_type: settings.feeds,
             adds_reserved: settings.adds_reserved,
             feeds: FeedPatience::FEED,
+            recent: RecentSettings::new(Duration::ZERO),
+            third_parties: ThirdParties::default(),
         })
+    }
+
+    /// Sets how long readings may lag behind a push.
+    #[must_use]
+    pub fn lagging(self, lag: Duration) -> Self {
+        Self { recent: RecentSettings::new(lag), ..self }
     }
 
     /// Sets one quantity. Also returns how long to wait before the next call.
@@ -109,19 +115,32 @@ impl WalmartClient {
         let wait = wait(&answer);
         let set_stock: SetStock = read(&taken(answer)?)?;
         if set_stock.quantity.amount == amount {
+            self.recent.record(place, before, amount);
             Ok((RowOutcome::Confirmed.instead_of(row, &sent), wait))
         } else {
             Ok((RowOutcome::Unknown, wait))
         }
     }
 
-    /// The stock of a listing before a quantity is set, or why none can ever be set.
-    async fn before(
+    /// Why no quantity can be set at an address, whatever stock it has.
+    pub(super) async fn obstacle(
         &self,
         place: &OfferAddress,
-    ) -> Result<TimedAnswer<Result<StockBefore, &'static str>>, PushError> {
+    ) -> Result<Option<&'static str>, PushError> {
         if !is_id(&place.listing) {
-            return Ok(TimedAnswer::now(Err(NO_ID)));
+            return Ok(Some(NO_ID));
+        }
+        let is_foreign = self.third_parties.run(&self.seller, &place.location).await?;
+        Ok(is_foreign.then_some(THIRD_PARTY))
+    }
+
+    /// The stock of a listing before a quantity is set, or why none can ever be set.
+    pub(super) async fn before(
+        &self,
+        place: &OfferAddress,
+    ) -> Result<TimedAnswer<Result<ReadStock, &'static str>>, PushError> {
+        if let Some(why) = self.obstacle(place).await? {
+            return Ok(TimedAnswer::now(Err(why)));
         }
         let (before, wait) = if self.adds_reserved {
             let stock: Option<TimedAnswer<Stock>> = self.known(|| stock_of(place)).await?;
@@ -131,11 +150,11 @@ impl WalmartClient {
             let set_stock: Option<TimedAnswer<SetStock>> =
                 self.known(|| inventory(ApiCall::get, place)).await?;
             let before = |of: TimedAnswer<SetStock>| {
-                (Ok(StockBefore { shown: of.value.quantity.amount, reserved: 0 }), of.wait)
+                (Ok(ReadStock::plain(of.value.quantity.amount)), of.wait)
             };
             set_stock.map_or((Err(NOT_FOUND), Duration::ZERO), before)
         };
-        Ok(TimedAnswer { value: before, wait })
+        Ok(TimedAnswer { value: before.map(|read| self.recent.correct(place, read)), wait })
     }
 
     /// The answer to a call that only reads; `None` if Walmart does not know the SKU.
@@ -215,15 +234,16 @@ impl QuantityApi for WalmartClient {
 
 impl Stock {
     /// The stock at a ship node, or at the only one if none is named. It is 0 if no quantity was ever set there.
-    pub(super) fn at(&self, name: &str) -> Result<StockBefore, &'static str> {
+    pub(super) fn at(&self, name: &str) -> Result<ReadStock, &'static str> {
         let node = match self.nodes.as_slice() {
             [only] if name.is_empty() => Some(only),
             [_, _, ..] if name.is_empty() => return Err(NO_NODE),
             nodes => nodes.iter().find(|node| node.name == name),
         };
-        Ok(node.map_or(StockBefore::default(), |node| StockBefore {
+        Ok(node.map_or(ReadStock::default(), |node| ReadStock {
             shown: node.shown(),
             reserved: node.reserved(),
+            told: node.told(),
         }))
     }
 }
@@ -231,6 +251,11 @@ impl Stock {
 impl Node {
     fn reserved(&self) -> i64 {
         self.reserved_qty.as_ref().map_or(0, |quantity| quantity.amount.max(0))
+    }
+
+    fn told(&self) -> i64 {
+        let sum = || self.shown().saturating_add(self.reserved());
+        self.input_qty.as_ref().map_or_else(sum, |quantity| quantity.amount)
     }
 
     fn shown(&self) -> i64 {
@@ -298,7 +323,8 @@ fn replenished(answer: &ApiAnswer) -> Option<u64> {
 /// The error text of Walmart's API itself; `None` if something else answered.
 pub(super) fn complaint(answer: &ApiAnswer) -> Option<String> {
     let body: Value = serde_json::from_slice(&answer.body).ok()?;
-    let error = body.pointer("/errors/0").or_else(|| body.pointer("/error/0"))?;
+    let error =
+        ["/errors/0", "/error/0", "/errors/error/0"].iter().find_map(|at| body.pointer(at))?;
     let part = |name| error.get(name).and_then(Value::as_str);
     let detail = part("description").or_else(|| part("message")).or_else(|| part("info"));
     let code = part("code").unwrap_or_default();

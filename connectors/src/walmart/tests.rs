@@ -141,6 +141,7 @@ async fn tokens_are_waited_for_under_both_spellings() {
 async fn one_of_several_nodes_must_be_named() {
     let fake = walmart(|what, asked| match what {
         "PUT /v3/inventory" => reply_with(200, asked.body.clone()),
+        "GET /v3/settings/shipping/shipnodes" => reply_with(404, "{}"),
         _ => reply_with(
             200,
             r#"{"sku":"A","nodes":[{"shipNode":"1","availToSellQty":{"amount":3}},
@@ -184,6 +185,8 @@ async fn fed(
                 json!({ "meta": meta, "elements": { "inventories": listed } }).to_string(),
             )
         }
+        "GET /v3/inventories/UNLISTED" => reply_with(200, STOCK),
+        "GET /v3/inventories/NEVER" => reply_with(404, r#"{"errors":[{"code":"NOT_FOUND"}]}"#),
         "POST /v3/feeds" => reply_with(200, r#"{"feedId":"F129@AU8"}"#),
         "GET /v3/feeds/F129%40AU8" => {
             let offset: usize = asked.target.rsplit_once("offset=").unwrap().1.parse().unwrap();
@@ -355,4 +358,78 @@ async fn the_newer_feed_is_understood_and_a_lie_shows_when_read() {
     assert_eq!(client.feed(&[lie], "").await.unwrap().value, [RowOutcome::Confirmed]);
     assert_eq!(client.read(&[row.place]).await.unwrap().value, [Some(4)]);
     sender.shutdown().await;
+}
+
+/// Walmart's list leaves out items that exist. Such an item would get no quantity any more, not even 0. Its reports
+/// have `null` in place of lists and texts, and each row would then be read alone.
+#[tokio::test]
+async fn an_item_that_the_list_leaves_out_is_fed_too() {
+    let items = json!([
+        { "sku": "UNLISTED", "ingestionStatus": "SUCCESS", "ingestionErrors": { "ingestionError": null } },
+        { "sku": "A", "ingestionStatus": "DATA_ERROR",
+            "ingestionErrors": { "ingestionError": [{ "code": "E1", "description": null }] } },
+    ]);
+    let (result, _) = fed("PROCESSED", items, &["UNLISTED", "A"].map(|sku| row(sku, 9))).await;
+    assert_eq!(result.unwrap(), [RowOutcome::Confirmed, RowOutcome::Failed("E1: ".into())]);
+}
+
+/// A list whose cursor changes for ever would keep the feed from being sent.
+#[tokio::test]
+async fn a_list_without_an_end_is_left() {
+    let fake = walmart(|what, asked| match what {
+        "GET /v3/inventories" => {
+            let meta = json!({ "nextCursor": "c".repeat(asked.target.len()) });
+            reply_with(200, json!({ "meta": meta, "elements": null }).to_string())
+        }
+        _ => reply_with(404, r#"{"errors":{"error":[{"code":"NOT_FOUND"}]}}"#),
+    })
+    .await;
+    let fed = client(&fake).feed(&["A", "B", "C"].map(|sku| row(sku, 9)), "").await.unwrap();
+    assert_eq!(fed.value, vec![RowOutcome::Failed(NOT_FOUND.into()); 3]);
+    let pages = fake.asked().into_iter().filter(|one| one.target.starts_with("/v3/inventories?"));
+    assert_eq!(pages.count(), 3);
+}
+
+/// The reading before the second push still has the 17 from before the first. If it were believed, 83 units would count
+/// as sold, and Walmart would be told 16.
+#[tokio::test]
+async fn a_reading_that_lags_is_not_believed() {
+    let fake = walmart(|what, asked| match what {
+        "PUT /v3/inventory" => reply_with(200, asked.body.clone()),
+        _ => reply_with(200, STOCK),
+    })
+    .await;
+    let client = client(&fake).lagging(crate::lagging::LAG);
+    client.set(&[row("TEE M", 100)], "").await.unwrap();
+    let sold = QuantityRow { from: 100, ..row("TEE M", 99) };
+    let set = client.set(std::slice::from_ref(&sold), "").await.unwrap();
+    assert_eq!(set.value, [RowOutcome::Confirmed]);
+    assert_eq!(fake.asked().pop().unwrap().json()["quantity"]["amount"], 99 + 2);
+    assert_eq!(client.read(&[sold.place]).await.unwrap().value, [Some(99)]);
+}
+
+/// Orders of a third party's ship node are not counted, so each push there would put sold units on sale again.
+#[tokio::test]
+async fn a_ship_node_of_a_third_party_gets_no_quantity() {
+    let fake = walmart(|what, asked| match what {
+        "GET /v3/settings/shipping/shipnodes" => reply_with(
+            200,
+            r#"[{"shipNode":"36","nodeType":"PHYSICAL"},{"shipNode":"37","nodeType":"3PL"}]"#,
+        ),
+        "GET /v3/inventories" => reply_with(200, "{}"),
+        "PUT /v3/inventory" => reply_with(200, asked.body.clone()),
+        _ => reply_with(200, STOCK),
+    })
+    .await;
+    let client = client(&fake);
+    let [own, foreign] = ["36", "37"].map(|node| {
+        let mut row = row("TEE M", 9);
+        row.place.location = node.into();
+        [row]
+    });
+    let refused = [RowOutcome::Failed(THIRD_PARTY.into())];
+    assert_eq!(client.set(&foreign, "").await.unwrap().value, refused);
+    assert_eq!(client.feed(&foreign, "").await.unwrap().value, refused);
+    assert_eq!(client.set(&own, "").await.unwrap().value, [RowOutcome::Confirmed]);
+    assert_eq!(fake.asked().iter().filter(|one| one.target.ends_with("shipnodes")).count(), 1);
 }

@@ -250,9 +250,9 @@ fn the_stated_rate_sets_the_pause() {
     );
 }
 
-/// Runs a feed of three rows with this status and report.
-async fn fed(status: &'static str, report: &'static str) -> (Vec<RowOutcome>, Vec<FakeRequest>) {
-    let fake = amazon(move |what, asked| {
+/// A seller whose listings show 0, and whose feeds have this status and report.
+async fn feeding(status: &'static str, report: &'static str) -> Fake {
+    amazon(move |what, asked| {
         let url = format!("http://{}", asked.header("host"));
         let document = |id: &str| {
             reply_with(
@@ -274,7 +274,12 @@ async fn fed(status: &'static str, report: &'static str) -> (Vec<RowOutcome>, Ve
             other => panic!("{other}"),
         }
     })
-    .await;
+    .await
+}
+
+/// Runs a feed of three rows with this status and report.
+async fn fed(status: &'static str, report: &'static str) -> (Vec<RowOutcome>, Vec<FakeRequest>) {
+    let fake = feeding(status, report).await;
     let rows = [row("A", 1), row("B", 2), row("C", 3)];
     let outcomes = client(&fake).feed(&rows, "").await.unwrap().value;
     (outcomes, fake.asked())
@@ -501,4 +506,29 @@ async fn revoked_and_down_are_not_the_same() {
     // The client does not renew a token that is this young.
     assert!(matches!(client.read(&places).await, Err(PushError::Unauthorised(_))));
     account.shutdown().await;
+}
+
+/// After a receipt, the old quantity would look like a hundred units that were sold, and they would come off every channel.
+#[tokio::test]
+async fn a_reading_that_lags_behind_a_feed_is_not_believed() {
+    let report = r#"{"issues":null,"summary":{"messagesProcessed":2,"messagesInvalid":0}}"#;
+    let fake = feeding("DONE", report).await;
+    let client = client(&fake).lagging(crate::lagging::LAG);
+    let rows = [row("A", 100), row("B", 1)];
+    assert_eq!(client.feed(&rows, "").await.unwrap().value, vec![RowOutcome::Confirmed; 2]);
+    let read = client.read(&rows.map(|row| row.place)).await.unwrap();
+    assert_eq!(read.value, [Some(100), Some(0)]);
+}
+
+/// A listing that counts as unknown gets no quantity any more, and goes on selling.
+#[tokio::test]
+async fn a_listing_that_a_search_leaves_out_is_asked_for_alone() {
+    let fake = amazon(|what, asked| match what.rsplit('/').next().unwrap() {
+        "A0SELLER" => reply_with(200, r#"{"items":null}"#),
+        "A" => shows(asked, 4),
+        _ => reply_with(404, r#"{"errors":[{"code":"NOT_FOUND","message":"no"}]}"#),
+    })
+    .await;
+    let read = client(&fake).read(&["A", "B"].map(|sku| row(sku, 0).place)).await.unwrap();
+    assert_eq!(read.value, [Some(4), None]);
 }

@@ -26,6 +26,8 @@ const SYSTEM: u64 = 25_001;
 const TRY_AGAIN: [u64; 1] = [25_604];
 /// Errors for an invalid quantity: "must be greater than 0", if the account has no out-of-stock control.
 const INVALID_QUANTITY: [u64; 2] = [25_004, 25_709];
+/// Only an error for an item says that eBay does not know it.
+const LEFT_OUT: &str = "eBay's answer leaves the item out";
 const NO_ZERO: &str = "eBay refuses a quantity of 0 and goes on selling the listing. Switch on the out-of-stock option \
     in the seller's preferences at eBay, or end the listing there";
 
@@ -102,7 +104,7 @@ impl ReadFirst for EbayClient {
         let results = self.call(GET, asked).await.map_err(compared::unset)?;
         let shown = |place: &OfferAddress| {
             let one = results.iter().find(|one| one.sku == place.listing);
-            one.map_or_else(|| Err(UNKNOWN.into()), Response::shown)
+            one.map_or_else(|| Err(NotShown::Now(LEFT_OUT.into())), Response::shown)
         };
         Ok(places.iter().map(shown).collect())
     }
@@ -129,16 +131,17 @@ impl ReadFirst for EbayClient {
         let results = self.call(SET, asked.collect()).await?;
         let outcome = |row: &&QuantityRow| {
             // There may be one result for the item and others for its offers. The worst one counts.
-            let of_row = results.iter().filter(|one| one.sku == row.place.listing);
-            let outcomes: Vec<RowOutcome> =
-                of_row.map(|response| response.became_of(row.quantity)).collect();
-            let worst = outcomes.iter().find(|one| **one != RowOutcome::Confirmed);
-            match worst.or_else(|| outcomes.first()).cloned() {
+            let (taken, refused): (Vec<&Response>, Vec<&Response>) = results
+                .iter()
+                .filter(|one| one.sku == row.place.listing)
+                .partition(|one| one.became() == RowOutcome::Confirmed);
+            let Some(worst) = refused.first().or_else(|| taken.first()) else {
+                return RowOutcome::Unknown;
+            };
+            match worst.became() {
                 // A part of the row was accepted.
-                Some(RowOutcome::Refused) if outcomes.contains(&RowOutcome::Confirmed) => {
-                    RowOutcome::Unknown
-                }
-                outcome => outcome.unwrap_or(RowOutcome::Unknown),
+                RowOutcome::Held(why) if !taken.is_empty() => RowOutcome::Unclear(why),
+                _ => worst.became_of(row.quantity),
             }
         };
         Ok(TimedAnswer::now(rows.iter().map(outcome).collect()))
@@ -206,14 +209,14 @@ impl Response {
         let has = |ids: &[u64]| self.errors.iter().any(|error| ids.contains(&error.error_id));
         match self.status_code {
             200..300 if self.errors.is_empty() => RowOutcome::Confirmed,
-            429 => RowOutcome::Refused,
-            _ if has(&TRY_AGAIN) => RowOutcome::Refused,
+            429 => RowOutcome::Held(self.words()),
+            _ if has(&TRY_AGAIN) => RowOutcome::Held(self.words()),
             // It is unknown how far eBay got.
             500.. => RowOutcome::Unknown,
             _ if has(&[SYSTEM]) => RowOutcome::Unknown,
-            // A listing may be revised 250 times a day, so it can be revised again tomorrow.
+            // A listing may be revised 250 times a day, and not while it is on hold. Both end without a new mapping.
             _ if self.errors.iter().any(|error| error.message.contains("revis")) => {
-                RowOutcome::Refused
+                RowOutcome::Held(self.words())
             }
             400..500 => RowOutcome::Failed(self.words()),
             _ => RowOutcome::Unknown,
@@ -227,6 +230,7 @@ impl Response {
             25_702 | 25_707 | 25_710 => {
                 ": the listing's id must be the SKU of an inventory item of the Inventory API"
             }
+            25_026 => ": ask eBay for a higher selling limit, or set `max` in the policy",
             25_713 => ": offer_id must be of a published offer of this SKU",
             25_759 => ": fewer than an auction is promised; lower the auction's allocation",
             _ => "",

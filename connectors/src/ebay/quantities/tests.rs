@@ -83,7 +83,7 @@ async fn each_row_has_its_own_outcome() {
     assert!(matches!(&outcomes[1], RowOutcome::Failed(why) if why.contains("25709")));
     assert!(matches!(&outcomes[2], RowOutcome::Failed(why) if why.contains("offer_id")));
     assert_eq!(outcomes[3], RowOutcome::Unknown);
-    assert_eq!(outcomes[4], RowOutcome::Unknown, "the item was set, if not its offer");
+    assert!(matches!(outcomes[4], RowOutcome::Unclear(_)), "the item was set, if not its offer");
     let asked = fake.asked();
     let set = asked.iter().find(|asked| asked.target == SET).unwrap();
     assert_eq!(set.header("authorization"), "Bearer seller");
@@ -107,9 +107,14 @@ async fn errors_are_taken_for_what_they_are() {
         assert!(matches!(outcome, RowOutcome::Failed(_)), "{error}: {outcome:?}");
     }
     assert_eq!(outcome(500, 25_001, "a system error").await, RowOutcome::Unknown);
-    assert_eq!(outcome(400, 25_604, "try later").await, RowOutcome::Refused);
-    let revised = "The listing was revised 250 times today";
-    assert_eq!(outcome(400, 25_002, revised).await, RowOutcome::Refused);
+    // These are tried again, and a person must see why they fail.
+    for (error, why) in [
+        (25_604, "try later"),
+        (25_002, "The listing was revised 250 times today"),
+        (25_097, "This listing is on hold, and revisions are not possible"),
+    ] {
+        assert_eq!(outcome(400, error, why).await, RowOutcome::Held(format!("{error}: {why}")));
+    }
 }
 
 /// An account without out-of-stock control refuses 0, and the last unit stays on sale. If the listing were given up, it
@@ -148,7 +153,7 @@ async fn rows_are_read_in_a_400_too() {
     let fake = seller(400, answer).await;
     let rows = ["TEE", "MUG"].map(|sku| row(sku, None));
     let outcomes = client(&fake).set(&rows, "a").await.unwrap().value;
-    assert_eq!(outcomes[0], RowOutcome::Refused);
+    assert!(matches!(outcomes[0], RowOutcome::Held(_)));
     assert!(matches!(&outcomes[1], RowOutcome::Failed(why) if why.contains("Inventory API")));
 }
 
@@ -234,7 +239,7 @@ async fn a_reading_says_why_there_is_none() {
     };
     let unknown = json!({ "responses": [one("TEE", 404, 25_710, "We didn't find it.")] });
     assert_eq!(read(unknown).await, Ok(vec![None]));
-    assert_eq!(read(json!({ "responses": [] })).await, Ok(vec![None]));
+    assert_eq!(read(json!({ "responses": null })).await, Err(PushError::Refused(LEFT_OUT.into())));
     let broken = json!({ "responses": [one("TEE", 500, 25_001, "a system error")] });
     assert!(matches!(read(broken).await, Err(PushError::Refused(_))));
 }

@@ -163,6 +163,7 @@ fn read(field: &Field, kind: FieldType, stock: &StoreStock<'_>) -> Selected {
     match field.name.as_str() {
         "order" => orders::order(field, kind, stock),
         "orders" => orders::orders(field, kind, stock),
+        "refund" | "fulfillment" | "fulfillmentOrder" => orders::part(field, kind, stock),
         "locations" => select(&stock.locations.list(), kind, field),
         "inventoryItem" => {
             let id = field.arguments.get("id").unwrap_or(&Value::Null);

@@ -74,6 +74,7 @@ pub(super) fn fulfillment_orders(order: &ShopOrder, stock: &StoreStock<'_>) -> V
         json!({
             "id": gid("FulfillmentOrder", order.id ^ location),
             "status": status,
+            "order": {"id": gid("Order", order.id)},
             "assignedLocation": {"location": {"id": gid("Location", location)}},
             "lineItems": lines,
         })

@@ -9,6 +9,7 @@ use super::{
     admin::item_document,
     graphql::Field,
     image::order_image,
+    locations::fulfillment_orders,
     payload::{FulfillmentPayload, LineItem, RefundPayload, Restock, gid, parse_gid},
     schema::{self, FieldType},
     search::OrderSearch,
@@ -26,6 +27,17 @@ pub(super) fn order(field: &Field, kind: FieldType, stock: &StoreStock<'_>) -> S
         Some(order) => select(&document(order, stock), kind, field),
         None => Ok((Value::Null, 0)),
     }
+}
+
+/// One refund, fulfilment or fulfillment order by its id, or null if no order has it.
+pub(super) fn part(field: &Field, kind: FieldType, stock: &StoreStock<'_>) -> Selected {
+    let list = format!("{}s", field.name);
+    let found = stock.book.orders.values().rev().find_map(|order| {
+        let order = document(order, stock);
+        let mut parts = order.get(&list)?.as_array()?.iter();
+        parts.find(|part| part.get("id") == field.arguments.get("id")).cloned()
+    });
+    select(&found.unwrap_or_default(), kind, field)
 }
 
 /// The sort key of orders, before their ids.
@@ -112,6 +124,7 @@ fn document(placed: &ShopOrder, stock: &StoreStock<'_>) -> Value {
         "lineItems": lines,
         "refunds": refunds,
         "fulfillments": fulfillments,
+        "fulfillmentOrders": fulfillment_orders(placed, stock),
     })
 }
 

@@ -17,7 +17,8 @@ const SCHEMA: [(&str, &str); 22] = [
         "QueryRoot",
         "inventoryItem(id):InventoryItem nodes(ids):[Node] order(id):Order \
          orders(first,after,sortKey,reverse,query):OrderConnection \
-         locations(first,includeInactive):LocationConnection",
+         locations(first,after,includeInactive,includeLegacy):LocationConnection \
+         refund(id):Refund fulfillment(id):Fulfillment fulfillmentOrder(id):FulfillmentOrder",
     ),
     ("Mutation", "inventorySetQuantities(input):InventorySetQuantitiesPayload"),
     (
@@ -44,7 +45,7 @@ const SCHEMA: [(&str, &str); 22] = [
     (
         "FulfillmentOrder",
         "id status assignedLocation:AssignedLocation \
-         lineItems(first):FulfillmentOrderLineItemConnection",
+         order:Reference lineItems(first,after):FulfillmentOrderLineItemConnection",
     ),
     ("AssignedLocation", "location:Reference"),
     ("FulfillmentOrderLineItem", "id totalQuantity remainingQuantity lineItem:Reference"),
@@ -56,7 +57,7 @@ const SCHEMA: [(&str, &str); 22] = [
         "id name createdAt processedAt updatedAt cancelledAt cancelReason closedAt confirmed edited \
          test currencyCode sourceName displayFinancialStatus displayFulfillmentStatus \
          retailLocation:Reference lineItems(first,after):LineItemConnection \
-         refunds(first):[Refund] \
+         refunds(first):[Refund] fulfillmentOrders(first,after):FulfillmentOrderConnection \
          fulfillments(first):[Fulfillment]",
     ),
     (

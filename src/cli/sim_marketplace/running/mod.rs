@@ -99,8 +99,13 @@ impl Running {
     /// The listings in the format of `stockraft channel map`.
     pub(super) fn listings(&self) -> String {
         let options = self.0.options();
-        // Odoo gets the quantities of one location.
-        let is_listed = |place: Option<&str>| place.is_none() || !self.has_places_in_config();
+        // Odoo gets the quantities of one location. Amazon takes none without a supply source beside those with one.
+        let has_sources =
+            options.kind == marketplace::ShopKind::Amazon && !options.places().is_empty();
+        let is_listed = |place: Option<&str>| match place {
+            Some(_) => !self.has_places_in_config(),
+            None => !has_sources,
+        };
         let items = options.items.iter().filter(|item| is_listed(options.place_of(item).1));
         let listing = |item: &marketplace::ShopItem| {
             let (sku, _) = options.place_of(item);
