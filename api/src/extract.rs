@@ -10,7 +10,7 @@ use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::http::{StatusCode, request::Parts};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::DeserializeOwned;
 
 use super::{BODY_BYTES_MAX, Problem};
 
@@ -65,7 +65,7 @@ impl RequestBody {
     /// The body as JSON, which may only have these members. For types with flattened parts, which would ignore an
     /// unknown member: a misspelt filter would match everything.
     pub(super) fn json_of<T: DeserializeOwned>(&self, members: &[&str]) -> Result<T, Problem> {
-        let sent: BTreeMap<String, IgnoredAny> = self.json()?;
+        let sent: BTreeMap<String, serde_json::Value> = self.json()?;
         match sent.keys().find(|member| !members.contains(&member.as_str())) {
             None => self.json(),
             Some(member) => {

@@ -79,7 +79,7 @@ fn values_are_counted_outside_texts_only() {
     let list = |values: usize| format!("[{}0]", "0,".repeat(values - 2)).into_bytes();
     assert!(json::read::<Vec<u8>>(&list(VALUES_MAX)).is_ok());
     assert!(json::read::<Vec<u8>>(&list(VALUES_MAX + 1)).unwrap_err().contains("JSON values"));
-    assert!(json::read::<Value>(&[b'{'; VALUES_MAX / 5]).unwrap_err().contains("JSON values"));
+    assert!(json::read::<Value>(&vec![b'{'; VALUES_MAX / 5]).unwrap_err().contains("JSON values"));
 }
 
 // One `null` for a list without entries would make a whole page unreadable.

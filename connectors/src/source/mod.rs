@@ -171,7 +171,7 @@ impl OrderSource for ChannelSource {
         let read = match self {
             Self::Shopify(orders) => {
                 let page = shopify::poll::orders(&orders.changes(since_ms, page).await?);
-                return within(page, shopify::poll::ORDERS_MAX as usize);
+                return within(page, shopify::poll::ORDERS_MAX.try_into().unwrap_or(0));
             }
             Self::WooCommerce(orders) => {
                 let listed = orders.changes(since_ms, page).await?;
