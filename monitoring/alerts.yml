@@ -56,6 +56,10 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.channel }} refuses {{ $value }} listings" }
+      - alert: StockraftSecondWriter
+        expr: time() - max by (channel) (stockraft_channel_overwritten_timestamp_seconds) < 3600
+        labels: { severity: warning }
+        annotations: { summary: "Another program writes quantities at {{ $labels.channel }}" }
       - alert: StockraftWebhooksRefused
         expr: sum by (channel) (rate(stockraft_webhooks_total{status="401"}[10m])) > 0
         for: 10m

@@ -7,17 +7,15 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
-use cluster::RestoreError;
+use cluster::{RestoreError, codec};
+use config::ChannelConfig;
 use futures::StreamExt as _;
-use state::Command;
+use state::restore::RestorePlan;
 
 use super::cluster_api::DONE;
-use super::extract::Json;
+use super::extract::{Json, Query};
 use super::{AdminApi, Problem, export};
-use model::cluster::Confirmation;
-
-/// The next steps after a restore that was interrupted.
-const UNREAD: &str = "`stockraft channel push` each channel, and `stockraft channel reconcile` it";
+use model::cluster::{Confirmation, RestoreQuery};
 
 /// Streams all data that this node has applied: ledger, orders, queue, channels and history.
 ///
@@ -41,9 +39,10 @@ pub(super) async fn backup(State(admin): State<AdminApi>) -> Result<Response, Pr
 
 /// Creates a cluster of this node alone from a backup, and reads all channels.
 ///
-/// The backup lacks everything that was sold, set or counted after it. All nodes of the old cluster must be gone, with
-/// their data directories.
-#[utoipa::path(post, path = "/cluster/restore", operation_id = "restore", tag = "cluster",
+/// The backup lacks everything that was sold, set or counted after it. No listing is raised until the channels have
+/// listed their orders. Channels with `shadow = true` in this node's config file begin in shadow mode. All nodes of the
+/// old cluster must be gone, with their data directories.
+#[utoipa::path(post, path = "/cluster/restore", operation_id = "restore", tag = "cluster", params(RestoreQuery),
     request_body(content = Vec<u8>, content_type = "application/octet-stream",
         description = "What `GET /cluster/backup` gave"),
     responses((status = 200, body = Confirmation),
@@ -53,6 +52,7 @@ pub(super) async fn backup(State(admin): State<AdminApi>) -> Result<Response, Pr
         (status = 503, body = Problem)))]
 pub(super) async fn restore(
     State(admin): State<AdminApi>,
+    Query(RestoreQuery { shadow }): Query<RestoreQuery>,
     body: Body,
 ) -> Result<Json<Confirmation>, Problem> {
     let turn = Arc::clone(&admin.turns.founding).try_lock_owned().map_err(|_| {
@@ -62,30 +62,24 @@ pub(super) async fn restore(
     let restored = tokio::spawn(async move {
         let _turn = turn;
         let pieces = body.into_data_stream().map(|piece| piece.map_err(io::Error::other));
-        admin.raft.restore(pieces).await?;
-        admin.read_all().await
+        admin.raft.restore(pieces, codec::encode(&admin.restore_plan(shadow))).await
     });
     restored.await.map_err(|error| Problem::internal(error.to_string()))??;
     Ok(DONE)
 }
 
 impl AdminApi {
-    /// Reads all channels and their orders, because it is unknown what they show by now.
-    async fn read_all(&self) -> Result<(), Problem> {
-        let channels: Vec<_> = self.read().state().data().channels.keys().cloned().collect();
-        for channel in channels {
-            // First all quantities, from the beginning, then the orders.
-            let read = Command::PushNow { channel: channel.clone(), sku: None };
-            let ask = Command::Reconcile { channel: channel.clone(), unknown_for: 0 };
-            for command in [read, ask] {
-                self.propose(&command).await.map_err(|_| {
-                    Problem::unavailable(format!(
-                        "the backup is restored, but nobody knows yet what {channel:?} shows: {UNREAD}"
-                    ))
-                })?;
-            }
+    /// The plan for a restore, by this node's config file.
+    fn restore_plan(&self, shadow: bool) -> RestorePlan {
+        let named = |is_meant: fn(&ChannelConfig) -> bool| {
+            let meant = self.config.channels.iter().filter(|channel| is_meant(channel));
+            meant.map(|channel| channel.name.clone()).collect()
+        };
+        RestorePlan {
+            now: base::clock::now_ms(),
+            polled: named(|channel| channel.api.is_some() && channel.poll.every.0 > 0),
+            shadow: (!shadow).then(|| named(|channel| channel.shadow)),
         }
-        Ok(())
     }
 }
 
@@ -93,11 +87,10 @@ impl From<RestoreError> for Problem {
     fn from(error: RestoreError) -> Self {
         let why = error.to_string();
         match error {
-            RestoreError::AlreadyInitialised => {
-                let why =
-                    format!("{why}. If a restore was cut off, it is done but for this: {UNREAD}");
-                Self::conflict("initialised", why)
-            }
+            RestoreError::AlreadyInitialised => Self::conflict(
+                "initialised",
+                format!("{why}. If a restore was cut off, it is done"),
+            ),
             RestoreError::StillThere(_) => Self::conflict("still_there", why),
             RestoreError::Unusable(_) => Self::unprocessable("backup", why),
             RestoreError::Broken(_) => Self::bad_request(why),

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use axum::extract::State;
-use state::Command;
-use state::channel::Definition;
-use state::limits::{DEDUP_WINDOW_MAX_MS, MINUTE_MS, NAME_LEN_MAX};
+use state::channel::{Channel, Definition};
+use state::limits::{DAY_MS, DEDUP_WINDOW_MAX_MS, MINUTE_MS, NAME_LEN_MAX};
+use state::{Command, Data};
 
 use super::extract::{Json, Path, Query, RequestBody};
 use super::{AdminApi, Problem, places};
@@ -182,6 +182,7 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
         failing: state.failures().count(name),
         uncounted: state.counts(name).uncounted,
         missing: state.counts(name).missing,
+        held: state.counts(name).held,
         paused: paused.map(|paused| PauseReason {
             since: rfc3339(paused.since),
             until: paused.until.map(rfc3339),
@@ -202,9 +203,37 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
             })
             .into_iter()
             .chain(channel.places.unknown.iter().map(|place| unplaced(name, place)))
+            .chain(warnings(state.data(), name, channel))
             .chain(admin.measures.notes.of(name))
             .collect(),
     })
+}
+
+/// Reasons in the state why the channel may show wrong quantities, each with its cure.
+fn warnings(data: &Data, name: &str, channel: &Channel) -> impl Iterator<Item = String> {
+    let writer = channel.second_writer.seen_at.filter(|at| data.now < at + DAY_MS).map(|at| {
+        format!(
+            "another program writes quantities there, last at {}: no order explains them. Other channels are not lowered \
+             for that, and the ledger's quantities are set again. Switch off the stock sync of other apps and imports \
+             there; `stockraft drift list` has their numbers",
+            rfc3339(at)
+        )
+    });
+    let shadow = (channel.definition.pushes && channel.definition.shadow).then(|| {
+        format!("it is in shadow mode, and nothing is sent to it: `stockraft channel live {name}` ends that")
+    });
+    [writer, shadow, awaited(data)].into_iter().flatten()
+}
+
+/// The hint while a restore waits for orders.
+pub(super) fn awaited(data: &Data) -> Option<String> {
+    let restored = data.awaits_orders()?;
+    let channels: Vec<&str> = restored.awaited.iter().map(String::as_str).collect();
+    Some(format!(
+        "a backup was restored: nothing is raised until the orders since are polled from {}, or until {}",
+        channels.join(", "),
+        rfc3339(restored.waits_until())
+    ))
 }
 
 /// The hint for orders at a place that has no location.

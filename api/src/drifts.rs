@@ -1,8 +1,12 @@
 //! `/v1/drifts`: differences between channels and ledger that nothing explains, and an operator's decisions on them.
 
+use std::time::Duration;
+
 use axum::extract::State;
 use axum::http::HeaderMap;
+use state::Command;
 use state::command::RequestedChange;
+use state::versions::Feature;
 use utoipa_axum::router::OpenApiRouter;
 
 use super::extract::{Json, Path, Query};
@@ -12,6 +16,9 @@ use super::{AdminApi, Problem};
 use base::clock::rfc3339;
 use model::channels::{Decided, DriftDetails};
 use model::page::{ListPage, Paging};
+
+/// How long a channel may take to be read before its drift is accepted.
+const READ_WITHIN: Duration = Duration::from_secs(20);
 
 /// The operations that read.
 pub(super) fn questions() -> OpenApiRouter<AdminApi> {
@@ -60,6 +67,39 @@ pub(super) async fn list(
     page.await.map(Json)
 }
 
+/// Reads the listing of a drift again, so that the state can refuse a number that the channel no longer shows.
+async fn read_again(admin: &AdminApi, number: u64) -> Result<(), Problem> {
+    admin.barrier().await?;
+    let found = {
+        let replica = admin.read();
+        let (state, data) = (replica.state(), replica.state().data());
+        let mut drifts = data.drifts.known().entries().iter();
+        let place = drifts.find(|(_, drift)| drift.number == number).map(|(place, _)| place);
+        place.and_then(|(key, sku)| {
+            let is_read = data.channels.get(key.channel())?.definition.pushes;
+            let named = (key.channel().to_string(), key.name(sku).to_string());
+            (is_read && state.uses(Feature::Offers)).then_some(named)
+        })
+    };
+    let Some((channel, name)) = found else { return Ok(()) };
+    let mut changed = admin.read().watch();
+    let listing = || admin.read().state().data().listing(&channel, &name);
+    let known_at = listing().map(|listing| listing.known_at());
+    admin.propose(&Command::Read { channel: channel.clone(), listing: name.clone() }).await?;
+    let read = async {
+        while listing().is_some_and(|listing| Some(listing.known_at()) == known_at) {
+            changed.changed().await.ok()?;
+        }
+        Some(())
+    };
+    tokio::time::timeout(READ_WITHIN, read).await.ok().flatten().ok_or_else(|| {
+        Problem::unavailable(format!(
+            "{channel} could not be read, so nothing was booked: `stockraft channel status {channel}` says why. Try \
+             again later, or count the stock"
+        ))
+    })
+}
+
 async fn decide(
     admin: &AdminApi,
     headers: &HeaderMap,
@@ -73,16 +113,20 @@ async fn decide(
 }
 
 /// Accepts a drift: the channel was right, and the ledger's stock at its location is adjusted by the drift's units.
+///
+/// The listing is read again first. If it shows yet another difference, nothing is booked.
 #[utoipa::path(post, path = "/v1/drifts/{id}/accept", operation_id = "accept_drift",
     tag = "channels", params(("id" = String, Path),
         ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
     responses((status = 200, body = Decided), (status = 404, body = Problem),
-        (status = 422, description = "it was decided on, or has changed since", body = Problem)))]
+        (status = 422, description = "it was decided on, or has changed since", body = Problem),
+        (status = 503, description = "the channel cannot be read now", body = Problem)))]
 pub(super) async fn accept(
     State(admin): State<AdminApi>,
     Path(id): Path<String>,
     headers: HeaderMap,
 ) -> Result<Json<Decided>, Problem> {
+    read_again(&admin, number(&id)?).await?;
     decide(&admin, &headers, id, true).await
 }
 

@@ -2,10 +2,11 @@
 
 use axum::extract::State;
 use axum::http::HeaderMap;
+use state::channel::Definition;
 use state::command::RequestedChange;
 use state::limits::NAME_LEN_MAX;
 use state::listing::sku_of;
-use state::{Id, Millis};
+use state::{Command, Id, Millis};
 use utoipa_axum::router::OpenApiRouter;
 
 use super::channels;
@@ -30,6 +31,8 @@ pub(super) fn operations() -> OpenApiRouter<AdminApi> {
         .routes(routes!(channels::put))
         .routes(routes!(pause))
         .routes(routes!(resume))
+        .routes(routes!(live))
+        .routes(routes!(shadow))
         .routes(routes!(push))
         .routes(routes!(reconcile))
 }
@@ -82,6 +85,46 @@ pub(super) async fn resume(
     shown(&admin, &name)
 }
 
+/// Ends the shadow mode of a channel, so that it is told its quantities.
+#[utoipa::path(post, path = "/v1/channels/{channel}/live", operation_id = "make_channel_live",
+    tag = "channels", params(("channel" = String, Path)),
+    responses((status = 200, body = ChannelDetails), (status = 404, body = Problem), (status = 409, body = Problem)))]
+pub(super) async fn live(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+) -> Result<Json<ChannelDetails>, Problem> {
+    set_shadow(&admin, name, false).await
+}
+
+/// Puts a channel into shadow mode: it is read and polled, and nothing is sent to it.
+#[utoipa::path(post, path = "/v1/channels/{channel}/shadow", operation_id = "shadow_channel",
+    tag = "channels", params(("channel" = String, Path)),
+    responses((status = 200, body = ChannelDetails), (status = 404, body = Problem), (status = 409, body = Problem)))]
+pub(super) async fn shadow(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+) -> Result<Json<ChannelDetails>, Problem> {
+    set_shadow(&admin, name, true).await
+}
+
+async fn set_shadow(
+    admin: &AdminApi,
+    name: String,
+    shadow: bool,
+) -> Result<Json<ChannelDetails>, Problem> {
+    admin.barrier().await?;
+    let channel = admin.read().state().data().channels.get(&name).cloned();
+    let channel =
+        channel.ok_or_else(|| Problem::missing(format!("there is no channel {name:?}")))?;
+    if channel.leaving.is_some() {
+        // A new definition would take the removal back.
+        return Err(Problem::conflict("leaving", format!("{name:?} is being removed")));
+    }
+    let definition = Definition { shadow, ..channel.definition };
+    admin.change(&Command::PutChannel { name: name.clone(), definition }).await?;
+    shown(admin, &name)
+}
+
 /// Reads what the channel shows, and pushes wrong quantities again.
 ///
 /// This includes listings whose pushes the channel refused.
@@ -116,8 +159,8 @@ pub(super) async fn push(
 /// Checks a channel for drift now.
 ///
 /// The node asks for changed orders and reads all quantities, as the channel's rate allows. A listing that differs from
-/// the ledger gets the ledger's quantity again. A difference that nothing explains within a quarter of an hour is a
-/// drift. `reconcile_every` repeats this check regularly.
+/// the ledger gets the ledger's quantity again, and failed listings are tried again. A difference that no order explains
+/// is a drift. `reconcile_every` repeats this check regularly.
 #[utoipa::path(post, path = "/v1/channels/{channel}/reconcile", operation_id = "reconcile_channel",
     tag = "channels", params(("channel" = String, Path),
         ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
@@ -133,9 +176,10 @@ pub(super) async fn reconcile(
     shown(&admin, &name)
 }
 
-/// Listings whose pushes a channel refuses, by the time of the first refusal.
+/// Listings whose pushes a channel refuses, by the time of the last refusal.
 ///
-/// A listing is tried again when its mapping is set, or when you request a push.
+/// A listing is tried again when its target falls below what it shows or changes much, when the channel tells anything
+/// about it, when its mapping is set, when you request a push or a check for drift, and once a day.
 #[utoipa::path(get, path = "/v1/channels/{channel}/failures", operation_id = "list_failures",
     tag = "channels", params(("channel" = String, Path), Paging),
     responses((status = 200, body = ListPage<RefusedListing>), (status = 404, body = Problem)))]

@@ -42,7 +42,8 @@ fn said(topic: &str, body: &Value) -> Understood {
 
 fn image(understood: Understood) -> (String, u64, Vec<LineImage>) {
     match &facts(understood)[..] {
-        [Fact::Image { order, version, whole: true, lines }] => {
+        [Fact::Image { order, version, whole: true, lines }]
+        | [Fact::Image { order, version, whole: true, lines }, Fact::Held(_)] => {
             (order.clone(), *version, lines.clone())
         }
         other => panic!("{other:?}"),
@@ -58,6 +59,24 @@ fn order_with(change: impl Fn(&mut Value)) -> Value {
 
 fn line_of(order: &Value) -> LineImage {
     image(said("order.updated", order)).2.remove(0)
+}
+
+// The shop keeps the units of a customer who is paying, without lowering its number. Another shop would sell them.
+#[test]
+fn an_unpaid_checkout_holds_its_units() {
+    let held = |status: &str, via: &str| {
+        let order = order_with(|order| {
+            (order["status"], order["created_via"]) = (status.into(), via.into());
+            order["line_items"][0]["quantity"] = json!(2.5);
+        });
+        facts(said("order.updated", &order)).into_iter().find_map(|fact| match fact {
+            Fact::Held(unpaid) => Some(unpaid.lines[0].quantity),
+            _ => None,
+        })
+    };
+    assert_eq!([held("pending", "store-api"), held("pending", "checkout")], [Some(3); 2]);
+    assert_eq!([held("pending", "admin"), held("failed", "checkout")], [None; 2]);
+    assert_eq!(held("processing", "checkout"), None, "it is sold");
 }
 
 // An unintended change of a parser would move other stock than before.

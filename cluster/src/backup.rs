@@ -98,6 +98,7 @@ impl Founder<'_> {
     pub(crate) async fn restore(
         &self,
         pieces: impl Stream<Item = io::Result<Bytes>> + Unpin,
+        plan: Vec<u8>,
     ) -> Result<(), RestoreError> {
         self.is_free()?;
         let backup = self.installer.take_in(pieces).await?;
@@ -109,7 +110,7 @@ impl Founder<'_> {
         let term = header.last.map_or(0, |id| id.term);
         let body = move || Ok(backup.body());
         let failed = |error: &dyn std::fmt::Display| RestoreError::Failed(error.to_string());
-        let snapshot = self.installer.prepare(header, body, None).await;
+        let snapshot = self.installer.prepare(header, body, None, Some(plan)).await;
         let snapshot = snapshot.map_err(|error| failed(&error))?;
         // Check again: another node may have started while the snapshot was prepared.
         self.are_gone(members).await?;

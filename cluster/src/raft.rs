@@ -351,13 +351,16 @@ impl Raft {
     }
 
     /// Founds a cluster of this node alone that continues from a backup. All other nodes of the backed-up cluster
-    /// must be stopped and their data deleted.
+    /// must be stopped and their data deleted. `plan` goes to [`SnapshotTransfer::found`](crate::SnapshotTransfer::found).
     pub async fn restore(
         &self,
         pieces: impl Stream<Item = io::Result<Bytes>> + Unpin,
+        plan: Vec<u8>,
     ) -> Result<(), RestoreError> {
         let RaftInner { config, core, installer, recovery, view, .. } = &*self.0;
-        Founder { config, core, installer, recovery, peers: &view.peers }.restore(pieces).await
+        Founder { config, core, installer, recovery, peers: &view.peers }
+            .restore(pieces, plan)
+            .await
     }
 
     /// Stops the node: accepts no more calls and ends those in progress. Returns once everything that was reported as

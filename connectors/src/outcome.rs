@@ -21,6 +21,12 @@ pub trait QuantityApi: Send + Sync + 'static {
         places: &[OfferAddress],
     ) -> impl Future<Output = Result<TimedAnswer<Vec<Option<i64>>>, PushError>> + Send;
 
+    /// The units among a listing's last reading that the channel has set aside and does not sell; `None` for a kind
+    /// of channel that sets nothing aside.
+    fn set_aside(&self, _place: &OfferAddress) -> Option<i64> {
+        None
+    }
+
     /// Sets many quantities with one feed, and waits for its report, perhaps for minutes. Only called if
     /// [`Calls::feed_rows_max`] is not 0.
     fn feed(

@@ -109,6 +109,13 @@ impl QuantityApi for PushTarget {
         }
     }
 
+    fn set_aside(&self, place: &OfferAddress) -> Option<i64> {
+        match self {
+            Self::Shopify(client) => client.set_aside(place),
+            _ => None,
+        }
+    }
+
     async fn feed(
         &self,
         rows: &[QuantityRow],

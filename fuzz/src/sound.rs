@@ -127,6 +127,13 @@ fn fact(fact: &Fact) {
                 units(of.units);
             }
         }
+        Fact::Held(unpaid) => {
+            name(&unpaid.order);
+            for line in &unpaid.lines {
+                optional_names([&line.listing, &line.sku]);
+                units(line.quantity);
+            }
+        }
         Fact::Places(places) => places.iter().for_each(|(id, place)| {
             name(id);
             name(place);

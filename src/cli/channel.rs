@@ -58,6 +58,22 @@ pub(super) enum ChannelCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
+    /// Ends the shadow mode of a channel: from now on it is told its quantities.
+    #[command(after_help = "Example:\n  stockraft channel live shopify-eu")]
+    Live {
+        /// The channel.
+        channel: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Puts a channel into shadow mode: it is read and polled, and nothing is sent to it.
+    #[command(after_help = "Example:\n  stockraft channel shadow shopify-eu")]
+    Shadow {
+        /// The channel.
+        channel: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
     /// Reads what a channel shows and pushes wrong quantities again: one SKU at once, or all as its rate allows.
     #[command(after_help = "Example:\n  stockraft channel push shopify-eu MUG-01\n  \
         stockraft channel push shopify-eu --all")]
@@ -148,6 +164,12 @@ pub(super) async fn run(command: ChannelCommand) -> Result<(), CommandError> {
         }
         ChannelCommand::Resume { channel, target } => {
             operate(&target, operation(&channel, "resume")).await?;
+        }
+        ChannelCommand::Live { channel, target } => {
+            operate(&target, operation(&channel, "live")).await?;
+        }
+        ChannelCommand::Shadow { channel, target } => {
+            operate(&target, operation(&channel, "shadow")).await?;
         }
         ChannelCommand::Push { channel, sku, all: _, target } => {
             operate(&target, operation(&channel, "push").body(&PushRequest { sku })).await?;
@@ -266,6 +288,7 @@ fn line(channel: &Answer<ChannelDetails>) -> Rows {
             failing,
             uncounted,
             missing,
+            held,
             breaker,
             calls_today,
             pushed,

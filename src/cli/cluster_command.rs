@@ -7,15 +7,16 @@ use std::time::Duration;
 
 use clap::Subcommand;
 
-use super::ask::{ask, ask_patiently, client};
+use super::ask::{ask, ask_all, ask_patiently, client};
 use super::output::{Rows, cell, headings, show};
 use super::{CommandError, NodeAddress, export};
 use base::terminal::say;
 use client::{Answer, ApiCall, ApiClient};
 use config::BackupKey;
+use model::channels::ChannelDetails;
 use model::cluster::{
     CheckVerdict, ClusterStatus, Confirmation, Founding, LeadershipTransfer, MemberSpec,
-    MemberView, NodeRemoval, VerifyQuery,
+    MemberView, NodeRemoval, RestoreQuery, VerifyQuery,
 };
 use node::backup::{self, Opener};
 
@@ -119,6 +120,9 @@ pub(super) enum ClusterCommand {
         /// The key of an encrypted backup.
         #[arg(long, value_name = "env:NAME|file:PATH", value_parser = key)]
         key: Option<BackupKey>,
+        /// Sends nothing to any channel until `channel live`. Book what happened since the backup before that.
+        #[arg(long)]
+        shadow: bool,
         #[command(flatten)]
         target: NodeAddress,
     },
@@ -175,7 +179,9 @@ pub(super) async fn run(command: ClusterCommand) -> Result<(), CommandError> {
             let backup = client.download("/cluster/backup").await?;
             return export::save(&target, backup, &file, "all", export::PRIVATE).await;
         }
-        ClusterCommand::Restore { file, key, target } => return restore(&target, &file, key).await,
+        ClusterCommand::Restore { file, key, shadow, target } => {
+            return restore(&target, &file, key, shadow).await;
+        }
         ClusterCommand::CheckBackup { file, key } => return check_backup(file, key).await,
         ClusterCommand::Init { members, target } => {
             (target, ApiCall::post(&["cluster", "init"]).body(&Founding { members }))
@@ -294,11 +300,12 @@ async fn restore(
     target: &NodeAddress,
     file: &Path,
     key: Option<BackupKey>,
+    shadow: bool,
 ) -> Result<(), CommandError> {
     let failed = |error| CommandError::Operation(format!("{}: {error}", file.display()));
     let backup = open(file, key.as_ref()).map_err(failed)?;
     let client = client(target)?.patient(RESTORE_MAX);
-    let call = ApiCall::post(&["cluster", "restore"]);
+    let call = ApiCall::post(&["cluster", "restore"]).query(&RestoreQuery { shadow });
     let answer = if status(target).await?.role == ClusterStatus::UNINITIALISED {
         client.decode(&client.upload(call.target()?, backup).await?)?
     } else {
@@ -306,7 +313,18 @@ async fn restore(
         // connection.
         client.fetch(&call).await?
     };
-    show_done(target, &answer);
+    // A token for the cluster need not be allowed to read channels.
+    let channels = ask_all::<ChannelDetails>(target, ApiCall::get(&["v1", "channels"])).await;
+    let channels = channels.map(|all| all.items).unwrap_or_default();
+    show(target, &answer, |_: &Answer<Confirmation>| {
+        let in_shadow = channels.iter().filter(|channel| channel.definition.shadow).map(|channel| {
+            let name = cell(&channel.name);
+            format!(
+                "nothing is sent to {name}: book what happened since the backup, then `stockraft channel live {name}`"
+            )
+        });
+        std::iter::once("done".into()).chain(in_shadow).map(|line| vec![line]).collect()
+    });
     Ok(())
 }
 

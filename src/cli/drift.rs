@@ -16,7 +16,7 @@ pub(super) enum DriftCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Accepts a drift: the channel was right, and the ledger's stock is adjusted.
+    /// Accepts a drift: the channel was right. It is read again, and the ledger's stock is adjusted.
     #[command(after_help = "Example:\n  stockraft drift accept 17")]
     Accept {
         /// The id of the drift.

@@ -358,6 +358,7 @@ fn explained(answer: &Explained) -> Rows {
     rows.push(vec!["policy".into(), policy]);
     let remarks = [
         ("not raised", &answer.not_raised),
+        ("not lowered", &answer.not_lowered),
         ("stale since", &answer.stale_since),
         ("deadline", &answer.deadline),
         ("fault", &answer.fault),

@@ -24,7 +24,7 @@ pub struct Allocation {
     /// allows. A kit shows no more than its components leave.
     pub desired: i64,
     /// The target before the limits of `desired`: `available_to_sell`, less units that are missing on a channel and
-    /// whose order has not arrived.
+    /// whose order has not arrived, and less those that other listings hold.
     pub wanted: i64,
     /// How far it may be raised, if the SKU is split and a raise is wanted.
     pub room: RaiseLimit,
@@ -45,6 +45,8 @@ pub enum RaiseLimit {
     /// The channel showed stock that the ledger never counted. The listing keeps its quantity until a person counts the
     /// SKU.
     Uncounted,
+    /// A backup was restored, and some channel has not listed the orders since. No raise is allowed.
+    Restored,
 }
 
 /// A listing that sells from the stock of a SKU, and how much it may still sell.
@@ -58,8 +60,10 @@ pub struct Other {
     pub each: i64,
     /// Units that the listing may still sell; `None` while that is unknown.
     pub exposure: Option<i64>,
-    /// Units that are missing there, and whose order has not arrived.
+    /// Units that are missing there and count as sold, although their order has not arrived.
     pub missing: i64,
+    /// Units that its channel holds.
+    pub held: i64,
 }
 
 /// A cache for each SKU and location: the units that all its listings may still sell, and the units that kits give up.
@@ -77,6 +81,8 @@ struct Sum {
     units: i128,
     /// The units among these that are missing on a channel.
     missing: i64,
+    /// The units among these that a channel holds.
+    held: i64,
     /// Listings whose exposure is unknown.
     unknown: usize,
 }
@@ -85,12 +91,13 @@ impl Sum {
     /// The sum is wider than its terms, so that subtracting one of them is exact.
     fn of(exposure: Option<i64>, each: i64) -> Self {
         let units = i128::from(exposure.unwrap_or(0)) * i128::from(each);
-        Self { units, missing: 0, unknown: usize::from(exposure.is_none()) }
+        Self { units, missing: 0, held: 0, unknown: usize::from(exposure.is_none()) }
     }
 
     const fn add(&mut self, other: Self) {
         self.units += other.units;
         self.missing = self.missing.saturating_add(other.missing);
+        self.held = self.held.saturating_add(other.held);
         self.unknown += other.unknown;
     }
 }
@@ -112,10 +119,24 @@ impl Data {
         self.scarcest(sku, |part| self.level(part, location).map_or(0, Level::available))
     }
 
-    /// Available units, less those that are missing on a channel: they are sold, and their orders are on their way.
+    /// Available units, less those that channels [hold](Listing::held).
+    #[must_use]
+    pub fn free(&self, sku: &str, location: &str) -> i64 {
+        self.free_by(sku, location, &mut Exposures::default())
+    }
+
+    fn free_by(&self, sku: &str, location: &str, exposures: &mut Exposures) -> i64 {
+        self.scarcest(sku, |part| {
+            let held = self.exposed(part, location, exposures).held;
+            self.level(part, location).map_or(0, Level::available).saturating_sub(held)
+        })
+    }
+
+    /// Free units, less those that are missing on a channel: they are sold, and their orders are on their way.
     fn unsold(&self, sku: &str, location: &str, exposures: &mut Exposures) -> i64 {
         self.scarcest(sku, |part| {
-            let missing = self.exposed(part, location, exposures).missing;
+            let Sum { missing, held, .. } = self.exposed(part, location, exposures);
+            let missing = missing.saturating_add(held);
             self.level(part, location).map_or(0, Level::available).saturating_sub(missing)
         })
     }
@@ -208,7 +229,21 @@ impl Data {
                 }
             };
         }
+        let shows = if known.definition.shows_on_hand() { listing.shown } else { Some(least) };
+        let shows = shows.unwrap_or(0).max(0);
+        if self.awaits_orders().is_some() && allocation.desired > shows {
+            (allocation.desired, allocation.room) = (shows, RaiseLimit::Restored);
+        }
         Some(allocation)
+    }
+
+    /// Returns true if a listing shows less than nothing, and the ledger agrees that units are owed. To set it to 0
+    /// would make up stock there.
+    #[must_use]
+    pub fn owes(&self, sku: &str, channel: &Channel, listing: &Listing) -> bool {
+        listing.expected().is_some_and(|shown| shown < 0)
+            && !channel.definition.shows_on_hand()
+            && self.unsold(sku, channel.location_of(listing), &mut Exposures::default()) < 0
     }
 
     /// The allocation on a channel that shows the stock on hand, such as an ERP. If it shows another quantity, somebody
@@ -244,7 +279,9 @@ impl Data {
         let (allocated, unsold) = if is_split {
             (listing.allocated, listing.allocated - listing.missing())
         } else {
-            (self.available(sku, location).max(0), self.unsold(sku, location, exposures))
+            let unsold = self.unsold(sku, location, exposures);
+            let overwritten = listing.unexplained.overwritten();
+            (self.available(sku, location).max(0), unsold.saturating_sub(overwritten))
         };
         let leaves = listing.leaves || known.leaving.is_some();
         let may_show = |units: i64| {
@@ -253,8 +290,13 @@ impl Data {
             if leaves { (shown.0, 0) } else { shown }
         };
         let (buffer, available_to_sell) = may_show(allocated);
-        let wanted =
+        let mut wanted =
             if unsold == allocated { available_to_sell } else { may_show(unsold.max(0)).1 };
+        if listing.held() > 0 && !leaves {
+            // The channel subtracts its held units itself. So they come on top, as far as they are there.
+            let lacking = unsold.min(self.free_by(sku, location, exposures)).min(0);
+            wanted += listing.held().saturating_add(lacking).max(0);
+        }
         let room = RaiseLimit::Open;
         let share =
             Allocation { allocated, buffer, available_to_sell, desired: wanted, wanted, room };
@@ -358,7 +400,8 @@ impl Data {
             let mut sum = Sum::default();
             for other in self.others(part, location, None) {
                 let missing = other.missing.saturating_mul(other.each);
-                sum.add(Sum { missing, ..Sum::of(other.exposure, other.each) });
+                let held = other.held.saturating_mul(other.each);
+                sum.add(Sum { missing, held, ..Sum::of(other.exposure, other.each) });
             }
             sum
         })
@@ -410,7 +453,8 @@ impl Data {
                     key: key.clone(),
                     each,
                     exposure: Self::exposure_of(known, &listing),
-                    missing: listing.missing(),
+                    missing: listing.missing() - listing.unexplained.overwritten(),
+                    held: listing.held(),
                 });
             }
         }

@@ -9,6 +9,7 @@ use crate::limits::{self, DAY_MS};
 use crate::listing::Listing;
 use crate::origin::Lane;
 use crate::velocity::Lag;
+use crate::writers::SecondWriter;
 use crate::{Millis, NodeId};
 
 /// The definition of a channel. Seeded from a node's config file at `init`, and changed through the API after that.
@@ -72,6 +73,21 @@ impl Definition {
     #[must_use]
     pub fn shows_on_hand(&self) -> bool {
         self.kind == "odoo"
+    }
+
+    /// Returns true if it has orders and stock in one database, so that it lists an order as soon as it takes its units.
+    pub(crate) fn lists_at_once(&self) -> bool {
+        matches!(self.kind.as_str(), "woocommerce" | "odoo")
+    }
+
+    /// Returns true if it lists a purchase only once it is paid.
+    pub(crate) fn lists_when_paid(&self) -> bool {
+        self.kind == "ebay"
+    }
+
+    /// Returns true if it holds units for unpaid orders, which no reading shows.
+    pub(crate) fn holds_unpaid(&self) -> bool {
+        self.kind == "woocommerce"
     }
 }
 
@@ -166,6 +182,9 @@ pub struct Channel {
     pub pushed: Option<Millis>,
     /// The locations of its places.
     pub places: Places,
+    /// Signs of another program that writes its quantities.
+    #[serde(with = "formats::since_3")]
+    pub second_writer: SecondWriter,
 }
 
 /// The places from which a channel sells, such as a warehouse and a shop. In the ledger they are locations.
@@ -211,7 +230,7 @@ pub struct Leaving {
 
 impl Channel {
     /// A channel that becomes known now.
-    pub(crate) const fn new(definition: Definition, since: Millis) -> Self {
+    pub(crate) fn new(definition: Definition, since: Millis) -> Self {
         let spent = Spent { day: 0, calls: 0 };
         Self {
             definition,
@@ -226,6 +245,7 @@ impl Channel {
             reconciled: since,
             pushed: None,
             places: Places { known: BTreeMap::new(), unknown: BTreeSet::new() },
+            second_writer: SecondWriter::default(),
         }
     }
 
@@ -249,15 +269,18 @@ impl Channel {
         at.saturating_add(limits::LATE_MS) < self.since
     }
 
-    /// How long the channel may take to list an order after it took the order's units off sale.
-    #[must_use]
-    pub fn lists_within_ms(&self) -> Millis {
-        // eBay lists a purchase only once it is paid.
-        if self.definition.kind == "ebay" {
+    /// The longest time that the channel takes to list an order after it took the order's units off sale.
+    pub(crate) fn lists_within_ms(&self) -> Millis {
+        if self.definition.lists_when_paid() {
             limits::PAID_WITHIN_MS
         } else {
             limits::LISTED_WITHIN_MS
         }
+    }
+
+    /// The time within which the channel lists most orders.
+    pub(crate) fn lists_most_within_ms(&self) -> Millis {
+        if self.definition.lists_at_once() { limits::SECOND_MS } else { limits::ASKED_AFTER_MS }
     }
 
     /// How long missing units may wait for their order, if the channel's orders cannot be polled.

@@ -15,6 +15,7 @@ use crate::command::CheckReport;
 use crate::dedup::{Expiring, Seen};
 use crate::drift::Drifts;
 use crate::escrow::Quotas;
+use crate::held::ChannelHold;
 use crate::kits::Kits;
 use crate::ledger::Stock;
 use crate::listing::{Listing, ListingKey, Place};
@@ -24,6 +25,7 @@ use crate::order::Order;
 use crate::origin::Origins;
 use crate::queue::Queue;
 use crate::reservation::Reservation;
+use crate::restore::Restored;
 use crate::shares::SkuWalk;
 use crate::versions::Versions;
 use crate::{Id, Key, Millis, NodeId, Packed};
@@ -87,6 +89,12 @@ pub struct Data {
     pub former: BTreeSet<String>,
     /// The versions of commands that the nodes know.
     pub versions: Versions,
+    /// Units that channels hold for unpaid orders, by channel and by the channel's id of the order.
+    #[serde(with = "formats::since_3")]
+    pub held: Buckets<(Id, Id), ChannelHold>,
+    /// The last restore from a backup.
+    #[serde(with = "formats::since_3")]
+    pub restored: Option<Restored>,
 }
 
 /// An order that must be fetched.
@@ -207,5 +215,11 @@ impl Data {
             visitor.bucket("escrow", n, writes, &entries);
         }
         visitor.part("holders", &(self.escrow.holders(), self.escrow.comes_back));
+        for (n, writes, entries) in self.held.buckets().filter(|(.., held)| !held.is_empty()) {
+            visitor.bucket("held", n, writes, &entries);
+        }
+        if let Some(restored) = &self.restored {
+            visitor.part("restored", restored);
+        }
     }
 }

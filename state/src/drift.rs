@@ -14,6 +14,7 @@ use crate::limits::{CLOCKS_APART_MS, DRIFT_KEEP_MS, DRIFT_MIN, DRIFTS_MAX};
 use crate::listing::{Listing, ListingKey, Place};
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
+use crate::versions::Feature;
 use crate::{Id, Millis, Packed, Reply};
 
 /// The surplus or missing units of a SKU on a channel, as of the last reading that found such a difference.
@@ -88,8 +89,15 @@ impl Drifts {
     }
 }
 
+/// Returns true if release 0.2 dropped a difference, because it was only a few units of many.
+fn was_too_small(listing: &Listing, units: i64) -> bool {
+    let shown = listing.shown.unwrap_or(0).max(0);
+    let is_few = units.abs() < DRIFT_MIN && units.abs() < shown.max(shown.saturating_sub(units));
+    is_few && !listing.uncounted
+}
+
 impl State {
-    /// Records units of a listing that no order explained in time, unless they are only a few of many.
+    /// Records units of a listing that no order explained in time.
     pub(crate) fn note_drift(&mut self, work: &mut Work, place: &Place, units: i64) {
         if units == 0 {
             return;
@@ -99,13 +107,13 @@ impl State {
         let is_told =
             channel.is_some_and(|known| known.definition.is_told() && known.leaving.is_none());
         let listing = self.data.listing_at(place).filter(|listing| is_told && !listing.leaves);
-        let Some(listing) = listing else { return };
-        let shown = listing.shown.unwrap_or(0).max(0);
-        // Units are not few if nothing is left beside them: two of two are missing, or one of one. A listing that waits
-        // for a count always needs a person.
-        let is_few =
-            units.abs() < DRIFT_MIN && units.abs() < shown.max(shown.saturating_sub(units));
-        if is_few && !listing.uncounted {
+        let Some(listing) = listing.filter(|of| !self.data.is_outdated(of)) else { return };
+        let is_new = self.uses(Feature::Offers);
+        if !is_new && was_too_small(&listing, units) {
+            return;
+        }
+        // A second writer causes the same difference again and again. It keeps its number, so that it can be accepted.
+        if is_new && self.data.drifts.known.get(place).is_some_and(|drift| drift.units == units) {
             return;
         }
         self.data.drifts.note(place, units, work.stamp.now);
@@ -177,6 +185,12 @@ impl State {
         let now = self.data.now;
         let rest = self.change_listing(place, |listing| listing.moved(units, now)).unwrap_or(0);
         self.data.drifts.explain(place, rest, occurred);
+        if units < rest
+            && self.uses(Feature::Offers)
+            && let Some(channel) = self.data.channels.get_mut(place.0.channel())
+        {
+            channel.second_writer.note_explained(now);
+        }
     }
 
     /// Explains differences by stock that was counted, received or moved away. The person who booked that may have
@@ -256,6 +270,14 @@ impl State {
         };
         let listing = self.data.listing_at(place).unwrap_or_default();
         let location = String::from(known.location_of(&listing));
+        let again = if self.uses(Feature::Offers) { listing.unexplained.drifting() } else { 0 };
+        if again != 0 && again != drift.units {
+            let shown = listing.shown.unwrap_or(0);
+            return Err(alloc::format!(
+                "{channel} shows {shown} by now, which differs by {again} from what its orders explain. Wait until an \
+                 order explains that or it is listed as a drift, or count the stock"
+            ));
+        }
         let booking = Booking {
             kind: MovementKind::Adjustment,
             sku,
@@ -273,6 +295,10 @@ impl State {
             since: work.stamp.now,
         };
         self.book(work, &booking).map_err(BookingRefusal::reason)?;
+        // The channel shows the accepted number again, so that is no difference any more.
+        if again != 0 && !self.data.shows_on_hand(channel) {
+            self.change_listing(place, |listing| listing.unexplained.explain(again));
+        }
         self.note_on_hand(&booking);
         if self.data.listing_at(place).is_some_and(|listing| listing.uncounted) {
             // The first count of a SKU explains the differences of all its channels.

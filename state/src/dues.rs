@@ -33,6 +33,8 @@ pub struct ListingCounts {
     /// Units that readings found gone: they were sold and their orders have not arrived, or a lost push took them off
     /// sale.
     pub missing: i64,
+    /// Units that the channel holds and does not sell.
+    pub held: i64,
 }
 
 impl Dues {
@@ -57,6 +59,7 @@ impl Dues {
             change(&mut counts.open, before.is_open, after.is_open);
             change(&mut counts.uncounted, before.is_uncounted, after.is_uncounted);
             counts.missing += after.missing - before.missing;
+            counts.held += after.held - before.held;
         }
     }
 }
@@ -74,13 +77,14 @@ pub(crate) struct Times {
     is_open: bool,
     is_uncounted: bool,
     missing: i64,
+    held: i64,
     leaves: bool,
 }
 
 impl Times {
     /// The values that are counted by channel.
-    const fn counted(&self) -> (bool, bool, bool, i64) {
-        (self.is_listed, self.is_open, self.is_uncounted, self.missing)
+    const fn counted(&self) -> (bool, bool, bool, i64, i64) {
+        (self.is_listed, self.is_open, self.is_uncounted, self.missing, self.held)
     }
 
     pub(crate) fn of(listing: &Listing) -> Self {
@@ -96,6 +100,7 @@ impl Times {
             is_open: listing.is_open(),
             is_uncounted: listing.uncounted,
             missing: (listing.missing() + listing.doubtful()).min(limits::QUANTITY_MAX),
+            held: listing.held().min(limits::QUANTITY_MAX),
             leaves: listing.leaves,
         }
     }

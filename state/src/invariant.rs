@@ -195,7 +195,7 @@ pub fn exposure_is_covered(data: &Data, sku: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// The shares of a split SKU add up to its available units at each location, and none is below zero. Not checked during
+/// The shares of a split SKU add up to its free units at each location, and none is below zero. Not checked during
 /// a walk over all SKUs, which may not have reached some of them.
 pub fn shares_add_up(data: &Data) -> Result<(), String> {
     if data.walk.is_some() {
@@ -206,7 +206,7 @@ pub fn shares_add_up(data: &Data) -> Result<(), String> {
         let split = policy.filter(|policy| policy.mode == Mode::Split);
         for (location, parts) in data.sharing(sku, split) {
             let anybody = parts.iter().any(|part| part.weight > 0);
-            let available = if anybody { data.available(sku, location).max(0) } else { 0 };
+            let available = if anybody { data.free(sku, location).max(0) } else { 0 };
             let shares: Vec<i64> = parts.iter().map(|part| part.allocated).collect();
             if shares.iter().any(|share| *share < 0) || shares.iter().sum::<i64>() != available {
                 return Err(alloc::format!(
@@ -231,6 +231,7 @@ pub fn lists_are_derived(state: &State) -> Result<(), String> {
     });
     let same = same && state.short() == again.short() && state.holds() == again.holds();
     let same = same && state.overlaps() == again.overlaps();
+    let same = same && state.held_ends == again.held_ends;
     let same = same && state.escrowed() == again.escrowed();
     if state.queue() != again.queue() {
         return Err("a derived list differs from the topics".into());

@@ -28,6 +28,7 @@
 //! | `request`, `reservation`, `escrow`, `answers` | requests through the API, reservations, quotas |
 //! | `ledger`, `booking`, `kits`, `mapping` | levels and movements; components and listings of SKUs |
 //! | `listing`, `pushes`, `owners`, `drift` | quantities on channels, and the nodes that push them |
+//! | `held`, `writers`, `restore` | units that channels hold, second programs that write, old beliefs after a restore |
 //! | `allocation`, `policy`, `shares`, `velocity` | how much each channel may show |
 //! | `channel`, `setup`, `leaving` | channels: their definition, changes and removal |
 //! | `queue`, `notices` | topics for external workers, notices for people |
@@ -53,6 +54,7 @@ mod dues;
 pub mod escrow;
 mod facts;
 pub mod few;
+pub mod held;
 pub mod invariant;
 pub mod kits;
 mod leaving;
@@ -73,10 +75,12 @@ pub mod queue;
 pub mod reply;
 mod request;
 pub mod reservation;
+pub mod restore;
 mod setup;
 pub mod shares;
 pub mod velocity;
 pub mod versions;
+pub mod writers;
 
 pub use command::Command;
 pub use few::SmallMap;

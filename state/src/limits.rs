@@ -78,7 +78,7 @@ pub const REPORTS_MAX: usize = 64;
 pub const NOTICE_KEEP_MS: Millis = 7 * DAY_MS;
 /// Notices that are kept. Beyond it, the oldest are dropped.
 pub const NOTICES_MAX: usize = 100_000;
-/// A difference of this many units between a channel and everything that explains it is always a matter for a person.
+/// Units of one listing that are unlikely to be a single purchase. Up to release 0.2, a smaller difference was no drift.
 pub const DRIFT_MIN: i64 = 3;
 /// How far the clocks of a channel and of the cluster may be apart. Units that were sold or put back on sale within
 /// this time of a reading may or may not be in it.
@@ -226,10 +226,24 @@ pub const CLAIM_AFTER_MS: Millis = LEASE_MS + AGREED_AHEAD_MS + 5 * SECOND_MS;
 pub const READING_KEEP_MS: Millis = 15 * MINUTE_MS;
 /// How long a channel may take until it lists an order in a poll for changes.
 pub const LISTED_WITHIN_MS: Millis = 3 * MINUTE_MS;
+/// The same time for a channel that has orders and stock in one database.
+pub const LISTED_AT_ONCE_MS: Millis = 10 * SECOND_MS;
 /// The same time for a channel that lists an order only once it is paid.
 pub const PAID_WITHIN_MS: Millis = HOUR_MS;
 /// How long units are missing before the channel's orders are polled. Most webhooks arrive within this time.
 pub const ASKED_AFTER_MS: Millis = 8 * SECOND_MS;
+/// Listings of a channel that must fall within a minute, and without orders, for a second writer to be suspected.
+pub const FALLS_TOGETHER_MIN: usize = 10;
+/// The first and the longest pause before a quantity is set again that a second writer keeps overwriting.
+pub const OVERWRITE_PAUSE_MIN_MS: Millis = 10 * SECOND_MS;
+/// See [`OVERWRITE_PAUSE_MIN_MS`].
+pub const OVERWRITE_PAUSE_MAX_MS: Millis = 10 * MINUTE_MS;
+/// Within this time, a wrong number that returns has the same cause. It is longer than any wait for orders.
+pub const OVERWRITE_KEEP_MS: Millis = 3 * HOUR_MS;
+/// How long a listing whose push was refused rests, if nothing about it changes.
+pub const FAILED_RETRY_MS: Millis = DAY_MS;
+/// Unpaid orders that hold units at the same time. A further one becomes a dead letter.
+pub const UNPAID_ORDERS_MAX: usize = 100_000;
 /// The longest pause of a channel that ends by itself.
 pub const PAUSE_MS_MAX: Millis = DAY_MS;
 /// Listings of a channel that are checked when all its orders have arrived.

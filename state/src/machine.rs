@@ -6,18 +6,21 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use crate::allocation::Exposures;
+use crate::channel::Channel;
 use crate::command::{CheckReport, Command};
 use crate::data::Data;
 use crate::dues::{Dues, ListingCounts, Times};
 use crate::escrow::Holder;
 use crate::ledger::Stock;
 use crate::limits;
-use crate::listing::{Class, DueListings, Listing, Place, Stale, place_of};
+use crate::listing::{Class, Difference, DueListings, Listing, Place, Stale, Suspect, place_of};
 use crate::notices::{NoticeEvent, SkuBefore, shortfalls};
 use crate::pushes::PushReport;
 use crate::queue::lists::QueueLists;
 use crate::reservation::ReservationStatus;
+use crate::restore::Restored;
 use crate::shares::{Overlaps, PendingShares};
+use crate::versions::Feature;
 use crate::{Effects, Id, Millis, NodeId, Packed, Reply};
 
 /// The position of a command in the log, and its cluster time.
@@ -41,6 +44,8 @@ pub struct State {
     pub(crate) holds: BTreeSet<(Millis, String)>,
     /// Reservations from quotas, by the holder that releases them.
     pub(crate) escrowed: BTreeSet<(Holder, String)>,
+    /// Unpaid orders that hold units, by the time at which that ends.
+    pub(crate) held_ends: BTreeSet<(Millis, (Id, Id))>,
     /// Lists of messages that are ready or wait.
     pub(crate) lists: QueueLists,
     /// How much may be oversold at the moment.
@@ -113,6 +118,8 @@ impl State {
                 _ => {}
             }
         }
+        let held = state.data.held.iter();
+        state.held_ends = held.map(|(order, hold)| (hold.until, order.clone())).collect();
         for (sku, stock) in state.data.stock.iter() {
             if !shortfalls(stock).is_empty() {
                 state.short.insert(sku.clone());
@@ -162,26 +169,41 @@ impl State {
         self.dues.counts(channel)
     }
 
-    /// Returns true if a channel has listings with unexplained units, or with a lost push that the channel may still
-    /// apply.
+    /// Returns true if the end of a poll matters: the channel has listings with unexplained units or a lost push, or a
+    /// restore waits for its orders.
     #[must_use]
     pub fn has_doubts(&self, channel: &str) -> bool {
-        self.dues.wakes.count(channel) > 0
+        self.dues.wakes.count(channel) > 0 || self.restored_at(channel).is_some()
+    }
+
+    /// The time of the restore that waits for a channel's orders.
+    fn restored_at(&self, channel: &str) -> Option<Millis> {
+        let restored = self.data.awaits_orders()?;
+        restored.awaited.contains(channel).then_some(restored.at)
+    }
+
+    /// The longest time that a channel takes to list an order.
+    pub(crate) fn lists_within_ms(&self, channel: &Channel) -> Millis {
+        if self.uses(Feature::Offers) && channel.definition.lists_at_once() {
+            return limits::LISTED_AT_ONCE_MS;
+        }
+        channel.lists_within_ms()
     }
 
     /// When to poll a channel's orders because of unexplained units: soon after they were found, and again when the
     /// channel has surely listed all earlier orders. `asked` is the time of the last poll.
     #[must_use]
     pub fn asks_at(&self, channel: &str, asked: Millis) -> Option<Millis> {
-        let listed = self.data.channels.get(channel)?.lists_within_ms();
+        let known = self.data.channels.get(channel)?;
+        let (listed, most) = (self.lists_within_ms(known), known.lists_most_within_ms());
         let listings = self.dues.wakes.of(channel).take(limits::LOOKED_AT_ONCE_MAX);
         let listings = listings.filter_map(|(_, name)| self.data.listing(channel, name));
-        let found = listings.flat_map(|listing| {
-            let found = listing.unexplained.found().iter().map(|found| found.since);
-            found.collect::<Vec<_>>()
+        let found = listings.flat_map(|listing| listing.unexplained.found().to_vec());
+        let times = found.flat_map(|Difference { since, suspect, .. }| {
+            let first = if suspect == Suspect::Hidden { most } else { limits::ASKED_AFTER_MS };
+            [since + first, since + listed]
         });
-        let times = found.flat_map(|since| [since + limits::ASKED_AFTER_MS, since + listed]);
-        times.filter(|time| asked < *time).min()
+        times.chain(self.restored_at(channel)).filter(|time| asked < *time).min()
     }
 
     /// Since when units are missing on a channel, by the listings whose wait ends first.
@@ -213,7 +235,10 @@ impl State {
             let waits = self.dues.due.count(name) + self.dues.flights.count(name) > 0;
             known.goes_on_at(self.data.now).filter(|_| waits)
         });
-        let of_channels = woken.into_iter().chain(goes_on);
+        let unpaid = self.held_ends.first().map(|(time, _)| *time);
+        let restored = data.awaits_orders().map(Restored::waits_until);
+        let retried = self.next_retry().map(|(time, _)| time);
+        let of_channels = [woken, unpaid, restored, retried].into_iter().flatten().chain(goes_on);
         named.into_iter().chain(of_channels).chain(let_go).chain(self.lists.wakes_at()).min()
     }
 
@@ -323,6 +348,7 @@ impl State {
             Command::ReportVersion { node, version } => self.report_version(node, version),
             Command::UseVersion(version) => self.use_version(version),
             Command::PutPlaces { channel, places } => self.put_places(work, &channel, places),
+            Command::Read { channel, listing } => self.read_now(work, &channel, &listing),
         }
     }
 
@@ -401,6 +427,9 @@ impl State {
         self.data.notices.expire(now, |_| 0);
         self.data.drifts.expire(now);
         self.expire_holds(work);
+        self.expire_unpaid(work);
+        self.retry_failed(work);
+        self.stop_awaiting(work, |restored, _| restored.waits_until() <= now);
         self.wake_queue(work);
         self.data.reservations.expire(now, |known| known.kept_until(now));
         let orders =
@@ -447,7 +476,7 @@ impl State {
         let now = self.data.now;
         let cause = cause.unwrap_or(Stale::new(Class::Return, now));
         let Some(stock) = self.data.stock.get(sku) else { return };
-        let mut changes = Vec::new();
+        let (mut changes, is_new) = (Vec::new(), self.uses(Feature::Offers));
         for (key, listing) in &stock.listings {
             let listing = listing.get();
             let channel = self.data.channels.get(key.channel());
@@ -457,15 +486,26 @@ impl State {
             let desired = allocation.map(|allocation| allocation.desired);
             let noted = listing.shadow.map(|(quantity, _)| quantity);
             let current = if shadow { noted } else { listing.expected() };
-            let differs = listing.must_read || current != desired;
-            let wanted = pushes && listing.fault.is_none() && differs;
+            let stays = |target: i64| {
+                let owes = |channel| target == 0 && self.data.owes(sku, channel, &listing);
+                !shadow && (listing.paused_for(target).is_some() || channel.is_some_and(owes))
+            };
+            let is_right = current == desired || is_new && desired.is_some_and(stays);
+            let is_retried = is_new && desired.is_some_and(|target| listing.is_worth_a_try(target));
+            let differs = listing.must_read || !is_right;
+            let wanted = pushes && (is_retried || listing.fault.is_none() && differs);
             let stale = wanted.then(|| listing.stale.map_or(cause, |stale| stale.and(cause)));
             if stale != listing.stale {
-                changes.push((key.clone(), stale));
+                changes.push((key.clone(), stale, is_retried));
             }
         }
-        for (key, stale) in changes {
-            self.change_listing(&(key, sku.into()), |listing| listing.stale = stale);
+        for (key, stale, is_retried) in changes {
+            self.change_listing(&(key, sku.into()), |listing| {
+                listing.stale = stale;
+                if is_retried {
+                    listing.retry();
+                }
+            });
         }
     }
 }

@@ -7,6 +7,7 @@ use crate::channel::{Lanes, Owner, Paused, Reading};
 use crate::limits;
 use crate::listing::{Class, Listing, Place, Stale, place_of};
 use crate::machine::{Stamp, State, Work};
+use crate::versions::Feature;
 use crate::{Millis, NodeId, Reply};
 
 /// Checks for drift pause once a channel has used this part (1/n) of its daily calls, for whatever purpose.
@@ -116,6 +117,8 @@ impl State {
         unknown_for: Millis,
     ) -> Reply {
         let now = work.stamp.now;
+        // A person who asks for the check also wants failed listings to be tried again.
+        let retries = unknown_for == 0 && self.uses(Feature::Offers);
         let Some(known) = self.data.channels.get_mut(channel) else { return unknown(channel) };
         // The proposer may not know yet that it was done.
         if known.reconciled.saturating_add(unknown_for) > now {
@@ -131,7 +134,44 @@ impl State {
                 None => Reading { bucket: 0, known_by: Some(now.saturating_sub(unknown_for)) },
             });
         }
+        let failed = self.failures().of(channel).take(limits::WALKED_SKUS_MAX).filter(|_| retries);
+        for place in failed.map(|(_, name)| place_of(channel, name)).collect::<Vec<_>>() {
+            self.push_anew(work, &place, Class::Adjustment);
+        }
         Reply::Done
+    }
+
+    /// Has one listing read at once.
+    pub(crate) fn read_now(&mut self, work: &mut Work, channel: &str, name: &str) -> Reply {
+        if self.push_anew(work, &place_of(channel, name), Class::Sale) {
+            return Reply::Done;
+        }
+        Reply::Rejected("nothing of this is listed there".into())
+    }
+
+    /// The failed listing that has rested longest, and when it is tried again.
+    pub(crate) fn next_retry(&self) -> Option<(Millis, Place)> {
+        let (at, channel, name) = self.failures().first().filter(|_| self.uses(Feature::Offers))?;
+        Some((at + limits::FAILED_RETRY_MS, place_of(channel, name)))
+    }
+
+    /// Tries the failed listings again that have rested for a day.
+    pub(crate) fn retry_failed(&mut self, work: &mut Work) {
+        for _ in 0..limits::EXPIRED_PER_COMMAND_MAX {
+            let due = self.next_retry().filter(|(time, _)| *time <= work.stamp.now);
+            let Some((_, place)) = due else { return };
+            self.push_anew(work, &place, Class::Adjustment);
+        }
+    }
+
+    /// Tries the failed listings of a SKU again, because their channel told something about it.
+    pub(crate) fn retry_told(&mut self, work: &mut Work, channel: &str, id: &str, sku: &str) {
+        let Some(sku) = self.data.names.resolve(channel, Some(id), Some(sku)) else { return };
+        for place in self.called(channel, &sku) {
+            if self.data.listing_at(&place).is_some_and(|listing| listing.is_refused()) {
+                self.push_anew(work, &place, Class::Return);
+            }
+        }
     }
 
     /// The next channel whose listings are to be read, and how far its reading has come. A check for drift pauses while
@@ -200,7 +240,10 @@ impl State {
     /// Stops the wait for orders of units that have been missing for a while, because a person asks for a push.
     fn give_up_missing(&mut self, work: &mut Work, place: &Place) {
         let through = work.stamp.now.saturating_sub(limits::SETTING_KEEP_MS);
-        let listed = |listing: &mut Listing| listing.unexplained.listed(through);
+        let listed = |listing: &mut Listing| {
+            listing.end_pause(Millis::MAX);
+            listing.unexplained.listed(through)
+        };
         let units = self.change_listing(place, listed).flatten();
         self.note_drift(work, place, units.unwrap_or(0));
     }
@@ -208,9 +251,8 @@ impl State {
     /// Has a listing read, and pushed to if it shows a wrong quantity. Returns false if there is no such listing.
     fn push_anew(&mut self, work: &mut Work, place: &Place, class: Class) -> bool {
         let listed = self.change_listing(place, |listing| {
-            listing.fault = None;
             listing.shadow = None;
-            listing.must_read |= listing.in_flight.is_none();
+            listing.retry();
         });
         if listed.is_some() {
             work.touch(&place.1, Some(Stale::new(class, work.stamp.now)));
@@ -235,12 +277,20 @@ impl State {
     /// that no order explains are a drift.
     pub(crate) fn looked(&mut self, work: &mut Work, channel: &str, began: Millis) {
         let Some(known) = self.data.channels.get(channel) else { return };
-        let through = began.saturating_sub(known.lists_within_ms());
+        let through = began.saturating_sub(self.lists_within_ms(known));
+        let asked_by = began.saturating_sub(known.lists_most_within_ms());
+        self.stop_awaiting(work, |restored, name| name == channel && restored.at <= began);
         let waiting = self.wakes().of(channel).take(limits::LOOKED_AT_ONCE_MAX);
         let waiting: Vec<Place> = waiting.map(|(_, name)| place_of(channel, name)).collect();
+        if self.uses(Feature::Offers) {
+            self.look_for_writer(work, channel, &waiting, began);
+        }
         let mut ended: Vec<(Place, i64)> = Vec::new();
         for place in waiting {
-            let listed = |listing: &mut Listing| listing.unexplained.listed(through);
+            let listed = |listing: &mut Listing| {
+                let hidden = listing.unexplained.asked(asked_by).then_some(0);
+                listing.unexplained.listed(through).or(hidden)
+            };
             let units = self.change_listing(&place, listed).flatten();
             ended.extend(units.map(|units| (place, units)));
         }

@@ -5,14 +5,14 @@ use alloc::vec::Vec;
 
 use crate::Reply;
 use crate::allocation::{Mode, policy_of};
-use crate::channel::Channel;
 use crate::command::{Outcome, Settled};
 use crate::limits;
-use crate::listing::{Class, InFlight, Listing, Place, Stale, place_of, sku_of};
+use crate::listing::{Class, InFlight, Listing, Place, ReadingTerms, Stale, place_of, sku_of};
 use crate::machine::{State, Work};
 use crate::origin::Lane;
 use crate::owners::shortened;
 use crate::reply::{Confirmed, Intended, PushStep};
+use crate::versions::Feature;
 
 impl State {
     /// Decides the next pushes, with the quantities at this position of the log.
@@ -54,8 +54,10 @@ impl State {
             // A sale goes by single call, which reads by itself, so it does not wait for a reading. Any other change
             // may go by feed, and the listing is read before that.
             let may_be_fed = fed || stale.class != Class::Sale;
-            let unread =
-                listing.must_read || may_be_fed && self.is_read_too_long_ago(&place.1, &listing);
+            let is_outdated = self.data.is_outdated(&listing);
+            let unread = listing.must_read
+                || is_outdated
+                || may_be_fed && self.is_read_too_long_ago(&place.1, &listing);
             // A single call compares the old quantity by itself, so a guess from open orders is enough. If the guess
             // needs no push, or a push was lost, the listing is read.
             let by_orders = if shows_on_hand {
@@ -66,7 +68,7 @@ impl State {
             } else {
                 listing.by_orders()
             };
-            let guess = by_orders.filter(|guess| !fed && *guess != quantity);
+            let guess = by_orders.filter(|guess| !fed && !is_outdated && *guess != quantity);
             let step = match if unread { guess } else { listing.shown } {
                 // Only the urgent lane reads, so that no reading is reported after a later one.
                 None if fed => continue,
@@ -98,14 +100,20 @@ impl State {
     #[must_use]
     pub fn must_be_read(&self, name: &str, listing: &Listing) -> bool {
         let sku = sku_of(name);
-        listing.shown.is_none() || listing.must_read || self.is_read_too_long_ago(sku, listing)
+        listing.shown.is_none()
+            || listing.must_read
+            || self.data.is_outdated(listing)
+            || self.is_read_too_long_ago(sku, listing)
     }
 
     /// Returns true if a listing of a split SKU was neither read nor set for long. A feed must not set it then.
     fn is_read_too_long_ago(&self, sku: &str, listing: &Listing) -> bool {
         let now = self.data.now;
-        listing.known_at() + limits::READING_KEEP_MS <= now
-            && policy_of(&self.data.policies, sku).is_some_and(|policy| policy.mode == Mode::Split)
+        listing.known_at() + limits::READING_KEEP_MS <= now && self.is_split(sku)
+    }
+
+    fn is_split(&self, sku: &str) -> bool {
+        policy_of(&self.data.policies, sku).is_some_and(|policy| policy.mode == Mode::Split)
     }
 
     /// Applies the outcomes of an intent's pushes and readings, once.
@@ -125,69 +133,104 @@ impl State {
             return Reply::Done;
         }
         self.spend(now, channel, calls);
-        let known = self.data.channels.get(channel);
-        let all_leave = known.is_some_and(|known| known.leaving.is_some());
-        let patience = known.map_or(0, Channel::patience_ms);
-        for Outcome { sku: name, listing: id, revision, result } in outcomes {
-            let place = place_of(channel, &name);
-            let ended = |listing: &mut Listing| listing.feed_ended(revision, work.stamp);
-            if self.change_listing(&place, ended) == Some(true) {
-                work.touch(&place.1, Some(Stale::new(Class::Sale, now)));
-                continue;
-            }
-            let uncounted = self.uncounted(&place);
-            let confirmed = self.change_listing(&place, |listing| {
-                if listing.spec.id != id {
-                    return None;
-                }
-                let push = listing.in_flight.filter(|push| push.revision == revision);
-                match (result, push) {
-                    (Settled::Confirmed, Some(push)) => {
-                        listing.confirm(push, work.stamp);
-                        return Some(push.stale);
-                    }
-                    (Settled::Followed { read, quantity }, Some(push)) => {
-                        let quantity = quantity.clamp(0, limits::LEVEL_MAX);
-                        listing.in_flight = None;
-                        listing.observe(read, intent, patience, work.stamp);
-                        listing.confirm(InFlight { quantity, ..push }, work.stamp);
-                        return Some(push.stale);
-                    }
-                    (Settled::Observed(quantity), _)
-                        if push.is_some() || listing.may_be_read_by(intent) =>
-                    {
-                        listing.observe(quantity, intent, patience, work.stamp);
-                        listing.feed_was_read(revision, now);
-                        if let Some(known) = uncounted
-                            && let Some(shown) = listing.shown.filter(|n| *n > 0 && *n != known)
-                        {
-                            listing.uncounted = true;
-                            listing.unexplained.find(shown - known, now, patience);
-                        }
-                        return push.filter(|of| of.quantity == quantity).map(|of| of.stale);
-                    }
-                    (Settled::Refused, Some(push)) => listing.refuse(push),
-                    // The outcome of another push says nothing about the one in flight.
-                    (Settled::Failed(reason), _)
-                        if push.is_some() || listing.in_flight.is_none() =>
-                    {
-                        listing.fail(shortened(reason), all_leave, now);
-                    }
-                    _ => {}
-                }
-                None
-            });
-            if let Some(Stale { since, deadline, class }) = confirmed.flatten() {
-                if let Some(known) = self.data.channels.get_mut(channel) {
-                    known.pushed = Some(now);
-                }
-                let (channel, sku) = (channel.to_string(), place.1.to_string());
-                let confirmed = Confirmed { channel, sku, since, deadline, class };
-                work.effects.confirmed.push(confirmed);
-            }
-            work.touch(&place.1, None);
+        for outcome in outcomes {
+            self.settle_one(work, channel, intent, outcome);
         }
         Reply::Done
+    }
+
+    /// Applies the outcome of one push or reading.
+    fn settle_one(&mut self, work: &mut Work, channel: &str, intent: u64, outcome: Outcome) {
+        let Outcome { sku: name, listing: id, revision, result } = outcome;
+        let (stamp, place) = (work.stamp, place_of(channel, &name));
+        let ended = |listing: &mut Listing| listing.feed_ended(revision, stamp);
+        if self.change_listing(&place, ended) == Some(true) {
+            work.touch(&place.1, Some(Stale::new(Class::Sale, stamp.now)));
+            return;
+        }
+        work.touch(&place.1, None);
+        let before = self.data.listing_at(&place).filter(|listing| listing.spec.id == id);
+        let (Some(before), Some(known)) = (before, self.data.channels.get(channel)) else { return };
+        let is_new = self.uses(Feature::Offers);
+        let terms = ReadingTerms {
+            patience: known.patience_ms(),
+            is_first: self.data.is_outdated(&before),
+            is_wary: is_new && !known.definition.shows_on_hand(),
+            has_writer: known.second_writer.is_at_work(stamp.now),
+        };
+        let all_leave = known.leaving.is_some();
+        // An unpaid order may hold the units that a push takes off sale. Only a poll tells if others may have them.
+        let may_hold = known.definition.holds_unpaid() && known.definition.fetches;
+        let doubts_lowering = is_new && may_hold && self.is_split(&place.1);
+        let confirm = |listing: &mut Listing, push: InFlight| {
+            if doubts_lowering {
+                listing.unexplained.doubt_lowering(push.from - push.quantity, stamp.now);
+            }
+            listing.confirm(push, stamp);
+            push.stale
+        };
+        let push = before.in_flight.filter(|push| push.revision == revision);
+        let confirmed = match (result, push) {
+            (Settled::Confirmed, Some(push)) => self.change_listing(&place, |of| confirm(of, push)),
+            (Settled::Followed { read, quantity }, Some(push)) => {
+                self.change_listing(&place, |listing| {
+                    let [from, quantity] = [read, quantity].map(|n| n.clamp(0, limits::LEVEL_MAX));
+                    listing.in_flight = None;
+                    listing.observe(read, intent, terms, stamp);
+                    confirm(listing, InFlight { quantity, from, ..push })
+                })
+            }
+            (Settled::Observed(quantity), _) if push.is_some() || before.may_be_read_by(intent) => {
+                let uncounted = self.uncounted(&place);
+                self.change_listing(&place, |listing| {
+                    listing.observe(quantity, intent, terms, stamp);
+                    listing.feed_was_read(revision, stamp.now);
+                    if let Some(known) = uncounted
+                        && let Some(shown) = listing.shown.filter(|n| *n > 0 && *n != known)
+                    {
+                        listing.uncounted = true;
+                        listing.unexplained.find(shown - known, stamp.now, terms.patience);
+                    }
+                });
+                push.filter(|of| of.quantity == quantity).map(|of| of.stale)
+            }
+            (Settled::Refused, Some(push)) => {
+                self.change_listing(&place, |listing| listing.refuse(push));
+                None
+            }
+            // The outcome of another push says nothing about the one in flight.
+            (Settled::Failed(reason), _) if push.is_some() || before.in_flight.is_none() => {
+                let target = || Some(self.data.allocation(channel, &name)?.desired);
+                let refused = push.map(|push| push.quantity).or_else(target).filter(|_| is_new);
+                self.change_listing(&place, |listing| {
+                    listing.refused = refused;
+                    listing.fail(shortened(reason), all_leave, stamp.now);
+                });
+                None
+            }
+            (Settled::SetAside(units), _) => {
+                let units = units.clamp(0, limits::QUANTITY_MAX);
+                self.change_held(work, &place, |listing| listing.set_aside = units);
+                None
+            }
+            _ => None,
+        };
+        self.note_settled(work, &place, confirmed);
+    }
+
+    /// Notes at the channel what an outcome showed: a change that it took, or a second writer.
+    fn note_settled(&mut self, work: &mut Work, place: &Place, confirmed: Option<Stale>) {
+        let (now, channel) = (work.stamp.now, place.0.channel());
+        let overwrite = self.data.listing_at(place).and_then(|listing| listing.overwrite);
+        let Some(known) = self.data.channels.get_mut(channel) else { return };
+        if overwrite.is_some_and(|overwrite| overwrite.paused_until.is_some()) {
+            known.second_writer.seen_at = Some(now);
+        }
+        if let Some(Stale { since, deadline, class }) = confirmed {
+            known.pushed = Some(now);
+            let (channel, sku) = (channel.to_string(), place.1.to_string());
+            work.effects.confirmed.push(Confirmed { channel, sku, since, deadline, class });
+        }
     }
 
     /// The ledger's quantity of a SKU that nobody counted, if its listing was never read; otherwise `None`.

@@ -1,7 +1,7 @@
 //! Shares: the units of a split SKU that each listing was allotted and has not sold.
 //!
 //! Shares are replicated, as [`Listing::allocated`](crate::listing::Listing::allocated). After every command, the
-//! shares of a SKU at one location add up to what is available there. A channel's own changes (a sale, a cancellation,
+//! shares of a SKU at one location add up to what is [free](Data::free) there. A channel's own changes (a sale, a cancellation,
 //! a reservation for it) come off its own share, so a sale costs no push elsewhere. Any other change is divided so that
 //! shares come nearer to their targets, without needless moves. A receipt, a low share while others have too much, a
 //! request, and a periodic rebalance bring shares to their targets.
@@ -52,6 +52,14 @@ pub(crate) struct PendingShares {
     own: BTreeMap<(Id, ListingKey), i64>,
     /// SKUs whose shares are brought to their targets.
     pub(crate) full: BTreeSet<Id>,
+}
+
+impl PendingShares {
+    /// Books a change of free units on the share of the listing that caused it.
+    pub(crate) fn charge(&mut self, sku: &Id, key: &ListingKey, units: i64) {
+        let own = self.own.entry((sku.clone(), key.clone())).or_default();
+        *own = own.saturating_add(units);
+    }
 }
 
 /// A walk over all SKUs after a change that concerns all of them. Each command does a part.
@@ -107,7 +115,7 @@ impl Data {
         let places = self.sharing(sku, Some(policy));
         let parts = places.get(location)?;
         let at = parts.iter().position(|part| part.key == key)?;
-        targets(self.available(sku, location), parts).get(at).copied()
+        targets(self.free(sku, location), parts).get(at).copied()
     }
 }
 
@@ -140,12 +148,11 @@ impl State {
             let Some((key, sku)) = self.meant(channel, sku, booking).into_iter().next() else {
                 continue;
             };
-            let own = work.shares.own.entry((sku, key)).or_default();
-            *own = own.saturating_add(sign * units);
+            work.shares.charge(&sku, &key, sign * units);
         }
     }
 
-    /// Makes the shares of a SKU add up to its available units.
+    /// Makes the shares of a SKU add up to its free units.
     pub(crate) fn share_out(&mut self, work: &mut Work, sku: &str) {
         let policy = policy_of(&self.data.policies, sku).filter(|p| p.mode == Mode::Split);
         // A SKU that is not split has no shares, unless a walk has yet to clear them.
@@ -161,7 +168,7 @@ impl State {
                 let own = work.shares.own.remove(&(sku.into(), part.key.clone()));
                 part.allocated = part.allocated.saturating_add(own.unwrap_or(0)).max(0);
             }
-            settle(self.data.available(sku, location), &mut parts, full, low);
+            settle(self.data.free(sku, location), &mut parts, full, low);
             let both = parts.into_iter().zip(before);
             changes.extend(both.filter(|(part, before)| part.allocated != *before));
         }

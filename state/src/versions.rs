@@ -46,7 +46,7 @@ pub enum Feature {
 
 impl Feature {
     /// The first version that has the rule. It never changes once it is released.
-    const fn since(self) -> u32 {
+    pub(crate) const fn since(self) -> u32 {
         match self {
             Self::Bookers | Self::Offers | Self::Orders => 2,
         }
@@ -99,6 +99,12 @@ impl Versions {
     pub fn of(&self, node: NodeId) -> u32 {
         self.later.get(&node).copied().unwrap_or(self.in_use)
     }
+
+    /// Uses a version from now on, unless a later one is in use.
+    pub(crate) fn switch(&mut self, version: u32) {
+        self.in_use = version.max(self.in_use);
+        self.later.retain(|_, known| *known > self.in_use);
+    }
 }
 
 impl State {
@@ -122,9 +128,7 @@ impl State {
     }
 
     pub(crate) fn use_version(&mut self, version: u32) -> Reply {
-        let Versions { in_use, later } = &mut self.data.versions;
-        *in_use = version.max(*in_use);
-        later.retain(|_, known| *known > *in_use);
+        self.data.versions.switch(version);
         Reply::Done
     }
 }

@@ -19,6 +19,9 @@
 //! * `places CHANNEL 2=counter 3=` says where places of a channel are, and closes the third; in a delivery, `places L1=2`
 //!   says at which place a line was sold or shipped, `assigned 1 v2 L1=2*1 L1=3*2` from which places it will be shipped, and
 //!   `unplaced 1` that only fetching the order tells;
+//! * in a delivery, `unpaid 1 v1 L1=MUG*2` holds units for an hour; `aside CHANNEL SKU UNITS` reports units that are set
+//!   aside; `restore CHANNEL...` continues from a backup of the state, and waits for the orders of these channels;
+//! * `each 10 COMMAND` does a command for the numbers 1 to 10 in place of `#`, and tells the last outcome;
 //! * `reserve`, `sell`, `release`, `extend`; `escrow`, `grant`, `destroyed`, and `at HOLDER` with its report;
 //! * queries: `show`, `drifts`, `reloads`, `cursor`, `due`, `idle`, `judge`.
 
@@ -41,13 +44,14 @@ use common::words::{
     place_of, policy_of, reservation, size, spec, units_of, what,
 };
 use common::{Node, START, delivery, key};
-use state::Millis;
 use state::command::{ApiRequest, Command, Fact, Movements, Segment, Settled, SkuSettings};
 use state::escrow::QuotaGrant;
 use state::escrow::events::QuotaEvent;
 use state::limits::SECOND_MS;
 use state::origin::{Lane, Origin};
+use state::restore::RestorePlan;
 use state::velocity::Measured;
+use state::{Millis, State};
 
 /// Defines a test for each script, and a list of their names.
 macro_rules! scripts {
@@ -66,7 +70,7 @@ macro_rules! scripts {
 }
 
 scripts! {
-    a_count_at_the_channel a_kit_and_its_parts a_lost_webhook a_sale_between_reading_and_setting an_answer_that_is_lost an_edit_by_hand an_opening_count an_order_older_than_its_stock an_order_that_is_not_paid_yet cancellations counts dead_letters drifts escrow escrow_and_shares feeds fulfilment kits listings_taken_out mapping movements_told notices observations orders_in_any_order origins owners paused places pushing raises readings_told_again receipt_transfer_incoming reloads removed_channels requests reservations several_listings shares shipped_from_another_place six_sales_after_a_receipt sold_before_it_was_connected two_channels_sell_the_last_unit two_orders_at_two_places
+    a_count_at_the_channel a_kit_and_its_parts a_lost_webhook a_refused_number a_restock_that_hides_a_sale a_restore a_sale_between_reading_and_setting a_second_writer an_answer_that_is_lost an_edit_by_hand an_opening_count an_order_older_than_its_stock an_order_that_is_not_paid_yet cancellations counts dead_letters drifts escrow escrow_and_shares feeds fulfilment held_units kits listings_taken_out mapping movements_told notices observations orders_in_any_order origins owners paused places pre_orders pushing raises readings_told_again receipt_transfer_incoming reloads removed_channels requests reservations several_listings shares shipped_from_another_place six_sales_after_a_receipt sold_before_it_was_connected two_channels_sell_the_last_unit two_orders_at_two_places
 }
 
 #[test]
@@ -186,6 +190,14 @@ impl Player {
 
     fn block(&mut self, lines: &[&str]) -> String {
         let words: Vec<&str> = lines[0].split_whitespace().collect();
+        if let ["each", count, ref first @ ..] = words[..] {
+            let all = [&[first.join(" ").as_str()], &lines[1..]].concat().join("\n");
+            let outcomes = (1..=number(count)).map(|n| {
+                let numbered = all.replace('#', &n.to_string());
+                self.block(&numbered.lines().collect::<Vec<_>>())
+            });
+            return outcomes.collect::<Vec<_>>().pop().unwrap();
+        }
         if let Some(shown) = self.shown(&words) {
             return shown;
         }
@@ -203,6 +215,14 @@ impl Player {
                 self.operate(words[0], rest)
             }
             ["looked", channel, ago] => self.looked(channel, duration(ago)),
+            ["restore", ref polled @ ..] => {
+                let mut data = self.node.state.data().clone();
+                let polled = polled.iter().map(ToString::to_string).collect();
+                self.node.now += SECOND_MS;
+                data.restore(&RestorePlan { now: self.node.now, polled, shadow: Some([].into()) });
+                self.node.state = State::new(data);
+                Command::Tick
+            }
             ["reconcile" | "decide", ..] => of_drifts(&words),
             ["map", sku, ref listings @ ..] => mapping(sku, listings),
             ["locations", ref names @ ..] => {
@@ -231,9 +251,12 @@ impl Player {
                 let lane = lane_of(&options);
                 Command::Intend { channel: channel.into(), epoch, lane, skus }
             }
-            ["confirm" | "follow" | "observe" | "refuse" | "fail", channel, sku, ref rest @ ..] => {
-                self.settle(words[0], channel, sku, rest)
-            }
+            [
+                "confirm" | "follow" | "observe" | "refuse" | "fail" | "aside",
+                channel,
+                sku,
+                ref rest @ ..,
+            ] => self.settle(words[0], channel, sku, rest),
             ["deliver", channel, id, ref options @ ..] => {
                 self.deliver((channel, id), options, &lines[1..])
             }
@@ -306,6 +329,7 @@ impl Player {
             "confirm" => Settled::Confirmed,
             "observe" => Settled::Observed(rest[0].parse().unwrap()),
             "refuse" => Settled::Refused,
+            "aside" => Settled::SetAside(rest[0].parse().unwrap()),
             "follow" => {
                 let [read, quantity] = [0, 1].map(|n| rest[n].parse().unwrap());
                 Settled::Followed { read, quantity }

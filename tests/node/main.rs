@@ -50,5 +50,6 @@ mod sources;
 mod steady;
 mod topics;
 mod topics_fed;
+mod two_shops;
 mod upgrades;
 mod verify;

@@ -29,6 +29,9 @@ pub struct ChannelDetails {
     pub uncounted: u64,
     /// Units that it shows fewer of than its orders explain. Other channels do not sell them meanwhile.
     pub missing: i64,
+    /// Units that it holds for unpaid orders or has set aside. No channel sells them.
+    #[serde(default)]
+    pub held: i64,
     /// Set while nothing is pushed to it.
     pub paused: Option<PauseReason>,
     /// When it last accepted a quantity; null before the first.

@@ -143,3 +143,12 @@ pub struct NodeVerdict {
     /// Parts of its state that differ from most nodes.
     pub differs: Vec<String>,
 }
+
+/// The query of a restore.
+#[derive(Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct RestoreQuery {
+    /// Begins with all channels in shadow mode: they are read and polled, and nothing is sent to them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shadow: bool,
+}

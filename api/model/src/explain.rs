@@ -31,6 +31,9 @@ pub struct Explained {
     pub steps: Vec<ComputationStep>,
     /// The reason why the channel is not raised to its target, if there is one.
     pub not_raised: Option<String>,
+    /// The reason why the channel shows more than its target, if it does.
+    #[serde(default)]
+    pub not_lowered: Option<String>,
     /// The stock of each SKU that one unit consists of.
     pub parts: Vec<KitPart>,
     pub policy: Option<Matched>,

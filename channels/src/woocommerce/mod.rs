@@ -4,6 +4,7 @@ mod bundle;
 mod order;
 pub mod poll;
 mod product;
+mod unpaid;
 
 use http::HeaderMap;
 use serde::Deserialize;

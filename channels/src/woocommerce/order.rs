@@ -50,8 +50,8 @@ struct Line {
 /// list of refunds (`/orders/{id}/refunds`) does not say whether units were put back, so it is not read.
 /// `_reduced_stock` is read only at the end of an order. It is missing until the shop has reduced its stock, and for
 /// goods whose stock the shop does not manage.
-pub(super) fn understand(order: &Value) -> Result<Understood, String> {
-    let order: Order = json::shaped(order)?;
+pub(super) fn understand(body: &Value) -> Result<Understood, String> {
+    let order: Order = json::shaped(body)?;
     let stage = Stage::of(&order.status);
     let version = stage.within_second(modified_ms(&order.date_modified_gmt)?);
     json::check_lines(order.line_items.len())?;
@@ -63,7 +63,9 @@ pub(super) fn understand(order: &Value) -> Result<Understood, String> {
     let lines: Vec<_> = lines.into_iter().flatten().collect();
     let left = order.left(version, &lines);
     let image = Fact::Image { order: order.id.to_string(), version, whole, lines };
-    Ok(Understood::Facts(iter::once(image).chain(left).collect()))
+    Ok(Understood::Facts(
+        iter::once(image).chain(left).chain(super::unpaid::held(body, version)).collect(),
+    ))
 }
 
 /// Parses an order from a webhook that uses version 1 of the REST API. It does not report units that were put back

@@ -179,6 +179,13 @@ pub fn assert_sound(understood: &Understood) {
                 let is_place = |(id, place): &(String, String)| is_name(id) && is_name(place);
                 assert!(!places.is_empty() && places.iter().all(is_place), "{fact:?}");
             }
+            Fact::Held(unpaid) => {
+                assert!(is_name(&unpaid.order) && !unpaid.lines.is_empty(), "{fact:?}");
+                for line in &unpaid.lines {
+                    assert!(is_optional_name(&line.listing), "{fact:?}");
+                    assert!(is_optional_name(&line.sku) && is_quantity(line.quantity), "{fact:?}");
+                }
+            }
             other => panic!("these channels say no such thing: {other:?}"),
         }
     }

@@ -78,4 +78,10 @@ pub trait SnapshotTransfer: Send + Sync {
     /// durable. Then writes the local form that refers to it. The old data stays in use until `restore` reads that
     /// local form.
     fn import(&self, from: &mut dyn Read, local: &mut dyn Write) -> Result<(), Halt>;
+
+    /// Like [`import`](Self::import), for a backup from which a new cluster is founded. `plan` comes from the caller of
+    /// [`Raft::restore`](crate::Raft::restore). What the state makes of it is durable before any command is applied.
+    fn found(&self, from: &mut dyn Read, local: &mut dyn Write, _plan: &[u8]) -> Result<(), Halt> {
+        self.import(from, local)
+    }
 }

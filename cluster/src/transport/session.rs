@@ -191,7 +191,8 @@ impl Services {
             let _turn = installer.turn().await;
             let committed = core.metrics().borrow_watched().local_committed;
             let header = received.header.clone();
-            let snapshot = installer.prepare(header, move || received.body(), committed).await?;
+            let snapshot =
+                installer.prepare(header, move || received.body(), committed, None).await?;
             let installed = core.install_full_snapshot(vote.into(), snapshot).await;
             Ok::<_, io::Error>(installed.map_err(io::Error::other)?.vote.into())
         });

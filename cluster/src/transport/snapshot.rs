@@ -146,6 +146,7 @@ impl Installer {
         header: SnapshotHeader,
         body: impl FnOnce() -> io::Result<B> + Send + 'static,
         committed: Option<LogId>,
+        restore_plan: Option<Vec<u8>>,
     ) -> io::Result<SnapshotOf<TypeConfig, SnapshotData>> {
         let last: Option<LogId> = header.last.map(Into::into);
         // A snapshot with a later term that ends no further than the committed entries belongs to another log, so it
@@ -158,7 +159,10 @@ impl Installer {
         let Self { machine, transfer, files, .. } = self.clone();
         let snapshot = blocking(move || {
             let mut body = body()?;
-            let prepared = files.prepare(&header, |to| transfer.import(&mut body, to))?;
+            let prepared = files.prepare(&header, |to| match &restore_plan {
+                Some(plan) => transfer.found(&mut body, to, plan),
+                None => transfer.import(&mut body, to),
+            })?;
             let state = machine.read(&mut prepared.body())?;
             Ok(SnapshotData::Received(prepared, state))
         });

@@ -22,7 +22,7 @@ async fn backup(node: &Node) -> Vec<u8> {
 
 async fn restore(raft: &Raft, backup: &[u8]) -> Result<(), RestoreError> {
     let pieces = backup.chunks(1000).map(|piece| Ok::<_, io::Error>(Bytes::copy_from_slice(piece)));
-    raft.restore(stream::iter(pieces.collect::<Vec<_>>())).await
+    raft.restore(stream::iter(pieces.collect::<Vec<_>>()), Vec::new()).await
 }
 
 /// Starts the node again with an empty disk.

@@ -24,6 +24,7 @@ pub(super) const fn of_command(command: &Command) -> &'static str {
         Command::Report { .. } => "command report",
         Command::Queue(_) => "command queue",
         Command::Rebalance(_) => "command rebalance",
+        Command::Read { .. } => "command read",
         Command::RemoveChannel { .. } => "command remove channel",
         Command::Measured(_) => "command measured",
         Command::Lagged { .. } => "command lagged",
@@ -79,6 +80,7 @@ pub(super) fn of_parts(command: &Command, reply: &Reply) -> Vec<&'static str> {
                 Settled::Observed(_) => "feed row settled by reading",
                 Settled::Refused => "feed row not taken",
                 Settled::Failed(_) => "feed row failed",
+                Settled::SetAside(_) => "units set aside",
             });
             names.collect()
         }
@@ -90,6 +92,7 @@ pub(super) fn of_parts(command: &Command, reply: &Reply) -> Vec<&'static str> {
                 Settled::Observed(_) => "settled observed",
                 Settled::Refused => "settled refused",
                 Settled::Failed(_) => "settled failed",
+                Settled::SetAside(_) => "units set aside",
             });
             names.collect()
         }

@@ -157,6 +157,9 @@ pub(crate) fn size(delivery: &Delivery) -> usize {
             Fact::Reload { order, .. } | Fact::Fetched { order, .. } | Fact::Unplaced { order } => {
                 order.len() + LINE_BYTES
             }
+            Fact::Held(unpaid) => {
+                unpaid.lines.iter().map(|of| text(&of.listing) + text(&of.sku) + LINE_BYTES).sum()
+            }
             Fact::Polled { .. } | Fact::Looked { .. } => LINE_BYTES,
             Fact::Places(places) => {
                 places.iter().map(|(id, place)| id.len() + place.len() + LINE_BYTES).sum()

@@ -46,6 +46,10 @@ pub struct LedgerMetrics {
     uncounted: Family<OfChannel, Gauge>,
     /// Units that each channel shows fewer of than its orders explain.
     missing: Family<OfChannel, Gauge>,
+    /// Units that each channel holds and does not sell.
+    held: Family<OfChannel, Gauge>,
+    /// When another program was last seen to write each channel's quantities, in seconds since 1970.
+    overwritten: Family<OfChannel, Gauge>,
     /// Calls made today to each channel with a daily limit.
     spent: Family<OfChannel, Gauge>,
     /// When the oldest wait of each reason began, in seconds since 1970. There is no gauge where nothing waits.
@@ -82,6 +86,9 @@ impl LedgerMetrics {
             let counts = state.counts(name);
             set(&self.uncounted, usize::try_from(counts.uncounted).unwrap_or(usize::MAX));
             set(&self.missing, usize::try_from(counts.missing).unwrap_or(0));
+            set(&self.held, usize::try_from(counts.held).unwrap_or(0));
+            let overwritten = channel.second_writer.seen_at.unwrap_or(0) / SECOND_MS;
+            set(&self.overwritten, usize::try_from(overwritten).unwrap_or(usize::MAX));
             if channel.definition.per_day > 0 {
                 set(&self.spent, usize::try_from(channel.spent(now)).unwrap_or(usize::MAX));
             }
@@ -120,6 +127,12 @@ impl LedgerMetrics {
             ("listings_failing", "Listings for which a channel takes no push", &self.failing),
             ("listings_uncounted", "Listings that wait for a first count", &self.uncounted),
             ("units_missing", "Units gone from a channel without an order", &self.missing),
+            ("units_held", "Units that a channel holds and nobody sells", &self.held),
+            (
+                "channel_overwritten_timestamp_seconds",
+                "When another program was last seen to write a channel's quantities",
+                &self.overwritten,
+            ),
             ("channel_calls_today", "Calls to a channel with a daily bound", &self.spent),
         ] {
             to.register(name, help, family.clone());

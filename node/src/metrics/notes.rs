@@ -48,6 +48,14 @@ impl Notes {
         notes.get(channel).into_iter().flat_map(|notes| notes.values().cloned()).collect()
     }
 
+    /// The reason why calls for a SKU fail, or those for all listings of its channel.
+    #[must_use]
+    pub fn of_calls(&self, channel: &str, sku: &str) -> Option<String> {
+        let notes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let notes = notes.get(channel)?;
+        notes.get(sku).or_else(|| notes.get(CALLS)).cloned()
+    }
+
     fn put(&self, channel: &str, about: &str, why: Option<String>) {
         let mut notes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let notes = notes.entry(channel.into()).or_default();

@@ -47,9 +47,10 @@ use std::time::Duration;
 use cluster::{ProposeError, codec};
 use futures::FutureExt as _;
 use futures::future::join;
-use state::command::Outcome;
+use state::command::{Outcome, Settled};
 use state::origin::Lane;
 use state::reply::{Intended, PushStep};
+use state::versions::Feature;
 use state::{Command, Reply};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -315,11 +316,13 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
         own: &ChannelLease,
         lane: Lane,
         intent: u64,
-        outcomes: Vec<Outcome>,
+        mut outcomes: Vec<Outcome>,
     ) -> Result<(), Lost> {
         if outcomes.is_empty() {
             return Ok(());
         }
+        let set_aside: Vec<Outcome> = outcomes.iter().filter_map(|of| self.set_aside(of)).collect();
+        outcomes.extend(set_aside);
         let (channel, epoch, calls) =
             (self.channel.name.clone(), own.epoch, self.pace.take_calls());
         let command = Command::Settle { channel, epoch, lane, intent, calls, outcomes };
@@ -336,6 +339,20 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
+    }
+
+    /// The units that a reading found set aside, if the state has another number.
+    fn set_aside(&self, outcome: &Outcome) -> Option<Outcome> {
+        if !matches!(outcome.result, Settled::Observed(_) | Settled::Followed { .. }) {
+            return None;
+        }
+        let task = self.ask(&outcome.sku, 0);
+        let units = self.client.set_aside(&task.place)?;
+        let differs = self.cluster.look(|state| {
+            let listing = state.data().listing(&self.channel.name, &outcome.sku);
+            state.uses(Feature::Offers) && listing.is_some_and(|of| of.set_aside != units)
+        });
+        differs.then(|| task.became(Settled::SetAside(units)))
     }
 
     fn is_paused(&self) -> bool {

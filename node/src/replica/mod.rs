@@ -401,6 +401,22 @@ impl HistoryFolders {
         }
     }
 
+    /// Stores the history of a snapshot as the next generation, and writes the header that names it. The state follows.
+    fn import_history(
+        &self,
+        from: &mut dyn Read,
+        local: &mut dyn Write,
+    ) -> Result<(), history::HistoryError> {
+        let header: StateHeader = codec::decode_from(from)?;
+        // Remove what a failed import left behind. There is only one import at a time.
+        let (current, _) = self.current();
+        self.remove_all_but(current)?;
+        let generation = current + 1;
+        // Close it again before the state that names it is restored.
+        History::open(&generation_dir(&self.dir, generation))?.import(from)?;
+        Ok(codec::encode_into(&StateHeader { generation, ..header }, local)?)
+    }
+
     fn remove_all_but(&self, generation: u64) -> Result<(), std::io::Error> {
         self.remove_gone()?;
         for other in self.numbers(HISTORY)?.into_iter().filter(|other| *other != generation) {
@@ -447,21 +463,26 @@ impl SnapshotTransfer for HistoryFolders {
     }
 
     fn import(&self, from: &mut dyn Read, local: &mut dyn Write) -> Result<(), Halt> {
-        let import =
-            |from: &mut dyn Read, local: &mut dyn Write| -> Result<(), history::HistoryError> {
-                let header: StateHeader = codec::decode_from(from)?;
-                // Remove what a failed import left behind. There is only one import at a time.
-                let (current, _) = self.current();
-                self.remove_all_but(current)?;
-                let generation = current + 1;
-                // Close it again before the state that names it is restored.
-                History::open(&generation_dir(&self.dir, generation))?.import(from)?;
-                codec::encode_into(&StateHeader { generation, ..header }, local)?;
-                std::io::copy(from, local)?;
-                Ok(())
-            };
-        import(from, local).map_err(|error| Halt(format!("cannot take a snapshot in: {error}")))
+        self.import_history(from, local).map_err(not_taken_in)?;
+        std::io::copy(from, local).map(drop).map_err(not_taken_in)
     }
+
+    fn found(&self, from: &mut dyn Read, local: &mut dyn Write, plan: &[u8]) -> Result<(), Halt> {
+        let plan = codec::decode(plan).map_err(not_taken_in)?;
+        self.import_history(from, local).map_err(not_taken_in)?;
+        let mut data = match SavedState::read(from)? {
+            SavedState::Former(data) => {
+                Box::new(FormerState::new(*data).take_converted().data().clone())
+            }
+            SavedState::Current(data) => data,
+        };
+        data.restore(&plan);
+        SavedState::Current(data).write(local).map_err(not_taken_in)
+    }
+}
+
+fn not_taken_in(error: impl std::fmt::Display) -> Halt {
+    Halt(format!("cannot take a snapshot in: {error}"))
 }
 
 fn generation_dir(dir: &Path, generation: u64) -> PathBuf {

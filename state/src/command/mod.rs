@@ -17,6 +17,7 @@ use crate::allocation::Policy;
 use crate::channel::Definition;
 use crate::escrow::events::QuotaEvent;
 use crate::escrow::{QuotaGrant, Size};
+use crate::held::UnpaidOrder;
 use crate::kits::Parts;
 use crate::order::{LineImage, RemovalLine};
 use crate::origin::{Lane, Origin};
@@ -223,6 +224,14 @@ pub enum Command {
         channel: String,
         /// Locations of the ledger by the channel's own ids of its places; `None` closes a place.
         places: BTreeMap<String, Option<String>>,
+    },
+    /// Reads one listing at once.
+    #[serde(rename = "since 3: Read")]
+    Read {
+        /// The channel.
+        channel: String,
+        /// The listing's [name](crate::listing::ListingKey::name).
+        listing: String,
     },
 }
 
@@ -456,6 +465,9 @@ pub enum Fact {
         /// The channel's id of the order.
         order: String,
     },
+    /// The channel holds the units of an order until it is paid, and does not lower its quantities for them.
+    #[serde(rename = "since 3: Held")]
+    Held(UnpaidOrder),
 }
 
 /// Units of a line that are shipped from one place.
@@ -526,7 +538,7 @@ pub enum Settled {
     Observed(i64),
     /// The channel certainly did not take the push. A retry may succeed.
     Refused,
-    /// The channel certainly did not take the push, and never will until the mapping changes.
+    /// The channel certainly did not take the push, and a repetition would not help.
     Failed(String),
     /// The channel showed another quantity than expected. If that was less, the new quantity was lowered by as many units.
     Followed {
@@ -535,4 +547,7 @@ pub enum Settled {
         /// The quantity now.
         quantity: i64,
     },
+    /// So many of the units that the listing shows are set aside at the channel, which does not sell them.
+    #[serde(rename = "since 3: SetAside")]
+    SetAside(i64),
 }

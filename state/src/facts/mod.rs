@@ -143,6 +143,7 @@ impl State {
         match fact {
             Fact::Dead { .. } | Fact::Escrow(_) => Ok(()),
             Fact::Image { order, version, whole, lines } => {
+                self.end_hold(work, cause.channel, order, *version);
                 self.image(work, cause, (order, *version, *whole), lines)
             }
             Fact::Removals { order, version, lines } => {
@@ -151,6 +152,7 @@ impl State {
             Fact::Listed { listing, sku, version } => {
                 let listed = (cause.channel.into(), listing.as_str().into());
                 self.data.names.learn(listed, sku, *version);
+                self.retry_told(work, cause.channel, listing, sku);
                 Ok(())
             }
             Fact::Shown { listing, sku, location, quantity, version } => {
@@ -189,6 +191,7 @@ impl State {
                 self.assigned(work, cause, (order, *version), units)
             }
             Fact::Unplaced { order } => self.unplaced(work, cause, order),
+            Fact::Held(unpaid) => Ok(self.hold_unpaid(work, cause.channel, unpaid)?),
         }
     }
 

@@ -14,20 +14,27 @@
 //!    [in doubt](Listing::doubtful): they may have been sold instead, so no other listing is raised by them.
 //! 5. **Unexplained units end.** Once the channel has listed all orders from before the reading, the units that no
 //!    order explains are a [drift](crate::drift).
+//! 6. **A restock must not hide a sale.** If a reading lacks restocked units, they are missing until the next poll.
+//! 7. **A refusal concerns one number.** A listing whose push failed is tried again when its target has changed much,
+//!    when the channel tells anything about it, and once a day.
 //!
 //! | module | holds |
 //! | --- | --- |
 //! | `key` | tells several listings of a SKU on one channel apart |
 //! | `reading` | applies readings, and the sales that explain them |
 //! | `unexplained` | differences that no order has explained yet |
+//! | `refused` | decides when a listing whose push failed is tried again |
+//! | `writer` | recognises a second program that overwrites a listing |
 //! | `stale` | changes that a channel does not show yet |
 //! | `due` | lists of listings that wait, by time |
 
 mod due;
 mod key;
 mod reading;
+mod refused;
 mod stale;
 mod unexplained;
+mod writer;
 
 use alloc::string::String;
 
@@ -41,8 +48,10 @@ pub use due::DueListings;
 pub(crate) use due::{Place, place_of};
 pub use key::{ListingKey, sku_of};
 pub use reading::Open;
+pub(crate) use reading::ReadingTerms;
 pub use stale::{Class, Stale};
-pub use unexplained::{Difference, Unexplained};
+pub use unexplained::{Difference, Suspect, Unexplained};
+pub use writer::Overwrite;
 
 /// One listing of a SKU on a channel.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,7 +89,7 @@ pub struct Listing {
     pub reported: Option<(i64, Millis)>,
     /// Set while the channel shows another quantity than it should, or must be read.
     pub stale: Option<Stale>,
-    /// Why nothing is pushed to the listing until its mapping changes or somebody requests a push.
+    /// Why the last push or reading failed. Nothing is pushed to the listing until it is tried again.
     pub fault: Option<String>,
     /// When `fault` was set.
     pub failed_at: Millis,
@@ -92,6 +101,18 @@ pub struct Listing {
     pub pace: SalesPace,
     /// True once the listing is to be removed. It is lowered to 0, and removed when nothing can be sold from it.
     pub leaves: bool,
+    /// The target when `fault` was set; `None` if release 0.2 set it.
+    #[serde(with = "formats::since_3")]
+    pub refused: Option<i64>,
+    /// Units among `shown` that the channel [holds](crate::held) for unpaid orders.
+    #[serde(with = "formats::since_3")]
+    pub unpaid: i64,
+    /// Units among `shown` that are set aside at the channel: for a draft, as damaged, or as safety stock.
+    #[serde(with = "formats::since_3")]
+    pub set_aside: i64,
+    /// The last quantity that a reading found and no order explained.
+    #[serde(with = "formats::since_3")]
+    pub overwrite: Option<Overwrite>,
 }
 
 /// A push that was committed and has no outcome yet.
@@ -148,7 +169,15 @@ impl Listing {
         let in_flight = self.in_flight.map_or(0, |push| push.quantity);
         let unanswered = self.unanswered.map_or(0, |push| push.most);
         let most = shown.max(in_flight).max(unanswered).max(0);
+        // Held units can be paid, however far the listing was lowered. Then they are missing first.
+        let most = most.max(self.unpaid - self.missing());
         Some(most + self.missing() + self.doubtful())
+    }
+
+    /// Units that the channel counts in its quantity and does not sell. No other listing may sell them.
+    #[must_use]
+    pub const fn held(&self) -> i64 {
+        self.unpaid + self.set_aside
     }
 
     /// The quantity that it shows once the push in flight is applied.
@@ -184,16 +213,18 @@ impl Listing {
         self.unexplained.doubtful()
     }
 
-    /// When the listing must be checked even if nothing happens to it: at the end of an unanswered push or of
-    /// unexplained units.
+    /// When the listing must be checked even if nothing happens to it: at the end of an unanswered push, of
+    /// unexplained units, or of a pause.
     #[must_use]
     pub fn wakes_at(&self) -> Option<Millis> {
         let unanswered = self.unanswered.filter(|_| !self.must_read).map(|push| push.until);
-        unanswered.into_iter().chain(self.unexplained.ends_at()).min()
+        let paused = self.overwrite.and_then(|overwrite| overwrite.paused_until);
+        unanswered.into_iter().chain(self.unexplained.ends_at()).chain(paused).min()
     }
 
     /// When its quantity was last known: the last reading or confirmed push.
-    pub(crate) fn known_at(&self) -> Millis {
+    #[must_use]
+    pub fn known_at(&self) -> Millis {
         let at = |known: Option<(i64, Millis)>| known.map_or(0, |(_, time)| time);
         at(self.observed).max(at(self.confirmed))
     }
@@ -202,6 +233,7 @@ impl Listing {
     /// Returns the units that no order explained in time.
     pub(crate) fn wake(&mut self, now: Millis) -> i64 {
         self.must_read |= self.unanswered.is_some_and(|push| push.until <= now);
+        self.end_pause(now);
         self.unexplained.expire(now)
     }
 
@@ -288,8 +320,7 @@ impl Listing {
         self.stale.get_or_insert(push.stale);
     }
 
-    /// Records that the channel refuses the push for good. Nothing is pushed until the mapping changes or somebody
-    /// requests a push.
+    /// Records that the channel refuses the push or the reading, and would refuse a repetition too.
     ///
     /// If the listing is leaving, alone or with its whole channel, it was deleted there and shows nothing.
     pub(crate) fn fail(&mut self, reason: String, all_leave: bool, now: Millis) {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Late, Listing, Unanswered};
+use super::{Late, Listing, Unanswered, Unexplained};
 use crate::limits::{self, SETTING_KEEP_MS};
 use crate::{Millis, Stamp};
 
@@ -31,6 +31,19 @@ impl Open {
     }
 }
 
+/// How a reading of one listing is judged.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReadingTerms {
+    /// How long unexplained units may wait for an order.
+    pub(crate) patience: Millis,
+    /// True if the reading is a new beginning, because all that is known comes from a backup.
+    pub(crate) is_first: bool,
+    /// True if a restock may hide a sale, and a number that returns is put down to a second writer.
+    pub(crate) is_wary: bool,
+    /// True if a second writer has just lowered many listings of the channel.
+    pub(crate) has_writer: bool,
+}
+
 impl Listing {
     /// Records units that the channel itself sold (below zero) or put back on sale. They first explain differences that
     /// readings found. Returns the units that explain nothing.
@@ -40,6 +53,10 @@ impl Listing {
         let is_late =
             self.unexplained.missing_since().is_some_and(|at| at + SETTING_KEEP_MS <= now);
         let mut rest = self.unexplained.explain(units);
+        if rest != units {
+            self.overwrite = None;
+        }
+        self.retry_refused();
         rest += self.sold_instead_of_late_push((-rest).max(0), now);
         self.since_request.add(units);
         self.open.add(rest);
@@ -69,10 +86,15 @@ impl Listing {
         self.since_request.add(units.min(self.since_request.sold));
     }
 
-    /// Records a reading of `quantity` that was requested at log index `intent`. Unexplained units have `patience`
-    /// until an order must explain them.
-    pub(crate) fn observe(&mut self, quantity: i64, intent: u64, patience: Millis, stamp: Stamp) {
-        let now = stamp.now;
+    /// Records a reading of `quantity` that was requested at log index `intent`.
+    pub(crate) fn observe(
+        &mut self,
+        quantity: i64,
+        intent: u64,
+        terms: ReadingTerms,
+        stamp: Stamp,
+    ) {
+        let (now, patience) = (stamp.now, terms.patience);
         let push = self.in_flight.filter(|_| self.unanswered.is_none());
         self.lose(now);
         if self.requested > intent {
@@ -81,6 +103,10 @@ impl Listing {
         }
         let quantity = quantity.clamp(-limits::LEVEL_MAX, limits::LEVEL_MAX);
         let since = self.since_request;
+        if terms.is_first {
+            (self.shown, self.unanswered, self.late, self.overwrite) = (None, None, None, None);
+            self.unexplained = Unexplained::default();
+        }
         if let Some(shown) = self.shown {
             // A lost push may have been applied, or may still be applied.
             let push = self.unanswered.unwrap_or(Unanswered {
@@ -107,7 +133,20 @@ impl Listing {
             if may_be_late {
                 self.unexplained.find_late(found, now, patience);
             } else {
+                // More units than expected are no surplus while others are missing.
+                let is_new = found < 0 || found > self.missing();
+                let is_judged = terms.is_wary && is_new && !self.uncounted;
+                let is_written =
+                    is_judged && (self.note_overwrite(quantity, now) || terms.has_writer);
                 self.unexplained.find(found, now, patience);
+                if is_written {
+                    self.unexplained.blame_writer();
+                }
+            }
+            if terms.is_wary {
+                // Restocks that arrived after the request may have happened after the reading.
+                let restocked = self.open.restocked - since.restocked;
+                self.unexplained.miss_restock(restocked - (quantity - least).max(0), now);
             }
             self.open = Open {
                 sold: since.sold.min((quantity - least).max(0)),
@@ -154,7 +193,12 @@ impl Listing {
             return true;
         }
         self.reported = Some((quantity, version));
+        if self.retry_refused() {
+            return false;
+        }
         let Some(shown) = self.shown else { return true };
+        // The channel reports what it sells, which leaves out the units that are set aside.
+        let quantity = quantity + self.set_aside;
         let (least, most) = (shown - self.open.sold, shown + self.open.restocked);
         let expected = (least..=most).contains(&quantity) || self.expected() == Some(quantity);
         self.must_read |= !expected;

@@ -23,6 +23,29 @@ pub struct Difference {
     pub is_doubtful: bool,
     /// True if a push that was given up long ago may have set them. Such units never become a drift.
     pub is_late: bool,
+    /// What else is known about them.
+    #[serde(with = "formats::since_3")]
+    pub suspect: Suspect,
+}
+
+/// The likely cause of missing units.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Suspect {
+    /// A sale whose order is on its way.
+    #[default]
+    Sale,
+    /// An order that no reading can show: a restock hides its sale, or it is unpaid. The next poll ends such units. They
+    /// are no drift, and no order explains them, because it may be another one.
+    Hidden,
+    /// Another program wrote the quantity. Other listings are not lowered for these units.
+    Writer,
+}
+
+impl Difference {
+    /// Returns true if it is a drift once its wait has ended.
+    fn may_be_drift(&self) -> bool {
+        !self.is_doubtful && !self.is_late && self.suspect != Suspect::Hidden
+    }
 }
 
 impl Unexplained {
@@ -38,6 +61,27 @@ impl Unexplained {
     pub fn missing(&self) -> i64 {
         let missing = self.0.iter().filter(|found| !found.is_doubtful);
         missing.map(|found| (-found.units).max(0)).sum()
+    }
+
+    /// The missing units that another program took off sale.
+    #[must_use]
+    pub fn overwritten(&self) -> i64 {
+        let written = self.0.iter().filter(|found| found.suspect == Suspect::Writer);
+        written.map(|found| -found.units).sum()
+    }
+
+    /// The units that become a drift unless an order explains them: a surplus, or missing ones below zero.
+    pub(crate) fn drifting(&self) -> i64 {
+        self.0.iter().filter(|found| found.may_be_drift()).map(|found| found.units).sum()
+    }
+
+    /// Puts the missing units down to another program. Returns true if that is new for some of them.
+    pub(crate) fn blame_writer(&mut self) -> bool {
+        let before = self.overwritten();
+        for found in self.0.iter_mut().filter(|found| found.units < 0 && found.may_be_drift()) {
+            found.suspect = Suspect::Writer;
+        }
+        self.overwritten() != before
     }
 
     /// Units that are gone because of a lost push, or because they were sold.
@@ -82,6 +126,23 @@ impl Unexplained {
         self.put(Difference { units, since: now, until, is_late: true, ..Difference::default() });
     }
 
+    /// Adds restocked units that a reading lacks. The channel did not put them back, or has sold them again.
+    pub(super) fn miss_restock(&mut self, units: i64, now: Millis) {
+        self.hide(units, now, limits::LISTED_WITHIN_MS, false);
+    }
+
+    /// Adds units that a push took off sale, and that an unpaid order may hold nevertheless.
+    pub(crate) fn doubt_lowering(&mut self, units: i64, now: Millis) {
+        self.hide(units, now, limits::SETTING_KEEP_MS, true);
+    }
+
+    fn hide(&mut self, units: i64, since: Millis, patience: Millis, is_doubtful: bool) {
+        if units > 0 {
+            let (units, until, suspect) = (-units, since + patience, Suspect::Hidden);
+            self.add(Difference { units, since, until, is_doubtful, is_late: false, suspect });
+        }
+    }
+
     fn put(&mut self, found: Difference) {
         let units = if found.units > 0 {
             self.take(found.units, |known| known.units < 0)
@@ -108,6 +169,7 @@ impl Unexplained {
         let is_same = |known: &&mut Difference| {
             known.units.signum() == units.signum()
                 && (known.is_doubtful, known.is_late) == (found.is_doubtful, found.is_late)
+                && known.suspect == found.suspect
         };
         match self.0.iter_mut().rev().find(is_same) {
             Some(known) if known.since == now || is_full => {
@@ -128,7 +190,7 @@ impl Unexplained {
     /// push may have caused are left. Returns the units that explain nothing.
     pub(crate) fn explain(&mut self, units: i64) -> i64 {
         let sign = units.signum();
-        sign * self.take(units.abs(), |found| found.units.signum() == sign && !found.is_late)
+        sign * self.take(units.abs(), |found| found.units.signum() == sign && found.may_be_drift())
     }
 
     /// Explains missing units that a late push may have caused by sold ones. Returns the units that it explained.
@@ -155,6 +217,11 @@ impl Unexplained {
         self.end(|found| found.since <= through)
     }
 
+    /// Ends the [hidden](Suspect::Hidden) units found before a poll. Returns true if there were any.
+    pub(crate) fn asked(&mut self, by: Millis) -> bool {
+        self.end(|found| found.suspect == Suspect::Hidden && found.since <= by).is_some()
+    }
+
     /// Ends the differences that have waited long enough. Returns the units that are a drift.
     pub(super) fn expire(&mut self, now: Millis) -> i64 {
         self.end(|found| found.until <= now).unwrap_or(0)
@@ -163,8 +230,7 @@ impl Unexplained {
     fn end(&mut self, is_over: impl Fn(&Difference) -> bool) -> Option<i64> {
         let over = self.0.iter().filter(|found| is_over(found));
         let (count, units) = over.fold((0, 0), |(count, units), found| {
-            let is_drift = !found.is_doubtful && !found.is_late;
-            (count + 1, units + if is_drift { found.units } else { 0 })
+            (count + 1, units + if found.may_be_drift() { found.units } else { 0 })
         });
         self.0.retain(|found| !is_over(found));
         (count > 0).then_some(units)

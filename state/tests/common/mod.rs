@@ -19,6 +19,7 @@ use state::limits::DAY_MS;
 use state::order::{LineImage, Removal, RemovalLine};
 use state::origin::{Lane, Origin};
 use state::policy::{Buffer, Each, Weights};
+use state::versions::KNOWN;
 use state::{Effects, Key, Millis, Reply, Stamp, State};
 
 /// The number of cases for a property; `PROPTEST_CASES` asks for more. A failure prints its case, so nothing is written
@@ -49,13 +50,23 @@ pub fn key(text: &str) -> Key {
 }
 
 /// A state, with the log that made it.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub struct Node {
     pub state: State,
     pub index: u64,
     pub now: Millis,
     pub movements: Vec<state::ledger::Movement>,
     pub log: Vec<(Stamp, Command)>,
+}
+
+impl Default for Node {
+    /// A new cluster, which uses the newest rules.
+    fn default() -> Self {
+        let (stamp, switch) = (Stamp { index: 0, now: 0 }, Command::UseVersion(KNOWN));
+        let mut state = State::default();
+        state.apply(stamp, switch.clone());
+        Self { state, index: 0, now: 0, movements: Vec::new(), log: vec![(stamp, switch)] }
+    }
 }
 
 impl Node {

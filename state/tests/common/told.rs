@@ -185,6 +185,8 @@ fn uncertain(listing: &Listing) -> String {
         (listing.missing(), "missing"),
         (listing.doubtful(), "in doubt"),
         (too_many, "too many"),
+        (listing.unexplained.overwritten(), "overwritten"),
+        (listing.held(), "held"),
     ] {
         if units > 0 {
             write!(shown, ", {what} {units}").unwrap();

@@ -10,6 +10,7 @@ use state::command::{
 };
 use state::escrow::events::{QuotaEventKind, QuotaReservation};
 use state::escrow::{Holder, Size};
+use state::held::{UnpaidLine, UnpaidOrder};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS};
 use state::order::{LineImage, Removal};
@@ -165,6 +166,14 @@ pub fn fact(text: &str) -> Fact {
             version: version(v),
             units: units.iter().map(|word| assigned(word)).collect(),
         },
+        ["unpaid", order, v, ref lines @ ..] => {
+            let lines = lines.iter().map(|word| {
+                let LineImage { listing, sku, quantity, .. } = image_line(word);
+                UnpaidLine { listing, sku, quantity }
+            });
+            let (order, version, lines) = (order.into(), version(v), lines.collect());
+            Fact::Held(UnpaidOrder { order, version, for_ms: HOUR_MS, lines })
+        }
         ["unplaced", order] => Fact::Unplaced { order: order.into() },
         ["reload", order, v] => Fact::Reload { order: order.into(), version: version(v) },
         ["fetched", order, asked] => Fact::Fetched { order: order.into(), asked: number(asked) },

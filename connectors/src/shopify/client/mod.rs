@@ -6,6 +6,7 @@
 //! Shopify removes units from `available` that a merchant sets aside: reserved for a draft order, damaged, in quality
 //! control, or safety stock. No order explains them, and if they were put back on sale, they would be sold twice. So
 //! the shown quantity counts the available units and those set aside, and a push sends the target without the latter.
+//! The state learns how many they are, and keeps them off all other channels.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -196,6 +197,10 @@ impl QuantityApi for ShopifyClient {
         }
         drop(known);
         Ok(TimedAnswer { value: outcomes, wait: answered.wait })
+    }
+
+    fn set_aside(&self, place: &OfferAddress) -> Option<i64> {
+        Some(self.aside().get(&key_of(place)).map_or(0, |aside| aside.units))
     }
 
     async fn read(

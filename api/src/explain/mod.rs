@@ -1,5 +1,7 @@
 //! `/v1/explain`: how the quantity that a channel shows is computed.
 
+mod reasons;
+
 use axum::extract::State;
 use state::allocation::{Allocation, Mode, Other, RaiseLimit};
 use state::listing::{Listing, ListingKey};
@@ -34,8 +36,10 @@ pub(super) async fn explain(
     Path((channel, sku)): Path<(String, String)>,
     Query(ExplainQuery { listing }): Query<ExplainQuery>,
 ) -> Result<Json<Explained>, Problem> {
-    let explained = admin
-        .look(move |frozen, history| of(frozen, history, (&channel, &sku), listing.as_deref()));
+    let call_fault = admin.measures.notes.of_calls(&channel, &sku);
+    let explained = admin.look(move |frozen, history| {
+        of(frozen, history, (&channel, &sku), listing.as_deref(), call_fault.as_deref())
+    });
     explained.await.map(Json)
 }
 
@@ -44,6 +48,7 @@ fn of(
     history: &History,
     (channel, sku): (&str, &str),
     wanted: Option<&str>,
+    call_fault: Option<&str>,
 ) -> Result<Explained, Problem> {
     let data = &frozen.data;
     if data.stock.get(sku).is_none() {
@@ -71,14 +76,23 @@ fn of(
     for (part, _) in &parts {
         others.extend(data.others(part, location, Some((sku, key))));
     }
-    let about =
-        ExplainPath { data, channel, sku, name: &name, location, listing: &listing, allocation };
+    let about = ExplainPath {
+        data,
+        channel,
+        sku,
+        name: &name,
+        location,
+        listing: &listing,
+        allocation,
+        call_fault,
+    };
     let desired = about.allocation.desired;
     let at = |(quantity, time): (i64, u64)| At { quantity, time: rfc3339(time) };
     let (lag_ms, lag_measured) = lag_of(data, channel);
     Ok(Explained {
-        steps: about.steps(),
+        steps: about.steps(&others),
         not_raised: about.not_raised(&others),
+        not_lowered: about.not_lowered(),
         parts: parts.iter().map(|(part, each)| about.part(part, *each)).collect(),
         policy: matched(data, sku)?,
         others: others.into_iter().map(|other| exposed(data, other)).collect(),
@@ -158,6 +172,8 @@ struct ExplainPath<'a> {
     location: &'a str,
     listing: &'a Listing,
     allocation: Allocation,
+    /// Why calls for it fail, if this node makes them.
+    call_fault: Option<&'a str>,
 }
 
 impl ExplainPath<'_> {
@@ -168,8 +184,8 @@ impl ExplainPath<'_> {
         KitPart { sku: part.into(), each, quantities }
     }
 
-    fn steps(&self) -> Vec<ComputationStep> {
-        let Self { data, channel, sku, name, location, listing, allocation } = self;
+    fn steps(&self, others: &[Other]) -> Vec<ComputationStep> {
+        let Self { data, channel, sku, name, location, listing, allocation, .. } = self;
         let policy = of_sku(data, sku).map(|(_, policy)| policy);
         let kit = data.kits.components(sku).is_some();
         let mut steps = Vec::new();
@@ -214,7 +230,14 @@ impl ExplainPath<'_> {
         step("unheard", Some(listing.missing()), unheard.into());
         let unresolved = "taken off sale by a push without an answer, or sold";
         step("unresolved", Some(listing.doubtful()), unresolved.into());
-        step("wanted", Some(allocation.wanted), "available to sell, less unheard".into());
+        let held = listing.held() + others.iter().map(|other| other.held * other.each).sum::<i64>();
+        let mut why = String::from("available to sell, less unheard");
+        if held > 0 {
+            let held_by = "held by channels for unpaid orders, or set aside there";
+            step("held", Some(held), held_by.into());
+            why += " and held. The channel's own held units come on top: it subtracts them itself";
+        }
+        step("wanted", Some(allocation.wanted), why);
         let (room, why) = match allocation.room {
             RaiseLimit::Open => (None, "no raise is wanted, or nothing stands against it"),
             RaiseLimit::Unknown => (None, "another listing of the same stock was never read"),
@@ -225,6 +248,7 @@ impl ExplainPath<'_> {
                 (Some(room), "what its components' own listings leave of them to kits")
             }
             RaiseLimit::Uncounted => (None, "the ledger never counted it, so it is left alone"),
+            RaiseLimit::Restored => (None, "no raise until the orders since the backup are in"),
         };
         step("room", room, why.into());
         step("desired", Some(allocation.desired), "what it should show now".into());
@@ -282,120 +306,5 @@ impl ExplainPath<'_> {
             why.push(format!("the listing ends at {end} or less"));
         }
         why.join("; ")
-    }
-
-    /// The units held back because channels show fewer of them and their orders have not arrived.
-    fn missing(&self, others: &[Other]) -> Option<String> {
-        let own = (self.listing.missing() > 0).then(|| (self.listing.missing(), self.channel));
-        let others = others.iter().filter(|other| other.missing > 0);
-        let since = others.clone().filter_map(|Other { key, sku, .. }| {
-            self.data.listing(key.channel(), &key.name(sku))?.unexplained.missing_since()
-        });
-        let since = since.chain(self.listing.unexplained.missing_since()).min().map(rfc3339);
-        let others = others.map(|other| (other.missing, other.key.channel()));
-        let found = own.into_iter().chain(others).map(|(units, at)| format!("{units} at {at}"));
-        let found: Vec<String> = found.collect();
-        let since = since.map(|since| format!(" since {since}")).unwrap_or_default();
-        (!found.is_empty()).then(|| {
-            format!(
-                "units are gone from a channel, and their orders are awaited{since}: {}",
-                found.join(", ")
-            )
-        })
-    }
-
-    /// The name of another listing for an operator.
-    fn name_of(&self, other: &Other) -> String {
-        let (at, sku) = (other.key.channel(), &other.sku);
-        if sku != self.sku {
-            format!("{at} ({sku})")
-        } else if at == self.channel {
-            format!("{at} (listing {})", id_of(self.data, &other.key, sku))
-        } else {
-            at.to_string()
-        }
-    }
-
-    /// The reason why the channel shows less than its target, and since when.
-    fn not_raised(&self, others: &[Other]) -> Option<String> {
-        let Self { listing, allocation, .. } = self;
-        let shown = listing.shown.unwrap_or(0).max(0);
-        if listing.uncounted {
-            return Some(format!(
-                "the channel showed {shown} when it was first read, and the ledger never counted this SKU: import a \
-                 level, book an adjustment, or accept the channel's quantity (stockraft drift list)"
-            ));
-        }
-        if allocation.wanted <= shown {
-            return self.missing(others).filter(|_| allocation.available_to_sell > shown);
-        }
-        let why = self.not_pushed(others)?;
-        let waits = listing.in_flight.map(|push| push.stale).or(listing.stale);
-        let failed_at = listing.fault.as_ref().map(|_| listing.failed_at);
-        Some(match failed_at.or(waits.map(|stale| stale.since)) {
-            Some(since) => format!("{why} (since {})", rfc3339(since)),
-            None => why,
-        })
-    }
-
-    /// The reason why a raise is not on the channel yet.
-    fn not_pushed(&self, others: &[Other]) -> Option<String> {
-        let Self { data, channel, listing, allocation, .. } = self;
-        let shown = listing.shown.unwrap_or(0).max(0);
-        let known = data.channels.get(*channel)?;
-        if let Some(fault) = &listing.fault {
-            return Some(format!(
-                "the channel takes no push until the mapping is set or a push is asked for: {fault}"
-            ));
-        }
-        if !known.definition.pushes {
-            return Some("nothing is pushed to this channel".into());
-        }
-        if known.definition.shadow {
-            let desired = allocation.desired;
-            return Some(format!(
-                "the channel is in shadow: it would be told {desired}, and is not"
-            ));
-        }
-        if let Some(paused) = known.paused.as_ref().filter(|_| known.is_paused(data.now)) {
-            return Some(format!("the channel is paused: {}", paused.why));
-        }
-        let (bound, spent) = (known.definition.per_day, known.spent(data.now));
-        if bound > 0 && spent >= bound {
-            return Some(format!("the {bound} calls of today are used up"));
-        }
-        if known.owner.is_none() {
-            return Some("no node pushes to it yet".into());
-        }
-        if listing.shown.is_none() {
-            return Some("it was never read, which comes first".into());
-        }
-        if listing.must_read {
-            return Some("what it shows is not certain; it is read back first".into());
-        }
-        if let Some(push) = listing.in_flight {
-            return Some(format!("a push of {} has no answer yet", push.quantity));
-        }
-        let name = |other: &Other| self.name_of(other);
-        match allocation.room {
-            RaiseLimit::Unknown => {
-                let never: Vec<String> =
-                    others.iter().filter(|o| o.exposure.is_none()).map(name).collect();
-                Some(format!("nobody knows what may be sold at {}: never read", never.join(", ")))
-            }
-            RaiseLimit::To(room) if room <= shown => {
-                let sold = others.iter().filter(|other| other.exposure.unwrap_or(0) > 0);
-                let sold =
-                    sold.map(|other| format!("{} at {}", other.exposure.unwrap_or(0), name(other)));
-                let sold: Vec<String> = sold.collect();
-                Some(format!(
-                    "what may still be sold elsewhere leaves room for {} in all: {}; it waits until they show less \
-                     and have confirmed it",
-                    room.max(0),
-                    sold.join(", ")
-                ))
-            }
-            _ => Some("it is due, and waits for its turn".into()),
-        }
     }
 }

@@ -1,0 +1,176 @@
+//! Why a channel shows less or more than its target, in words.
+
+use state::allocation::{Other, RaiseLimit};
+
+use super::{ExplainPath, id_of};
+use crate::channels::awaited;
+use base::clock::rfc3339;
+
+const DUE: &str = "it is due, and waits for its turn";
+
+impl ExplainPath<'_> {
+    /// The units held back because channels show fewer of them and their orders have not arrived.
+    fn missing(&self, others: &[Other]) -> Option<String> {
+        let own = (self.listing.missing() > 0).then(|| (self.listing.missing(), self.channel));
+        let others = others.iter().filter(|other| other.missing > 0);
+        let since = others.clone().filter_map(|Other { key, sku, .. }| {
+            self.data.listing(key.channel(), &key.name(sku))?.unexplained.missing_since()
+        });
+        let since = since.chain(self.listing.unexplained.missing_since()).min().map(rfc3339);
+        let others = others.map(|other| (other.missing, other.key.channel()));
+        let found = own.into_iter().chain(others).map(|(units, at)| format!("{units} at {at}"));
+        let found: Vec<String> = found.collect();
+        let since = since.map(|since| format!(" since {since}")).unwrap_or_default();
+        (!found.is_empty()).then(|| {
+            format!(
+                "units are gone from a channel, and their orders are awaited{since}: {}",
+                found.join(", ")
+            )
+        })
+    }
+
+    /// The units that other channels hold.
+    fn held(&self, others: &[Other]) -> Option<String> {
+        let held = others.iter().filter(|other| other.held > 0);
+        let held: Vec<String> =
+            held.map(|other| format!("{} at {}", other.held, self.name_of(other))).collect();
+        let why = "units are held for unpaid orders, or set aside";
+        (!held.is_empty()).then(|| format!("{why}: {}", held.join(", ")))
+    }
+
+    /// The name of another listing for an operator.
+    fn name_of(&self, other: &Other) -> String {
+        let (at, sku) = (other.key.channel(), &other.sku);
+        if sku != self.sku {
+            format!("{at} ({sku})")
+        } else if at == self.channel {
+            format!("{at} (listing {})", id_of(self.data, &other.key, sku))
+        } else {
+            at.to_string()
+        }
+    }
+
+    /// The reason why the channel shows less than its target, and since when.
+    pub(super) fn not_raised(&self, others: &[Other]) -> Option<String> {
+        let Self { listing, allocation, .. } = self;
+        let shown = listing.shown.unwrap_or(0).max(0);
+        if listing.uncounted {
+            return Some(format!(
+                "the channel showed {shown} when it was first read, and the ledger never counted this SKU: import a \
+                 level, book an adjustment, or accept the channel's quantity (stockraft drift list)"
+            ));
+        }
+        if allocation.wanted <= shown {
+            let why = self.missing(others).or_else(|| self.held(others));
+            return why.filter(|_| allocation.available_to_sell > shown);
+        }
+        Some(self.with_time(self.not_pushed().unwrap_or_else(|| self.no_room(others))))
+    }
+
+    /// The reason why the channel shows more than its target, and since when.
+    pub(super) fn not_lowered(&self) -> Option<String> {
+        let Self { listing, allocation, .. } = self;
+        let shown = listing.shown?;
+        if listing.uncounted {
+            return None;
+        }
+        if shown <= allocation.desired {
+            // A lost push may have set more than the last reading found.
+            let push = listing.unanswered.filter(|push| push.most > allocation.desired)?;
+            let (most, until) = (push.most, rfc3339(push.until));
+            return Some(format!(
+                "a push had no answer, so it may show up to {most} until {until}"
+            ));
+        }
+        let why = self.not_pushed().unwrap_or_else(|| DUE.into());
+        Some(self.with_time(format!("it shows {shown} instead of {}: {why}", allocation.desired)))
+    }
+
+    fn with_time(&self, why: String) -> String {
+        let listing = self.listing;
+        let waits = listing.in_flight.map(|push| push.stale).or(listing.stale);
+        let failed_at = listing.fault.as_ref().map(|_| listing.failed_at);
+        match failed_at.or(waits.map(|stale| stale.since)) {
+            Some(since) => format!("{why} (since {})", rfc3339(since)),
+            None => why,
+        }
+    }
+
+    /// The reason why no quantity gets to the listing now, if there is one.
+    fn not_pushed(&self) -> Option<String> {
+        let Self { data, channel, sku, listing, allocation, .. } = self;
+        let known = data.channels.get(*channel)?;
+        if let Some(fault) = &listing.fault {
+            return Some(format!(
+                "the channel refused the last call: {fault}. Mend that; `stockraft channel push {channel} {sku}` tries \
+                 again at once"
+            ));
+        }
+        if !known.definition.pushes {
+            return Some("nothing is pushed to this channel".into());
+        }
+        if known.definition.shadow {
+            let desired = allocation.desired;
+            return Some(format!(
+                "the channel is in shadow: it would be told {desired}, and is not"
+            ));
+        }
+        if let Some(paused) = known.paused.as_ref().filter(|_| known.is_paused(data.now)) {
+            return Some(format!("the channel is paused: {}", paused.why));
+        }
+        let (bound, spent) = (known.definition.per_day, known.spent(data.now));
+        if bound > 0 && spent >= bound {
+            return Some(format!("the {bound} calls of today are used up"));
+        }
+        if known.owner.is_none() {
+            return Some("no node pushes to it yet".into());
+        }
+        if let Some(why) = self.call_fault {
+            return Some(why.to_string());
+        }
+        if listing.shown.is_none() {
+            return Some("it was never read, which comes first".into());
+        }
+        if listing.must_read {
+            return Some("what it shows is not certain; it is read back first".into());
+        }
+        if let Some(push) = listing.in_flight {
+            return Some(format!("a push of {} has no answer yet", push.quantity));
+        }
+        listing.paused_for(allocation.desired).map(|until| {
+            format!(
+                "another program writes its number again after each push; the next one is at {}. Switch off the stock \
+                 sync of other apps there",
+                rfc3339(until)
+            )
+        })
+    }
+
+    /// The reason why a raise waits, although the channel would take it.
+    fn no_room(&self, others: &[Other]) -> String {
+        let Self { data, listing, allocation, .. } = self;
+        let shown = listing.shown.unwrap_or(0).max(0);
+        let name = |other: &Other| self.name_of(other);
+        match allocation.room {
+            RaiseLimit::Unknown => {
+                let never: Vec<String> =
+                    others.iter().filter(|o| o.exposure.is_none()).map(name).collect();
+                format!("nobody knows what may be sold at {}: never read", never.join(", "))
+            }
+            RaiseLimit::To(room) if room <= shown => {
+                let sold = others.iter().filter(|other| other.exposure.unwrap_or(0) > 0);
+                let sold =
+                    sold.map(|other| format!("{} at {}", other.exposure.unwrap_or(0), name(other)));
+                let sold: Vec<String> = sold.collect();
+                format!(
+                    "what may still be sold elsewhere leaves room for {} in all: {}; it waits until they show less \
+                     and have confirmed it",
+                    room.max(0),
+                    sold.join(", ")
+                )
+            }
+            RaiseLimit::Restored => awaited(data).unwrap_or_default(),
+            _ => DUE.into(),
+        }
+    }
+}

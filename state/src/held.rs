@@ -1,0 +1,143 @@
+//! Units that a channel holds for a customer who has not paid yet, without lowering its quantity.
+//!
+//! The ledger books nothing for them. They come off what all listings may show, and the listing that holds them gets
+//! them back on top, because its channel subtracts them itself. A hold ends with the next image of its order, or when
+//! the channel's own limit for it has passed.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::listing::{Class, Listing, Place, Stale};
+use crate::machine::{State, Work};
+use crate::{Id, Millis, limits};
+
+/// An order whose units the channel holds until it is paid.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnpaidOrder {
+    /// The channel's id of the order.
+    pub order: String,
+    /// The version of the order's image: its time of change, by the channel's clock.
+    pub version: Millis,
+    /// How long the channel holds the units from then on.
+    pub for_ms: Millis,
+    /// The units.
+    pub lines: Vec<UnpaidLine>,
+}
+
+/// Units of one item in an unpaid order.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnpaidLine {
+    /// The channel's id of the item.
+    pub listing: Option<String>,
+    /// The SKU, if the payload names one.
+    pub sku: Option<String>,
+    /// Units.
+    pub quantity: i64,
+}
+
+/// The units that listings hold for one order.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChannelHold {
+    /// The version of the order that is unpaid.
+    version: Millis,
+    /// When the hold ends at the latest.
+    pub(crate) until: Millis,
+    units: Vec<(Place, i64)>,
+}
+
+impl State {
+    /// Holds the units of an unpaid order. Lines without a listing on the channel are left out.
+    pub(crate) fn hold_unpaid(
+        &mut self,
+        work: &mut Work,
+        channel: &str,
+        unpaid: &UnpaidOrder,
+    ) -> Result<(), &'static str> {
+        let (now, version) = (work.stamp.now, unpaid.version);
+        let key: (Id, Id) = (channel.into(), unpaid.order.as_str().into());
+        // The channel's clock may be behind. A hold that ends too early sells its units twice.
+        let since = version.saturating_add(limits::CLOCKS_APART_MS).min(now);
+        let until = since + unpaid.for_ms.min(limits::RESERVATION_TTL_MAX_MS);
+        let is_outdated = self.data.orders.get(&key).is_some_and(|of| of.get().whole > version)
+            || self.data.held.get(&key).is_some_and(|hold| hold.version > version);
+        if is_outdated || until <= now {
+            return Ok(());
+        }
+        let known = self.release_hold(work, &key);
+        if self.data.held.len() >= limits::UNPAID_ORDERS_MAX {
+            return Err("too many unpaid orders hold units; this one counts when it is paid");
+        }
+        let lines = unpaid.lines.iter().take(limits::ORDER_LINES_MAX);
+        let lines = lines.filter(|line| (1..=limits::QUANTITY_MAX).contains(&line.quantity));
+        let units = lines.filter_map(|line| Some((self.holder(channel, line)?, line.quantity)));
+        let units: Vec<(Place, i64)> = units.collect();
+        if units.is_empty() {
+            return Ok(());
+        }
+        for (place, units) in &units {
+            self.change_held(work, place, |listing| listing.unpaid += units);
+        }
+        // A repetition does not prolong the hold.
+        let until = known.filter(|hold| hold.version == version).map_or(until, |hold| hold.until);
+        self.held_ends.insert((until, key.clone()));
+        self.data.held.insert(key, ChannelHold { version, until, units });
+        Ok(())
+    }
+
+    /// The listing that a line names. If it names none of several, the first one.
+    fn holder(&self, channel: &str, line: &UnpaidLine) -> Option<Place> {
+        let id = line.listing.as_deref();
+        let sku = self.data.names.resolve(channel, id, line.sku.as_deref())?;
+        let listings = self.data.listed_on(channel, &sku);
+        let (key, _) =
+            listings.min_by_key(|(_, of)| !of.get().spec.ids().any(|known| Some(known) == id))?;
+        Some((key.clone(), sku.as_str().into()))
+    }
+
+    /// Ends the hold of an order that has changed since: it was paid, cancelled or edited.
+    pub(crate) fn end_hold(&mut self, work: &mut Work, channel: &str, order: &str, version: u64) {
+        let key = (channel.into(), order.into());
+        if self.data.held.get(&key).is_some_and(|hold| hold.version < version) {
+            self.release_hold(work, &key);
+        }
+    }
+
+    /// Ends the holds whose time is over.
+    pub(crate) fn expire_unpaid(&mut self, work: &mut Work) {
+        for _ in 0..limits::EXPIRED_PER_COMMAND_MAX {
+            let first = self.held_ends.first().filter(|(until, _)| *until <= work.stamp.now);
+            let Some((_, key)) = first.cloned() else { return };
+            self.release_hold(work, &key);
+        }
+    }
+
+    fn release_hold(&mut self, work: &mut Work, key: &(Id, Id)) -> Option<ChannelHold> {
+        let hold = self.data.held.remove(key)?;
+        self.held_ends.remove(&(hold.until, key.clone()));
+        for (place, units) in &hold.units {
+            // The listing may have been mapped anew in between.
+            self.change_held(work, place, |of| of.unpaid = (of.unpaid - units).max(0));
+        }
+        Some(hold)
+    }
+
+    /// Changes the units that a listing holds. In `split` they come off its own share, and return to it.
+    pub(crate) fn change_held(
+        &mut self,
+        work: &mut Work,
+        place: &Place,
+        change: impl FnOnce(&mut Listing),
+    ) {
+        let freed = self.change_listing(place, |listing| {
+            let before = listing.held();
+            change(listing);
+            before - listing.held()
+        });
+        let Some(freed) = freed.filter(|freed| *freed != 0) else { return };
+        work.shares.charge(&place.1, &place.0, freed);
+        let class = if freed < 0 { Class::Sale } else { Class::Return };
+        work.touch(&place.1, Some(Stale::new(class, work.stamp.now)));
+    }
+}

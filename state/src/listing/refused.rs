@@ -1,0 +1,37 @@
+//! Listings whose push or reading failed. The channel may have refused one number only, or only for a while, and a
+//! listing that is given up goes on selling what it shows.
+
+use super::Listing;
+
+impl Listing {
+    /// Returns true if a failed listing should be tried with this target: it shows more than that, or the target is
+    /// at least twice or at most half the refused one. A listing that is gone for good thus costs few calls.
+    pub(crate) fn is_worth_a_try(&self, target: i64) -> bool {
+        let is_worth = |refused: i64| {
+            let is_lowering = self.shown.is_some_and(|shown| target < shown + self.open.restocked);
+            let is_far = target.min(refused).saturating_mul(2) <= target.max(refused);
+            target != refused && (is_lowering || is_far)
+        };
+        self.fault.is_some() && self.refused.is_none_or(is_worth)
+    }
+
+    /// Returns true if it failed under rules that try it again.
+    pub(crate) const fn is_refused(&self) -> bool {
+        self.fault.is_some() && self.refused.is_some()
+    }
+
+    /// Forgets the failure, and has the listing read.
+    pub(crate) fn retry(&mut self) {
+        (self.fault, self.refused) = (None, None);
+        self.must_read |= self.in_flight.is_none();
+    }
+
+    /// Tries a failed listing again, because its channel told something about it. Returns true if it had failed.
+    pub(super) fn retry_refused(&mut self) -> bool {
+        let is_refused = self.is_refused();
+        if is_refused {
+            self.retry();
+        }
+        is_refused
+    }
+}

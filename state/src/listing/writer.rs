@@ -1,0 +1,59 @@
+//! A second program that writes a listing's quantity: the same wrong number returns after each correction.
+
+use serde::{Deserialize, Serialize};
+
+use super::Listing;
+use crate::Millis;
+use crate::limits::{OVERWRITE_KEEP_MS, OVERWRITE_PAUSE_MAX_MS, OVERWRITE_PAUSE_MIN_MS};
+
+/// Times that a number must appear until its missing units no longer count as sales.
+const TIMES_BLAMED: u32 = 2;
+/// Times that a number must appear until corrections pause.
+const TIMES_PAUSED: u32 = 3;
+
+/// A quantity that readings found and that no order explained.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Overwrite {
+    /// The quantity.
+    pub quantity: i64,
+    /// How often it appeared, with a push in between each time.
+    pub times: u32,
+    /// When it last appeared.
+    pub at: Millis,
+    /// Until when the same target is not pushed again.
+    pub paused_until: Option<Millis>,
+}
+
+impl Listing {
+    /// Records a reading that differs from all expectations. Returns true if another program wrote it.
+    pub(super) fn note_overwrite(&mut self, quantity: i64, now: Millis) -> bool {
+        // While units are missing, their orders may still come.
+        let is_back = |last: &Overwrite| {
+            last.quantity == quantity
+                && now < last.at + OVERWRITE_KEEP_MS
+                && self.confirmed.is_some_and(|(_, pushed)| pushed >= last.at)
+                && self.missing() == 0
+        };
+        let times = self.overwrite.filter(is_back).map_or(1, |last| last.times.saturating_add(1));
+        let paused_until = times.checked_sub(TIMES_PAUSED).map(|pauses| {
+            let pause = OVERWRITE_PAUSE_MIN_MS.saturating_mul(2_u64.saturating_pow(pauses));
+            now + pause.min(OVERWRITE_PAUSE_MAX_MS)
+        });
+        self.overwrite = Some(Overwrite { quantity, times, at: now, paused_until });
+        times >= TIMES_BLAMED
+    }
+
+    /// The end of the pause before this target is pushed again. Any other target is pushed at once.
+    #[must_use]
+    pub fn paused_for(&self, target: i64) -> Option<Millis> {
+        let is_pushed = self.confirmed.is_some_and(|(pushed, _)| pushed == target);
+        self.overwrite?.paused_until.filter(|_| is_pushed)
+    }
+
+    /// Ends the pause of corrections, if it is over at this time.
+    pub(crate) fn end_pause(&mut self, now: Millis) {
+        if let Some(overwrite) = &mut self.overwrite {
+            overwrite.paused_until.take_if(|until| *until <= now);
+        }
+    }
+}
