@@ -76,8 +76,9 @@ impl Definition {
     }
 
     /// Returns true if it has orders and stock in one database, so that it lists an order as soon as it takes its units.
+    /// Odoo has too, but another channel may report its shipments minutes later, and it must not be set back meanwhile.
     pub(crate) fn lists_at_once(&self) -> bool {
-        matches!(self.kind.as_str(), "woocommerce" | "odoo")
+        self.kind == "woocommerce"
     }
 
     /// Returns true if it lists a purchase only once it is paid.

@@ -72,12 +72,12 @@ impl State {
         let fell = |place| {
             let listing = self.data.listing_at(place)?;
             let since = listing.unexplained.missing_since().filter(|since| *since <= through)?;
-            (listing.missing() >= units_min).then_some((since, place))
+            (listing.missing() >= units_min).then_some(since)
         };
-        let mut fallen: Vec<(Millis, &Place)> = waiting.iter().filter_map(fell).collect();
+        let mut fallen: Vec<Millis> = waiting.iter().filter_map(fell).collect();
         fallen.sort_unstable();
         let later = fallen.iter().skip(FALLS_TOGETHER_MIN - 1);
-        let is_together = fallen.iter().zip(later).any(|(a, b)| b.0 <= a.0 + MINUTE_MS);
+        let is_together = fallen.iter().zip(later).any(|(first, last)| *last <= first + MINUTE_MS);
         let Some(known) = self.data.channels.get_mut(channel).filter(|_| is_together) else {
             return;
         };
@@ -87,7 +87,8 @@ impl State {
             return;
         }
         (writer.seen_at, writer.fell_at) = (Some(now), Some(now));
-        for (_, place) in fallen {
+        // Listings that fell later have the same cause.
+        for place in waiting {
             let blame = |listing: &mut Listing| listing.unexplained.blame_writer();
             if self.change_listing(place, blame) == Some(true) {
                 work.touch(&place.1, None);

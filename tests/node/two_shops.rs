@@ -19,7 +19,7 @@ struct Seller {
 
 impl Seller {
     async fn open() -> Self {
-        let item = |n| ShopItem { sku: format!("P-{n}"), listing: 100 + n, units: 100 };
+        let item = |n: u64| ShopItem { sku: format!("P-{n}"), listing: 100 + n, units: 100 };
         let open = async |name, kind| {
             let items = (1..=12).map(item).collect();
             SimulatedShop::start(ShopOptions { items, ..ShopOptions::new(name, kind) }).await
