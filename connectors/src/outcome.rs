@@ -27,6 +27,15 @@ pub trait QuantityApi: Send + Sync + 'static {
         None
     }
 
+    /// Like [`read`](Self::read), with the reason for each listing that has no quantity. A client that knows the reasons
+    /// saves the calls that would find such a listing by halving.
+    fn read_each(
+        &self,
+        places: &[OfferAddress],
+    ) -> impl Future<Output = Result<TimedAnswer<Vec<ListingReading>>, PushError>> + Send {
+        read_plainly(self, places)
+    }
+
     /// Sets many quantities with one feed, and waits for its report, perhaps for minutes. Only called if
     /// [`Calls::feed_rows_max`] is not 0.
     fn feed(
@@ -36,6 +45,22 @@ pub trait QuantityApi: Send + Sync + 'static {
     ) -> impl Future<Output = Result<TimedAnswer<Vec<RowOutcome>>, PushError>> + Send {
         self.set(rows, key)
     }
+}
+
+/// The quantity that a listing shows, or why it has none.
+pub type ListingReading = Result<i64, String>;
+
+/// The reason for a listing that a reading leaves out.
+pub const NOT_KNOWN: &str = "the channel does not know this listing";
+
+/// [`QuantityApi::read_each`] of a client that knows no reasons.
+pub(crate) async fn read_plainly(
+    client: &(impl QuantityApi + ?Sized),
+    places: &[OfferAddress],
+) -> Result<TimedAnswer<Vec<ListingReading>>, PushError> {
+    let TimedAnswer { value, wait } = client.read(places).await?;
+    let value = value.into_iter().map(|shown| shown.ok_or_else(|| NOT_KNOWN.into()));
+    Ok(TimedAnswer { value: value.collect(), wait })
 }
 
 /// The limits of a channel's calls.

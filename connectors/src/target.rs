@@ -5,7 +5,8 @@ use super::ebay::quantities::EbayClient as Ebay;
 use super::generic::quantities::AdapterClient as Generic;
 use super::odoo::quantities::OdooStockClient as Odoo;
 use super::outcome::{
-    Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
+    Calls, ListingReading, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome,
+    TimedAnswer, read_plainly,
 };
 use super::shopify::client::ShopifyClient as Shopify;
 use super::walmart::quantities::WalmartClient as Walmart;
@@ -20,10 +21,6 @@ pub fn is_pushed(kind: &str) -> bool {
 }
 
 /// The API of each kind of channel that gets pushes.
-#[expect(
-    clippy::large_enum_variant,
-    reason = "there is one for each channel, and it stays in place"
-)]
 pub enum PushTarget {
     /// A Shopify store.
     Shopify(Shopify),
@@ -113,6 +110,16 @@ impl QuantityApi for PushTarget {
         match self {
             Self::Shopify(client) => client.set_aside(place),
             _ => None,
+        }
+    }
+
+    async fn read_each(
+        &self,
+        places: &[OfferAddress],
+    ) -> Result<TimedAnswer<Vec<ListingReading>>, PushError> {
+        match self {
+            Self::WooCommerce(client) => client.read_each(places).await,
+            _ => read_plainly(self, places).await,
         }
     }
 

@@ -9,6 +9,7 @@
 //! | --- | --- |
 //! | `call` | one call before it is sent |
 //! | `gate` | the check of rate and lease before each call |
+//! | `timeout` | how long a call may take |
 //! | `answer` | the answer, and what its status means |
 //! | `change` | the same for a call that changes something |
 
@@ -16,6 +17,7 @@ mod answer;
 mod call;
 mod change;
 pub mod gate;
+mod timeout;
 
 use std::fmt;
 use std::time::Duration;
@@ -23,7 +25,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use http_body_util::BodyExt as _;
 use hyper::header::HeaderName;
-use hyper::{Request, StatusCode};
+use hyper::{Method, Request, StatusCode};
+use tokio::time::Instant;
 
 use base::http::{Https, https, root};
 use channels::json;
@@ -31,9 +34,8 @@ use config::{Secret, check_base_url};
 
 pub use answer::{ApiAnswer, quoted};
 pub use call::ApiCall;
+use timeout::GrowingTimeout;
 
-/// The default timeout of a call.
-const TIMEOUT: Duration = Duration::from_secs(10);
 /// The default limit of an answer in bytes: a page of two hundred orders, with room for shops whose extensions add much
 /// to each.
 pub(crate) const ANSWER_BYTES_MAX: usize = 16 << 20;
@@ -160,7 +162,10 @@ pub struct ChannelApi {
     http: Https,
     base: String,
     answer_bytes_max: usize,
-    timeout: Duration,
+    /// A fixed timeout. Without it, `GET` and the other methods each have one that grows.
+    timeout: Option<Duration>,
+    get_timeout: GrowingTimeout,
+    other_timeout: GrowingTimeout,
     is_json: bool,
 }
 
@@ -184,7 +189,9 @@ impl ChannelApi {
             http: https().map_err(|error| error.to_string())?,
             base: base_url.trim_end_matches('/').into(),
             answer_bytes_max: ANSWER_BYTES_MAX,
-            timeout: TIMEOUT,
+            timeout: None,
+            get_timeout: GrowingTimeout::default(),
+            other_timeout: GrowingTimeout::default(),
             is_json: false,
         })
     }
@@ -196,25 +203,51 @@ impl ChannelApi {
         self
     }
 
-    /// Sets another timeout, from the connection to the last byte of the answer.
+    /// Sets a fixed timeout, from the connection to the last byte of the answer.
     #[must_use]
     pub fn lasting(mut self, timeout: Duration) -> Self {
-        self.timeout = timeout;
+        self.timeout = Some(timeout);
         self
     }
 
     /// Sends a call once the [`gate`] allows it. The answer may have any status: [`ApiAnswer::success`] and
     /// [`ApiAnswer::known`] judge it.
     pub async fn send(&self, call: ApiCall) -> Result<ApiAnswer, NoAnswer> {
+        self.send_timed(call).await.0
+    }
+
+    /// Like [`send`](Self::send). Also returns the time that the channel took, without the wait at the gate.
+    pub async fn send_timed(&self, call: ApiCall) -> (Result<ApiAnswer, NoAnswer>, Duration) {
+        let request = match self.permitted(call).await {
+            Ok(request) => request,
+            Err(unsent) => return (Err(unsent), Duration::ZERO),
+        };
+        let is_get = request.method() == Method::GET;
+        let growing = if is_get { &self.get_timeout } else { &self.other_timeout };
+        // No change is faster than a reading.
+        let timeout = self.timeout.unwrap_or_else(|| growing.get().max(self.get_timeout.get()));
+        let sent = Instant::now();
+        let answer = match tokio::time::timeout(timeout, self.exchange(request)).await {
+            Ok(Ok(answer)) => {
+                growing.answered(sent.elapsed());
+                if self.is_json { only_json(answer) } else { Ok(answer) }
+            }
+            Ok(Err(broken)) => Err(broken),
+            Err(_) => {
+                growing.missed(timeout);
+                Err(NoAnswer::Unanswered(format!("no answer in {} s", timeout.as_secs_f32())))
+            }
+        };
+        (answer, sent.elapsed())
+    }
+
+    /// The request of a call, once the [`gate`] allows it.
+    async fn permitted(&self, call: ApiCall) -> Result<Request<call::Body>, NoAnswer> {
         let mut request = call.request(&self.base)?;
         if let Some(epoch) = gate::pass().await? {
             request.headers_mut().insert(EPOCH, epoch.into());
         }
-        let late =
-            |_| NoAnswer::Unanswered(format!("no answer in {} s", self.timeout.as_secs_f32()));
-        let answer =
-            tokio::time::timeout(self.timeout, self.exchange(request)).await.map_err(late)??;
-        if self.is_json { only_json(answer) } else { Ok(answer) }
+        Ok(request)
     }
 
     async fn exchange(&self, request: Request<call::Body>) -> Result<ApiAnswer, NoAnswer> {

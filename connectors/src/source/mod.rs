@@ -31,6 +31,15 @@ pub trait OrderSource: Send + Sync + 'static {
         page: Option<&str>,
     ) -> impl Future<Output = Result<RecordsPage, ApiError>> + Send;
 
+    /// Like [`changes`](Self::changes), with as few calls as possible. It may leave out changes that sell nothing.
+    fn recent_changes(
+        &self,
+        since_ms: u64,
+        page: Option<&str>,
+    ) -> impl Future<Output = Result<RecordsPage, ApiError>> + Send {
+        self.changes(since_ms, page)
+    }
+
     /// Returns true if an order that the channel no longer knows was deleted. Other channels hide some existing orders:
     /// old ones, or unpaid ones.
     fn deletes(&self) -> bool {
@@ -203,6 +212,18 @@ impl OrderSource for ChannelSource {
             Self::Generic(orders) => return orders.changes(since_ms, page).await,
         };
         read.map_err(ApiError::Unreadable)
+    }
+
+    async fn recent_changes(
+        &self,
+        since_ms: u64,
+        page: Option<&str>,
+    ) -> Result<RecordsPage, ApiError> {
+        let mut page = self.changes(since_ms, page).await?;
+        if matches!(self, Self::WooCommerce(_)) {
+            page.next.take_if(|next| super::woocommerce::is_in_trash(next));
+        }
+        Ok(page)
     }
 
     fn deletes(&self) -> bool {

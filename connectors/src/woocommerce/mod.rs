@@ -3,11 +3,15 @@
 mod orders;
 pub mod quantities;
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use hyper::StatusCode;
 use serde_json::Value;
 
-use crate::api::ApiAnswer;
+use crate::api::{ApiAnswer, ApiCall};
+use base::clock;
 
+pub(crate) use orders::is_in_trash;
 pub use orders::{WoocommerceOrders, WoocommerceSettings};
 
 /// `WooCommerce` reads a key only if `WordPress` knows that the call came by https. Otherwise the call counts as one
@@ -15,6 +19,13 @@ pub use orders::{WoocommerceOrders, WoocommerceSettings};
 const NOT_READ: &str = "the store did not read the REST key. WordPress does not know that the site is served by https: \
     let the proxy send X-Forwarded-Proto, and wp-config.php set HTTPS by it. Or the web server drops the \
     Authorization header";
+
+/// Makes the URL of a reading unique. `WordPress` forbids caching, but some caches in front of it ignore that.
+fn uncached(call: ApiCall) -> ApiCall {
+    static CALLS: AtomicU64 = AtomicU64::new(0);
+    let nth = CALLS.fetch_add(1, Ordering::Relaxed);
+    call.query("_", &format!("{}-{nth}", clock::now_ms())).header("cache-control", "no-cache")
+}
 
 /// The error if the store treated a call as one without a key.
 fn unread_key(answer: &ApiAnswer) -> Option<String> {

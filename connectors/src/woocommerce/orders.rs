@@ -12,7 +12,7 @@ use channels::woocommerce;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::unread_key;
+use super::{uncached, unread_key};
 use crate::api::{ApiAnswer, ApiCall, ApiError, ChangesPage, ChannelApi, Credential, check_page};
 use base::clock;
 
@@ -105,6 +105,7 @@ impl WoocommerceOrders {
         let call = ApiCall::get(PATH)
             .query("status", "any")
             .query("include", &ids.join(","))
+            .query("_fields", "id")
             .query("per_page", &PAGE.to_string());
         let listed = woocommerce::poll::ids(&self.send(call).await?.success()?);
         let listed = listed.map_err(ApiError::Unreadable)?;
@@ -129,10 +130,15 @@ impl WoocommerceOrders {
 
     async fn send(&self, call: ApiCall) -> Result<ApiAnswer, ApiError> {
         let of = &self.settings;
-        let call = call.basic(of.consumer_key.expose(), of.consumer_secret.expose());
+        let call = uncached(call).basic(of.consumer_key.expose(), of.consumer_secret.expose());
         let answer = self.api.send(call).await?;
         unread_key(&answer).map_or(Ok(answer), |why| Err(ApiError::Unauthorised(why)))
     }
+}
+
+/// Returns true if a page lists the trash.
+pub(crate) fn is_in_trash(page: &str) -> bool {
+    page.starts_with(TRASH)
 }
 
 /// Parses the start time and the number of the page since then: `1763650800000/2`.

@@ -65,7 +65,10 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
             }
             let places: Vec<OfferAddress> = part.iter().map(|asked| asked.place.clone()).collect();
             self.pace.take(urgency).await;
-            match CallPermit::reading(&self.pace, urgency).take(self.client.read(&places)).await {
+            match CallPermit::reading(&self.pace, urgency)
+                .take(self.client.read_each(&places))
+                .await
+            {
                 Ok(answered) => {
                     self.answered(answered.wait).await;
                     let shown = part.into_iter().zip(answered.value);
@@ -403,9 +406,8 @@ impl ListingTask {
         Outcome { sku, listing, revision, result }
     }
 
-    fn shows(self, shown: Option<i64>) -> Outcome {
-        let unknown = || Settled::Failed("the channel does not know this listing".into());
-        self.became(shown.map_or_else(unknown, Settled::Observed))
+    fn shows(self, shown: Result<i64, String>) -> Outcome {
+        self.became(shown.map_or_else(Settled::Failed, Settled::Observed))
     }
 }
 

@@ -1,9 +1,13 @@
 //! Sets and reads a `WooCommerce` store's quantities with batches of its REST API v3.
 //!
 //! Simple products go into one batch, and the variations of each parent into another. A batch is answered 200 whatever
-//! the results of its rows are. The store compares nothing: the last call wins.
+//! the results of its rows are. The store compares nothing: the last call wins. So each parent's
+//! variations are read right before they are set.
+
+mod sizes;
 
 use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use channels::woocommerce::is_bundle_type;
@@ -11,16 +15,20 @@ use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{WoocommerceSettings, unread_key};
+use super::{WoocommerceSettings, uncached, unread_key};
 use crate::api::{ApiAnswer, ApiCall, ChannelApi};
-use crate::compared::{self, Compared, ReadFirst, Shown, UNKNOWN, put};
+use crate::compared::{self, Compared, NotShown, ReadFirst, Shown, UNKNOWN, put};
 use crate::outcome::{
-    Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
+    Calls, ListingReading, NOT_KNOWN, OfferAddress, PushError, QuantityApi, QuantityRow,
+    RowOutcome, TimedAnswer,
 };
+use sizes::{CallSort, Sizes};
 
 /// Most products in one batch, or on one page.
 const BATCH_MAX: usize = 100;
 const PATH: &str = "/wp-json/wc/v3/products";
+/// The fields of [`Product`]. A whole product is forty times as long.
+const FIELDS: &str = "id,type,manage_stock,stock_quantity";
 const UNMANAGED: &str = "its stock is not managed: tick \"Stock management\" of the product, and in \
     WooCommerce > Settings > Products > Inventory";
 const BUNDLE: &str = "it is a bundle, and shows how often its parts suffice: map the parts instead";
@@ -33,6 +41,7 @@ pub struct WoocommerceClient {
     settings: WoocommerceSettings,
     rows_max: usize,
     compared: Compared,
+    sizes: Mutex<Sizes>,
 }
 
 /// A product or a variation, or the error for it.
@@ -72,13 +81,22 @@ impl WoocommerceClient {
         let api = channel.api.as_ref()?;
         let (settings, rows_max) = (WoocommerceSettings::of(api)?, api.rows_max(BATCH_MAX));
         let api = ChannelApi::of_json(&settings.base_url).ok()?;
-        Some(Self { api, settings, rows_max, compared: Compared::default() })
+        let sizes = Mutex::new(Sizes::new());
+        Some(Self { api, settings, rows_max, compared: Compared::default(), sizes })
     }
 
-    async fn call(&self, call: ApiCall) -> Result<Value, PushError> {
+    fn sizes(&self) -> MutexGuard<'_, Sizes> {
+        self.sizes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Makes a call about so many rows, and adapts the size of such calls to its time.
+    async fn call(&self, call: ApiCall, rows: usize, sort: CallSort) -> Result<Value, PushError> {
         let of = &self.settings;
         let call = call.basic(of.consumer_key.expose(), of.consumer_secret.expose());
-        let answer = self.api.send(call).await?;
+        let (answer, took) = self.api.send_timed(call).await;
+        let succeeded = answer.as_ref().is_ok_and(|answer| answer.status.is_success());
+        self.sizes().timed(sort, rows, took, succeeded);
+        let answer = answer?;
         if let Some(error) = refusal(&answer) {
             return Err(error);
         }
@@ -94,7 +112,7 @@ impl WoocommerceClient {
         let row = |(id, quantity): &(u64, i64)| json!({ "id": id, "manage_stock": true, "stock_quantity": quantity });
         let rows: Vec<Value> = wanted.iter().map(row).collect();
         let call = ApiCall::post(&path(parent)).segment("batch").json(&json!({ "update": rows }));
-        let answer = self.call(call).await?;
+        let answer = self.call(call, wanted.len(), CallSort::Batch).await?;
         let updated = answer.get("update").and_then(Value::as_array);
         let updated = updated.ok_or_else(|| PushError::Unknown("the answer has no rows".into()))?;
         let of = |id: u64| updated.iter().find(|row| row.get("id") == Some(&json!(id)));
@@ -114,12 +132,14 @@ impl ReadFirst for WoocommerceClient {
 
     async fn shown(&self, places: &[OfferAddress]) -> Result<Vec<Shown>, PushError> {
         let (groups, mut shown) = grouped(places);
+        self.sizes().spread(places.len(), groups.len());
         for (parent, members) in groups {
             let ids: Vec<String> = members.iter().map(|(_, id)| id.to_string()).collect();
             let call = ApiCall::get(&path(parent))
                 .query("include", &ids.join(","))
-                .query("per_page", &BATCH_MAX.to_string());
-            let listed = match self.call(call).await {
+                .query("per_page", &BATCH_MAX.to_string())
+                .query("_fields", FIELDS);
+            let listed = match self.call(uncached(call), ids.len(), CallSort::Reading).await {
                 Ok(listed) => serde_json::from_value::<Vec<Product>>(listed)
                     .map_err(|_| PushError::Refused("the answer is no list of products".into()))?,
                 // Its parent is at fault.
@@ -139,54 +159,68 @@ impl ReadFirst for WoocommerceClient {
         Ok(shown)
     }
 
-    /// Sets rows, one batch after the other. If a whole batch fails, the later ones are not sent.
+    /// Sets rows that have one parent, or none.
     async fn send(&self, rows: &[&QuantityRow]) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
         let places: Vec<OfferAddress> = rows.iter().map(|row| row.place.clone()).collect();
         let (groups, _) = grouped(&places);
-        let (mut outcomes, mut wait) = (vec![RowOutcome::Untouched; rows.len()], Duration::ZERO);
-        for (n, (parent, members)) in groups.into_iter().enumerate() {
+        let mut outcomes = vec![RowOutcome::Untouched; rows.len()];
+        if let Some((parent, members)) = groups.into_iter().next() {
             let of = |(place, id): &(usize, u64)| Some((*id, rows.get(*place)?.quantity));
             let wanted: Vec<(u64, i64)> = members.iter().filter_map(of).collect();
-            let result = match self.batch(parent, &wanted).await {
-                Ok(result) => result,
-                Err(error) if n == 0 => return Err(error),
-                Err(PushError::Unknown(_)) => vec![RowOutcome::Unknown; members.len()],
-                Err(PushError::Limited { wait_ms }) => {
-                    wait = Duration::from_millis(wait_ms);
-                    break;
-                }
-                Err(PushError::Suspect(why)) if members.len() == 1 => {
-                    vec![RowOutcome::Failed(why)]
-                }
-                Err(_) => break,
-            };
-            for ((place, _), outcome) in members.into_iter().zip(result) {
-                put(&mut outcomes, place, outcome);
+            for ((place, _), outcome) in members.iter().zip(self.batch(parent, &wanted).await?) {
+                put(&mut outcomes, *place, outcome);
             }
         }
-        Ok(TimedAnswer { value: outcomes, wait })
+        Ok(TimedAnswer::now(outcomes))
     }
 }
 
 impl QuantityApi for WoocommerceClient {
     fn calls(&self) -> Calls {
-        let rows_max = self.rows_max;
+        let sizes = self.sizes();
         Calls {
-            rows_max,
+            rows_max: sizes.rows_max().min(self.rows_max),
             calls_a_set: 2,
-            reads_max: BATCH_MAX,
+            reads_max: sizes.reads_max(),
             feed_rows_max: 0,
             feed_rows_min: 0,
             located: false,
         }
     }
 
+    /// Reads and sets the rows of one parent after the other. If a whole call is refused, the later rows are not sent.
     async fn set(
         &self,
         rows: &[QuantityRow],
         key: &str,
     ) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
-        compared::set(self, rows, key).await
+        let (groups, shown) = grouped(&compared::places(rows));
+        let group_count = groups.len();
+        let unsent = |shown: Shown| match shown {
+            Err(NotShown::Never(why)) if why != UNKNOWN => RowOutcome::Failed(why),
+            _ => RowOutcome::Untouched,
+        };
+        let mut outcomes: Vec<RowOutcome> = shown.into_iter().map(unsent).collect();
+        let mut wait = Duration::ZERO;
+        for (n, members) in groups.into_values().enumerate() {
+            let own = members.iter().filter_map(|(place, _)| rows.get(*place).cloned());
+            let result = match compared::set(self, &own.collect::<Vec<_>>(), key).await {
+                Ok(answer) => answer.value,
+                Err(error) if n == 0 => return Err(error),
+                Err(PushError::Unknown(_)) => vec![RowOutcome::Unknown; members.len()],
+                Err(PushError::Limited { wait_ms }) => {
+                    wait = Duration::from_millis(wait_ms);
+                    break;
+                }
+                Err(PushError::Suspect(why)) if members.len() == 1 => vec![RowOutcome::Failed(why)],
+                Err(_) => break,
+            };
+            for ((place, _), outcome) in members.into_iter().zip(result) {
+                put(&mut outcomes, place, outcome);
+            }
+        }
+        self.sizes().spread(rows.len(), group_count);
+        Ok(TimedAnswer { value: outcomes, wait })
     }
 
     async fn read(
@@ -194,6 +228,22 @@ impl QuantityApi for WoocommerceClient {
         places: &[OfferAddress],
     ) -> Result<TimedAnswer<Vec<Option<i64>>>, PushError> {
         compared::read(self, places).await
+    }
+
+    async fn read_each(
+        &self,
+        places: &[OfferAddress],
+    ) -> Result<TimedAnswer<Vec<ListingReading>>, PushError> {
+        let reason = |not_shown| match not_shown {
+            NotShown::Never(why) if why == UNKNOWN => {
+                format!(
+                    "{NOT_KNOWN}: map the SKU to a product that exists, a variation with its parent_id"
+                )
+            }
+            NotShown::Never(why) | NotShown::Now(why) => why,
+        };
+        let shown = self.shown(places).await?.into_iter();
+        Ok(TimedAnswer::now(shown.map(|shown| shown.map_err(reason)).collect()))
     }
 }
 

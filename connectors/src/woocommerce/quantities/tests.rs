@@ -9,7 +9,8 @@ fn client(fake: &Fake) -> WoocommerceClient {
     let settings =
         WoocommerceSettings { base_url: fake.url.clone(), consumer_key, consumer_secret };
     let api = ChannelApi::new(&fake.url).unwrap();
-    WoocommerceClient { api, settings, rows_max: 100, compared: Compared::default() }
+    let sizes = Mutex::new(Sizes::new());
+    WoocommerceClient { api, settings, rows_max: 100, compared: Compared::default(), sizes }
 }
 
 fn row(listing: &str, parent: Option<&str>, from: i64, quantity: i64) -> QuantityRow {
@@ -115,6 +116,9 @@ async fn variations_go_with_their_parent() {
         (path.to_owned(), json!({ "update": rows }))
     });
     assert_eq!(posted, expected);
+    // A sale between the reading of a parent and its batch is overwritten, so no other call is in between.
+    let methods: Vec<String> = fake.asked().iter().map(|asked| asked.method.to_string()).collect();
+    assert_eq!(methods, ["GET", "POST"].repeat(3));
     assert_eq!(fake.asked()[0].header("authorization"), "Basic Y2tfMTpjc18x");
 }
 
@@ -214,4 +218,27 @@ async fn a_reading_says_why_there_is_none() {
     let bundle = r#"[{"id":30,"type":"woosb","manage_stock":true,"stock_quantity":47}]"#;
     let bundle = self::client(&Fake::always(200, bundle).await).read(&[place("30")]).await;
     assert!(matches!(bundle, Err(PushError::Suspect(why)) if why.contains("its parts")));
+}
+
+/// One product without managed stock would throw a good answer away, and the reading would be halved until it is alone.
+#[tokio::test]
+async fn one_call_reads_each_listing_or_says_why_not() {
+    let body =
+        r#"[{"id":93,"manage_stock":true,"stock_quantity":4},{"id":94,"manage_stock":false}]"#;
+    let fake = Fake::always(200, body).await;
+    let places = ["93", "94", "95"].map(|id| row(id, None, 0, 0).place);
+    let read = client(&fake).read_each(&places).await.unwrap().value;
+    let [Ok(4), Err(unmanaged), Err(unknown)] = &read[..] else { panic!("{read:?}") };
+    assert!(unmanaged.contains("not managed") && unknown.contains("parent_id"), "{read:?}");
+    assert_eq!(fake.asked().len(), 1);
+}
+
+/// A cache that ignores `no-store` would answer each reading with the first one's quantity.
+#[tokio::test]
+async fn no_two_readings_have_one_url() {
+    let fake = store(200, json!({})).await;
+    let (client, places) = (client(&fake), [row("93", None, 0, 0).place]);
+    client.read(&places).await.unwrap();
+    client.read(&places).await.unwrap();
+    assert_ne!(fake.asked()[0].target, fake.asked()[1].target);
 }
