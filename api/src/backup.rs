@@ -77,7 +77,7 @@ impl AdminApi {
         };
         RestorePlan {
             now: base::clock::now_ms(),
-            polled: named(|channel| channel.api.is_some() && channel.poll.every.0 > 0),
+            polled: named(|channel| channel.api.is_some() && channel.poll.every().0 > 0),
             shadow: (!shadow).then(|| named(|channel| channel.shadow)),
         }
     }

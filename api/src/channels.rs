@@ -11,7 +11,7 @@ use super::extract::{Json, Path, Query, RequestBody};
 use super::{AdminApi, Problem, places};
 use base::clock::rfc3339;
 use config::{CHANNEL_NAME_RULE, ChannelKind, is_channel_name};
-use model::channels::{CallRate, ChannelDetails, Defined, PauseReason, Windows};
+use model::channels::{CallRate, ChannelDetails, Defined, PauseReason, Polls, Windows};
 use model::page::{ListPage, Paging};
 use node::metrics::WrongQuantityTimes;
 use node::replica::Replica;
@@ -197,6 +197,12 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
         lag_ms: channel.lag.map(|lag| lag.p99_ms),
         listings_left: channel.leaving.map(|_| state.counts(name).listed),
         classes: classes.map(|(class, window)| (class.into(), windows(&window))).collect(),
+        polls: admin.measures.poll_pace_of(name).map(|pace| Polls {
+            every_ms: u64::try_from(pace.every.as_millis()).unwrap_or(u64::MAX),
+            reason: pace.reason.into(),
+            webhook_delay_ms: pace.webhooks.delay_ms,
+            unreadable_webhooks: pace.webhooks.unreadable,
+        }),
         notes: meaning(&channel.definition)
             .or_else(|| {
                 admin.config.channel(name).and_then(|known| unused(known, &channel.definition))

@@ -225,7 +225,7 @@ impl ChannelConfig {
                 faults.push("needs odoo.locations: which of its locations are the ledger's".into());
             }
             Odoo if self.odoo.as_ref().is_some_and(|odoo| !odoo.mirrored.is_empty())
-                && (self.api.is_none() || self.poll.every.0 == 0) =>
+                && (self.api.is_none() || self.poll.every().0 == 0) =>
             {
                 faults.push(
                     "odoo.mirrored needs api and polls: no webhook says whose sale a move is of"
@@ -301,7 +301,7 @@ pub(super) fn check(
         }
         match channel.odoo.as_ref().map(OdooConfig::settings) {
             Some(Ok(settings)) => {
-                let polled = channel.api.is_some() && channel.poll.every.0 > 0;
+                let polled = channel.api.is_some() && channel.poll.every().0 > 0;
                 // Only versions before 19 need the login.
                 let early = channel.api.as_ref().is_some_and(|api| api.login.is_some());
                 channel.meaning.odoo = channels::odoo::MoveSettings { polled, early, ..settings };

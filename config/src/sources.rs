@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 
 use super::secret::Secret;
 use super::url::check_base_url;
@@ -68,9 +68,13 @@ pub struct OdooConfig {
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct PollConfig {
-    /// Time between two polls; 0 turns them off. Orders that must be read from the API are still fetched.
-    #[serde(deserialize_with = "Millis::or_zero")]
-    pub every: Millis,
+    /// Time between two full polls, if the file sets it; see [`every`](Self::every()).
+    #[serde(deserialize_with = "set_or_zero")]
+    pub every: Option<Millis>,
+    /// Time between two quick polls while webhooks are late; 0 turns them off. Without it, the kind decides, and there are
+    /// none if `every` is set.
+    #[serde(deserialize_with = "set_or_zero")]
+    pub quick: Option<Millis>,
     /// How far before the newest change the next poll begins: clocks differ, long transactions end late, and some
     /// channels show a change only minutes after its time.
     #[serde(deserialize_with = "Millis::or_zero")]
@@ -85,8 +89,20 @@ impl Default for PollConfig {
     fn default() -> Self {
         // Without a right that Shopify grants on request, an app can only read 60 days.
         let reach = Millis(60 * 24 * 3_600_000);
-        Self { every: Millis(5 * 60_000), overlap: Millis(10 * 60_000), reach }
+        Self { every: None, quick: None, overlap: Millis(10 * 60_000), reach }
     }
+}
+
+impl PollConfig {
+    /// Time between two full polls; 0 turns all polls off. Orders that must be read from the API are still fetched.
+    #[must_use]
+    pub fn every(&self) -> Millis {
+        self.every.unwrap_or(Millis(5 * 60_000))
+    }
+}
+
+fn set_or_zero<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Millis>, D::Error> {
+    Millis::or_zero(deserializer).map(Some)
 }
 
 fn an_hour() -> Millis {

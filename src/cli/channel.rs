@@ -14,7 +14,8 @@ use super::rows::{FileRow, FileRows, RowError};
 use super::{CommandError, NodeAddress};
 use client::{Answer, ApiCall};
 use model::channels::{
-    ChannelDetails, ChannelPlaces, PauseRequestBody, PlacesQuery, PushRequest, RefusedListing,
+    ChannelDetails, ChannelPlaces, PauseRequestBody, PlacesQuery, Polls, PushRequest,
+    RefusedListing,
 };
 use model::mapping::{ListedName, ListingRow, Listings, ListingsQuery, SavedListings, SkuListing};
 
@@ -264,6 +265,7 @@ fn status_rows(ChannelStatus { channel, failures }: &ChannelStatus) -> Rows {
             window.count, window.p50_ms, window.p99_ms
         )]);
     }
+    rows.extend(channel.polls.iter().flat_map(poll_lines).map(|line| vec![line]));
     if let Some(paused) = &channel.paused {
         rows.push(vec![format!("paused: {}", cell(&paused.why))]);
     }
@@ -273,6 +275,22 @@ fn status_rows(ChannelStatus { channel, failures }: &ChannelStatus) -> Rows {
         rows.push(vec![format!("{sku}: {reason} ({cure})")]);
     }
     rows
+}
+
+/// How late the webhooks are, and how often the channel is polled.
+fn poll_lines(polls: &Polls) -> Vec<String> {
+    let seconds = |ms: u64| format!("{}.{} s", ms / 1_000, ms % 1_000 / 100);
+    let delay = polls.webhook_delay_ms.map(|ms| format!("{} late (median)", seconds(ms)));
+    let every = (polls.every_ms > 0).then(|| format!("every {}", seconds(polls.every_ms)));
+    let mut lines = vec![
+        format!("webhooks: {}", delay.as_deref().unwrap_or("no delay measured")),
+        format!("polls: {} ({})", every.as_deref().unwrap_or("none"), cell(&polls.reason)),
+    ];
+    if polls.unreadable_webhooks > 0 {
+        let count = polls.unreadable_webhooks;
+        lines.push(format!("unreadable webhooks: {count} (stockraft queue dlq deliveries)"));
+    }
+    lines
 }
 
 /// One channel as a table.

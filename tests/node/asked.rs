@@ -185,3 +185,27 @@ async fn another_node_tells_the_store_while_its_home_is_dead() {
     cluster.settle().await;
     store.shutdown().await;
 }
+
+// WooCommerce queues its webhooks for a minute. With default settings, its sales would wait for them, or five minutes for a
+// poll. An operator could not see why.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_woocommerce_is_polled_until_its_webhooks_prove_prompt() {
+    let store = open(ShopOptions::new("south", ShopKind::WooCommerce)).await;
+    let config = marketplace::connect::shop_config(&store, "http://127.0.0.1:1/webhooks/");
+    let cluster = Cluster::start(1, |node| node.more = format!("\n[[channel]]\n{config}")).await;
+    let node = &cluster.nodes[0];
+    let polls = async || node.get("/v1/channels/south").await["polls"].clone();
+    // The second order is placed after the first poll, so only a quick poll finds it in time.
+    for _ in 0..2 {
+        store.sell_one("MUG", 2).unwrap();
+        follows(node, &store).await;
+    }
+    assert!(polls().await["webhook_delay_ms"].is_null());
+    let url = format!("http://127.0.0.1:{}/webhooks/south", node.ports[0]);
+    store.set_targets(&[url]).unwrap();
+    store.subscribed().await;
+    store.sell_one("TEE", 1).unwrap();
+    until_true("a webhook is measured", async || polls().await["webhook_delay_ms"].is_u64()).await;
+    cluster.settle().await;
+    store.shutdown().await;
+}

@@ -53,8 +53,23 @@ pub struct ChannelDetails {
     pub listings_left: Option<u64>,
     /// These times by class of change: `sale`, `return`, `adjustment`.
     pub classes: BTreeMap<String, Windows>,
+    /// How late its webhooks are, and how often it is polled. Null if this node does not poll it.
+    pub polls: Option<Polls>,
     /// Hints for operators: what a push does in this channel, and why it does not work, as far as this node knows.
     pub notes: Vec<String>,
+}
+
+/// How often a channel is polled, and why.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct Polls {
+    /// Time between two polls, quick or full; 0 if polls are off.
+    pub every_ms: u64,
+    /// The reason for this time.
+    pub reason: String,
+    /// The median delay of the newest webhooks about orders; null if none came.
+    pub webhook_delay_ms: Option<u64>,
+    /// Authentic webhooks that could not be read, since this node started. Each starts a poll.
+    pub unreadable_webhooks: u64,
 }
 
 /// Why nothing is pushed to a channel.

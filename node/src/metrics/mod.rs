@@ -31,11 +31,13 @@ mod members;
 mod notes;
 mod process;
 mod topics;
+mod webhook_delays;
 
 use backup::Backups;
 pub use held::LedgerMetrics;
 use members::MemberMetrics;
 use process::ProcessMetrics;
+pub use webhook_delays::{Punctuality, WebhookReport};
 
 /// A channel as a label.
 #[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
@@ -133,12 +135,27 @@ pub struct NodeMetrics {
     /// Circuit breakers of the channels that this node pushes to.
     calls: Mutex<BTreeMap<String, BreakerState>>,
     allowances: Mutex<BTreeMap<String, Allowance>>,
+    /// The pace of polls, of the channels that this node polls.
+    poll_paces: Mutex<BTreeMap<String, PollPace>>,
+    /// How late webhooks come.
+    pub webhook_delays: webhook_delays::WebhookDelays,
     /// Reasons why channels do not work, for operators.
     pub notes: notes::Notes,
 }
 
 /// Returns how many calls a channel allows at this moment.
 pub type Allowance = Box<dyn Fn() -> f64 + Send + Sync>;
+
+/// How often a channel is polled, and why.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PollPace {
+    /// Time between two polls of either sort; zero if polls are off.
+    pub every: Duration,
+    /// The reason, in words for an operator.
+    pub reason: &'static str,
+    /// What is known of the channel's webhooks.
+    pub webhooks: WebhookReport,
+}
 
 /// The state of a channel's circuit breaker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -265,6 +282,8 @@ impl NodeMetrics {
             windows: Mutex::default(),
             calls: Mutex::default(),
             allowances: Mutex::default(),
+            poll_paces: Mutex::default(),
+            webhook_delays: webhook_delays::WebhookDelays::default(),
             notes: notes::Notes::default(),
             registry: Mutex::new(Registry::default()),
         };
@@ -388,6 +407,21 @@ impl NodeMetrics {
     pub fn allowed(&self, channel: &str) -> Option<f64> {
         let allowances = self.allowances.lock().unwrap_or_else(PoisonError::into_inner);
         allowances.get(channel).map(|allowed| allowed())
+    }
+
+    /// Sets the pace of a channel's polls; `None` if another node polls it.
+    pub fn poll_pace(&self, channel: &str, pace: Option<PollPace>) {
+        let mut paces = self.poll_paces.lock().unwrap_or_else(PoisonError::into_inner);
+        match pace {
+            Some(pace) => paces.insert(channel.into(), pace),
+            None => paces.remove(channel),
+        };
+    }
+
+    /// The pace of a channel's polls; `None` if this node does not poll it.
+    #[must_use]
+    pub fn poll_pace_of(&self, channel: &str) -> Option<PollPace> {
+        self.poll_paces.lock().unwrap_or_else(PoisonError::into_inner).get(channel).copied()
     }
 
     /// An observer for the syncs of a store: `log` or `inbox`.

@@ -2,7 +2,7 @@
 //! permanently and not moved to the trash. While a node is away, it misses webhooks about the trash too. The units of
 //! such orders would be held forever.
 //!
-//! Every hour the node checks whether the channel still lists the orders that hold units, some of them after each poll.
+//! Every hour the node checks whether the channel still lists the orders that hold units, some after each full poll.
 //! An order that is not listed is fetched like one that changed. If the channel does not know it any more, only its
 //! shipped units count. An existing order may also be missing in the list, if a plugin gave it a status of its own.
 //! That is why the check is not more frequent.
@@ -46,9 +46,6 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
     pub(super) async fn find_deleted(&self, walk: &mut DeletedOrdersWalk) -> Result<(), PollPause> {
         if !self.source.deletes() || Instant::now() < walk.begins {
             return Ok(());
-        }
-        if walk.bucket == 0 {
-            self.note_silenced().await;
         }
         let open = self.open_orders(&mut walk.bucket);
         if walk.bucket == 0 {

@@ -17,6 +17,9 @@ pub(super) fn words(kind: ChannelKind, error: &ApiError, delays: u32) -> Option<
         ApiError::NotFound if kind == ChannelKind::Woocommerce => {
             "Check api.base_url, and that the site's permalinks are not \"Plain\""
         }
+        ApiError::Refused(why) if kind == ChannelKind::Woocommerce && why.contains("redirects") => {
+            "Set api.base_url to the address that the site redirects to, and check that its permalinks are not \"Plain\""
+        }
         ApiError::NotFound => "Check api.base_url",
         // The error text says what an adapter has to do.
         ApiError::Unauthorised(_) | ApiError::Unreadable(_) if kind == ChannelKind::Generic => "",
@@ -46,6 +49,8 @@ mod tests {
         let gone = ApiError::NotFound;
         assert!(words(ChannelKind::Woocommerce, &gone, 1).unwrap().contains("permalinks"));
         assert!(!words(ChannelKind::Ebay, &gone, 1).unwrap().contains("permalinks"));
+        let moved = ApiError::Refused("301 Moved Permanently: redirects are not followed".into());
+        assert!(words(ChannelKind::Woocommerce, &moved, 1).unwrap().contains("permalinks"));
         let denied = ApiError::Unauthorised("Required access: `read_products`".into());
         assert!(words(ChannelKind::Shopify, &denied, 0).unwrap().contains("read_products"));
         let renamed = ApiError::Unreadable("missing field `orders`".into());

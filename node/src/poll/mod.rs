@@ -10,6 +10,9 @@
 //!
 //! | module | job |
 //! | --- | --- |
+//! | `full` | schedules the full polls that are described above |
+//! | `quick` | polls only the newest changes, as often as webhooks are late |
+//! | `round`, `pages` | keep one poll from page to page; bound its pages |
 //! | `deleted` | finds orders that were deleted without a webhook |
 //! | `shipped` | finds listings that put shipped units back on sale |
 //! | `silenced` | finds webhooks that the channel has switched off |
@@ -17,6 +20,10 @@
 
 mod deleted;
 mod fault;
+mod full;
+mod pages;
+mod quick;
+mod round;
 mod shipped;
 mod silenced;
 
@@ -24,26 +31,31 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use channels::poll::PolledRecord;
+use channels::poll::{PolledRecord, RecordsPage};
 use channels::{Parsed, Understood};
 use cluster::durable::Db;
 use cluster::{Clock, Role};
 use futures::future::try_join_all;
 use sha2::{Digest, Sha256};
 use state::command::{Delivery, Fact};
+use state::order::Order;
+use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::inbox::RecordStore;
 use crate::inbox::accept::{AcceptError, Intake};
 use crate::inbox::delivery::{WebhookAction, deliver};
-use crate::metrics::{self, NodeMetrics};
+use crate::metrics::{self, NodeMetrics, WebhookReport};
 use crate::push::home::home;
 use crate::queue::route::Router;
 use crate::replica::agreed::ClusterView;
-use config::ChannelConfig;
+use config::{ChannelConfig, ChannelKind};
 use connectors::OrderSource;
 use connectors::api::ApiError;
+use full::{ClusterTime, FullPolls};
+use quick::{AllowedCalls, QuickPolls};
+use round::PollRound;
 
 /// How often this node looks for orders to fetch, while the state changes.
 const LOOK: Duration = Duration::from_millis(250);
@@ -53,8 +65,6 @@ const IDLE: Duration = Duration::from_secs(5);
 const PREPARED: Duration = Duration::from_secs(60);
 /// Orders fetched in one go.
 const ORDERS_MAX: usize = 32;
-/// Smallest overlap of two polls, since some channels have times in whole seconds only.
-const OVERLAP_MS_MIN: u64 = 2_000;
 /// Pause before an order is fetched again, after a success or a failure. Each failure doubles it.
 const PATIENCE: Duration = Duration::from_secs(2);
 const PATIENCE_MAX: Duration = Duration::from_secs(300);
@@ -87,86 +97,6 @@ struct Tried {
     refusals: u32,
 }
 
-/// A poll in progress. It is kept when it has to stop: a poll with many pages would never end if it restarted each time
-/// that the channel limits it.
-#[derive(Debug)]
-struct PollRound {
-    /// The end of the previous poll. For the first poll, the time when the channel became known.
-    since: u64,
-    /// True for the first poll of a channel. Its cursor is recorded even if nothing changed.
-    is_first: bool,
-    /// The poll asks for changes since this time.
-    from: u64,
-    /// When it began, by this node's clock.
-    began: u64,
-    /// Cluster time when it began.
-    agreed: u64,
-    /// The newest change that was read so far, by the channel's clock. Never below `since`.
-    newest: u64,
-    /// The page to ask for; `None` for the first.
-    page: Option<String>,
-    /// How often in a row the poll was put off, and the pause that the channel asks for.
-    delays: u32,
-    wait: Duration,
-}
-
-impl PollRound {
-    fn new(since: u64, overlap: u64, now: u64) -> Self {
-        let from = since.saturating_sub(overlap.max(OVERLAP_MS_MIN));
-        Self {
-            since,
-            is_first: false,
-            from,
-            began: now,
-            agreed: 0,
-            newest: since,
-            page: None,
-            delays: 0,
-            wait: Duration::ZERO,
-        }
-    }
-
-    /// Records that a page was stored. Returns true if it was the last. The last page stays the next one to ask for, in
-    /// case the end of the poll cannot be recorded.
-    fn kept(&mut self, newest_ms: Option<u64>, next: Option<String>) -> bool {
-        self.newest = self.newest.max(newest_ms.unwrap_or(0));
-        if next.is_none() {
-            return true;
-        }
-        self.page = next;
-        (self.delays, self.wait) = (0, Duration::ZERO);
-        false
-    }
-
-    /// Puts the poll off: the channel limits it or does not answer, or its answer cannot be stored.
-    fn put_off(mut self, wait_ms: u64) -> Self {
-        self.delays = self.delays.saturating_add(1);
-        self.wait = Duration::from_millis(wait_ms);
-        self
-    }
-
-    /// Returns true if the poll can go on at once with its next page.
-    const fn goes_on(&self) -> bool {
-        self.delays == 0
-    }
-
-    /// The pause before the next page. Zero if the poll was not put off. Otherwise at least what the channel asks for,
-    /// and longer each time, up to the time between two polls.
-    fn pause(&self, every: Duration) -> Duration {
-        let Some(before) = self.delays.checked_sub(1) else { return Duration::ZERO };
-        let patience = PATIENCE.saturating_mul(2_u32.saturating_pow(before));
-        patience.min(every).max(self.wait)
-    }
-
-    /// The start of the next poll, if it is later than this one's. Never later than the time at which this poll began:
-    /// an order that changed meanwhile may be on a page that was read before, and a record with a time in the future
-    /// would hide all changes until then.
-    fn cursor(&self) -> Option<u64> {
-        let cursor = self.newest.min(self.began);
-        (self.is_first || cursor > self.since).then_some(cursor)
-    }
-}
-
 /// Why the poll goes on later.
 #[derive(Debug, thiserror::Error)]
 enum PollPause {
@@ -174,6 +104,9 @@ enum PollPause {
     Api(#[from] ApiError),
     #[error(transparent)]
     Later(#[from] AcceptError),
+    /// The pages of a poll would never end.
+    #[error("{0}")]
+    Endless(String),
 }
 
 /// Asks until `stop`, while this node is the channel's home.
@@ -188,68 +121,102 @@ pub async fn run<S: RecordStore>(
         () = stop.cancelled() => {}
         () = &mut asked => {}
     }
+    poller.measures.poll_pace(&poller.channel.name, None);
 }
 
 impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
     async fn ask(&self) {
-        let mut tried = BTreeMap::new();
-        let every = self.channel.poll.every.duration();
-        let mut poll_at = (!every.is_zero()).then(Instant::now);
-        let mut round = None;
+        let (name, every) = (self.channel.name.as_str(), self.channel.poll.every().duration());
+        // An adapter lists the very deliveries that it sends as webhooks, so the log does not tell them apart.
+        self.measures.webhook_delays.watch(name, self.channel.kind != ChannelKind::Generic);
         let mut changed = self.cluster.watch();
-        let (mut mine, mut asked) = (false, self.reconciled());
-        // When the last poll began, by this node's clock.
-        let (mut polled, mut walk) = (0, deleted::DeletedOrdersWalk::new());
-        let mut prepare_at = Instant::now();
+        let mut time = ClusterTime::new(self.cluster.look(|state| state.data().now));
+        let mut full = FullPolls::new(every);
+        let mut quick = QuickPolls::new(&self.channel, (self.clock)(), self.webhooks().unreadable);
+        let (mut tried, mut walk) = (BTreeMap::new(), deleted::DeletedOrdersWalk::new());
+        let (mut prepare_at, mut silenced_at) = (Instant::now(), Instant::now());
+        // The last drift check before the newest full poll.
+        let mut reconciled = self.reconciled();
         loop {
-            let retries = tried.values().map(|tried: &Tried| tried.next);
-            let next = retries.chain(poll_at).min().filter(|_| mine);
-            let rest = next.map_or(IDLE, |at| at.saturating_duration_since(Instant::now()));
-            // Both a change and the timeout lead to another look.
-            let _ = tokio::time::timeout(rest.min(IDLE), changed.changed()).await;
-            mine = self.is_mine();
-            if !mine {
+            changed.borrow_and_update();
+            time.follow(self.cluster.look(|state| state.data().now));
+            if !self.is_mine() {
+                self.measures.poll_pace(name, None);
                 if Instant::now() >= prepare_at {
                     prepare_at = Instant::now() + every.max(PREPARED);
                     if let Err(error) = self.source.prepare().await {
-                        tracing::debug!(channel = self.channel.name, %error, "it is asked again later");
+                        tracing::debug!(channel = name, %error, "it is asked again later");
                     }
                 }
+                // Both a change and the timeout lead to another look.
+                let _ = tokio::time::timeout(IDLE, changed.changed()).await;
                 continue;
             }
-            if !round.as_ref().is_some_and(PollRound::goes_on) {
-                tokio::time::sleep(LOOK).await;
-            }
-            changed.borrow_and_update();
             self.fetch(&mut tried).await;
-            // A drift check was requested, so find missed orders now. If a poll is in progress, it will find them.
-            let reconciled = self.reconciled();
-            let is_wanted = reconciled > std::mem::replace(&mut asked, reconciled)
-                || self.misses_orders(polled);
-            if is_wanted && round.is_none() {
-                poll_at = poll_at.map(|_| Instant::now());
-            }
-            if poll_at.is_some_and(|at| Instant::now() >= at) {
-                polled = if round.is_none() { (self.clock)() } else { polled };
-                let mut done = self.poll(&mut round).await;
-                if done.is_ok() && round.is_none() {
-                    done = self.find_deleted(&mut walk).await;
+            let (webhooks, allowed) = (self.webhooks(), self.allowed_calls());
+            self.measures.poll_pace(name, Some(quick.pace(webhooks, allowed)));
+            let asks_at = self.cluster.look(|state| state.asks_at(name, full.looked));
+            let drift_check = (self.reconciled() > reconciled).then(Instant::now);
+            let full_at = full.due(drift_check.or(asks_at.map(|at| time.reaches(at))));
+            let quick_at = quick.due(webhooks, allowed);
+            // The poll that has waited longer goes first, so that the pages of one do not keep the other out.
+            let next = full_at.into_iter().chain(quick_at).min();
+            if next.is_none_or(|at| at > Instant::now()) {
+                rest(next, &tried, &mut changed).await;
+            } else if next == full_at {
+                // A poll in progress finds the orders that a drift check asks for.
+                reconciled = self.reconciled();
+                let may_be_short = full.is_early() && drift_check.is_none();
+                if let Some(overlap) = quick.short_overlap_ms().filter(|_| may_be_short) {
+                    full.begin_short(self.begin(time.now()).shortened(overlap));
                 }
-                if let Err(why) = &done {
-                    self.failed(why, "a poll broke off, and is tried again later");
+                if self.poll_fully(&mut full, &mut quick, time.now(), &mut walk).await {
+                    self.note_silenced(&mut silenced_at).await;
                 }
-                self.note_fault(&done, round.as_ref().map_or(0, |round| round.delays));
-                let wait = round.as_ref().map_or(every, |round| round.pause(every));
-                poll_at = Some(Instant::now() + wait);
+            } else if self.poll_quickly(&mut quick, webhooks).await {
+                self.note_silenced(&mut silenced_at).await;
             }
         }
     }
 
-    /// Returns true if the channel shows fewer units than its orders explain, and was not asked for orders since.
-    fn misses_orders(&self, polled: u64) -> bool {
-        let name = &self.channel.name;
-        let wanted = self.cluster.look(|state| state.asks_at(name, polled));
-        wanted.is_some_and(|at| at <= (self.clock)())
+    /// Reads one page of a full poll, and schedules the next. Returns true if the poll is finished.
+    async fn poll_fully(
+        &self,
+        full: &mut FullPolls,
+        quick: &mut QuickPolls,
+        cluster_now: u64,
+        walk: &mut deleted::DeletedOrdersWalk,
+    ) -> bool {
+        let (finished, mut done) = match self.poll(&mut full.round, cluster_now).await {
+            Ok(finished) => (finished, Ok(())),
+            Err(why) => (None, Err(why)),
+        };
+        if let Some(round) = &finished {
+            quick.follow(round, (self.clock)());
+            self.note_pages(None);
+            done = self.find_deleted(walk).await;
+        }
+        if let Err(why) = &done {
+            self.failed(why, "a poll broke off, and is tried again later");
+        }
+        if let Some(note) = full.round.as_ref().and_then(|round| round.pages.note()) {
+            self.note_pages(Some(&note));
+        }
+        self.note_fault(&done, full.round.as_ref().map_or(0, |round| round.delays));
+        full.schedule(finished.as_ref());
+        finished.is_some()
+    }
+
+    fn webhooks(&self) -> WebhookReport {
+        self.measures.webhook_delays.report(&self.channel.name, (self.clock)())
+    }
+
+    fn allowed_calls(&self) -> AllowedCalls {
+        self.cluster.look(|state| {
+            let known = state.data().channels.get(&self.channel.name).map(|of| &of.definition);
+            let (rate_milli, per_day) = known.map_or((0, 0), |of| (of.rate_milli, of.per_day));
+            AllowedCalls { rate_milli, per_day }
+        })
     }
 
     /// When the channel was last checked for drift.
@@ -332,35 +299,32 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
         Ok(())
     }
 
-    /// Reads one page of the changes since the last poll. Waiting orders are fetched between two pages. `left` holds
-    /// the rest of the poll.
-    async fn poll(&self, left: &mut Option<PollRound>) -> Result<(), PollPause> {
-        let mut round = left.take().unwrap_or_else(|| self.begin());
+    /// Reads one page of the changes since the last full poll. `left` holds the rest of the poll. Returns the poll if
+    /// it is finished.
+    async fn poll(
+        &self,
+        left: &mut Option<PollRound>,
+        cluster_now: u64,
+    ) -> Result<Option<PollRound>, PollPause> {
+        let mut round = left.take().unwrap_or_else(|| self.begin(cluster_now));
         let asked = self.next_page(&mut round).await;
         *left = match &asked {
-            Ok(is_last) => (!is_last).then_some(round),
+            Ok(true) => return Ok(Some(round)),
+            Ok(false) => Some(round),
             Err(PollPause::Api(ApiError::Limited { wait_ms })) => Some(round.put_off(*wait_ms)),
             Err(PollPause::Api(ApiError::Unreachable(_)) | PollPause::Later(_)) => {
                 Some(round.put_off(0))
             }
             // It would most likely fail again, so the next poll starts anew.
-            Err(PollPause::Api(_)) => None,
+            Err(PollPause::Api(_) | PollPause::Endless(_)) => None,
         };
-        asked.map(drop)
+        asked.map(|_| None)
     }
 
-    /// Asks for the next page of a poll and stores its records. Returns true if it was the last page.
+    /// Asks for the next page of a full poll and stores its records. Returns true if it was the last page.
     async fn next_page(&self, round: &mut PollRound) -> Result<bool, PollPause> {
-        let page = self.source.changes(round.from, round.page.as_deref()).await?;
-        if page.next.is_some() && page.next == round.page {
-            let why = "the next page is this one again, which would never end";
-            return Err(ApiError::Unreadable(why.into()).into());
-        }
-        let shipped = self.shipped(&page.records);
-        // All at once: one by one, each would wait for the disk, or for the other regions.
-        try_join_all(page.records.into_iter().map(|record| self.keep_record(record))).await?;
-        self.tell_again(shipped).await?;
-        if !round.kept(page.newest_ms, page.next) {
+        let page = self.source.changes(round.from, round.page.as_deref()).await;
+        if !self.keep_page(round, page).await? {
             return Ok(false);
         }
         self.looked(round).await?;
@@ -371,16 +335,58 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
         Ok(true)
     }
 
-    fn begin(&self) -> PollRound {
-        let (cursor, since, agreed) = self.cluster.look(|state| {
+    /// Stores the records of a page. Returns true if it was the last page of its poll.
+    async fn keep_page(
+        &self,
+        round: &mut PollRound,
+        page: Result<RecordsPage, ApiError>,
+    ) -> Result<bool, PollPause> {
+        let page = page?;
+        let (content, shipped) = (pages::content(&page), self.shipped(&page.records));
+        self.note_new_sales(&page.records);
+        // All at once: one by one, each would wait for the disk, or for the other regions.
+        try_join_all(page.records.into_iter().map(|record| self.keep_record(record))).await?;
+        self.tell_again(shipped).await?;
+        if let Some(next) = &page.next {
+            round.pages.count(content, next).map_err(PollPause::Endless)?;
+        }
+        Ok(round.kept(page.newest_ms, page.next))
+    }
+
+    /// Records the sales that no webhook has brought yet. Other changes may have no webhook at all.
+    fn note_new_sales(&self, records: &[PolledRecord]) {
+        let name = self.channel.name.as_str();
+        let facts = records.iter().flat_map(|record| match &record.understood {
+            Understood::Facts(facts) => facts.as_slice(),
+            _ => &[],
+        });
+        self.cluster.look(|state| {
+            let data = state.data();
+            let since = data.channels.get(name).map_or(0, |known| known.since);
+            for fact in facts {
+                let Fact::Image { order, version, lines, .. } = fact else { continue };
+                let is_open = lines.iter().any(|line| line.quantity > line.fulfilled);
+                let has_units = |known: Order| known.lines.values().any(|line| line.quantity > 0);
+                let known = data.orders.get(&(name.into(), order.as_str().into()));
+                let is_told = known.is_some_and(|known| has_units(known.get()))
+                    || data.reloads.contains_key(&(name.into(), order.clone()));
+                if is_open && *version >= since && !is_told {
+                    self.measures.webhook_delays.found(name, order, (self.clock)());
+                }
+            }
+        });
+    }
+
+    fn begin(&self, cluster_now: u64) -> PollRound {
+        let (cursor, since) = self.cluster.look(|state| {
             let known = state.data().channels.get(&self.channel.name);
-            let (cursor, since) = known.map_or((None, 0), |known| (known.cursor, known.since));
-            (cursor, since, state.data().now)
+            known.map_or((None, 0), |known| (known.cursor, known.since))
         });
         let (poll, is_first) = (&self.channel.poll, cursor.is_none());
         let overlap = if is_first { poll.reach.0.max(poll.overlap.0) } else { poll.overlap.0 };
-        let round = PollRound::new(cursor.unwrap_or(since), overlap, (self.clock)());
-        PollRound { is_first, agreed, ..round }
+        let mut round = PollRound::new(cursor.unwrap_or(since), overlap, (self.clock)());
+        (round.is_first, round.agreed) = (is_first, cluster_now);
+        round
     }
 
     /// If units are missing that no order explains, records that all orders are in that the channel listed when the
@@ -442,6 +448,7 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
             }
             // That is a fault of this node, not of the channel.
             Err(PollPause::Later(_)) => return,
+            Err(PollPause::Endless(why)) => return self.note_pages(Some(why)),
             Err(PollPause::Api(error)) => match fault::words(self.channel.kind, error, delays) {
                 None => return,
                 why => why,
@@ -450,10 +457,29 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
         self.measures.notes.channel(&self.channel.name, why);
     }
 
+    /// Sets the note about a poll with too many pages. It stays until a poll ends.
+    fn note_pages(&self, note: Option<&str>) {
+        self.measures.notes.listing(&self.channel.name, "pages", note);
+    }
+
     fn failed(&self, why: &PollPause, what: &'static str) {
         tracing::warn!(channel = self.channel.name, %why, "{what}");
         self.measures.fetch_failures.get_or_create(&metrics::of(&self.channel.name)).inc();
     }
+}
+
+/// Waits until a poll is due at `poll_at`, an order may be fetched again, or the state has changed.
+async fn rest(
+    poll_at: Option<Instant>,
+    tried: &BTreeMap<String, Tried>,
+    changed: &mut watch::Receiver<u64>,
+) {
+    let now = Instant::now();
+    let latest = poll_at.map_or(now + IDLE, |at| at.min(now + IDLE));
+    tokio::time::sleep_until(latest.min(now + LOOK)).await;
+    let until = tried.values().map(|tried| tried.next).fold(latest, Instant::min);
+    // Both a change and the timeout lead to another look.
+    let _ = tokio::time::timeout_at(until, changed.changed()).await;
 }
 
 /// Returns true if it only says that orders changed.
@@ -477,5 +503,7 @@ fn missing(reason: String) -> PolledRecord {
     PolledRecord { topic: "poll/order", raw, understood: Understood::Dead(reason) }
 }
 
+#[cfg(test)]
+mod schedule_tests;
 #[cfg(test)]
 mod tests;

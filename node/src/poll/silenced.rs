@@ -1,14 +1,27 @@
 //! Finds webhooks that a channel has switched off. `WooCommerce` does so after several failures in a row, and leaves
-//! them off. Polls continue, but sales arrive minutes later than before.
+//! them off. Polls continue, but they cost the shop more than webhooks, and find sales later.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::Poller;
 use crate::inbox::RecordStore;
 use crate::replica::agreed::ClusterView;
 use connectors::OrderSource;
 
+/// Time between two checks while all webhooks are on.
+const EVERY: Duration = Duration::from_secs(3_600);
+/// The same while some are off, so that the note ends soon after they are switched on.
+const EVERY_WHILE_OFF: Duration = Duration::from_secs(60);
+
 impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
-    /// Shows operators which webhooks the channel no longer sends.
-    pub(super) async fn note_silenced(&self) {
+    /// Shows operators which webhooks the channel no longer sends, if the check is `due`.
+    pub(super) async fn note_silenced(&self, due: &mut Instant) {
+        if Instant::now() < *due {
+            return;
+        }
+        *due = Instant::now() + EVERY;
         let name = &self.channel.name;
         let topics = match self.source.silenced(&format!("/webhooks/{name}")).await {
             Ok(topics) => topics,
@@ -22,6 +35,9 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
             let topics = topics.join(", ");
             format!("the channel switched off {topics} after failures. Switch them on again there")
         });
+        if why.is_some() {
+            *due = Instant::now() + EVERY_WHILE_OFF;
+        }
         self.measures.notes.listing(name, "webhooks", why.as_deref());
     }
 }

@@ -1,7 +1,6 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use channels::poll::RecordsPage;
 use channels::shopify::poll as shopify;
 use cluster::durable::RecordSize;
 use cluster::{NodeStatus, ProposalReply, ProposeError};
@@ -9,7 +8,6 @@ use serde_json::{Value, json};
 use state::command::{Command, Segment};
 use state::origin::{Lane, Origin};
 use state::{Stamp, State};
-use tokio::sync::watch;
 
 use super::*;
 use crate::inbox::{Inbox, InboxLimits, InboxPosition};
@@ -217,7 +215,7 @@ impl Bench {
 async fn a_note_is_agreed_on_behind_what_it_is_about() {
     for lanes in [[Lane::Urgent, Lane::Normal], [Lane::Normal, Lane::Urgent]] {
         let mut bench = bench();
-        bench.poller.poll(&mut None).await.unwrap();
+        bench.poller.poll(&mut None, NOW).await.unwrap();
         bench.agree(lanes[0]);
         assert!(!bench.polled() || bench.waits(), "polled, and the order is not known");
         bench.agree(lanes[1]);
@@ -234,11 +232,11 @@ async fn a_note_is_agreed_on_behind_what_it_is_about() {
 async fn the_first_poll_alone_reaches_back() {
     const DAY: u64 = 24 * 3_600_000;
     let mut bench = bench();
-    assert_eq!(bench.poller.begin().from, NOW - 60 * DAY);
-    bench.poller.poll(&mut None).await.unwrap();
+    assert_eq!(bench.poller.begin(NOW).from, NOW - 60 * DAY);
+    bench.poller.poll(&mut None, NOW).await.unwrap();
     bench.agree(Lane::Normal);
     bench.agree(Lane::Urgent);
-    assert_eq!(bench.poller.begin().from, NOW - 600_000);
+    assert_eq!(bench.poller.begin(NOW).from, NOW - 600_000);
 }
 
 // An order that does not fit on a page is only named there and fetched separately. The answer may have the very same
@@ -246,7 +244,7 @@ async fn the_first_poll_alone_reaches_back() {
 #[tokio::test]
 async fn an_order_told_in_the_words_that_named_it_is_taken_in() {
     let mut bench = bench();
-    bench.poller.poll(&mut None).await.unwrap();
+    bench.poller.poll(&mut None, NOW).await.unwrap();
     bench.agree(Lane::Normal);
     bench.agree(Lane::Urgent);
     assert!(bench.waits());
@@ -263,7 +261,7 @@ async fn an_order_told_in_the_words_that_named_it_is_taken_in() {
 async fn an_order_that_is_not_shown_yet_is_asked_for_again() {
     for (unknown, dead) in [(1, 0), (REFUSALS_MAX - 1, 0), (u32::MAX, 1)] {
         let mut bench = bench();
-        bench.poller.poll(&mut None).await.unwrap();
+        bench.poller.poll(&mut None, NOW).await.unwrap();
         bench.agree(Lane::Normal);
         bench.agree(Lane::Urgent);
         bench.poller.source.unknown.store(unknown, Ordering::Relaxed);
@@ -293,7 +291,7 @@ async fn an_order_that_is_not_shown_yet_is_asked_for_again() {
 async fn an_order_that_was_deleted_holds_nothing() {
     for (deletes, committed, letters) in [(true, 0, 0), (false, 2, 1)] {
         let mut bench = bench();
-        bench.poller.poll(&mut None).await.unwrap();
+        bench.poller.poll(&mut None, NOW).await.unwrap();
         bench.agree(Lane::Normal);
         bench.agree(Lane::Urgent);
         bench.fetch().await;
@@ -304,6 +302,7 @@ async fn an_order_that_was_deleted_holds_nothing() {
         bench.poller.source.deletes = true;
         let mut walk = deleted::DeletedOrdersWalk::new();
         bench.poller.find_deleted(&mut walk).await.unwrap();
+        bench.poller.note_silenced(&mut Instant::now()).await;
         let notes = bench.poller.measures.notes.of("shop");
         assert!(notes[0].contains("switched off order.created to /webhooks/shop"), "{notes:?}");
         bench.agree(Lane::Urgent);
@@ -333,7 +332,7 @@ async fn a_long_poll_leaves_time_to_fetch_orders() {
     let mut bench = bench();
     (bench.poller.source.pages, bench.poller.source.on_a_page) = (3, 50);
     let mut left = None;
-    bench.poller.poll(&mut left).await.unwrap();
+    bench.poller.poll(&mut left, NOW).await.unwrap();
     assert_eq!(left.unwrap().page.as_deref(), Some("1"));
     let writes = bench.inbox.last_written(Lane::Urgent);
     assert!(writes < 5, "{writes} writes for one page");
@@ -345,11 +344,8 @@ async fn a_page_that_leads_to_itself_ends_the_poll() {
     let mut bench = bench();
     (bench.poller.source.pages, bench.poller.source.is_stuck) = (3, true);
     let mut left = None;
-    bench.poller.poll(&mut left).await.unwrap();
-    assert!(matches!(
-        bench.poller.poll(&mut left).await,
-        Err(PollPause::Api(ApiError::Unreadable(_)))
-    ));
+    bench.poller.poll(&mut left, NOW).await.unwrap();
+    assert!(matches!(bench.poller.poll(&mut left, NOW).await, Err(PollPause::Endless(_))));
     assert!(left.is_none(), "the next poll begins anew");
 }
 
@@ -359,14 +355,14 @@ async fn a_poll_goes_on_after_what_could_not_be_kept() {
     let mut bench = bench();
     bench.poller.source.pages = 3;
     let mut left = None;
-    bench.poller.poll(&mut left).await.unwrap();
+    bench.poller.poll(&mut left, NOW).await.unwrap();
     let open = std::mem::replace(&mut bench.poller.intake, intake(&bench.inbox, true));
-    assert!(bench.poller.poll(&mut left).await.is_err());
+    assert!(bench.poller.poll(&mut left, NOW).await.is_err());
     let round = left.as_ref().unwrap();
     assert_eq!((round.page.as_deref(), round.pause(PATIENCE_MAX)), (Some("1"), PATIENCE));
     bench.poller.intake = open;
-    bench.poller.poll(&mut left).await.unwrap();
-    bench.poller.poll(&mut left).await.unwrap();
+    bench.poller.poll(&mut left, NOW).await.unwrap();
+    bench.poller.poll(&mut left, NOW).await.unwrap();
     assert!(left.is_none());
     bench.agree(Lane::Urgent);
     assert!(bench.polled());

@@ -292,6 +292,9 @@ impl StateMachine for Replica {
                     "all members know these commands: they are used from now on"
                 );
             }
+            if let Command::Segment(segment) = &command {
+                self.measures.webhook_delays.committed(&segment.deliveries);
+            }
             let stamp = Stamp { index: entry.index, now: entry.at_ms };
             let is_checkpoint = matches!(command, Command::Checkpoint);
             let (reply, mut effects) = self.state.apply(stamp, command);

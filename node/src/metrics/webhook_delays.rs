@@ -1,0 +1,214 @@
+//! Measures how late each channel's webhooks come, so that polls can make up for them.
+//!
+//! Every node sees the webhooks of all nodes in the log. A webhook is as late as the change in it is old. That depends on
+//! the channel's clock, so polls give a second measure: the time from a sale that a poll found to its webhook.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Mutex, PoisonError};
+
+use state::Millis;
+use state::command::{Delivery, Fact};
+use state::limits::{DAY_MS, MINUTE_MS, SECOND_MS, WINDOW_SALE_MS};
+
+/// A later webhook leaves no time to push its sale within the window.
+const LATE_MS: Millis = WINDOW_SALE_MS - SECOND_MS;
+/// The newest changes, by which a channel is judged.
+const SAMPLES_MAX: usize = 20;
+/// Late changes among them that make the channel late. One in twenty may be late.
+const LATE_SAMPLES_MIN: usize = 2;
+/// Changes that prove webhooks prompt.
+const PROOF_SAMPLES_MIN: usize = 10;
+/// How long a channel stays late. A queue that is emptied once a minute ends each burst with prompt webhooks.
+const STAYS_LATE_MS: Millis = 10 * MINUTE_MS;
+/// Most sales of a channel that wait for their webhook.
+const AWAITED_MAX: usize = 256;
+
+/// Whether a channel's webhooks come in time for the window of a sale.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Punctuality {
+    /// Too few changes were measured.
+    #[default]
+    Unknown,
+    /// They come in time.
+    Prompt,
+    /// They come too late, or not at all.
+    Late,
+}
+
+/// What is known of a channel's webhooks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct WebhookReport {
+    /// The verdict on the newest changes.
+    pub punctuality: Punctuality,
+    /// The median delay of the newest webhooks; `None` if none came.
+    pub delay_ms: Option<Millis>,
+    /// Authentic webhooks that could not be read, repetitions included.
+    pub unreadable: u64,
+}
+
+/// The delays of the channels that this node can poll.
+#[derive(Default)]
+pub struct WebhookDelays(Mutex<BTreeMap<String, ChannelDelays>>);
+
+#[derive(Default)]
+struct ChannelDelays {
+    is_timed: bool,
+    /// Delays of the newest changes, oldest first. `None` is a sale that a poll found, and no webhook in time.
+    samples: VecDeque<Option<Millis>>,
+    /// Sales that a poll found first, oldest first.
+    awaited: VecDeque<FoundSale>,
+    late_until: Millis,
+    unreadable: u64,
+}
+
+struct FoundSale {
+    order: String,
+    at: Millis,
+    /// True once it was counted as late.
+    is_overdue: bool,
+}
+
+impl WebhookDelays {
+    /// Starts to count a channel's unreadable webhooks, and to measure the others if `is_timed`.
+    pub fn watch(&self, channel: &str, is_timed: bool) {
+        let mut channels = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        channels.entry(channel.into()).or_default().is_timed = is_timed;
+    }
+
+    /// Measures the webhooks among committed deliveries.
+    pub fn committed(&self, deliveries: &[Delivery]) {
+        let mut channels = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        for delivery in deliveries.iter().filter(|delivery| !delivery.topic.starts_with("poll/")) {
+            if let Some(channel) = channels.get_mut(&delivery.channel) {
+                channel.received(delivery);
+            }
+        }
+    }
+
+    /// Records a sale that a poll found before any webhook brought it.
+    pub fn found(&self, channel: &str, order: &str, now: Millis) {
+        let mut channels = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(ChannelDelays { awaited, .. }) = channels.get_mut(channel) else { return };
+        if awaited.iter().all(|sale| sale.order != order) {
+            if awaited.len() == AWAITED_MAX {
+                awaited.pop_front();
+            }
+            awaited.push_back(FoundSale { order: order.into(), at: now, is_overdue: false });
+        }
+    }
+
+    /// Judges a channel's webhooks.
+    #[must_use]
+    pub fn report(&self, channel: &str, now: Millis) -> WebhookReport {
+        let mut channels = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        channels.get_mut(channel).map(|channel| channel.report(now)).unwrap_or_default()
+    }
+}
+
+impl ChannelDelays {
+    fn received(&mut self, delivery: &Delivery) {
+        let now = delivery.received_ms;
+        let changed = delivery.facts.iter().find_map(|fact| match fact {
+            Fact::Image { order, version, .. } | Fact::Reload { order, version } => {
+                Some((order, *version))
+            }
+            _ => None,
+        });
+        let Some((order, version)) = changed else {
+            let is_dead = |fact: &Fact| matches!(fact, Fact::Dead { .. });
+            self.unreadable += u64::from(delivery.facts.iter().any(is_dead));
+            return;
+        };
+        // Some webhooks have no time, and some are about an order that last changed long ago.
+        let age = Some(now.saturating_sub(version)).filter(|age| *age < DAY_MS);
+        let position = self.awaited.iter().position(|sale| sale.order == *order);
+        let found = position.and_then(|position| self.awaited.remove(position));
+        if let Some(delay) = age.max(found.map(|sale| now.saturating_sub(sale.at))) {
+            self.sample(Some(delay), now);
+        }
+    }
+
+    fn sample(&mut self, delay: Option<Millis>, now: Millis) {
+        if !self.is_timed {
+            return;
+        }
+        if self.samples.len() == SAMPLES_MAX {
+            self.samples.pop_front();
+        }
+        self.samples.push_back(delay);
+        if self.has_late_samples() {
+            self.late_until = now.saturating_add(STAYS_LATE_MS);
+        }
+    }
+
+    fn has_late_samples(&self) -> bool {
+        let late = self.samples.iter().filter(|delay| delay.is_none_or(|delay| delay > LATE_MS));
+        late.count() >= LATE_SAMPLES_MIN
+    }
+
+    fn report(&mut self, now: Millis) -> WebhookReport {
+        let mut overdue = 0;
+        for sale in self.awaited.iter_mut().filter(|sale| !sale.is_overdue) {
+            sale.is_overdue = now.saturating_sub(sale.at) > LATE_MS;
+            overdue += usize::from(sale.is_overdue);
+        }
+        (0..overdue).for_each(|_| self.sample(None, now));
+        let punctuality = if self.has_late_samples() || now < self.late_until {
+            Punctuality::Late
+        } else if self.samples.len() >= PROOF_SAMPLES_MIN {
+            Punctuality::Prompt
+        } else {
+            Punctuality::Unknown
+        };
+        let mut delays: Vec<Millis> = self.samples.iter().flatten().copied().collect();
+        delays.sort_unstable();
+        let delay_ms = delays.get(delays.len() / 2).copied();
+        WebhookReport { punctuality, delay_ms, unreadable: self.unreadable }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOW: Millis = 1_795_200_000_000;
+
+    fn watched() -> WebhookDelays {
+        let delays = WebhookDelays::default();
+        delays.watch("shop", true);
+        delays
+    }
+
+    fn delivery(topic: &str, order: u64, version: Millis, received_ms: Millis) -> Delivery {
+        let facts = vec![Fact::Reload { order: order.to_string(), version }];
+        let (channel, topic) = ("shop".into(), topic.into());
+        Delivery { channel, topic, received_ms, facts, ..Delivery::default() }
+    }
+
+    // The last webhooks of each run of a shop's queue are prompt. Polls would slow down after each run.
+    #[test]
+    fn the_end_of_a_burst_does_not_prove_webhooks_prompt() {
+        let delays = watched();
+        let sent = |age: Millis, now| delivery("order.updated", 1, now - age, now);
+        delays.committed(&vec![sent(MINUTE_MS, NOW); 3]);
+        assert_eq!(delays.report("shop", NOW).delay_ms, Some(MINUTE_MS));
+        delays.committed(&vec![sent(500, NOW); SAMPLES_MAX]);
+        assert_eq!(delays.report("shop", NOW + MINUTE_MS).punctuality, Punctuality::Late);
+        assert_eq!(delays.report("shop", NOW + STAYS_LATE_MS).punctuality, Punctuality::Prompt);
+    }
+
+    // A shop whose clock is ahead would seem prompt. Records of polls would count as late webhooks.
+    #[test]
+    fn polls_measure_without_the_channels_clock() {
+        let delays = watched();
+        delays.committed(&vec![delivery("poll/order", 1, NOW - MINUTE_MS, NOW); SAMPLES_MAX]);
+        assert_eq!(delays.report("shop", NOW), WebhookReport::default());
+        delays.found("shop", "1", NOW);
+        delays.found("shop", "2", NOW);
+        assert_eq!(delays.report("shop", NOW + LATE_MS).punctuality, Punctuality::Unknown);
+        assert_eq!(delays.report("shop", NOW + LATE_MS + 1).punctuality, Punctuality::Late);
+        let later = NOW + MINUTE_MS;
+        delays.committed(&[delivery("order.updated", 1, later + MINUTE_MS, later)]);
+        assert_eq!(delays.report("shop", later).delay_ms, Some(MINUTE_MS));
+    }
+}

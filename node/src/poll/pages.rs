@@ -1,0 +1,94 @@
+//! Bounds the pages of one poll, in number and in pace. A channel decides whether there is a next page, and a faulty one
+//! always says yes.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use channels::poll::RecordsPage;
+use sha2::{Digest, Sha256};
+use state::Key;
+
+/// Most pages of one poll. The first poll of a shop with a million orders has fewer.
+const PAGES_MAX: usize = 100_000;
+/// Pages of one poll that are requested as fast as the channel answers.
+const PAGES_AT_ONCE_MAX: usize = 1_000;
+const PAUSE: Duration = Duration::from_millis(200);
+/// Most pages in a row that are empty, or repeat an earlier one. Some channels list empty days page by page.
+const FRUITLESS_MAX: usize = 200;
+/// Such pages that are requested as fast as the channel answers.
+const FRUITLESS_AT_ONCE_MAX: usize = 20;
+const FRUITLESS_PAUSE: Duration = Duration::from_secs(1);
+
+const CURE: &str = "Changes behind these pages are not found. Check the paging of the shop or its adapter, and any \
+                    cache in front of it";
+
+/// The pages that a poll has read, but for its last.
+#[derive(Debug, Default)]
+pub(super) struct PagesRead {
+    /// Hashes of the names of the next pages, one for each page.
+    names: BTreeSet<Key>,
+    /// Hashes of the pages' records.
+    contents: BTreeSet<Key>,
+    /// Pages in a row that were empty, or repeated an earlier one.
+    fruitless: usize,
+}
+
+/// A hash of a page's records; `None` if it has none.
+pub(super) fn content(page: &RecordsPage) -> Option<Key> {
+    let hash = page.records.iter().fold(Sha256::new(), |hash, one| hash.chain_update(&one.raw));
+    (!page.records.is_empty()).then(|| connectors::key(&hash.finalize()))
+}
+
+impl PagesRead {
+    /// Counts a page that names a next one. The error says why the poll must be given up.
+    pub(super) fn count(&mut self, content: Option<Key>, next: &str) -> Result<(), String> {
+        let is_new = content.is_some_and(|content| self.contents.insert(content));
+        self.fruitless = if is_new { 0 } else { self.fruitless + 1 };
+        let why = if !self.names.insert(connectors::key(next.as_bytes())) {
+            "the channel names a page as the next that was read before".into()
+        } else if self.fruitless >= FRUITLESS_MAX {
+            format!("{FRUITLESS_MAX} pages in a row had nothing new, and each named a next one")
+        } else if self.names.len() >= PAGES_MAX {
+            format!("the channel names more than {PAGES_MAX} pages; a shorter poll.reach has fewer")
+        } else {
+            return Ok(());
+        };
+        Err(format!("a poll was given up: {why}. {CURE}"))
+    }
+
+    /// The pause before the next page.
+    pub(super) fn pause(&self) -> Duration {
+        if self.fruitless >= FRUITLESS_AT_ONCE_MAX {
+            FRUITLESS_PAUSE
+        } else if self.names.len() >= PAGES_AT_ONCE_MAX {
+            PAUSE
+        } else {
+            Duration::ZERO
+        }
+    }
+
+    /// A note for operators, if the poll was slowed down.
+    pub(super) fn note(&self) -> Option<String> {
+        let (pages, fruitless) = (self.names.len(), self.fruitless);
+        (!self.pause().is_zero()).then(|| {
+            format!(
+                "a poll has read {pages} pages, the last {fruitless} with nothing new, and the channel names further \
+                 ones. It goes on slowly"
+            )
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // A channel that invents new records without end would fill the memory. A long first poll must not be given up.
+    #[test]
+    fn pages_with_new_records_are_bounded_too() {
+        let mut pages = PagesRead::default();
+        let mut count = |n: u128| pages.count(Some(n.to_be_bytes()), &n.to_string());
+        let read = (0..).take(2 * PAGES_MAX).take_while(|n| count(*n).is_ok()).count();
+        assert_eq!((read + 1, pages.pause()), (PAGES_MAX, PAUSE));
+    }
+}

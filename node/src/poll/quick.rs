@@ -1,0 +1,273 @@
+//! Quick polls make up for late webhooks. Each asks only for the changes since the poll before it, which is one call with
+//! an empty answer while nothing happens. It moves no cursor and ends no wait: the next full poll finds what it misses.
+//!
+//! A list of ids and times would not be cheaper. The call itself is most of a shop's work, each change would need a second
+//! call, and two changes within one second would look like one.
+//!
+//! The times of changes are by the channel's clock. Each record proves that this clock has reached its time, which bounds
+//! how far the clock is behind this node's.
+
+use std::time::Duration;
+
+use config::{ChannelConfig, ChannelKind};
+use connectors::OrderSource;
+use connectors::api::ApiError;
+use state::Millis;
+use state::limits::{DAY_MS, SECOND_MS};
+use tokio::time::Instant;
+
+use super::round::PollRound;
+use super::{PollPause, Poller};
+use crate::inbox::RecordStore;
+use crate::metrics::{PollPace, Punctuality, WebhookReport};
+use crate::replica::agreed::ClusterView;
+
+/// Quick polls keep an idle shop busy for one part in this many of the time.
+const IDLE_PARTS: u32 = 10;
+/// The same for a shop that had a change within [`SELLS_FOR`].
+const SELLING_PARTS: u32 = 4;
+const SELLS_FOR: Duration = Duration::from_secs(300);
+/// Polls of which the fastest says how fast the shop is. One slow answer says little.
+const TIMED_MAX: usize = 3;
+/// Quick polls make one call for this many that `rate.per_second` allows.
+const RATE_PARTS: u64 = 4;
+/// The same for `rate.per_day`.
+const DAY_PARTS: u64 = 10;
+/// Longest pause after calls without an answer. Sales must be found soon once the shop is back.
+const OUTAGE_PAUSE_MAX: Duration = Duration::from_secs(30);
+/// Least time between quick polls of a kind that has none by default, if unreadable webhooks start them.
+const SCARCE: Duration = Duration::from_secs(60);
+/// Time between the quick polls that notice when prompt webhooks stop.
+const WATCHFUL: Duration = Duration::from_secs(30);
+
+/// The least overlap of a full poll of `WooCommerce` that the state asks for.
+const SHORT_OVERLAP_MS: Millis = 30 * SECOND_MS;
+
+/// The usual time between quick polls of a kind; `None` if it has no cheap question.
+const fn usual_interval(kind: ChannelKind) -> Option<Duration> {
+    match kind {
+        ChannelKind::Woocommerce => Some(Duration::from_secs(2)),
+        // Polls and pushes spend the same points.
+        ChannelKind::Shopify => Some(Duration::from_secs(10)),
+        ChannelKind::Ebay | ChannelKind::Walmart => Some(Duration::from_secs(30)),
+        // Amazon allows few calls, a poll of Odoo reads all stock, and an adapter's costs are unknown.
+        ChannelKind::Amazon | ChannelKind::Odoo | ChannelKind::Generic => None,
+    }
+}
+
+/// The time within which a kind lists most changes.
+const fn lists_within_ms(kind: ChannelKind) -> Millis {
+    if matches!(kind, ChannelKind::Woocommerce) { 3 * SECOND_MS } else { 30 * SECOND_MS }
+}
+
+/// The calls that a channel allows.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct AllowedCalls {
+    pub(super) rate_milli: u64,
+    /// 0 for no limit.
+    pub(super) per_day: u64,
+}
+
+impl AllowedCalls {
+    /// The least time between quick polls that leaves most calls to pushes.
+    fn interval_min(self) -> Duration {
+        let by_rate = RATE_PARTS * SECOND_MS * 1_000 / self.rate_milli.max(1);
+        let by_day = (DAY_PARTS * DAY_MS).checked_div(self.per_day).unwrap_or(0);
+        Duration::from_millis(by_rate.max(by_day))
+    }
+}
+
+/// The schedule of a channel's quick polls.
+pub(super) struct QuickPolls {
+    kind: ChannelKind,
+    /// Time between two quick polls while webhooks are late; `None` if only unreadable webhooks start one.
+    interval: Option<Duration>,
+    /// Time between two full polls; zero if all polls are off.
+    every: Duration,
+    overlap_ms: Millis,
+    /// The quick poll in progress, and when its next page is requested.
+    round: Option<(PollRound, Instant)>,
+    /// When the last quick poll began, or the last one that was given up ended.
+    last: Instant,
+    /// When the last finished poll of either sort began, by this node's clock.
+    read_until: Millis,
+    /// The channel's clock is at most so far behind this node's. At most `overlap_ms`.
+    behind_ms: Millis,
+    /// How long the channel took for the last quick polls, newest first.
+    took: [Duration; TIMED_MAX],
+    /// When a quick poll last listed a change.
+    changed: Option<Instant>,
+    /// Least time between polls after failures; zero after an answer.
+    after_failure: Duration,
+    /// Least time between polls since the channel limited them. It shrinks with each answer.
+    after_limit: Duration,
+    /// Unreadable webhooks before the last quick poll.
+    unreadable: u64,
+}
+
+impl QuickPolls {
+    pub(super) fn new(channel: &ChannelConfig, now: Millis, unreadable: u64) -> Self {
+        let poll = &channel.poll;
+        // Whoever sets `poll.every` has chosen how often the channel is asked.
+        let usual = usual_interval(channel.kind).filter(|_| poll.every.is_none());
+        let interval = poll.quick.map(config::Millis::duration).or(usual);
+        Self {
+            kind: channel.kind,
+            interval: interval.filter(|interval| !interval.is_zero()),
+            every: poll.every().duration(),
+            overlap_ms: poll.overlap.0,
+            round: None,
+            last: Instant::now(),
+            read_until: now,
+            behind_ms: poll.overlap.0,
+            took: [Duration::ZERO; TIMED_MAX],
+            changed: None,
+            after_failure: Duration::ZERO,
+            after_limit: Duration::ZERO,
+            unreadable,
+        }
+    }
+
+    /// How often the channel is polled, and why.
+    pub(super) fn pace(&self, webhooks: WebhookReport, allowed: AllowedCalls) -> PollPace {
+        let (interval, reason) = self.interval_now(webhooks.punctuality, allowed);
+        PollPace { every: interval.unwrap_or(self.every).min(self.every), reason, webhooks }
+    }
+
+    /// The time between quick polls, if there are any now, and its reason.
+    fn interval_now(
+        &self,
+        punctuality: Punctuality,
+        allowed: AllowedCalls,
+    ) -> (Option<Duration>, &'static str) {
+        let is_woocommerce = self.kind == ChannelKind::Woocommerce;
+        let (wanted, reason) = match (self.interval, punctuality) {
+            _ if self.every.is_zero() => (None, "poll.every is 0"),
+            (None, Punctuality::Late) => (None, "webhooks are late: set poll.quick to poll sooner"),
+            (None, _) => (None, "poll.every"),
+            (interval, _) if self.kind == ChannelKind::Generic => (interval, "poll.quick"),
+            (interval, Punctuality::Late) => (interval, "webhooks are late"),
+            // WooCommerce queues its webhooks by default, and switches them off after failures.
+            (interval, Punctuality::Unknown) if is_woocommerce => {
+                (interval, "webhooks have not proved prompt yet")
+            }
+            (interval, Punctuality::Prompt) if is_woocommerce => {
+                (interval.max(Some(WATCHFUL)), "webhooks are prompt")
+            }
+            (_, Punctuality::Prompt) => (None, "webhooks are prompt"),
+            (_, Punctuality::Unknown) => (None, "poll.every"),
+        };
+        let Some(wanted) = wanted.filter(|wanted| *wanted < self.every) else {
+            return (None, reason);
+        };
+        let (least, why) = self.interval_min(allowed);
+        if least > wanted { (Some(least), why) } else { (Some(wanted), reason) }
+    }
+
+    /// The least time between quick polls that spares the channel, and its reason.
+    fn interval_min(&self, allowed: AllowedCalls) -> (Duration, &'static str) {
+        let sells = self.changed.is_some_and(|at| at.elapsed() < SELLS_FOR);
+        let took = self.took.iter().min().copied().unwrap_or_default();
+        let bounds = [
+            (took * if sells { SELLING_PARTS } else { IDLE_PARTS }, "the channel answers slowly"),
+            (allowed.interval_min(), "the channel's rate allows no more"),
+            (self.after_limit, "the channel limited the calls"),
+            (self.after_failure, "the last poll failed"),
+        ];
+        bounds.into_iter().max_by_key(|(least, _)| *least).unwrap_or_default()
+    }
+
+    /// When the next page of a quick poll is requested, if at all.
+    pub(super) fn due(&self, webhooks: WebhookReport, allowed: AllowedCalls) -> Option<Instant> {
+        if let Some((_, due)) = &self.round {
+            return Some(*due);
+        }
+        if webhooks.unreadable > self.unreadable && !self.every.is_zero() {
+            let usual = self.interval.or(usual_interval(self.kind)).unwrap_or(SCARCE);
+            return Some(self.last + usual.max(self.interval_min(allowed).0));
+        }
+        self.interval_now(webhooks.punctuality, allowed).0.map(|interval| self.last + interval)
+    }
+
+    /// The overlap that is enough for a full poll that the state asks for; `None` if it needs the whole. `WooCommerce`
+    /// lists changes at once, and each order on a page costs it time.
+    pub(super) fn short_overlap_ms(&self) -> Option<Millis> {
+        (self.kind == ChannelKind::Woocommerce).then(|| self.behind_ms.max(SHORT_OVERLAP_MS))
+    }
+
+    /// Continues behind a finished full poll. Clocks drift and are set, so the channel's is measured anew.
+    pub(super) fn follow(&mut self, full: &PollRound, now: Millis) {
+        (self.behind_ms, self.after_failure) = (self.overlap_ms, Duration::ZERO);
+        self.finished(full, now);
+    }
+
+    fn finished(&mut self, round: &PollRound, now: Millis) {
+        self.read_until = self.read_until.max(round.began).min(now);
+        if let Some(newest) = round.newest {
+            self.behind_ms = self.behind_ms.min(now.saturating_sub(newest));
+        }
+    }
+
+    fn begin(&mut self, now: Millis, unreadable: u64) -> PollRound {
+        (self.last, self.unreadable) = (Instant::now(), unreadable);
+        let since = self.read_until.saturating_sub(self.behind_ms);
+        PollRound::new(since, lists_within_ms(self.kind), now)
+    }
+
+    fn succeeded(&mut self, round: &PollRound, now: Millis) {
+        self.finished(round, now);
+        self.took.rotate_right(1);
+        self.took[0] = round.took;
+        self.changed = round.newest.map(|_| Instant::now()).or(self.changed);
+        self.after_failure = Duration::ZERO;
+        self.after_limit = self.after_limit * 19 / 20;
+    }
+
+    fn failed(&mut self, why: &PollPause) {
+        let least = self.interval.unwrap_or(SCARCE);
+        let doubled = |pause: Duration| (pause.max(least) * 2).min(self.every);
+        match why {
+            PollPause::Api(ApiError::Limited { wait_ms }) => {
+                self.after_limit = doubled(self.after_limit).max(Duration::from_millis(*wait_ms));
+            }
+            PollPause::Api(ApiError::Unreachable(_)) | PollPause::Later(_) => {
+                self.after_failure = doubled(self.after_failure).min(OUTAGE_PAUSE_MAX);
+            }
+            PollPause::Api(_) | PollPause::Endless(_) => {
+                self.after_failure = doubled(self.after_failure);
+            }
+        }
+        self.last = Instant::now();
+    }
+}
+
+impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
+    /// Reads one page of a quick poll. A poll that fails is given up: the next one asks for the same changes.
+    /// Returns true if the poll is finished.
+    pub(super) async fn poll_quickly(
+        &self,
+        polls: &mut QuickPolls,
+        webhooks: WebhookReport,
+    ) -> bool {
+        let mut round = match polls.round.take() {
+            Some((round, _)) => round,
+            None => polls.begin((self.clock)(), webhooks.unreadable),
+        };
+        let asked = Instant::now();
+        let page = self.source.recent_changes(round.from, round.page.as_deref()).await;
+        round.took += asked.elapsed();
+        let kept = self.keep_page(&mut round, page).await;
+        match &kept {
+            Ok(true) => polls.succeeded(&round, (self.clock)()),
+            Ok(false) => {
+                let due = Instant::now() + round.pause(polls.every);
+                polls.round = Some((round, due));
+            }
+            Err(why) => {
+                self.failed(why, "a quick poll broke off");
+                polls.failed(why);
+            }
+        }
+        matches!(kept, Ok(true))
+    }
+}

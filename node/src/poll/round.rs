@@ -1,0 +1,97 @@
+//! One poll, from its first page to its last.
+
+use std::time::Duration;
+
+use super::PATIENCE;
+use super::pages::PagesRead;
+
+/// Smallest overlap of two polls, since some channels have times in whole seconds only.
+const OVERLAP_MS_MIN: u64 = 2_000;
+
+/// A poll in progress. It is kept when it has to stop: a poll with many pages would never end if it restarted each time
+/// that the channel limits it.
+#[derive(Debug)]
+pub(super) struct PollRound {
+    /// The end of the previous poll. For the first poll, the time when the channel became known.
+    since: u64,
+    /// True for the first poll of a channel. Its cursor is recorded even if nothing changed.
+    pub(super) is_first: bool,
+    /// The poll asks for changes since this time.
+    pub(super) from: u64,
+    /// When it began, by this node's clock.
+    pub(super) began: u64,
+    /// Cluster time when it began.
+    pub(super) agreed: u64,
+    /// The newest change that was read so far, by the channel's clock.
+    pub(super) newest: Option<u64>,
+    /// The page to ask for; `None` for the first.
+    pub(super) page: Option<String>,
+    /// How often in a row the poll was put off, and the pause that the channel asks for.
+    pub(super) delays: u32,
+    wait: Duration,
+    pub(super) pages: PagesRead,
+    /// How long the channel took for the pages of a quick poll.
+    pub(super) took: Duration,
+}
+
+impl PollRound {
+    pub(super) fn new(since: u64, overlap: u64, now: u64) -> Self {
+        let from = since.saturating_sub(overlap.max(OVERLAP_MS_MIN));
+        Self {
+            since,
+            is_first: false,
+            from,
+            began: now,
+            agreed: 0,
+            newest: None,
+            page: None,
+            delays: 0,
+            wait: Duration::ZERO,
+            pages: PagesRead::default(),
+            took: Duration::ZERO,
+        }
+    }
+
+    /// Cuts the overlap down, unless this is the first poll.
+    pub(super) fn shortened(mut self, overlap: u64) -> Self {
+        if !self.is_first {
+            self.from = self.from.max(self.since.saturating_sub(overlap));
+        }
+        self
+    }
+
+    /// Records that a page was stored. Returns true if it was the last. The last page stays the next one to ask for, in
+    /// case the end of the poll cannot be recorded.
+    pub(super) fn kept(&mut self, newest_ms: Option<u64>, next: Option<String>) -> bool {
+        self.newest = self.newest.max(newest_ms);
+        if next.is_none() {
+            return true;
+        }
+        self.page = next;
+        (self.delays, self.wait) = (0, Duration::ZERO);
+        false
+    }
+
+    /// Puts the poll off: the channel limits it or does not answer, or its answer cannot be stored.
+    pub(super) fn put_off(mut self, wait_ms: u64) -> Self {
+        self.delays = self.delays.saturating_add(1);
+        self.wait = Duration::from_millis(wait_ms);
+        self
+    }
+
+    /// The pause before the next page. If the poll was put off, it is at least what the channel asks for,
+    /// and longer each time, up to the time between two polls.
+    pub(super) fn pause(&self, every: Duration) -> Duration {
+        let Some(before) = self.delays.checked_sub(1) else { return self.pages.pause() };
+        let patience = PATIENCE.saturating_mul(2_u32.saturating_pow(before));
+        patience.min(every).max(self.wait)
+    }
+
+    /// The start of the next poll, if it is later than this one's. Never later than the time at which this poll began:
+    /// an order that changed meanwhile may be on a page that was read before, and a record with a time in the future
+    /// would hide all changes until then.
+    pub(super) fn cursor(&self) -> Option<u64> {
+        let cursor = self.newest.unwrap_or(0).max(self.since).min(self.began);
+        (self.is_first || cursor > self.since).then_some(cursor)
+    }
+}
