@@ -290,7 +290,13 @@ fn every_channel() -> Fallible<()> {
             "woocommerce",
             "order.created",
             ("x-wc-webhook-topic", "order.created"),
-            channels::woocommerce::parse,
+            |headers, body| {
+                channels::woocommerce::parse(
+                    headers,
+                    body,
+                    &channels::woocommerce::OrderSettings::default(),
+                )
+            },
         ),
         ("amazon", "ORDER_CHANGE", ("x-none", ""), |_, body| {
             channels::amazon::notification(body.bytes())

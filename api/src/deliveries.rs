@@ -55,6 +55,8 @@ pub(super) struct OrderLineDetails {
     fulfilled: i64,
     returned: i64,
     not_restocked: i64,
+    /// The units of `fulfilled` that were not shipped, but taken out of the order without a restock.
+    written_off: i64,
     /// The units that the ledger has committed for the line.
     committed: i64,
 }
@@ -74,7 +76,7 @@ pub(super) async fn order(
     })?;
     let known = known.get();
     let lines = known.lines.iter().map(|(id, line)| {
-        let implied = line.implied(known.whole);
+        let implied = line.decided(known.whole);
         let not_restocked = line.removals.values().filter(|(kind, _)| *kind == Removal::NoRestock);
         let line = OrderLineDetails {
             sku: line.sku.clone(),
@@ -85,6 +87,7 @@ pub(super) async fn order(
             fulfilled: implied.fulfilled,
             returned: implied.returned,
             not_restocked: not_restocked.map(|(_, quantity)| quantity).sum(),
+            written_off: line.written_off(known.whole),
             committed: line.moved.net().0,
         };
         (id.clone(), line)

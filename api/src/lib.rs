@@ -5,7 +5,7 @@
 //! | `stock`, `stock_at`, `movements`, `skus`, `locations`, `reservations`, `shortfalls` | stock |
 //! | `channels`, `places`, `listings`, `allocation`, `pushes`, `drifts`, `explain` | channels and what they show |
 //! | `topics`, `messages`, `bodies`, `dead_letters`, `schedules` | the queue |
-//! | `deliveries`, `delivery_status`, `notices` | orders and dead letters, the way of one delivery, notices |
+//! | `orders`, `deliveries`, `delivery_status`, `notices` | orders and dead letters, the way of one delivery, notices |
 //! | `cluster_api`, `verify`, `backup`, `export`, `health` | the cluster, all data as files, probes and metrics |
 //! | `pages`, `describe` | the dashboard, and the `OpenAPI` document |
 //! | `access`, `route`, `parameters`, `extract` | shared: tokens, routes, parsing |
@@ -32,6 +32,7 @@ mod locations;
 mod messages;
 pub mod movements;
 mod notices;
+mod orders;
 mod pages;
 mod parameters;
 mod places;
@@ -230,6 +231,7 @@ fn reading() -> OpenApiRouter<AdminApi> {
         .routes(routes!(notices::list))
         .routes(routes!(locations::get))
         .routes(routes!(export::export))
+        .routes(routes!(orders::list))
         .routes(routes!(deliveries::order))
         .routes(routes!(delivery_status::get))
         .routes(routes!(topics::list))
@@ -251,6 +253,7 @@ fn reading() -> OpenApiRouter<AdminApi> {
 fn writing() -> OpenApiRouter<AdminApi> {
     OpenApiRouter::new()
         .routes(routes!(movements::post))
+        .routes(routes!(orders::close))
         .routes(routes!(reservations::post))
         .routes(routes!(reservations::confirm))
         .routes(routes!(reservations::release))

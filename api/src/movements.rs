@@ -10,7 +10,7 @@ use state::limits::{NAME_LEN_MAX, REQUEST_MOVEMENTS_MAX};
 use state::reply::AnsweredRequest;
 
 use super::extract::{Json, RequestBody};
-use super::{AdminApi, Problem};
+use super::{AdminApi, Problem, orders};
 use base::clock;
 use connectors::key;
 use model::movements::{MovementInput, MovementResult, MovementResults, MovementsRequest};
@@ -43,8 +43,12 @@ pub(super) async fn post(
     // The error of each movement that is invalid by itself.
     let mut wrong = Vec::with_capacity(ids.len());
     let mut movements = Vec::with_capacity(ids.len());
+    // The SKU and the location of each count.
+    let mut counts = Vec::with_capacity(ids.len());
     for asked in request.movements {
         let checked = check(asked, &main);
+        let count = checked.as_ref().ok().filter(|checked| checked.count.is_some());
+        counts.push(count.map(|count| (count.sku.clone(), count.location.clone())));
         wrong.push(checked.as_ref().err().cloned());
         movements.extend(checked);
     }
@@ -64,7 +68,15 @@ pub(super) async fn post(
     };
     let status =
         if atomic && outcomes.iter().any(refused) { StatusCode::CONFLICT } else { StatusCode::OK };
-    let results = ids.into_iter().zip(outcomes).map(|(id, outcome)| result(id, outcome)).collect();
+    let mut results: Vec<_> =
+        ids.into_iter().zip(outcomes).map(|(id, outcome)| result(id, outcome)).collect();
+    let mut budget = orders::COUNTED_TOGETHER_MAX;
+    for (result, count) in results.iter_mut().zip(counts) {
+        if let Some((sku, location)) = count.filter(|_| result.outcome == MovementResult::APPLIED) {
+            result.open_orders =
+                orders::counted(admin.read().state(), &sku, &location, &mut budget);
+        }
+    }
     Ok((status, Json(MovementResults { results, index })).into_response())
 }
 
@@ -148,5 +160,5 @@ fn result(id: String, outcome: MovementOutcome) -> MovementResult {
         }
         MovementOutcome::Rejected(why) => (MovementResult::REJECTED, Some(why)),
     };
-    MovementResult { id, outcome: word.into(), why }
+    MovementResult { id, outcome: word.into(), why, open_orders: None }
 }

@@ -270,7 +270,7 @@ proptest! {
             let page = poll::orders(page.as_bytes()).unwrap();
             let of_page = facts(page.records[0].understood.clone());
             prop_assert_eq!(&facts(said(&rendered(&state, second, true))), &of_page);
-            let [Fact::Image { order, version, whole: true, lines }] = &of_page[..] else {
+            let [Fact::Image { order, version, whole: true, lines, .. }] = &of_page[..] else {
                 panic!("{of_page:?}")
             };
             let reload = Fact::Reload { order: order.clone(), version: *version };

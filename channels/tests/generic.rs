@@ -45,7 +45,7 @@ fn line(quantity: i64, fulfilled: i64) -> LineImage {
 }
 
 fn image(version: u64, whole: bool, lines: Vec<LineImage>) -> Fact {
-    Fact::Image { order: "7".into(), version, whole, lines }
+    Fact::Image { order: "7".into(), version, whole, lines, traits: None }
 }
 
 #[test]

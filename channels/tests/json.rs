@@ -104,5 +104,8 @@ fn null_is_no_answer_and_no_lines_of_an_order() {
     let order = br#"{"orderId":"1","lastModifiedDate":"2026-11-20T15:00:00Z","lineItems":null}"#;
     assert!(matches!(ebay::poll::order(order).unwrap().understood, Understood::Dead(_)));
     let order = br#"{"id":1,"status":"processing","date_modified_gmt":"2026-11-20T15:00:00","line_items":null}"#;
-    assert!(matches!(woocommerce::poll::order(order).unwrap().understood, Understood::Dead(_)));
+    assert!(matches!(
+        woocommerce::poll::order(order, &woocommerce::OrderSettings::default()).unwrap().understood,
+        Understood::Dead(_)
+    ));
 }

@@ -73,7 +73,7 @@ fn an_order_is_a_whole_image_of_its_products() {
         let (id, listing) = ("81".to_string(), Some("33".to_string()));
         let lines = vec![LineImage { id, listing, quantity, ..LineImage::default() }];
         let version = THREE + within_second;
-        let fact = Fact::Image { order: "57".into(), version, whole: true, lines };
+        let fact = Fact::Image { order: "57".into(), version, whole: true, lines, traits: None };
         Understood::Facts(vec![fact])
     };
     assert_eq!(sale(&order, &lines), image(2, 1));

@@ -16,6 +16,7 @@ mod odoo;
 mod odoo_and_generic;
 mod odoo_sales;
 mod odoo_versions;
+mod order_ends;
 mod recorded;
 mod shopify;
 mod shopify_poll;

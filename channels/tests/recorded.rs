@@ -6,7 +6,7 @@
 use crate::common::parsed;
 use crate::payloads::facts;
 use channels::odoo::{self, LocationTree, MoveSettings};
-use channels::{Understood, Verified, woocommerce};
+use channels::{Understood, Verified};
 use http::HeaderMap;
 use serde_json::Value;
 use state::command::{Fact, StockMove};
@@ -32,10 +32,12 @@ fn the_ledger_takes_off_what_the_shop_took_off() {
     for sent in sent.as_array().unwrap() {
         let (what, topic) = (&sent["what"], sent["topic"].as_str().unwrap());
         let body = sent["body"].to_string();
-        let said = parsed(woocommerce::parse, &[("x-wc-webhook-topic", topic)], body.as_bytes())
+        let said = parsed(crate::common::woo, &[("x-wc-webhook-topic", topic)], body.as_bytes())
             .understood;
         let facts = facts(said);
-        let [Fact::Image { order, lines, .. }] = &facts[..] else { panic!("{what}: {facts:?}") };
+        let [Fact::Image { order, lines, .. }, ..] = &facts[..] else {
+            panic!("{what}: {facts:?}")
+        };
         assert_eq!(*order, sent["body"]["id"].to_string());
         for line in sent["body"]["line_items"].as_array().unwrap() {
             // The shop counts no e-books. The ledger does if somebody wants it to.

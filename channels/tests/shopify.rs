@@ -116,7 +116,7 @@ fn samples_mean_what_they_meant() {
 #[test]
 fn an_order_says_what_was_ordered() {
     let facts = of_sample("orders/create", "orders_create.json");
-    let [Fact::Image { order, version, whole, lines }, unplaced] = &facts[..] else {
+    let [Fact::Image { order, version, whole, lines, .. }, unplaced] = &facts[..] else {
         panic!("{facts:?}")
     };
     assert_eq!(*unplaced, Fact::Unplaced { order: order.clone() }, "it was sold online");

@@ -238,7 +238,7 @@ proptest! {
 
         let mut removed = BTreeMap::<(String, Removal), i64>::new();
         let mut ids = Vec::new();
-        for fact in &facts[1..] {
+        for fact in facts[1..].iter().filter(|fact| !matches!(fact, Fact::Remaining { .. })) {
             let Fact::Removals { lines, .. } = fact else { panic!("{fact:?}") };
             for line in lines {
                 *removed.entry((line.line.clone(), line.removal)).or_default() += line.quantity;
@@ -252,7 +252,8 @@ proptest! {
             rows.iter().map(move |&(n, units)| (n, if *status == 0 { units } else { 0 }, Removal::Fulfilled))
         });
         let mut expected = BTreeMap::<(String, Removal), i64>::new();
-        for (n, units, removal) in refunded.chain(shipped).filter(|row| stands(row.0)) {
+        // Any line but a gift card may have had stock when it was ordered.
+        for (n, units, removal) in refunded.chain(shipped).filter(|row| !order.lines[row.0].gift_card) {
             *expected.entry(((n + 11_000).to_string(), removal)).or_default() += units;
         }
         prop_assert_eq!(removed, expected);
@@ -451,6 +452,7 @@ fn an_answer_with_errors_is_none() {
 fn one_bad_order_does_not_spoil_its_page() {
     let (good, mut bad) = (two_lines().answer(), two_lines().answer());
     bad["lineItems"]["nodes"][0]["quantity"] = (-1).into();
+    bad["lineItems"]["nodes"][1]["quantity"] = (-1).into();
     bad["updatedAt"] = "2026-11-20T16:05:00Z".into();
     let mut test = two_lines().answer();
     test["test"] = true.into();

@@ -41,7 +41,7 @@ fn created_with(change: impl Fn(&mut Value)) -> Value {
 /// The lines of all images among the facts, each with its version.
 fn lines(facts: &[Fact]) -> Vec<(u64, LineImage)> {
     let of_fact = |fact: &Fact| match fact {
-        Fact::Image { order, version, whole: false, lines } => {
+        Fact::Image { order, version, whole: false, lines, .. } => {
             assert_eq!(order, "4791254512345");
             lines.iter().map(|line| (*version, line.clone())).collect()
         }
@@ -351,7 +351,11 @@ fn a_page_survives_a_bad_order() {
     let good = api_order(&[("1", 5, &[("Created", 2)])]);
     let page = poll::orders(api_page(&[bad, good]).to_string().as_bytes()).unwrap();
     assert_eq!(page.newest_ms, Some(9));
-    assert_dead(&page.records[0].understood, "amount");
+    let said = facts(page.records[0].understood.clone());
+    let [Fact::Image { lines: read, .. }, Fact::Dead { reason, .. }] = &said[..] else {
+        panic!("{said:?}")
+    };
+    assert!(read.len() == 1 && read[0].id == "2" && reason.contains("amount"), "{said:?}");
     assert_eq!(lines(&facts(page.records[1].understood.clone()))[0].1.quantity, 2);
     let many = api_order(&vec![("1", 5, &[("Created", 1)][..]); 1001]);
     assert_dead(&api_facts(&many), "more than 1000 lines");

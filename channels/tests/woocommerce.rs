@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::common::{golden, parsed};
+use crate::common::{golden, parsed, woo as parse};
 use crate::payloads::{assert_dead, assert_sound, facts, sample, sample_json};
 use channels::Understood;
-use channels::woocommerce::{parse, poll};
+use channels::woocommerce::{OrderSettings, poll};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use state::command::Fact;
@@ -42,8 +42,8 @@ fn said(topic: &str, body: &Value) -> Understood {
 
 fn image(understood: Understood) -> (String, u64, Vec<LineImage>) {
     match &facts(understood)[..] {
-        [Fact::Image { order, version, whole: true, lines }]
-        | [Fact::Image { order, version, whole: true, lines }, Fact::Held(_)] => {
+        [Fact::Image { order, version, whole: true, lines, .. }]
+        | [Fact::Image { order, version, whole: true, lines, .. }, Fact::Held(_)] => {
             (order.clone(), *version, lines.clone())
         }
         other => panic!("{other:?}"),
@@ -345,10 +345,10 @@ fn what_is_too_large_is_dead() {
 #[test]
 fn an_answer_that_is_no_page_is_an_error() {
     for answer in [&b"<html>"[..], b"{}", b"null", &sample("woocommerce", "error_413.json"), b""] {
-        assert!(poll::orders(answer).is_err());
-        assert!(poll::order(answer).is_err());
+        assert!(poll::orders(answer, &OrderSettings::default()).is_err());
+        assert!(poll::order(answer, &OrderSettings::default()).is_err());
     }
-    let page = poll::orders(b"[]").unwrap();
+    let page = poll::orders(b"[]", &OrderSettings::default()).unwrap();
     assert_eq!((page.records.len(), page.next, page.newest_ms), (0, None, None));
 }
 
@@ -358,7 +358,7 @@ fn a_page_survives_a_bad_order() {
     let mut late = order_with(|order| order["line_items"] = Value::Null);
     late["date_modified_gmt"] = "2026-11-20T15:00:09".into();
     let page = json!([order_with(|_| ()), late, 5]);
-    let page = poll::orders(page.to_string().as_bytes()).unwrap();
+    let page = poll::orders(page.to_string().as_bytes(), &OrderSettings::default()).unwrap();
     assert_eq!(page.newest_ms, Some(1_795_186_809_000));
     image(page.records[0].understood.clone());
     assert_dead(&page.records[1].understood, "unexpected shape");
@@ -462,11 +462,11 @@ proptest! {
             edited |= matches!(change, Change::Quantity(..));
             let webhook = facts(said("order.updated", &shop.json(false)));
             let page = Value::from(vec![shop.json(true)]).to_string();
-            let mut page = poll::orders(page.as_bytes()).unwrap();
-            let one = poll::order(shop.json(true).to_string().as_bytes()).unwrap();
+            let mut page = poll::orders(page.as_bytes(), &OrderSettings::default()).unwrap();
+            let one = poll::order(shop.json(true).to_string().as_bytes(), &OrderSettings::default()).unwrap();
             prop_assert_eq!(&webhook, &facts(page.records.remove(0).understood));
             prop_assert_eq!(&webhook, &facts(one.understood));
-            let [Fact::Image { lines, version, .. }] = &webhook[..] else { panic!("{webhook:?}") };
+            let [Fact::Image { lines, version, .. }, ..] = &webhook[..] else { panic!("{webhook:?}") };
             prop_assert_eq!(page.newest_ms, Some(*version / 1000 * 1000));
             prop_assert_eq!(lines.len(), shop.lines.len());
             for (line, of_shop) in lines.iter().zip(&shop.lines) {
@@ -484,8 +484,8 @@ proptest! {
     #[test]
     fn nothing_panics_over_bytes(topic in 0..TOPICS.len(), body in prop::collection::vec(any::<u8>(), 1..200)) {
         assert_sound(&understood(TOPICS[topic].1, &body));
-        let _ = poll::orders(&body);
-        let _ = poll::order(&body);
+        let _ = poll::orders(&body, &OrderSettings::default());
+        let _ = poll::order(&body, &OrderSettings::default());
     }
 
     #[test]
@@ -495,10 +495,10 @@ proptest! {
         })
     ) {
         assert_sound(&said(topic, &body));
-        if let Ok(record) = poll::order(body.to_string().as_bytes()) {
+        if let Ok(record) = poll::order(body.to_string().as_bytes(), &OrderSettings::default()) {
             assert_sound(&record.understood);
         }
-        if let Ok(page) = poll::orders(Value::from(vec![body]).to_string().as_bytes()) {
+        if let Ok(page) = poll::orders(Value::from(vec![body]).to_string().as_bytes(), &OrderSettings::default()) {
             page.records.iter().for_each(|record| assert_sound(&record.understood));
         }
     }

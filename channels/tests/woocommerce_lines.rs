@@ -1,10 +1,9 @@
 //! Promise: an order of `WooCommerce` counts even if an extension or an older version of the API writes its lines
 //! differently.
 
-use crate::common::parsed;
+use crate::common::{parsed, woo as parse};
 use crate::payloads::{assert_dead, facts, sample_json};
 use channels::Understood;
-use channels::woocommerce::parse;
 use serde_json::{Value, json};
 use state::command::Fact;
 use state::order::LineImage;

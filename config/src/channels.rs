@@ -7,11 +7,13 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use channels::signature::Scheme;
+use channels::site::Sites;
 use serde::Deserialize;
 use state::limits::{DEDUP_WINDOW_MAX_MS, MINUTE_MS, NAME_LEN_MAX};
 
 use super::api::ApiConfig;
 use super::kind::ChannelKind;
+use super::orders::OrdersConfig;
 use super::secret::Secret;
 use super::sources::{OdooConfig, PollConfig, SnsConfig, Sqs};
 use super::url::is_private;
@@ -66,6 +68,11 @@ pub struct ChannelConfig {
     pub endpoint: Option<String>,
     /// Odoo: which of its locations belong to the ledger, and which sales were copied from other channels.
     pub odoo: Option<OdooConfig>,
+    /// `WooCommerce`: the shop's own statuses, and the metadata of copied orders.
+    pub orders: Option<OrdersConfig>,
+    /// Shopify and `WooCommerce`: the addresses under which the shop sends webhooks, besides `api.base_url`.
+    #[serde(default)]
+    pub sites: Vec<String>,
     /// How often its API is asked for changes.
     #[serde(default)]
     pub poll: PollConfig,
@@ -87,6 +94,10 @@ pub struct Meaning {
     pub odoo: channels::odoo::MoveSettings,
     /// The deliveries of a generic channel that change no stock.
     pub generic: channels::generic::SenderSettings,
+    /// The meaning of a `WooCommerce` shop's orders.
+    pub woocommerce: channels::woocommerce::OrderSettings,
+    /// The sites whose webhooks are believed.
+    pub sites: Sites,
 }
 
 /// The calls that a channel allows.
@@ -179,6 +190,24 @@ impl ChannelConfig {
         decoded.filter_map(Result::ok).filter(|key| !key.is_empty()).collect()
     }
 
+    /// Derives the meaning of its orders, and the sites that may send them.
+    fn derive_order_settings(&mut self) -> Result<(), String> {
+        self.meaning.sites = self.own_sites();
+        self.meaning.woocommerce = self.orders.clone().unwrap_or_default().settings()?;
+        Ok(())
+    }
+
+    /// The sites whose webhooks are believed. A Shopify store names itself by its `myshopify.com` domain, so another
+    /// address of its API says nothing.
+    fn own_sites(&self) -> Sites {
+        let is_site = |url: &&str| match self.kind {
+            ChannelKind::Shopify => url.contains(".myshopify.com"),
+            kind => kind == ChannelKind::Woocommerce,
+        };
+        let api = self.api.as_ref().map(|api| api.base_url.as_str()).filter(is_site);
+        Sites::new(self.sites.iter().map(String::as_str).chain(api))
+    }
+
     /// Returns true if requests to its adapter can be signed.
     fn can_sign(&self) -> bool {
         let is_standard = |verify: &Verify| verify.scheme == "standard-webhooks";
@@ -187,7 +216,7 @@ impl ChannelConfig {
 
     /// Errors for keys that the kind requires and that are missing, or that it cannot use.
     fn check_kind(&self) -> Vec<String> {
-        use ChannelKind::{Amazon, Ebay, Generic, Odoo, Walmart};
+        use ChannelKind::{Amazon, Ebay, Generic, Odoo, Shopify, Walmart, Woocommerce};
         let (mut faults, kind) = (Vec::new(), self.kind);
         let own = [
             ("verify", self.verify.is_some(), &[Walmart, Generic][..]),
@@ -196,6 +225,8 @@ impl ChannelConfig {
             ("endpoint", self.endpoint.is_some(), &[Ebay]),
             ("odoo", self.odoo.is_some(), &[Odoo]),
             ("ignore", !self.ignore.is_empty(), &[Generic]),
+            ("orders", self.orders.is_some(), &[Woocommerce]),
+            ("sites", !self.sites.is_empty(), &[Shopify, Woocommerce]),
         ];
         for (key, is_there, kinds) in own {
             if is_there && !kinds.contains(&kind) {
@@ -309,6 +340,7 @@ pub(super) fn check(
             Some(Err(why)) => at_channel(why),
             None => {}
         }
+        channel.derive_order_settings().unwrap_or_else(&mut at_channel);
         channel.meaning.generic.ignore.clone_from(&channel.ignore);
         if !unresolved {
             let is_adapter = channel.kind == ChannelKind::Generic && channel.api.is_some();

@@ -18,6 +18,7 @@ pub mod cron;
 mod faults;
 mod kind;
 mod log;
+mod orders;
 mod policies;
 mod queue;
 mod secret;

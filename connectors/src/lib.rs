@@ -49,7 +49,9 @@ pub use target::PushTarget;
 pub fn parse(channel: &config::ChannelConfig, headers: &HeaderMap, body: Verified<'_>) -> Parsed {
     match channel.kind {
         ChannelKind::Shopify => channels::shopify::parse(headers, body),
-        ChannelKind::Woocommerce => channels::woocommerce::parse(headers, body),
+        ChannelKind::Woocommerce => {
+            channels::woocommerce::parse(headers, body, &channel.meaning.woocommerce)
+        }
         ChannelKind::Amazon => channels::amazon::parse(body),
         ChannelKind::Ebay => channels::ebay::parse(headers, body),
         ChannelKind::Walmart => channels::walmart::parse(headers, body),

@@ -29,7 +29,7 @@ impl ChannelSource {
             Self::Walmart(orders) => orders.places().await,
             Self::Amazon(orders) => orders.places().await,
             Self::Odoo(odoo, ..) => odoo.places().await,
-            Self::WooCommerce(_) | Self::Ebay(_) | Self::Generic(_) => {
+            Self::WooCommerce(..) | Self::Ebay(_) | Self::Generic(_) => {
                 Err(ApiError::Refused("channels of this kind have one place".into()))
             }
         }

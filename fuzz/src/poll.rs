@@ -72,7 +72,9 @@ pub(crate) fn walmart(input: &[u8]) {
 }
 
 pub(crate) fn woocommerce(input: &[u8]) {
-    orders(input, woocommerce::poll::orders, woocommerce::poll::order, ("", ""));
+    let page = |body: &[u8]| woocommerce::poll::orders(body, &woocommerce::OrderSettings::default());
+    let order = |body: &[u8]| woocommerce::poll::order(body, &woocommerce::OrderSettings::default());
+    orders(input, page, order, ("", ""));
 }
 
 /// A single order may be larger than one on a page, so the two are not compared.

@@ -138,8 +138,16 @@ fn fact(fact: &Fact) {
             name(id);
             name(place);
         }),
-        Fact::Dead { .. }
-        | Fact::Fetched { .. }
+        Fact::Remaining { order, lines, .. } => {
+            name(order);
+            for of in lines {
+                name(&of.line);
+                units(of.units);
+            }
+        }
+        // Lines that cannot be read, beside the others.
+        Fact::Dead { reason, .. } => assert!(reason.starts_with("odd_line: "), "{reason}"),
+        Fact::Fetched { .. }
         | Fact::Polled { .. }
         | Fact::Looked { .. }
         | Fact::Escrow(_) => {

@@ -12,6 +12,7 @@ mod drift;
 mod export;
 mod import;
 mod logging;
+mod order;
 mod output;
 mod plan;
 mod queue;
@@ -80,6 +81,12 @@ enum CliCommand {
     Stock {
         #[command(subcommand)]
         command: stock::StockCommand,
+    },
+    /// Finds orders, and ends those that their channel never will.
+    #[command(after_help = "Example:\n  stockraft order list --older-than 14d")]
+    Order {
+        #[command(subcommand)]
+        command: order::OrderCommand,
     },
     /// Holds units for a customer, sells them, or releases them.
     #[command(
@@ -176,6 +183,7 @@ async fn run(command: CliCommand) -> Result<(), CommandError> {
         CliCommand::Check { config } => check(&config),
         CliCommand::Cluster { command } => cluster_command::run(command).await,
         CliCommand::Stock { command } => stock::run(command).await,
+        CliCommand::Order { command } => order::run(command).await,
         CliCommand::Reservation { command } => reservation::run(command).await,
         CliCommand::Queue { command } => queue::run(command).await,
         CliCommand::Channel { command } => channel::run(command).await,

@@ -251,16 +251,19 @@ async fn book(target: &NodeAddress, movement: MovementInput) -> Result<(), Comma
     if let Some(location) = &movement.location {
         warn_of_unknown_location(target, location).await;
     }
-    let id = movement.id.clone();
+    let (id, sku) = (movement.id.clone(), movement.sku.clone());
     let request = MovementsRequest { movements: vec![movement], atomic: false };
     let call = ApiCall::post(&["v1", "movements"]).body(&request);
     let answer = ask::<MovementResults>(target, call).await?;
-    let Some(MovementResult { outcome, why, .. }) = answer.results.first() else {
+    let Some(MovementResult { outcome, why, open_orders, .. }) = answer.results.first() else {
         let why =
             format!("the node's answer has no result: send the movement again with --id {id}");
         return Err(CommandError::Operation(why));
     };
-    show(target, &answer, |_| vec![vec![cell(outcome), id]]);
+    let orders = open_orders.iter().flat_map(|open| {
+        [vec![], vec![super::order::counted(&sku, open)], vec![super::order::COUNTED_ADVICE.into()]]
+    });
+    show(target, &answer, |_| std::iter::once(vec![cell(outcome), id]).chain(orders).collect());
     match outcome.as_str() {
         MovementResult::APPLIED | MovementResult::DUPLICATE => Ok(()),
         _ => Err(CommandError::Operation(format!("{}: {}", cell(outcome), cell(why)))),

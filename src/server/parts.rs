@@ -246,6 +246,10 @@ fn scope_of(key: &str, has_tls: bool, config: &Config) -> SettingScope {
 
 /// The server for webhooks, with the config in `admin`.
 fn webhooks(admin: &AdminApi, issuers: Arc<Issuers>) -> WebhookServer {
+    // The new config may name a site that was unknown.
+    for channel in &admin.config.channels {
+        admin.measures.notes.sender(&channel.name, None);
+    }
     let AdminApi { config, raft, replica, inbox, measures, .. } = admin;
     let intake = Intake::new(inbox.clone(), &config.ingest, raft.removed());
     WebhookServer {

@@ -170,6 +170,25 @@ impl<K: Ord + Hash + Clone, V: Clone> Buckets<K, V> {
         Some(self.buckets.get(bucket)?.entries.iter().map(|(key, _)| key))
     }
 
+    /// The entries after a rank, by ascending rank. A rank is a hash of the key that begins with its bucket's number, so
+    /// it is a cursor that stays valid while the map changes.
+    pub fn ranked(&self, after: Option<u64>) -> impl Iterator<Item = (u64, &K, &V)> {
+        let buckets = self.buckets.iter().skip(after.map_or(0, bucket_of_rank));
+        buckets.flat_map(move |bucket| {
+            let entries = bucket.entries.iter().map(|(key, value)| (rank_of(key), key, value));
+            let mut entries: Vec<_> = entries.filter(|(rank, ..)| Some(*rank) > after).collect();
+            entries.sort_unstable_by_key(|(rank, ..)| *rank);
+            entries
+        })
+    }
+
+    /// The entry whose key has this [rank](Self::ranked). Hashes the keys of one bucket.
+    #[must_use]
+    pub fn at_rank(&self, rank: u64) -> Option<(&K, &V)> {
+        let entries = &self.buckets.get(bucket_of_rank(rank))?.entries;
+        entries.iter().find(|(key, _)| rank_of(key) == rank).map(|(key, value)| (key, value))
+    }
+
     /// The buckets that have entries: number, writes so far, entries.
     pub fn buckets(&self) -> impl Iterator<Item = (u128, u64, &[(K, V)])> {
         let filled = (0..).zip(&self.buckets).filter(|(_, b)| !b.entries.is_empty());
@@ -239,6 +258,16 @@ pub(crate) fn hash_of<K: Hash + ?Sized>(key: &K) -> u64 {
 
 fn bucket_of<K: Hash + ?Sized>(key: &K) -> usize {
     usize::try_from((hash_of(key) >> 33) % 4096).unwrap_or(0)
+}
+
+/// The hash of a key, turned so that the twelve bits of its bucket come first.
+#[must_use]
+pub fn rank_of<K: Hash + ?Sized>(key: &K) -> u64 {
+    hash_of(key).rotate_left(19)
+}
+
+fn bucket_of_rank(rank: u64) -> usize {
+    usize::try_from(rank >> 52).unwrap_or(0)
 }
 
 /// FNV-1a: the same on every machine, whatever its word size or byte order.

@@ -208,6 +208,13 @@ impl Places {
         }
         found.map(String::as_str)
     }
+
+    /// Notes a place in an order of a channel of which no place was entered yet, unless it is the channel's own.
+    pub(crate) fn note_first(&mut self, place: &str, own: Option<&str>) {
+        if own != Some(place) && self.unknown.len() < limits::PLACES_MAX {
+            self.unknown.insert(place.into());
+        }
+    }
 }
 
 /// How far a reading of all listings of a channel has come.

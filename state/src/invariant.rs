@@ -81,7 +81,7 @@ pub fn orders_are_settled(data: &Data) -> Result<(), String> {
     for ((channel, order), known) in data.orders.entries().iter() {
         let known = known.get();
         for (id, line) in &known.lines {
-            let implied = line.implied(known.whole);
+            let implied = line.due(known.whole);
             if line.sku.is_some() && line.moved.net() != implied.net() {
                 return Err(alloc::format!(
                     "{channel}/{order}/{id} moved {:?} instead of {:?}",
@@ -233,6 +233,9 @@ pub fn lists_are_derived(state: &State) -> Result<(), String> {
     let same = same && state.overlaps() == again.overlaps();
     let same = same && state.held_ends == again.held_ends;
     let same = same && state.escrowed() == again.escrowed();
+    if state.order_index() != again.order_index() {
+        return Err("the index differs from the orders".into());
+    }
     if state.queue() != again.queue() {
         return Err("a derived list differs from the topics".into());
     }

@@ -163,7 +163,7 @@ pub const ANSWERS_MAX: usize = 1_000_000;
 pub const TOPIC_ANSWERS_MAX: usize = 500_000;
 /// Bytes of the answers of each of these kinds. One about a thousand messages is as long as some hundred others.
 pub const ANSWER_BYTES_MAX: u64 = 256 << 20;
-/// An order without any news for this long is forgotten. An older fact becomes a dead letter.
+/// An order without any news for this long is forgotten, unless it is open. An older fact becomes a dead letter.
 pub const ORDER_KEEP_MS: Millis = 180 * DAY_MS;
 /// Orders that are kept. Beyond it, the one that arrived first is forgotten, and counted.
 pub const ORDERS_MAX: usize = 4_000_000;
@@ -188,6 +188,15 @@ pub const RELOADS_MAX: usize = 100_000;
 pub const MOVED_MAX: usize = 2_000_000;
 /// Dead letters that one order remembers, to take them off the list when its last line is booked.
 pub const ORDER_LETTERS_MAX: usize = 16;
+/// Numbers that one order may name as those of its original.
+pub const ORIGINAL_NUMBERS_MAX: usize = 4;
+/// Orders that report one sale: the original and its copies. A further copy counts as a sale of its own.
+pub const SALE_ORDERS_MAX: usize = 8;
+/// Characters from which the number of an order is taken to be unique among all channels. Those of Amazon, eBay,
+/// Walmart and Shopify have 13 or more.
+pub const DISTINCT_NUMBER_LEN: usize = 10;
+/// An order that is entered this long after its units left is history, even if its channel was known by then.
+pub const HISTORY_AFTER_MS: Millis = 30 * DAY_MS;
 /// Process starts of one node whose sequences are remembered.
 pub const INCARNATIONS_MAX: usize = 8;
 /// Keys, orders or answers that one command drops at most, so that no command is slow.

@@ -15,6 +15,7 @@ use crate::ledger::Stock;
 use crate::limits;
 use crate::listing::{Class, Difference, DueListings, Listing, Place, Stale, Suspect, place_of};
 use crate::notices::{NoticeEvent, SkuBefore, shortfalls};
+use crate::order::{CloseAs, OrderIndex};
 use crate::pushes::PushReport;
 use crate::queue::lists::QueueLists;
 use crate::reservation::ReservationStatus;
@@ -50,6 +51,8 @@ pub struct State {
     pub(crate) lists: QueueLists,
     /// How much may be oversold at the moment.
     pub(crate) overlaps: Overlaps,
+    /// Open orders, and those that name the number of another.
+    pub(crate) order_index: OrderIndex,
 }
 
 /// A command that is being applied: its stamp, and its results so far.
@@ -74,6 +77,10 @@ pub(crate) struct Work {
     pub(crate) places: BTreeMap<String, String>,
     /// Lines of an order whose place becomes known with the current fact. Until then, their sales were noted at another.
     pub(crate) placed: BTreeSet<String>,
+    /// The number and the id of the order in the current delivery, if a later order has that number by now.
+    pub(crate) former_order: Option<(String, Id)>,
+    /// Set while a person closes an order.
+    pub(crate) closing: Option<CloseAs>,
 }
 
 impl Work {
@@ -107,6 +114,7 @@ impl State {
         let mut state = Self { data, ..Self::default() };
         state.data.kits.derive();
         state.lists = QueueLists::of(&state.data.queue);
+        state.order_index = OrderIndex::of(&state.data);
         for (id, reservation) in state.data.reservations.entries().iter() {
             match (reservation.status, reservation.escrow) {
                 (ReservationStatus::Held, None) => {
@@ -254,6 +262,12 @@ impl State {
         self.overlaps
     }
 
+    /// The index of open orders, and of those that name the number of another.
+    #[must_use]
+    pub const fn order_index(&self) -> &OrderIndex {
+        &self.order_index
+    }
+
     /// The lists derived from the topics.
     #[must_use]
     pub const fn queue(&self) -> &QueueLists {
@@ -289,6 +303,8 @@ impl State {
             looks: limits::LOOKED_AT_MAX,
             places: BTreeMap::new(),
             placed: BTreeSet::new(),
+            former_order: None,
+            closing: None,
         };
         self.expire(&mut work);
         let reply = self.carry_out(&mut work, command);
@@ -432,10 +448,17 @@ impl State {
         self.stop_awaiting(work, |restored, _| restored.waits_until() <= now);
         self.wake_queue(work);
         self.data.reservations.expire(now, |known| known.kept_until(now));
-        let orders =
-            self.data.orders.expire(now, |order| order.get().touched + limits::ORDER_KEEP_MS);
+        let keeps_open = self.uses(Feature::Orders);
+        let orders = self.data.orders.expire(now, |order| {
+            let order = order.get();
+            // Nobody could end an open order that is forgotten.
+            if keeps_open && order.is_unfinished() {
+                return now + limits::ORDER_KEEP_MS / 6;
+            }
+            order.touched + limits::ORDER_KEEP_MS
+        });
         for (place, order) in &orders {
-            self.data.names.forget(place, &order.get());
+            self.forget_order(place, &order.get());
         }
         for _ in 0..limits::EXPIRED_PER_COMMAND_MAX {
             let first = self.dues.wakes.first().filter(|(time, ..)| *time <= now);

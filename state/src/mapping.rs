@@ -11,6 +11,7 @@ use crate::kits::Parts;
 use crate::limits;
 use crate::listing::{Listing, ListingKey, Place, Unexplained};
 use crate::machine::{State, Work};
+use crate::names::NameSource;
 use crate::velocity::SalesPace;
 use crate::{Id, Reply, Stamp};
 
@@ -315,9 +316,13 @@ impl State {
         self.forget_ids(place, &old);
         for id in ids {
             let listed = (key.channel().into(), id.as_str().into());
-            let before = self.data.names.names().get(&listed).map(|name| name.sku.clone());
+            let before = self.data.names.names().get(&listed).cloned();
             self.data.names.set(listed, sku);
-            if let Some(before) = before.filter(|before| before != sku) {
+            if before.as_ref().is_none_or(|name| name.sku != *sku || name.source != NameSource::Set)
+            {
+                self.note_mapped(key.channel(), &id, sku);
+            }
+            if let Some(before) = before.map(|name| name.sku).filter(|before| before != sku) {
                 self.pass_on(work, &id, place, &before);
             }
         }

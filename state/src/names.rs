@@ -148,6 +148,19 @@ impl Names {
         room
     }
 
+    /// Lets bookings be done by the next commands, for an id that has a name.
+    pub(crate) fn make_ready(&mut self, listed: &Listed, waiters: impl Iterator<Item = Waiter>) {
+        let before = self.waiters;
+        for waiter in waiters {
+            // They leave within moments, so they need no room beside those that wait for a mapping.
+            self.waiters += 1;
+            self.waiting.entry(listed.clone()).push_back(waiter);
+        }
+        if self.waiters > before && !self.ready.contains(listed) {
+            self.ready.push(listed.clone());
+        }
+    }
+
     /// Lets a line of an order wait only while it would move stock, so that closed lines leave their places to open
     /// ones.
     pub(crate) fn note(&mut self, (channel, order): &(Id, Id), line: &mut OrderLine, moves: bool) {

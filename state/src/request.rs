@@ -52,6 +52,9 @@ impl State {
                 })
             }
             ApiRequest::Letters(letters) => self.letters(work, letters),
+            ApiRequest::CloseOrder(asked) => {
+                AnsweredRequest::Changed(self.close_order(work, &asked))
+            }
         }
     }
 

@@ -162,7 +162,7 @@ fn expected_levels(deliveries: &[Delivery]) -> BTreeMap<(String, String), (i64, 
     for Delivery { channel, facts, .. } in deliveries {
         for fact in facts {
             match fact {
-                Fact::Image { order, version, whole, lines: images } => {
+                Fact::Image { order, version, whole, lines: images, .. } => {
                     if *whole {
                         let newest = wholes.entry((channel, order)).or_insert(0);
                         *newest = (*newest).max(*version);
@@ -434,7 +434,13 @@ fn a_forgotten_order_waits_for_nothing() {
         quantity: 1,
         ..LineImage::default()
     };
-    let fact = Fact::Image { order: "1".into(), version: START, whole: true, lines: vec![line] };
+    let fact = Fact::Image {
+        order: "1".into(),
+        version: START,
+        whole: true,
+        lines: vec![line],
+        traits: None,
+    };
     let delivery = delivery("d1", "ebay", START, vec![fact]);
     node.apply(Command::Segment(segment(1, 1, vec![delivery])));
     let place = ("ebay".into(), "33".into());

@@ -22,6 +22,8 @@
 //! * in a delivery, `unpaid 1 v1 L1=MUG*2` holds units for an hour; `aside CHANNEL SKU UNITS` reports units that are set
 //!   aside; `restore CHANNEL...` continues from a backup of the state, and waits for the orders of these channels;
 //! * `each 10 COMMAND` does a command for the numbers 1 to 10 in place of `#`, and tells the last outcome;
+//! * `version 2` switches to the rules of release 0.3; `close CHANNEL ORDER shipped`; in a delivery, `copy 7 v1 of=NUMBER
+//!   L1=MUG*2` is an order that names the number of another;
 //! * `reserve`, `sell`, `release`, `extend`; `escrow`, `grant`, `destroyed`, and `at HOLDER` with its report;
 //! * queries: `show`, `drifts`, `reloads`, `cursor`, `due`, `idle`, `judge`.
 
@@ -40,8 +42,8 @@ use std::path::Path;
 
 use common::told::{difference, drifts, noticed, show, told};
 use common::words::{
-    carried_out, defined, duration, fact, holder, lane_of, mapping, movement, number, option,
-    place_of, policy_of, reservation, size, spec, units_of, what,
+    carried_out, close, defined, duration, fact, holder, lane_of, mapping, movement, number,
+    option, place_of, policy_of, reservation, size, spec, units_of, what,
 };
 use common::{Node, START, delivery, key};
 use state::command::{ApiRequest, Command, Fact, Movements, Segment, Settled, SkuSettings};
@@ -70,7 +72,7 @@ macro_rules! scripts {
 }
 
 scripts! {
-    a_count_at_the_channel a_kit_and_its_parts a_lost_webhook a_refused_number a_restock_that_hides_a_sale a_restore a_sale_between_reading_and_setting a_second_writer an_answer_that_is_lost an_edit_by_hand an_opening_count an_order_older_than_its_stock an_order_that_is_not_paid_yet cancellations counts dead_letters drifts escrow escrow_and_shares feeds fulfilment held_units kits listings_taken_out mapping movements_told notices observations orders_in_any_order origins owners paused places pre_orders pushing raises readings_told_again receipt_transfer_incoming reloads removed_channels requests reservations several_listings shares shipped_from_another_place six_sales_after_a_receipt sold_before_it_was_connected two_channels_sell_the_last_unit two_orders_at_two_places
+    a_copy_of_an_order a_count_at_the_channel a_kit_and_its_parts a_lost_webhook a_refused_number a_restock_that_hides_a_sale a_restore a_sale_between_reading_and_setting a_second_writer an_answer_that_is_lost an_edit_by_hand an_opening_count an_order_older_than_its_stock an_order_that_is_not_paid_yet cancellations counts dead_letters drifts escrow escrow_and_shares feeds fulfilment held_units kits listings_taken_out mapping movements_told notices observations orders_closed_by_hand orders_in_any_order orders_move_with_a_mapping origins owners paused places pre_orders pushing raises readings_told_again receipt_transfer_incoming reloads removed_channels requests reservations several_listings shares shipped_from_another_place six_sales_after_a_receipt sold_before_it_was_connected two_channels_sell_the_last_unit two_orders_at_two_places
 }
 
 #[test]
@@ -223,6 +225,8 @@ impl Player {
                 self.node.state = State::new(data);
                 Command::Tick
             }
+            ["version", version] => Command::UseVersion(version.parse().unwrap()),
+            ["close", channel, order, outcome] => close(channel, order, outcome),
             ["reconcile" | "decide", ..] => of_drifts(&words),
             ["map", sku, ref listings @ ..] => mapping(sku, listings),
             ["locations", ref names @ ..] => {

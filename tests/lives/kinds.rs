@@ -37,6 +37,7 @@ const UNITS: Manner = Manner {
     ship: Part::Units,
     edits: false,
     returns: Returns::Restocked,
+    ends_open_units: false,
     late_cancel: true,
     exchanges: false,
     recalls: false,
@@ -81,9 +82,12 @@ pub(crate) const KINDS: [Kind; 7] = [
         polled: Some(|order, _| {
             records(woocommerce::poll::orders(
                 json!([woocommerce_order(order)]).to_string().as_bytes(),
+                &woocommerce::OrderSettings::default(),
             ))
         }),
-        parse: woocommerce::parse,
+        parse: |headers, body| {
+            woocommerce::parse(headers, body, &woocommerce::OrderSettings::default())
+        },
     },
     Kind {
         name: "amazon",
@@ -129,7 +133,7 @@ pub(crate) const KINDS: [Kind; 7] = [
     },
     Kind {
         name: "generic",
-        manner: Manner { edits: true, returns: Returns::Either, ..UNITS },
+        manner: Manner { edits: true, returns: Returns::Either, ends_open_units: true, ..UNITS },
         listing: |item| variant(item).to_string(),
         webhooks: generic_webhooks,
         tells: |_| true,

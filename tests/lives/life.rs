@@ -20,6 +20,8 @@ pub(crate) struct Manner {
     pub(crate) edits: bool,
     /// The treatment of shipped units that come back.
     pub(crate) returns: Returns,
+    /// True if the channel does not say which units remain, so that a refund without a restock is of open units first.
+    pub(crate) ends_open_units: bool,
     /// True if the rest of an order can be cancelled after a part was shipped.
     pub(crate) late_cancel: bool,
     /// True if shipped units can be returned without a refund, for instance in an exchange.
@@ -256,6 +258,11 @@ impl Order {
             _ => Some(Fate::Returned),
         };
         match step {
+            Step::Return { line, restock: false, .. }
+                if manner.ends_open_units && self.lines[line % count].open() > 0 =>
+            {
+                None
+            }
             Step::Return { line, units, restock } => {
                 Some((Done::Refunded, Some(fate(restock)?), vec![(line % count, units)]))
             }

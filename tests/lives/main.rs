@@ -155,6 +155,7 @@ impl Ledger {
     fn of(kind: &Kind, since: u64) -> Self {
         let mut ledger = Self::default();
         let definition = Definition { pushes: false, ..Definition::new(kind.name, "main") };
+        ledger.apply_at(since, Command::UseVersion(state::versions::KNOWN));
         ledger.apply_at(since, Command::PutChannel { name: kind.name.into(), definition });
         ledger
     }

@@ -97,7 +97,13 @@ fn delivery(n: u8) -> Delivery {
         channel: CHANNEL.into(),
         topic: "orders/create".into(),
         received_ms: 1,
-        facts: vec![Fact::Image { order: n.to_string(), version: 1, whole: true, lines }],
+        facts: vec![Fact::Image {
+            order: n.to_string(),
+            version: 1,
+            whole: true,
+            lines,
+            traits: None,
+        }],
         raw: Vec::new(),
         publish: Vec::new(),
     }

@@ -34,6 +34,7 @@ mod listings;
 mod monitoring;
 mod mugs;
 mod odd_bodies;
+mod orders;
 mod places;
 mod queue;
 mod reading;

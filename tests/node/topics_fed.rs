@@ -85,7 +85,13 @@ fn image(version: u64, quantity: i64) -> Understood {
     let sku = Some("MUG".into());
     let line = LineImage { id: "1".into(), sku, quantity, ..LineImage::default() };
     let order = "7".into();
-    Understood::Facts(vec![Fact::Image { order, version, whole: true, lines: vec![line] }])
+    Understood::Facts(vec![Fact::Image {
+        order,
+        version,
+        whole: true,
+        lines: vec![line],
+        traits: None,
+    }])
 }
 
 // Otherwise a parcel would be packed twice: because the poll found the order as well, or because the order was edited

@@ -2,7 +2,7 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `stock`, `movements`, `reservations`, `export` | the ledger |
+//! | `stock`, `movements`, `orders`, `reservations`, `export` | the ledger |
 //! | `channels`, `mapping`, `explain` | channels and what they show |
 //! | `queue` | topics, messages and dead letters |
 //! | `cluster` | members and their check |
@@ -27,6 +27,7 @@ pub mod explain;
 pub mod export;
 pub mod mapping;
 pub mod movements;
+pub mod orders;
 pub mod page;
 pub mod queue;
 pub mod reservations;

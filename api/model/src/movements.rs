@@ -5,6 +5,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::orders::CountedOrders;
+
 /// One movement of the ledger.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct MovementDetails {
@@ -114,6 +116,9 @@ pub struct MovementResult {
     /// The reason, if it was rejected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
+    /// For a count that was applied where units are committed: the orders that hold them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub open_orders: Option<CountedOrders>,
 }
 
 impl MovementResult {

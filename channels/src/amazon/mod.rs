@@ -17,6 +17,7 @@ use state::command::{AssignedUnits, Fact};
 use state::order::LineImage;
 
 use crate::json::{self, Scalar, dead, shaped};
+use crate::lines::OddLines;
 use crate::signature::sns;
 use crate::{Parsed, Understood, Verified, plain_id, time};
 
@@ -202,10 +203,14 @@ fn order(payload: &Value, version: u64) -> Result<Understood, String> {
             returned: 0,
         })
     };
-    let lines: Vec<LineImage> = summary.order_items.iter().map(line).collect::<Result<_, _>>()?;
+    let mut odd = OddLines::default();
+    let items = summary.order_items.iter();
+    let read =
+        items.filter_map(|item| Some((odd.take(&item.order_item_id.text(), line(item))?, item)));
+    let (lines, items): (Vec<LineImage>, Vec<&Item>) = read.unzip();
     let order = amazon_order_id.id("an AmazonOrderId")?;
     let mut units = Vec::new();
-    for (line, item) in lines.iter().zip(&summary.order_items) {
+    for (line, item) in lines.iter().zip(items) {
         let Some(source) = item.supply_source_id.as_deref().filter(|id| !id.is_empty()) else {
             continue;
         };
@@ -214,8 +219,9 @@ fn order(payload: &Value, version: u64) -> Result<Understood, String> {
     }
     let assigned =
         (!units.is_empty()).then(|| Fact::Assigned { order: order.clone(), version, units });
-    let image = Fact::Image { order, version, whole: false, lines };
-    Ok(Understood::Facts(std::iter::once(image).chain(assigned).collect()))
+    let odd = odd.fact(&order)?;
+    let image = Fact::Image { order, version, whole: false, lines, traits: None };
+    Ok(Understood::Facts(std::iter::once(image).chain(assigned).chain(odd).collect()))
 }
 
 /// The number of units that an item needs from stock, and how many of them were shipped. Shipped units stay gone,

@@ -7,6 +7,7 @@ use state::order::LineImage;
 
 use super::{counts, is_cancelled};
 use crate::json::{self, Scalar, shaped};
+use crate::lines::OddLines;
 use crate::poll::{PolledRecord, RecordsPage};
 use crate::{Understood, time};
 
@@ -128,8 +129,10 @@ fn understand(order: &Value) -> Result<Understood, String> {
     }
     json::check_lines(order.items.len())?;
     let cancelled = is_cancelled(&fulfillment.fulfillment_status);
-    let lines = order.items.iter().map(|item| item.image(cancelled));
-    let lines = lines.collect::<Result<_, _>>()?;
-    let order = order.id.id("an orderId")?;
-    Ok(Understood::Facts(vec![Fact::Image { order, version, whole: false, lines }]))
+    let mut odd = OddLines::default();
+    let line = |item: &Item| odd.take(&item.order_item_id.text(), item.image(cancelled));
+    let lines = order.items.iter().filter_map(line).collect();
+    let id = order.id.id("an orderId")?;
+    let image = Fact::Image { order: id.clone(), version, whole: false, lines, traits: None };
+    odd.add_to(&id, Ok(Understood::Facts(vec![image])))
 }

@@ -6,6 +6,7 @@ use state::command::Fact;
 use state::order::LineImage;
 
 use crate::json::{self, Scalar};
+use crate::lines::OddLines;
 use crate::poll::{PolledRecord, RecordsPage};
 use crate::{Understood, time};
 
@@ -79,10 +80,13 @@ fn understand(order: &Value) -> Result<Understood, String> {
     json::check_lines(order.lines.len())?;
     let state = order.cancel.and_then(|cancel| cancel.state);
     let void = state.as_deref() == Some("CANCELED") || order.payment.as_deref() == Some("FAILED");
-    let lines = order.lines.iter().map(|line| line.image(void));
-    let lines = lines.collect::<Result<_, _>>()?;
-    let order = order.id.id("orderId")?;
-    Ok(Understood::Facts(vec![Fact::Image { order, version, whole: true, lines }]))
+    let mut odd = OddLines::default();
+    let lines =
+        order.lines.iter().filter_map(|line| odd.take(&line.id.text(), line.image(void))).collect();
+    let id = order.id.id("orderId")?;
+    let image =
+        Fact::Image { order: id.clone(), version, whole: odd.is_empty(), lines, traits: None };
+    odd.add_to(&id, Ok(Understood::Facts(vec![image])))
 }
 
 impl Line {

@@ -8,9 +8,11 @@ use serde_json::Value;
 use state::command::{Fact, StockMove};
 use state::ledger::{self, MovementKind};
 use state::limits::TIME_MAX;
-use state::order::{LineImage, Removal, RemovalLine};
+use state::order::{LineImage, OrderTraits, Removal, RemovalLine};
 
 use crate::json::{self, Scalar, shortened};
+use crate::lines::OddLines;
+use crate::originals::{Originals, order_key};
 use crate::{Parsed, Understood, Verified, plain_id, time};
 
 /// The settings of a channel for its sender.
@@ -61,25 +63,26 @@ impl Envelope {
         if settings.ignore.contains(&self.kind) {
             return Understood::Ignored("the config says to ignore this type".into());
         }
-        let understood = self.read_fact().map(|fact| Understood::Facts(vec![fact]));
+        let understood = self.read_facts().map(Understood::Facts);
         understood.unwrap_or_else(|why| json::dead(&why))
     }
 
-    fn read_fact(&self) -> Result<Fact, String> {
-        match self.kind.as_str() {
+    fn read_facts(&self) -> Result<Vec<Fact>, String> {
+        let fact = match self.kind.as_str() {
             "stock.changed" => self.shown(),
             "stock.moved" => self.moved(),
             "listing.changed" => self.listed(),
-            "order.created" | "order.updated" => self.image(true),
-            "order.cancelled" => self.image(false),
-            "order.fulfilled" if self.is_image() => self.image(true),
+            "order.created" | "order.updated" => return self.image(true),
+            "order.cancelled" => return self.image(false),
+            "order.fulfilled" if self.is_image() => return self.image(true),
             "order.fulfilled" => self.removals(|line| match line.restock {
                 None => Ok(Removal::Fulfilled),
                 Some(_) => Err("restock: what is shipped is not put back".into()),
             }),
             "order.refunded" => self.removals(Removed::restocked),
             other => Err(format!("the type {:?} is unknown", shortened(other))),
-        }
+        };
+        Ok(vec![fact?])
     }
 
     /// The time at which the delivery was sent, if it has one.
@@ -184,13 +187,20 @@ impl Envelope {
     }
 
     /// The current state of an order. Only a cancelled order may leave out its lines.
-    fn image(&self, holds: bool) -> Result<Fact, String> {
+    fn image(&self, holds: bool) -> Result<Vec<Fact>, String> {
         #[derive(Deserialize)]
         struct Data {
             order: Scalar,
             version: Option<Scalar>,
             whole: Option<bool>,
-            lines: Option<Vec<Line>>,
+            lines: Option<Vec<Value>>,
+            key: Option<Scalar>,
+            copy_of: Option<Original>,
+        }
+        #[derive(Deserialize)]
+        struct Original {
+            channel: String,
+            order: Value,
         }
         let data: Data = json::shaped(&self.data)?;
         let whole = data.whole.unwrap_or(true);
@@ -200,12 +210,18 @@ impl Envelope {
             None => return Err("lines are missing".into()),
         };
         json::check_lines(lines.len())?;
-        Ok(Fact::Image {
-            order: data.order.id("order")?,
-            version: self.version(data.version.as_ref())?,
-            whole,
-            lines: lines.iter().map(|line| line.image(holds)).collect::<Result<_, _>>()?,
-        })
+        let (order, version) = (data.order.id("order")?, self.version(data.version.as_ref())?);
+        let mut odd = OddLines::default();
+        let lines = odd.read(&lines, "id", |line: Line| line.image(holds));
+        let mut originals = Originals::default();
+        data.copy_of.iter().for_each(|of| originals.add(&of.channel, &of.order));
+        let key = data.key.map(|key| order_key(&key.text()));
+        let traits = OrderTraits { key, originals: originals.0, ..OrderTraits::default() }.boxed();
+        let whole = whole && odd.is_empty();
+        let odd = odd.fact(&order)?;
+        Ok(std::iter::once(Fact::Image { order, version, whole, lines, traits })
+            .chain(odd)
+            .collect())
     }
 
     fn removals(

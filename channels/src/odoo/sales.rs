@@ -165,7 +165,13 @@ impl SaleRecords<'_> {
         let since = since(&id);
         let lines = lines.iter().filter_map(|line| self.line(line, (stage, since)).transpose());
         let lines = lines.collect::<Result<_, _>>()?;
-        Ok(Understood::Facts(vec![Fact::Image { order: id, version, whole: true, lines }]))
+        Ok(Understood::Facts(vec![Fact::Image {
+            order: id,
+            version,
+            whole: true,
+            lines,
+            traits: None,
+        }]))
     }
 
     /// Parses a line. Returns `None` if the line has no goods: a section or a note has no product, and a delivery

@@ -12,7 +12,7 @@
 //! - Only the return itself says whether its units were restocked, and no order includes it. So the units of a return
 //!   without a refund stay off the shelf here until somebody counts or books them.
 //! - A cancelled order keeps its quantities. Its refunds say which units go back to stock, and the merchant may have
-//!   chosen that none do.
+//!   chosen that none do. Units that are neither shipped nor restocked are written off.
 //! - The API may leave out the id of a refund line (`RefundLineItem.id` is nullable). So a removal is identified by
 //!   the refund, the line and what happened to the units. Units that agree in all three are added up.
 //! - A shipment counts once its status is `success`. It no longer counts once it is cancelled: its units are owed
@@ -20,11 +20,13 @@
 //! - Lines without inventory management (gift cards, tips, services, custom lines) have no stock.
 //! - Shopify keeps every line of an order. A line that has no stock now may have had some when it was ordered:
 //!   tracking may have been switched off since, or the variant deleted. So an image that leaves out a line is not
-//!   marked as whole, and nothing is given back because of it.
+//!   marked as whole, and nothing is given back because of it. Its shipments and refunds are still reported. They
+//!   move stock only if an image had the line.
 //!
 //! Sources: shopify.dev, "Webhooks" (topics, `include_fields`), the Order, Refund, Fulfillment and
 //! `InventoryLevel` resources; "GraphQL Admin API", version 2026-04 and later.
 
+mod marks;
 mod order;
 mod parse;
 pub mod poll;

@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use state::command::{AssignedUnits, Fact};
-use state::order::{LineImage, Removal, RemovalLine};
+use state::order::{History, LineImage, OrderTraits, RemainingUnits, Removal, RemovalLine};
 
 use super::gid;
+use super::marks::Marks;
 use crate::json;
+use crate::lines::OddLines;
 
 /// An order.
 #[derive(Debug)]
@@ -22,6 +24,7 @@ pub(super) struct Order {
     pub(super) fulfillments: Vec<Fulfillment>,
     /// The places that ship the lines, if the store was asked.
     pub(super) assigned: Vec<Assigned>,
+    pub(super) marks: Marks,
 }
 
 /// Units of a line that are shipped from one place.
@@ -42,6 +45,8 @@ pub(super) struct Item {
     pub(super) sku: Option<String>,
     /// True if Shopify keeps stock of the item.
     pub(super) tracked: bool,
+    /// True for a gift card, which never had stock. Any other item may have had some when it was ordered.
+    pub(super) is_gift_card: bool,
 }
 
 /// A line of an order.
@@ -62,6 +67,8 @@ struct RemovedUnits {
     refunded: i64,
     /// The refunded units that were never shipped.
     cancelled: i64,
+    /// The refunded units that did not go back to stock.
+    not_restocked: i64,
     shipped: i64,
 }
 
@@ -101,19 +108,27 @@ impl Order {
     pub(super) fn facts(mut self) -> Result<Vec<Fact>, String> {
         json::check_lines(self.lines.len())?;
         let known = self.known()?;
-        let mut lines = Vec::new();
-        for line in self.lines.iter().filter(|line| line.item.tracked) {
+        let history = self.history();
+        let (mut lines, mut remaining, mut odd) = (Vec::new(), Vec::new(), OddLines::default());
+        for line in self.lines.iter().filter(|line| !line.item.is_gift_card) {
+            let id = line.item.line.to_string();
             let known = known.get(&line.item.line).copied().unwrap_or_default();
-            lines.push(LineImage {
-                id: line.item.line.to_string(),
-                listing: line.item.listing(),
-                sku: line.item.sku.clone(),
-                quantity: line.wanted(self.refunds.as_ref().map(|_| known))?,
-                ..LineImage::default()
-            });
+            let wanted = line.wanted(self.refunds.as_ref().map(|_| known));
+            let wanted = if line.item.tracked { odd.take(&id, wanted) } else { wanted.ok() };
+            let Some(quantity) = wanted else { continue };
+            let units = line.remaining(quantity, known, self.marks.is_cancelled());
+            remaining.extend(units.map(|units| RemainingUnits { line: id.clone(), units }));
+            if line.item.tracked {
+                let fulfilled = history.map_or(0, |history| self.gone_at_import(line, history));
+                let (listing, sku) = (line.item.listing(), line.item.sku.clone());
+                let fulfilled = fulfilled.min(quantity);
+                lines.push(LineImage { id, listing, sku, quantity, fulfilled, returned: 0 });
+            }
         }
         let whole = lines.len() == self.lines.len();
         let order = self.id.to_string();
+        let (placed, originals) = (self.marks.placed(), self.marks.originals());
+        let traits = OrderTraits { placed, history, originals, ..OrderTraits::default() }.boxed();
         let is_tracked = |id: &u64| lines.iter().any(|line| line.id == id.to_string());
         let assigned = self.assigned.iter().filter(|of| is_tracked(&of.line));
         let assigned = assigned.map(|of| {
@@ -128,7 +143,7 @@ impl Order {
         let shipped = self.fulfillments.iter().flat_map(Fulfillment::places);
         let mut facts: Vec<Fact> =
             places(sold_at.chain(refunds).chain(shipped)).into_iter().collect();
-        facts.push(Fact::Image { order, version: self.version, whole, lines });
+        facts.push(Fact::Image { order, version: self.version, whole, lines, traits });
         let mut refunds = self.refunds.take().unwrap_or_default();
         refunds.sort_by_key(|refund| refund.id);
         for refund in refunds {
@@ -138,11 +153,37 @@ impl Order {
         for fulfillment in self.fulfillments {
             facts.extend(fulfillment.fact(self.id)?);
         }
+        if !remaining.is_empty() {
+            let order = self.id.to_string();
+            facts.push(Fact::Remaining { order, version: self.version, lines: remaining });
+        }
         if !assigned.is_empty() {
             let order = self.id.to_string();
             facts.push(Fact::Assigned { order, version: self.version, units: assigned });
         }
+        facts.extend(odd.fact(&self.id.to_string())?);
         Ok(facts)
+    }
+
+    fn shipments(&self) -> impl Iterator<Item = &Fulfillment> {
+        self.fulfillments.iter().filter(|of| of.progress == Progress::Shipped)
+    }
+
+    /// The signs of an order that was imported after it had ended.
+    fn history(&self) -> Option<History> {
+        let refunds = self.refunds.iter().flatten().map(|refund| refund.version);
+        self.marks.history(self.version, self.shipments().map(|of| of.version).chain(refunds).min())
+    }
+
+    /// The units of a line that needed no stock any more when the order was imported.
+    fn gone_at_import(&self, line: &Line, history: History) -> i64 {
+        if self.marks.is_cancelled() {
+            return line.quantity;
+        }
+        let imported = self.shipments().filter(|of| of.version <= history.imported);
+        let units =
+            imported.flat_map(|of| &of.lines).filter(|(item, _)| item.line == line.item.line);
+        units.fold(0, |sum, (_, units)| sum.saturating_add(*units))
     }
 
     /// Adds up the units in refunds and shipments, by line.
@@ -153,10 +194,11 @@ impl Order {
             line.refunded = line.refunded.saturating_add(units);
             if *removal == Removal::Cancelled {
                 line.cancelled = line.cancelled.saturating_add(units);
+            } else if *removal == Removal::NoRestock {
+                line.not_restocked = line.not_restocked.saturating_add(units);
             }
         }
-        let left = self.fulfillments.iter().filter(|of| of.progress == Progress::Shipped);
-        for (item, quantity) in left.flat_map(|of| &of.lines) {
+        for (item, quantity) in self.shipments().flat_map(|of| &of.lines) {
             let (line, units) = (lines.entry(item.line).or_default(), json::quantity(*quantity)?);
             line.shipped = line.shipped.saturating_add(units);
         }
@@ -167,11 +209,11 @@ impl Order {
 impl Item {
     /// A line of which only the id is known.
     pub(super) const fn unknown(line: u64) -> Self {
-        Self { line, variant: None, sku: None, tracked: true }
+        Self { line, variant: None, sku: None, tracked: true, is_gift_card: false }
     }
 
     fn listing(&self) -> Option<String> {
-        self.variant.map(|variant| gid("ProductVariant", variant))
+        self.variant.filter(|_| self.tracked).map(|variant| gid("ProductVariant", variant))
     }
 
     fn removal(&self, id: String, quantity: i64, removal: Removal) -> Result<RemovalLine, String> {
@@ -202,6 +244,21 @@ impl Line {
         let not_edited = known.shipped.saturating_add(known.cancelled).saturating_add(open);
         Ok((quantity - edited).max(not_edited.min(quantity)))
     }
+
+    /// The units that will still be shipped, if the image, the refunds and the shipments do not tell: the order is
+    /// cancelled, a refund without a restock may be of shipped units or of others, or a line that no image has any more
+    /// was edited.
+    fn remaining(&self, wanted: i64, known: RemovedUnits, is_cancelled: bool) -> Option<i64> {
+        let owed = (wanted - known.shipped - known.cancelled).max(0);
+        let is_edited = !self.item.tracked && wanted < self.quantity;
+        if is_cancelled {
+            return (owed > 0 || is_edited).then_some(0);
+        }
+        let is_unclear = known.not_restocked > 0 && self.open.is_some();
+        // Units on hold do not count as open.
+        let units = self.open.unwrap_or(0).max(owed - known.not_restocked).clamp(0, owed);
+        (is_unclear || is_edited).then_some(units)
+    }
 }
 
 impl Refund {
@@ -215,7 +272,9 @@ impl Refund {
     pub(super) fn fact(self, order: u64) -> Result<Option<Fact>, String> {
         json::check_lines(self.lines.len())?;
         let mut lines = BTreeMap::<(u64, Removal), (Item, i64)>::new();
-        for (item, quantity, removal) in self.lines.into_iter().filter(|(item, ..)| item.tracked) {
+        for (item, quantity, removal) in
+            self.lines.into_iter().filter(|(item, ..)| !item.is_gift_card)
+        {
             let (_, sum) = lines.entry((item.line, removal)).or_insert((item, 0));
             *sum = sum.saturating_add(json::quantity(quantity)?);
         }
@@ -247,7 +306,7 @@ impl Fulfillment {
     pub(super) fn fact(self, order: u64) -> Result<Option<Fact>, String> {
         json::check_lines(self.lines.len())?;
         let mut lines = BTreeMap::<u64, (Item, i64)>::new();
-        for (item, quantity) in self.lines.into_iter().filter(|(item, _)| item.tracked) {
+        for (item, quantity) in self.lines.into_iter().filter(|(item, _)| !item.is_gift_card) {
             let (_, sum) = lines.entry(item.line).or_insert((item, 0));
             *sum = sum.saturating_add(json::quantity(quantity)?);
         }

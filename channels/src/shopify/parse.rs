@@ -6,9 +6,11 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
+use serde_json::Value;
 use state::command::Fact;
 use state::order::Removal;
 
+use super::marks::Marks;
 use super::order::{self, Fulfillment, Item, Line, Order, Refund};
 use super::{gid, id_of};
 use crate::json::{self, dead, shortened};
@@ -86,6 +88,25 @@ struct OrderBody {
     refunds: Option<Vec<RefundBody>>,
     #[serde(default)]
     fulfillments: Vec<FulfillmentBody>,
+    // The fields of `Marks`. If that were flattened, serde would keep a copy of all unknown fields.
+    #[serde(default)]
+    name: Value,
+    #[serde(default)]
+    created_at: Value,
+    #[serde(default)]
+    processed_at: Value,
+    #[serde(default)]
+    closed_at: Value,
+    #[serde(default)]
+    cancelled_at: Value,
+    #[serde(default)]
+    source_name: Value,
+    #[serde(default)]
+    source_identifier: Value,
+    #[serde(default)]
+    tags: Value,
+    #[serde(default)]
+    note_attributes: Value,
 }
 
 #[derive(Deserialize)]
@@ -174,6 +195,17 @@ fn order(body: &[u8], is_new: bool) -> Result<Understood, String> {
         id: order.id,
         sold_at: order.location_id,
         assigned: Vec::new(),
+        marks: Marks {
+            name: order.name,
+            created_at: order.created_at,
+            processed_at: order.processed_at,
+            closed_at: order.closed_at,
+            cancelled_at: order.cancelled_at,
+            source_name: order.source_name,
+            source_identifier: order.source_identifier,
+            tags: order.tags,
+            custom_attributes: order.note_attributes,
+        },
         version: when("updated_at", &order.updated_at)?,
         refunds: refunds.transpose()?,
         fulfillments: fulfillments.collect::<Result<_, String>>()?,
@@ -223,6 +255,7 @@ impl LineBody {
             variant: self.variant_id.flatten(),
             sku: json::sku(self.sku.as_deref().filter(|_| tracked))?,
             tracked,
+            is_gift_card: self.gift_card,
         })
     }
 

@@ -21,6 +21,7 @@ use state::command::Fact;
 use state::order::Removal;
 
 use super::id_of;
+use super::marks::Marks;
 use super::order::{self, Assigned, Fulfillment, Item, Line, Order, Refund};
 use crate::json;
 use crate::poll::{PolledRecord, RecordsPage};
@@ -63,6 +64,8 @@ macro_rules! order_fields {
     ($lines:literal, $refunds:literal, $refunded:literal, $fulfillments:literal, $fulfilled:literal) => {
         concat!(
             "id updatedAt test retailLocation { id }",
+            " name createdAt processedAt closedAt cancelledAt sourceName sourceIdentifier tags",
+            " customAttributes { key value }",
             first!("lineItems", $lines, fields!(line)),
             concat!(" refunds(first: ", $refunds, ") { ", fields!(refund)),
             first!("refundLineItems", $refunded, fields!(refunded)),
@@ -135,7 +138,7 @@ impl NestedList {
 
 /// A page of orders, oldest change first, with the variables `query` (`updated_at:>='2026-11-20T15:00:00Z'`),
 /// `first` (at most [`ORDERS_MAX`]) and `after` (`null`, or [`RecordsPage::next`] of the page before). Costs at most
-/// 948 points.
+/// 959 points.
 pub const ORDERS_QUERY: &str = concat!(
     "query Orders($query: String!, $first: Int!, $after: String) { ",
     "orders(first: $first, after: $after, sortKey: UPDATED_AT, query: $query) { nodes { ",
@@ -324,6 +327,8 @@ struct Node {
     retail_location: Option<Named>,
     /// The places that ship the order, if they were requested.
     fulfillment_orders: Option<Connection<FulfillmentOrderNode>>,
+    #[serde(flatten)]
+    marks: Marks,
 }
 
 #[derive(Deserialize)]
@@ -458,6 +463,7 @@ impl Node {
             assigned: assigned.into_iter().flatten().collect(),
             id,
             version,
+            marks: self.marks,
             refunds: Some(refunds.collect::<Result<_, _>>()?),
             fulfillments: fulfillments.collect::<Result<_, _>>()?,
             lines,
@@ -499,6 +505,7 @@ impl LineNode {
             variant: variant.map(|variant| id_of("ProductVariant", &variant.id)).transpose()?,
             sku: json::sku(self.sku.as_deref().filter(|_| tracked))?,
             tracked,
+            is_gift_card: self.is_gift_card,
         };
         let (current, open) = (Some(self.current_quantity), self.unfulfilled_quantity);
         Ok(Line { item, quantity: self.quantity, current, open })

@@ -68,7 +68,7 @@ pub(super) fn images(order: &str, lines: Vec<Line>) -> Result<Understood, String
     }
     let image = |(version, lines)| {
         let order = order.to_string();
-        Fact::Image { order, version, whole: false, lines }
+        Fact::Image { order, version, whole: false, lines, traits: None }
     };
     if versions.is_empty() {
         return Ok(Understood::Ignored("none of its lines leaves the seller's stock".into()));

@@ -7,6 +7,7 @@ use state::command::{AssignedUnits, Fact};
 use super::order::{Line, images, is_sellers, time_ms};
 use crate::Understood;
 use crate::json::{self, Scalar};
+use crate::lines::OddLines;
 use crate::poll::{PolledRecord, RecordsPage};
 
 /// Parses one page of orders. `next` is the query string of the next page as Walmart gives it, including the question
@@ -116,12 +117,14 @@ fn understand(order: &Value) -> Result<Understood, String> {
     let order: Order = json::shaped(order)?;
     let ship_node = order.ship_node.as_ref();
     let is_ours = is_sellers(ship_node.and_then(|node| node.kind.as_deref()));
-    let lines = order.lines.list.iter().filter(|_| is_ours).map(OrderLine::line);
-    let lines: Vec<Line> = lines.collect::<Result<_, _>>()?;
+    let mut odd = OddLines::default();
+    let lines = order.lines.list.iter().filter(|_| is_ours);
+    let lines: Vec<Line> =
+        lines.filter_map(|line| odd.take(&line.number.text(), line.line())).collect();
     let id = order.id.id("purchaseOrderId")?;
     let place = ship_node.and_then(|node| node.id.as_ref()).map(|id| id.id("shipNode")).transpose();
     let assigned = place?.and_then(|place| assigned(&id, &place, &lines));
-    let mut understood = images(&id, lines)?;
+    let mut understood = odd.add_to(&id, images(&id, lines))?;
     if let Understood::Facts(facts) = &mut understood {
         facts.extend(assigned);
     }

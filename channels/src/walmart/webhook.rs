@@ -8,6 +8,7 @@ use super::Source;
 use super::order::{Line, images, is_sellers, time_ms};
 use crate::Understood;
 use crate::json::{self, Scalar};
+use crate::lines::OddLines;
 
 #[derive(Deserialize)]
 struct Order {
@@ -45,8 +46,11 @@ pub(super) fn order(source: &Source, payload: &Value) -> Result<Understood, Stri
     let id = order.id.id("purchaseOrderId")?;
     let kind = order.ship_node_type.as_deref();
     let is_ours = |line: &&OrderLine| is_sellers(line.ship_node_type.as_deref().or(kind));
-    let lines = order.lines.iter().filter(is_ours).map(|line| line.line(source));
-    images(&id, lines.collect::<Result<_, _>>()?)
+    let mut odd = OddLines::default();
+    let lines = order.lines.iter().filter(is_ours);
+    let lines =
+        lines.filter_map(|line| odd.take(&line.line_number.text(), line.line(source))).collect();
+    odd.add_to(&id, images(&id, lines))
 }
 
 /// A new order. Only the API says which ship node ships it.

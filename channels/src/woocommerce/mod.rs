@@ -4,6 +4,7 @@ mod bundle;
 mod order;
 pub mod poll;
 mod product;
+mod settings;
 mod unpaid;
 
 use http::HeaderMap;
@@ -15,6 +16,7 @@ use crate::json::{self, shortened};
 use crate::{Parsed, Understood, Verified};
 
 pub use bundle::is_bundle_type;
+pub use settings::OrderSettings;
 
 /// Takes a verified webhook apart. The topic is not signed, so it is checked against the body's shape.
 ///
@@ -25,10 +27,11 @@ pub use bundle::is_bundle_type;
 /// Source: `class-wc-webhook.php` and `wc-webhook-functions.php` of the plugin. A body is what the REST API shows at
 /// the time of sending. Its version is 3, unless the webhook is set to another. Version 2 is parsed in the same way.
 #[must_use]
-pub fn parse(headers: &HeaderMap, body: Verified<'_>) -> Parsed {
+pub fn parse(headers: &HeaderMap, body: Verified<'_>, settings: &OrderSettings) -> Parsed {
     let topic = headers.get("x-wc-webhook-topic").and_then(|value| value.to_str().ok());
     let topic = topic.unwrap_or_default();
-    let understood = understand(topic, body.bytes()).unwrap_or_else(|why| json::dead(&why));
+    let understood =
+        understand(topic, body.bytes(), settings).unwrap_or_else(|why| json::dead(&why));
     let id = match &understood {
         Understood::Facts(facts) => match facts.as_slice() {
             [Fact::Reload { order, version: 0 }] => delivery_id(headers, order),
@@ -45,13 +48,13 @@ fn delivery_id(headers: &HeaderMap, order: &str) -> Option<String> {
     crate::plain_id(&format!("{order}/{sent}"))
 }
 
-fn understand(topic: &str, body: &[u8]) -> Result<Understood, String> {
+fn understand(topic: &str, body: &[u8], settings: &OrderSettings) -> Result<Understood, String> {
     let (resource, event) = topic.split_once('.').unwrap_or((topic, ""));
     match (resource, event) {
         ("", _) => Err("the X-WC-Webhook-Topic header is missing".into()),
         ("order", "created" | "updated" | "restored") => {
             let order = resource_of(body)?;
-            order::of_version_1(&order).unwrap_or_else(|| order::understand(&order))
+            order::of_version_1(&order).unwrap_or_else(|| order::understand(&order, settings))
         }
         ("order", "deleted") => trashed(body),
         ("product", "created" | "updated" | "restored" | "published") => {

@@ -3,17 +3,39 @@
 use std::iter;
 
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 use state::command::Fact;
 use state::limits::LATE_MS;
-use state::order::{LineImage, Removal, RemovalLine};
+use state::order::{
+    History, LineImage, OrderStatus, OrderTraits, OriginalNumber, RemainingUnits, Removal,
+    RemovalLine,
+};
 
+use super::OrderSettings;
 use super::bundle::is_bundle_line;
 use crate::json::{self, Measure, Scalar};
+use crate::lines::OddLines;
+use crate::originals::{Originals, order_key};
 use crate::stage::Stage;
 use crate::{Understood, time};
 
-/// These fields are required, so that a product under an order's topic is not taken for an order.
+/// Words in the keys under which plugins note the number of an order that they copied: `_wpla_amazon_order_id`,
+/// `_ebay_order_id`. Payment plugins note numbers of orders too, so the word "order" is not enough.
+const SOURCES: [&str; 10] = [
+    "amazon",
+    "ebay",
+    "walmart",
+    "shopify",
+    "etsy",
+    "marketplace",
+    "channel",
+    "external",
+    "remote",
+    "source",
+];
+
+/// The fields without a default are required, so that a product under an order's topic is not taken for an order.
 #[derive(Deserialize)]
 struct Order {
     id: u64,
@@ -21,8 +43,18 @@ struct Order {
     date_modified_gmt: String,
     /// The time at which the order was last completed, whatever happened to it since.
     date_completed_gmt: Option<String>,
+    #[serde(default)]
+    date_created_gmt: Value,
+    #[serde(default)]
+    date_paid_gmt: Value,
+    /// Random, and made once for each order. It opens the order's page in the shop, so only its hash is kept.
+    #[serde(default, rename = "order_key")]
+    key: Value,
+    #[serde(default)]
+    meta_data: Value,
+    /// Each is read by itself.
     #[serde(deserialize_with = "json::lines")]
-    line_items: Vec<Line>,
+    line_items: Vec<IgnoredAny>,
 }
 
 #[derive(Deserialize)]
@@ -36,7 +68,6 @@ struct Line {
     sku: Option<String>,
     /// The lines of a bundle's parts. The extension Product Bundles writes it into the line of the bundle.
     bundled_items: Option<Vec<Value>>,
-    /// A list, or an object if a PHP filter has left gaps in the list.
     #[serde(default)]
     meta_data: Value,
 }
@@ -50,22 +81,57 @@ struct Line {
 /// list of refunds (`/orders/{id}/refunds`) does not say whether units were put back, so it is not read.
 /// `_reduced_stock` is read only at the end of an order. It is missing until the shop has reduced its stock, and for
 /// goods whose stock the shop does not manage.
-pub(super) fn understand(body: &Value) -> Result<Understood, String> {
-    let order: Order = json::shaped(body)?;
-    let stage = Stage::of(&order.status);
-    let version = stage.within_second(modified_ms(&order.date_modified_gmt)?);
+pub(super) fn understand(value: &Value, settings: &OrderSettings) -> Result<Understood, String> {
+    let order: Order = json::shaped(value)?;
+    let status = settings.meaning(&order.status);
+    let version = Stage::of(status).within_second(modified_ms(&order.date_modified_gmt)?);
     json::check_lines(order.line_items.len())?;
-    // An order lists a bundle and also its parts. Only the parts have stock.
-    let lines = order.line_items.iter().filter(|line| !line.is_bundle());
-    let lines = lines.map(|line| line.image(&order, stage));
-    let lines = lines.collect::<Result<Vec<_>, _>>()?;
-    let whole = lines.iter().all(Option::is_some);
-    let lines: Vec<_> = lines.into_iter().flatten().collect();
-    let left = order.left(version, &lines);
-    let image = Fact::Image { order: order.id.to_string(), version, whole, lines };
+    let ReadLines { lines, ended, is_whole, is_reduced, odd } = order.lines(value, status);
+    let traits = OrderTraits {
+        placed: time_of(&order.date_created_gmt).unwrap_or(0),
+        key: Some(order_key(order.key.as_str().unwrap_or_default())),
+        status: match status {
+            "trash" if is_reduced => OrderStatus::Discarded,
+            "refunded" => OrderStatus::Plain,
+            _ if Stage::of(status) == Stage::Holds => OrderStatus::Awaited,
+            _ => OrderStatus::Plain,
+        },
+        history: order.history(version).filter(|_| status == "completed" && !is_reduced),
+        originals: order.originals(settings),
+    };
+    let id = order.id.to_string();
+    let (left, odd) = (order.left(version, &lines), odd.fact(&id)?);
+    let ended =
+        (!ended.is_empty()).then(|| Fact::Remaining { order: id.clone(), version, lines: ended });
+    let image = Fact::Image { order: id, version, whole: is_whole, lines, traits: traits.boxed() };
+    let held = super::unpaid::held(value, version);
     Ok(Understood::Facts(
-        iter::once(image).chain(left).chain(super::unpaid::held(body, version)).collect(),
+        iter::once(image).chain(left).chain(ended).chain(held).chain(odd).collect(),
     ))
+}
+
+/// The lines of an order.
+#[derive(Default)]
+struct ReadLines {
+    lines: Vec<LineImage>,
+    /// Lines of an order that has ended, which the image may leave open.
+    ended: Vec<RemainingUnits>,
+    /// True if `lines` are all that have stock.
+    is_whole: bool,
+    /// True if the shop has taken units of some line off its stock.
+    is_reduced: bool,
+    odd: OddLines,
+}
+
+fn time_of(field: &Value) -> Option<u64> {
+    time::utc(field.as_str()?).ok()
+}
+
+/// Metadata, each with a `key` and a `value`. It is a list, or an object if a PHP filter has left gaps in the list.
+fn metadata(all: &Value) -> impl Iterator<Item = (&str, &Value)> {
+    let (list, map) = (all.as_array(), all.as_object());
+    let all = list.into_iter().flatten().chain(map.into_iter().flat_map(|map| map.values()));
+    all.filter_map(|meta| meta.get("key")?.as_str().zip(meta.get("value")))
 }
 
 /// Parses an order from a webhook that uses version 1 of the REST API. It does not report units that were put back
@@ -100,6 +166,56 @@ pub(super) fn modified_ms(text: &str) -> Result<u64, String> {
 }
 
 impl Order {
+    /// Reads the lines in the order's JSON.
+    fn lines(&self, order: &Value, status: &str) -> ReadLines {
+        let mut read = ReadLines { is_whole: true, ..ReadLines::default() };
+        let has_ended =
+            matches!(status, "completed" | "refunded") || Stage::of(status) == Stage::After;
+        for value in order.get("line_items").and_then(Value::as_array).into_iter().flatten() {
+            let line = json::shaped::<Line>(value);
+            // An order lists a bundle and also its parts. Only the parts have stock.
+            if line.as_ref().is_ok_and(Line::is_bundle) {
+                continue;
+            }
+            let reduced = line.as_ref().ok().and_then(|line| line.measure("_reduced_stock").ok());
+            read.is_reduced |= reduced.is_some_and(|units| units.taken() > 0);
+            let id = value.get("id").and_then(Value::as_u64).map(|id| id.to_string());
+            let image = line.and_then(|line| line.image(self, status));
+            let image = read.odd.take(id.as_deref().unwrap_or("?"), image).flatten();
+            let is_open = image.as_ref().is_none_or(|image| image.fulfilled < image.quantity);
+            let ended = id.filter(|_| has_ended && is_open);
+            read.ended.extend(ended.map(|line| RemainingUnits { line, units: 0 }));
+            read.is_whole &= image.is_some();
+            read.lines.extend(image);
+        }
+        read
+    }
+
+    /// When the units left, for a completed order that took none of the shop's stock, as an import leaves it. An old
+    /// order that is paid or completed now is no history.
+    fn history(&self, version: u64) -> Option<History> {
+        let completed = self.date_completed_gmt.as_deref().and_then(|text| time::utc(text).ok());
+        let created = || time_of(&self.date_created_gmt).filter(|_| self.status == "completed");
+        let happened = completed.or_else(created)?.max(time_of(&self.date_paid_gmt).unwrap_or(0));
+        Some(History { happened, imported: version, is_certain: false })
+    }
+
+    /// Numbers that the order may have on the channel from which it was copied.
+    fn originals(&self, settings: &OrderSettings) -> Vec<OriginalNumber> {
+        let mut found = Originals::default();
+        let is_named = |key: &str| settings.original_keys.iter().any(|known| known == key);
+        for (key, value) in metadata(&self.meta_data).filter(|(key, _)| is_named(key)) {
+            found.add(key, value);
+        }
+        for (key, value) in metadata(&self.meta_data) {
+            let lower = key.to_ascii_lowercase();
+            let is_marked =
+                SOURCES.iter().any(|word| lower.contains(word)) && !lower.contains("attribution");
+            found.add_named(key, value, is_marked);
+        }
+        found.0
+    }
+
     /// Reports when the units left, if the order was changed long after that. The channel may not have been known at
     /// that time, or the order may have been forgotten since. Lines with returned units are left out, because nothing
     /// says when those units came back.
@@ -123,7 +239,7 @@ impl Order {
 
 impl Stage {
     /// `WooCommerce` itself holds units of orders that are on hold, processing or completed. A refund alone puts
-    /// nothing back. Plugins may add statuses that are unknown here. They count as holding: units that are held for
+    /// nothing back. Plugins may add statuses that the settings do not name. They count as holding: units that are held for
     /// nothing can be freed later, but units that are sold twice cannot.
     fn of(status: &str) -> Self {
         match status {
@@ -137,33 +253,24 @@ impl Stage {
 impl Line {
     fn is_bundle(&self) -> bool {
         let is_listed = self.bundled_items.as_ref().is_some_and(|items| !items.is_empty());
-        let says_so = |meta: &Value| {
-            let key = meta.get("key").and_then(Value::as_str);
-            key.zip(meta.get("value")).is_some_and(|(key, value)| is_bundle_line(key, value))
-        };
-        is_listed || self.metadata().any(says_so)
-    }
-
-    /// The line's metadata, each with a `key` and a `value`.
-    fn metadata(&self) -> impl Iterator<Item = &Value> {
-        let (list, map) = (self.meta_data.as_array(), self.meta_data.as_object());
-        list.into_iter().flatten().chain(map.into_iter().flat_map(|map| map.values()))
+        is_listed || metadata(&self.meta_data).any(|(key, value)| is_bundle_line(key, value))
     }
 
     /// Units that were put back into stock count as shipped and returned, whatever happens to the order. Once the
     /// order is cancelled it needs no units, and all units that had left have come back, including those.
     ///
     /// Returns `None` if money was refunded for units that the shop does not count. Either it never counted them, or
-    /// the order was cancelled first. The last known state of the line then stays.
+    /// the order was cancelled first. The last known quantity of the line then stays, and what is
+    /// open of it is written off.
     ///
     /// For goods that are sold by length or weight, a part of a unit takes a whole unit from the shelf, and comes
     /// back only with the rest of the line. So the quantity on sale is sometimes too low but never too high.
-    fn image(&self, order: &Order, stage: Stage) -> Result<Option<LineImage>, String> {
+    fn image(&self, order: &Order, status: &str) -> Result<Option<LineImage>, String> {
         let sold = self.quantity.measure().map_err(|why| format!("quantity: {why}"))?;
         let back = self.measure("_restock_refunded_items")?;
         let (ordered, reduced) = (sold.taken(), self.measure("_reduced_stock")?.taken());
         let returned = if back == sold { ordered } else { back.whole() };
-        let (status, completed) = (order.status.as_str(), order.date_completed_gmt.is_some());
+        let completed = order.date_completed_gmt.is_some();
         // A refund of money alone brings no units back, and neither does the trash, where old orders are put away. A
         // cancellation does, even of a completed order. It also removes `_reduced_stock` from the line, and the money
         // may be refunded after it.
@@ -176,7 +283,7 @@ impl Line {
         if status == "refunded" && reduced == 0 && returned < ordered {
             return Ok(None);
         }
-        let quantity = if left || stage == Stage::Holds { ordered } else { 0 };
+        let quantity = if left || Stage::of(status) == Stage::Holds { ordered } else { 0 };
         let fulfilled = if left { quantity } else { returned };
         let listing = [self.variation_id, self.product_id].into_iter().find(|id| *id != 0);
         Ok(Some(LineImage {
@@ -191,9 +298,7 @@ impl Line {
 
     /// A quantity in the metadata of the line, or 0 if it is missing.
     fn measure(&self, key: &str) -> Result<Measure, String> {
-        let is_it = |meta: &&Value| meta.get("key").and_then(Value::as_str) == Some(key);
-        let meta = self.metadata().find(is_it);
-        match meta.and_then(|meta| meta.get("value")) {
+        match metadata(&self.meta_data).find(|(name, _)| *name == key).map(|(_, value)| value) {
             None | Some(Value::Null) => Ok(Measure::default()),
             Some(Value::String(text)) if text.is_empty() => Ok(Measure::default()),
             Some(value) => json::shaped::<Scalar>(value)

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{order, refuse_error};
+use super::{OrderSettings, order, refuse_error};
 use crate::json;
 use crate::poll::{PolledRecord, RecordsPage};
 
@@ -15,14 +15,19 @@ use crate::poll::{PolledRecord, RecordsPage};
 /// orders in the trash. They are listed with `status=trash`.
 ///
 /// The error says why the answer is not a page of orders.
-pub fn orders(body: &[u8]) -> Result<RecordsPage, String> {
+pub fn orders(body: &[u8], settings: &OrderSettings) -> Result<RecordsPage, String> {
     let answer: Value = json::read(body)?;
     refuse_error(&answer)?;
     let orders: Vec<Value> = match answer {
         Value::Array(orders) => orders,
         _ => return Err("unexpected shape: no list of orders".into()),
     };
-    Ok(RecordsPage::of_orders(&orders, None, order::understand, order::changed_ms))
+    Ok(RecordsPage::of_orders(
+        &orders,
+        None,
+        |order| order::understand(order, settings),
+        order::changed_ms,
+    ))
 }
 
 /// The ids of the orders on a page.
@@ -36,11 +41,11 @@ pub fn ids(body: &[u8]) -> Result<BTreeSet<String>, String> {
 }
 
 /// Parses one order that was requested by id. The error says why the answer is not an order.
-pub fn order(body: &[u8]) -> Result<PolledRecord, String> {
+pub fn order(body: &[u8], settings: &OrderSettings) -> Result<PolledRecord, String> {
     let answer: Value = json::read(body)?;
     refuse_error(&answer)?;
     if answer.get("id").is_none() {
         return Err("unexpected shape: no order".into());
     }
-    Ok(PolledRecord::order(&answer, order::understand(&answer)))
+    Ok(PolledRecord::order(&answer, order::understand(&answer, settings)))
 }

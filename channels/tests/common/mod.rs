@@ -44,3 +44,8 @@ pub fn golden(channel: &str, sample: &str, shown: &str) {
         .unwrap_or_else(|error| panic!("{path}: {error}; UPDATE=1 writes it"));
     assert_eq!(shown, golden, "{path}; UPDATE=1 writes it anew");
 }
+
+/// Parses a webhook of a `WooCommerce` shop without settings.
+pub fn woo(headers: &HeaderMap, body: Verified<'_>) -> Parsed {
+    channels::woocommerce::parse(headers, body, &channels::woocommerce::OrderSettings::default())
+}

@@ -175,6 +175,14 @@ pub fn assert_sound(understood: &Understood) {
                     assert!(is_quantity(assigned.units), "{fact:?}");
                 }
             }
+            Fact::Remaining { order, lines, .. } => {
+                assert!(is_name(order) && !lines.is_empty(), "{fact:?}");
+                assert!(
+                    lines.iter().all(|of| is_name(&of.line) && is_quantity(of.units)),
+                    "{fact:?}"
+                );
+            }
+            Fact::Dead { reason, .. } => assert!(reason.starts_with("odd_line: "), "{reason}"),
             Fact::Places(places) => {
                 let is_place = |(id, place): &(String, String)| is_name(id) && is_name(place);
                 assert!(!places.is_empty() && places.iter().all(is_place), "{fact:?}");

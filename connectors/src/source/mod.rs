@@ -84,8 +84,8 @@ type Read = fn(&[u8]) -> Result<PolledRecord, String>;
 pub enum ChannelSource {
     /// A Shopify store.
     Shopify(super::shopify::orders::ShopifyOrders),
-    /// A `WooCommerce` store.
-    WooCommerce(super::woocommerce::WoocommerceOrders),
+    /// A `WooCommerce` store, and the meaning of its orders.
+    WooCommerce(super::woocommerce::WoocommerceOrders, woocommerce::OrderSettings),
     /// An Amazon seller.
     Amazon(Box<super::amazon::orders::AmazonOrders>),
     /// An eBay seller.
@@ -111,7 +111,8 @@ impl ChannelSource {
             }
             ChannelKind::Woocommerce => {
                 let settings = woocommerce::WoocommerceSettings::of(api)?;
-                woocommerce::WoocommerceOrders::new(settings).map(Self::WooCommerce)
+                let orders = woocommerce::WoocommerceOrders::new(settings);
+                orders.map(|orders| Self::WooCommerce(orders, channel.meaning.woocommerce.clone()))
             }
             ChannelKind::Amazon => {
                 amazon::orders::AmazonOrders::new(&amazon::AmazonSettings::of(api)?)
@@ -160,7 +161,10 @@ impl OrderSource for ChannelSource {
                 return shopify::poll::order(&orders.order(id).await?)
                     .map_err(ApiError::Unreadable);
             }
-            Self::WooCommerce(orders) => (orders.order(id).await?, woocommerce::poll::order),
+            Self::WooCommerce(orders, meaning) => {
+                let read = |body: Bytes| woocommerce::poll::order(&body, meaning);
+                return orders.order(id).await?.map(read).transpose().map_err(ApiError::Unreadable);
+            }
             Self::Amazon(orders) => (orders.order(id).await?, amazon::poll::order),
             Self::Ebay(orders) => (orders.order(id).await?, ebay::poll::order),
             Self::Walmart(orders) => (orders.order(id).await?, walmart::poll::order),
@@ -182,9 +186,9 @@ impl OrderSource for ChannelSource {
                 let page = shopify::poll::orders(&orders.changes(since_ms, page).await?);
                 return within(page, shopify::poll::ORDERS_MAX.try_into().unwrap_or(0));
             }
-            Self::WooCommerce(orders) => {
+            Self::WooCommerce(orders, meaning) => {
                 let listed = orders.changes(since_ms, page).await?;
-                let page = woocommerce::poll::orders(&listed.body);
+                let page = woocommerce::poll::orders(&listed.body, meaning);
                 page.map(|page| RecordsPage { next: listed.next, ..page })
             }
             Self::Amazon(orders) => {
@@ -227,19 +231,19 @@ impl OrderSource for ChannelSource {
     }
 
     fn deletes(&self) -> bool {
-        matches!(self, Self::WooCommerce(_))
+        matches!(self, Self::WooCommerce(..))
     }
 
     async fn unlisted(&self, ids: &[String]) -> Result<Vec<String>, ApiError> {
         match self {
-            Self::WooCommerce(orders) => orders.unlisted(ids).await,
+            Self::WooCommerce(orders, _) => orders.unlisted(ids).await,
             _ => Ok(Vec::new()),
         }
     }
 
     async fn silenced(&self, address_end: &str) -> Result<Vec<String>, ApiError> {
         match self {
-            Self::WooCommerce(orders) => orders.silenced(address_end).await,
+            Self::WooCommerce(orders, _) => orders.silenced(address_end).await,
             _ => Ok(Vec::new()),
         }
     }

@@ -170,8 +170,13 @@ fn what_was_shipped_counts_since_its_order_is_known() {
     let name = "odoo".to_string();
     let definition = Definition::new("odoo", "main");
     apply(&mut state, connected, Command::PutChannel { name, definition });
-    let image =
-        Fact::Image { order: "7".into(), version: connected, whole: true, lines: Vec::new() };
+    let image = Fact::Image {
+        order: "7".into(),
+        version: connected,
+        whole: true,
+        lines: Vec::new(),
+        traits: None,
+    };
     let delivery = Delivery {
         channel: "odoo".into(),
         id: "1".into(),

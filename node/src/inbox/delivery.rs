@@ -37,7 +37,10 @@ pub fn deliver(
 ) -> WebhookAction {
     let kept = raw.get(..RAW_BYTES_MAX).unwrap_or(raw);
     let (facts, mut dead, ignored) = match parsed.understood {
-        Understood::Facts(facts) => (facts, None, None),
+        Understood::Facts(mut facts) => {
+            let dead = keep_with_odd_lines(&mut facts, kept);
+            (facts, dead, None)
+        }
         Understood::Ignored(why) => (Vec::new(), None, Some(why)),
         Understood::Confirm(url) => return WebhookAction::Confirm(url),
         Understood::Dead(reason) => {
@@ -73,6 +76,15 @@ pub fn deliver(
         Some(why) if delivery.publish.is_empty() => WebhookAction::Ignored(why),
         _ => WebhookAction::Delivery(Box::new(delivery), dead),
     }
+}
+
+/// Gives the body to the dead letter about lines that could not be read, if there is one, and returns its reason.
+fn keep_with_odd_lines(facts: &mut [Fact], kept: &[u8]) -> Option<String> {
+    facts.iter_mut().find_map(|fact| {
+        let Fact::Dead { reason, body } = fact else { return None };
+        *body = kept.to_vec();
+        Some(reason.clone())
+    })
 }
 
 /// Returns true if the delivery says only that an order changed, and not when.
@@ -151,6 +163,7 @@ mod tests {
             version: 1,
             whole: true,
             lines: vec![state::order::LineImage::default()],
+            traits: None,
         };
         for said in [Understood::Dead("it is large".into()), Understood::Facts(vec![image])] {
             let parsed = Parsed::new("poll/order", said);

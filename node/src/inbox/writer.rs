@@ -135,10 +135,16 @@ pub(crate) fn size(delivery: &Delivery) -> usize {
     let fact = |fact: &Fact| -> usize {
         match fact {
             Fact::Dead { reason, body } => reason.len() + body.len(),
-            Fact::Image { lines, .. } => lines
-                .iter()
-                .map(|line| line.id.len() + text(&line.listing) + text(&line.sku) + LINE_BYTES)
-                .sum(),
+            Fact::Image { lines, traits, .. } => {
+                let lines =
+                    lines.iter().map(|line| line.id.len() + text(&line.listing) + text(&line.sku));
+                let originals = traits.iter().flat_map(|traits| &traits.originals);
+                let originals = originals.map(|of| of.number.len() + of.source.len());
+                lines.chain(originals).map(|bytes| bytes + LINE_BYTES).sum()
+            }
+            Fact::Remaining { lines, .. } => {
+                lines.iter().map(|of| of.line.len() + LINE_BYTES).sum()
+            }
             Fact::Removals { lines, .. } => {
                 let names = lines.iter().map(|line| {
                     line.id.len() + line.line.len() + text(&line.listing) + text(&line.sku)

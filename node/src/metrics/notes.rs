@@ -13,6 +13,9 @@ const CHANNEL: &str = "";
 /// Key of the note about calls that set and read quantities. No SKU begins with a space.
 const CALLS: &str = " calls";
 
+/// Key of the note about webhooks from another site.
+const SENDER: &str = " sender";
+
 /// Notes by channel, and by the SKU that each is about.
 #[derive(Default)]
 pub struct Notes(Mutex<BTreeMap<String, BTreeMap<String, String>>>);
@@ -28,6 +31,11 @@ impl Notes {
         self.put(channel, CALLS, why);
     }
 
+    /// Sets the reason why a site's webhooks are not believed; `None` once the config may name that site.
+    pub fn sender(&self, channel: &str, why: Option<String>) {
+        self.put(channel, SENDER, why);
+    }
+
     /// Sets the reason why a quantity is not pushed for now; `None` once there is none.
     pub fn listing(&self, channel: &str, sku: &str, why: Option<&str>) {
         self.put(channel, sku, why.map(|why| format!("{}: {why}", sku_of(sku))));
@@ -37,7 +45,7 @@ impl Notes {
     pub fn forget_listings(&self, channel: &str) {
         let mut notes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(notes) = notes.get_mut(channel) {
-            notes.retain(|about, _| about == CHANNEL);
+            notes.retain(|about, _| about == CHANNEL || about == SENDER);
         }
     }
 

@@ -100,17 +100,17 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
         let newest = known.lines.values().map(|line| line.version).max().unwrap_or(0);
         let version = (self.clock)().max(newest.max(known.whole) + 1);
         let lines = known.lines.iter().filter_map(|(id, line)| shipped(id, line)).collect();
-        let image = Fact::Image { order: id.into(), version, whole: true, lines };
+        let image = Fact::Image { order: id.into(), version, whole: true, lines, traits: None };
         let raw = format!("order {id} was deleted before {version}").into_bytes();
         Some(PolledRecord { topic: "poll/order", raw, understood: Understood::Facts(vec![image]) })
     }
 }
 
-/// Returns true if the order holds committed units.
+/// Returns true if the order holds committed units, and the channel can be asked for it.
 fn is_open(order: &Order) -> bool {
     let committed =
         |line: &OrderLine| line.moved.sold - line.moved.cancelled - line.moved.fulfilled;
-    order.lines.values().any(|line| committed(line) > 0)
+    order.former_number.is_none() && order.lines.values().any(|line| committed(line) > 0)
 }
 
 /// The line as if only its shipped units had been ordered.

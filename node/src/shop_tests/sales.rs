@@ -33,7 +33,8 @@ fn hear(log: &Log, listing: &str, nth: u64) {
         ..LineImage::default()
     };
     let (id, lines) = (format!("shop:{nth}"), vec![line]);
-    let order = Fact::Image { order: nth.to_string(), version: now, whole: true, lines };
+    let order =
+        Fact::Image { order: nth.to_string(), version: now, whole: true, lines, traits: None };
     let delivery = Delivery {
         key: key(id.as_bytes()),
         id,

@@ -6,12 +6,13 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use channels::signature::{self, Scheme, SignatureVerdict};
+use channels::{Parsed, site};
 use http_body_util::Full;
 use hyper::body::{Body, Incoming};
 use hyper::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, RETRY_AFTER};
 use hyper::http::request::Parts;
 use hyper::service::service_fn;
-use hyper::{Method, Request, Response, StatusCode, Uri};
+use hyper::{HeaderMap, Method, Request, Response, StatusCode, Uri};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -115,7 +116,11 @@ impl WebhookServer {
             SignatureVerdict::Ping => return Ok(ignored("an activation ping")),
             SignatureVerdict::Genuine(verified) => {
                 Caller::prove(&head.extensions);
-                connectors::parse(channel, &head.headers, verified)
+                self.believed(
+                    channel,
+                    &head.headers,
+                    connectors::parse(channel, &head.headers, verified),
+                )
             }
         };
         let router = self.intake.router();
@@ -132,6 +137,20 @@ impl WebhookServer {
                 Ok(accepted(&id, dead))
             }
         }
+    }
+
+    /// Returns what a webhook says, unless it comes from another site than the channel's.
+    fn believed(&self, channel: &ChannelConfig, headers: &HeaderMap, parsed: Parsed) -> Parsed {
+        let Some(site) = channel.meaning.sites.stranger(headers) else { return parsed };
+        let can_fetch = channel.api.is_some();
+        let instead =
+            if can_fetch { "their orders are fetched from the shop" } else { "they are ignored" };
+        let why = format!(
+            "webhooks come from {site:?}, which is not the channel's address: {instead}. If that is the shop itself, add \
+             it to the channel's `sites` in the config file. If it is a copy, switch its webhooks off"
+        );
+        self.measures.notes.sender(&channel.name, Some(why));
+        site::distrust(parsed, can_fetch)
     }
 
     /// Reads the body. Refuses one that is too large, too slow or compressed.

@@ -21,7 +21,7 @@ use serde::de::DeserializeOwned;
 use super::ask::client;
 use super::output::{progress, show};
 use super::rows::{FileRows, RowError};
-use super::{CommandError, NodeAddress};
+use super::{CommandError, NodeAddress, order};
 use base::terminal::say_error;
 use check::{Checker, FileKind, RowMeaning};
 use client::{ApiCall, ApiClient, ClientError};
@@ -112,15 +112,24 @@ pub(super) async fn run(import: Import) -> Result<(), CommandError> {
     let summary = if import.dry_run {
         format!("{rows} {} could be imported, {bad} rows are wrong", kind.name())
     } else {
-        let SentRows { imported, repeated, refused } = done;
+        let SentRows { imported, repeated, refused, .. } = done;
         format!(
             "{imported} {} imported, {repeated} were before, {refused} refused, {bad} rows are wrong",
             kind.name()
         )
     };
+    let open = (done.with_open_orders > 0).then(|| {
+        vec![format!(
+            "{} levels have open orders. {}",
+            done.with_open_orders,
+            order::COUNTED_ADVICE
+        )]
+    });
     let holds = (passed > 0)
         .then(|| vec![format!("{passed} lines of reservations and escrow passed over")]);
-    show(&import.target, &report, |_| std::iter::once(vec![summary]).chain(holds).collect());
+    show(&import.target, &report, |_| {
+        std::iter::once(vec![summary]).chain(holds).chain(open).collect()
+    });
     match done.refused {
         0 => Ok(()),
         refused => {
@@ -158,6 +167,14 @@ struct SentRows {
     imported: u64,
     repeated: u64,
     refused: u64,
+    /// Levels at which units are committed.
+    #[serde(skip_serializing_if = "is_zero")]
+    with_open_orders: u64,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+const fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 /// Reads the whole file and reports every error.
@@ -327,6 +344,12 @@ impl RowSender<'_> {
             self.api.fetch(ApiCall::post(&["v1", "movements"]).body(&request)).await?;
         let mut refused = Vec::new();
         for (row, result) in batch.into_iter().zip(answer.results) {
+            if let Some(open) = &result.open_orders {
+                self.done.with_open_orders += 1;
+                if self.done.with_open_orders <= PRINTED_MAX {
+                    self.bar.suspend(|| say_error(&order::counted(&row.movement.sku, open)));
+                }
+            }
             match (result.outcome.as_str(), self.kind) {
                 (MovementResult::APPLIED, _) => self.done.imported += 1,
                 // On the first import, the level was counted against another index under the same id.

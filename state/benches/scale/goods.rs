@@ -71,7 +71,7 @@ impl Goods {
             channel: SHOP.into(),
             topic: "orders/create".into(),
             received_ms: now,
-            facts: vec![Fact::Image { order, version: now, whole: true, lines }],
+            facts: vec![Fact::Image { order, version: now, whole: true, lines, traits: None }],
             raw: Vec::new(),
             publish: Vec::new(),
         }

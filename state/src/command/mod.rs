@@ -7,6 +7,7 @@
 mod change;
 mod movements;
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -19,7 +20,7 @@ use crate::escrow::events::QuotaEvent;
 use crate::escrow::{QuotaGrant, Size};
 use crate::held::UnpaidOrder;
 use crate::kits::Parts;
-use crate::order::{LineImage, RemovalLine};
+use crate::order::{CloseAs, LineImage, OrderTraits, RemainingUnits, RemovalLine};
 use crate::origin::{Lane, Origin};
 use crate::queue::ask::{Publish, QueueRequest};
 use crate::velocity::Measured;
@@ -255,6 +256,20 @@ pub enum ApiRequest {
     Change(RequestedChange),
     /// Applies dead letters again, by the facts that were parsed from them, or forgets those without facts.
     Letters(Vec<Letter>),
+    /// Ends the open units of an order.
+    #[serde(rename = "since 3: CloseOrder")]
+    CloseOrder(CloseOrder),
+}
+
+/// An order that a person closes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CloseOrder {
+    /// The channel.
+    pub channel: String,
+    /// The channel's id of the order.
+    pub order: String,
+    /// What became of its open units.
+    pub outcome: CloseAs,
 }
 
 /// Units to reserve: all of them, or none.
@@ -378,6 +393,9 @@ pub enum Fact {
         whole: bool,
         /// Its lines, without those that take no stock.
         lines: Vec<LineImage>,
+        /// What else the channel says about the order.
+        #[serde(with = "formats::since_3")]
+        traits: Option<Box<OrderTraits>>,
     },
     /// Units of an order that were fulfilled, returned or cancelled. Removals have ids of their own, and are only ever
     /// added.
@@ -468,6 +486,16 @@ pub enum Fact {
     /// The channel holds the units of an order until it is paid, and does not lower its quantities for them.
     #[serde(rename = "since 3: Held")]
     Held(UnpaidOrder),
+    /// Only so many units of these lines will still be shipped. Their other open units did not go back on sale.
+    #[serde(rename = "since 3: Remaining")]
+    Remaining {
+        /// The channel's id of the order.
+        order: String,
+        /// The version of the image that says so: the newest counts.
+        version: u64,
+        /// The lines.
+        lines: Vec<RemainingUnits>,
+    },
 }
 
 /// Units of a line that are shipped from one place.

@@ -1,11 +1,21 @@
 //! Facts: events that channels report. They are recorded, and never refused for lack of stock. A fact that cannot be
 //! applied becomes a dead letter; nothing is dropped.
 //!
-//! `orders` applies facts about orders, and `moved` stock that moved outside of any order.
+//! | module | applies |
+//! | --- | --- |
+//! | `orders`, `settling` | facts about orders, and the movements that follow |
+//! | `numbers` | numbers that are given out again, and copies of orders |
+//! | `endings` | units that will never be shipped, and orders that a person closes |
+//! | `places`, `renaming` | units of orders that move to another location, or to another SKU |
+//! | `moved` | stock that moved outside of any order |
 
+mod endings;
 mod moved;
+mod numbers;
 mod orders;
 mod places;
+mod renaming;
+mod settling;
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -92,6 +102,7 @@ impl State {
         }
         work.effects.applied += 1;
         work.places.clear();
+        work.former_order = None;
         work.effects.arrived.push((delivery.key, delivery.received_ms));
         let channel = self.data.channels.get(&delivery.channel);
         let window = channel
@@ -142,9 +153,12 @@ impl State {
         }
         match fact {
             Fact::Dead { .. } | Fact::Escrow(_) => Ok(()),
-            Fact::Image { order, version, whole, lines } => {
+            Fact::Image { order, version, whole, lines, traits } => {
                 self.end_hold(work, cause.channel, order, *version);
-                self.image(work, cause, (order, *version, *whole), lines)
+                self.image(work, cause, (order, *version, *whole), lines, traits.as_deref())
+            }
+            Fact::Remaining { order, version, lines } => {
+                self.remaining(work, cause, (order, *version), lines)
             }
             Fact::Removals { order, version, lines } => {
                 self.removals(work, cause, (order, *version), lines)
@@ -177,10 +191,7 @@ impl State {
                 Ok(())
             }
             Fact::Places(places) => {
-                let known = self.data.channels.get(cause.channel);
-                if known.is_some_and(|known| !known.places.known.is_empty()) {
-                    work.places.extend(places.iter().cloned());
-                }
+                self.note_places(work, cause.channel, places);
                 Ok(())
             }
             Fact::Looked { began } => {
@@ -321,6 +332,7 @@ impl State {
                 received_ms: letter.received,
                 ..Delivery::default()
             };
+            work.former_order = None;
             let facts = facts.unwrap_or_default().into_iter();
             let held: Vec<NotApplied> =
                 facts.filter_map(|fact| self.fact(work, (&delivery, place), &fact).err()).collect();

@@ -1,20 +1,16 @@
-//! Orders: merges facts into them, and books the movements that follow.
+//! Orders: merges facts into them.
 
 use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use core::fmt::Write as _;
 
+use super::numbers::Identified;
 use super::{Cause, NotApplied, next_letter};
-use crate::booking::Booking;
-use crate::ledger::MovementKind;
+use crate::Packed;
 use crate::limits;
 use crate::machine::{State, Work};
-use crate::order::{LineImage, Order, OrderLine, RemovalLine};
-use crate::{Id, Millis, Packed};
-
-/// Channel and the channel's id of an order.
-type OrderPlace = (Id, Id);
+use crate::order::{LineImage, Order, OrderLine, OrderPlace, OrderTraits, Removal, RemovalLine};
+use crate::versions::Feature;
 
 /// A line as a fact names it: its id, the listing and the SKU.
 type Named<'a> = (&'a str, Option<&'a str>, Option<&'a str>);
@@ -27,6 +23,7 @@ impl State {
         cause: Cause<'_>,
         (order, version, whole): (&str, u64, bool),
         lines: &[LineImage],
+        traits: Option<&OrderTraits>,
     ) -> Result<(), NotApplied> {
         let in_range = |units: i64| (0..=limits::QUANTITY_MAX).contains(&units);
         let is_good = |line: &LineImage| {
@@ -35,17 +32,27 @@ impl State {
         if !lines.iter().all(is_good) {
             return Err("an order line's quantity is out of range".into());
         }
-        let place = (cause.channel.into(), order.into());
+        let none = OrderTraits::default();
+        let traits = self.uses(Feature::Orders).then(|| traits.unwrap_or(&none));
+        let numbered = (cause.channel.into(), order.into());
+        let Identified { place, displaced } =
+            self.identify(numbered, version, traits.unwrap_or(&none), lines);
+        work.former_order = (place.1 != order).then(|| (order.into(), place.1.clone()));
         let named: Vec<Named<'_>> = lines
             .iter()
             .map(|line| (line.id.as_str(), line.listing.as_deref(), line.sku.as_deref()))
             .collect();
         let mut known = self.open_order(work, &place, version, &named)?;
         let version = version.max(1);
-        let is_before = known.is_before(version);
+        let (is_before, is_new) = (known.is_before(version), known.version() == 0);
         for image in lines {
             let Some(line) = known.lines.get_mut(&image.id) else { continue };
             line.merge(version, image);
+        }
+        if let Some(traits) = traits {
+            known.former_number = (place.1 != order).then(|| order.into());
+            known.merge_traits(version, traits, lines, is_new, work.stamp.now);
+            self.join_sale((&place, &mut known), traits, is_new);
         }
         if is_before {
             known.was_so_before(version, whole, lines);
@@ -58,12 +65,14 @@ impl State {
         if whole && version > known.whole {
             known.whole = version;
             let answered = |reload: &crate::Reload| (1..=version).contains(&reload.version);
-            let place = (cause.channel.to_string(), order.to_string());
+            let place = (cause.channel.to_string(), place.1.to_string());
             if self.data.reloads.get(&place).is_some_and(answered) {
                 self.data.reloads.remove(&place);
             }
         }
-        self.settle_order(work, cause, (place, known), &changed, Some(version))
+        self.settle_order(work, cause, (place, known), &changed, Some(version))?;
+        let lost = displaced.and_then(|place| self.note_displaced(&place, cause.letter));
+        lost.map_or(Ok(()), |why| Err(NotApplied::Dead(why)))
     }
 
     /// Records units that were cancelled, shipped or returned.
@@ -77,7 +86,7 @@ impl State {
         if !lines.iter().all(|line| (0..=limits::QUANTITY_MAX).contains(&line.quantity)) {
             return Err("a removed quantity is out of range".into());
         }
-        let place = (cause.channel.into(), order.into());
+        let place = work.order_place(cause.channel, order);
         let named: Vec<Named<'_>> = lines
             .iter()
             .map(|line| (line.line.as_str(), line.listing.as_deref(), line.sku.as_deref()))
@@ -93,6 +102,9 @@ impl State {
                 let known_removal = line.removals.entry(removal.id.clone()).or_insert(what);
                 // A removal can only shrink later. So the lowest quantity counts, in any order of arrival.
                 known_removal.1 = known_removal.1.min(removal.quantity);
+                if removal.removal == Removal::NoRestock && self.uses(Feature::Orders) {
+                    line.write_off.get_or_insert_default();
+                }
                 if is_before {
                     line.early.insert(removal.id.clone());
                 } else if let Some(at) = self.location_at(work, cause.channel, &removal.id) {
@@ -114,7 +126,7 @@ impl State {
 
     /// Loads an order, or creates it, with all of these lines and their SKUs where they are known. It is stored again
     /// when it is settled.
-    fn open_order(
+    pub(super) fn open_order(
         &mut self,
         work: &mut Work,
         place: &OrderPlace,
@@ -156,8 +168,10 @@ impl State {
             if line.sku.is_none() {
                 let named = self.data.names.resolve(&place.0, line.listing.as_deref(), *sku);
                 line.waits &= named.is_none();
-                if let Some(sku) = named {
-                    line.name(&self.data.kits, sku);
+                if let Some(named) = named {
+                    let own = sku.filter(|own| *own != named && self.uses(Feature::Orders));
+                    line.own_sku = own.map(ToString::to_string);
+                    line.name(&self.data.kits, named);
                 }
             }
             if let Some(id) = sku.filter(|id| self.tells_listing(&place.0, line, id)) {
@@ -181,107 +195,7 @@ impl State {
         has(id) && !line.listing.as_deref().is_some_and(has)
     }
 
-    /// Books what is owed for lines of an order, and puts the order back. `happened` is when, by the channel's clock;
-    /// without it, what was ordered waited since then.
-    pub(super) fn settle_order(
-        &mut self,
-        work: &mut Work,
-        cause: Cause<'_>,
-        (place, mut order): (OrderPlace, Order),
-        lines: &BTreeSet<String>,
-        happened: Option<Millis>,
-    ) -> Result<(), NotApplied> {
-        let whole = order.whole;
-        let is_before = happened.is_some_and(|at| order.is_before(at));
-        let (mut outcome, mut waits, mut still) = (Ok(()), Vec::new(), false);
-        for id in lines {
-            let Some(line) = order.lines.get_mut(id) else { continue };
-            let moves = line.sku.is_none() && line.implied(whole).net() != (0, 0);
-            self.data.names.note(&place, line, moves);
-            let Some(sku) = &line.sku else {
-                still |= moves && line.waits;
-                if moves && !line.waits {
-                    waits.push((id.as_str(), line.listing.clone()));
-                }
-                line.waits = moves;
-                continue;
-            };
-            let at = happened.unwrap_or(line.version);
-            let mut places = order.places.remove(id).unwrap_or_default();
-            let wanted = places.wanted(line, line.implied(whole));
-            self.bring_back(work, cause, (&place.1, id), line, (&mut places, &wanted));
-            for (kind, quantity) in
-                line.owed(whole).into_iter().filter(|(_, quantity)| *quantity > 0)
-            {
-                // An event from before the channel was known can undo a sale that is known only since. The undo must
-                // not look older than that sale, or the channel's listing would ignore it.
-                let undoes =
-                    is_before && matches!(kind, MovementKind::Cancellation | MovementKind::Return);
-                let booking = Booking {
-                    kind,
-                    sku,
-                    parts: &line.parts,
-                    quantity,
-                    location: &line.location,
-                    to_location: None,
-                    channel: Some(&place.0),
-                    is_reported: true,
-                    listing: line.listing.as_deref(),
-                    cause: cause.delivery,
-                    reference: Some(alloc::format!("{}/{id}", place.1)),
-                    reason: None,
-                    occurred: Some(if undoes { at.max(line.version) } else { at }),
-                    since: cause.received,
-                };
-                if self.book(work, &booking).is_err() {
-                    outcome = Err("the level would leave its bounds".into());
-                    continue;
-                }
-                self.hear(&booking);
-                line.moved.book(kind, quantity);
-            }
-            self.commit_elsewhere(work, cause, (&place.1, id), line, (&mut places, &wanted));
-            if !places.is_empty() {
-                order.places.insert(id.clone(), places);
-            }
-        }
-        if waits.is_empty() {
-            self.unlist_order(work, &mut order);
-            outcome = if still { outcome.and(Err(NotApplied::Waits)) } else { outcome };
-        } else {
-            outcome = Err(NotApplied::Pending(in_words(&waits)));
-            if order.letters.len() < limits::ORDER_LETTERS_MAX {
-                order.letters.push(cause.letter);
-            }
-        }
-        self.put_order(place, &order);
-        outcome
-    }
-
-    fn put_order(&mut self, place: OrderPlace, order: &Order) {
-        let packed = Packed::new(order);
-        let orders = &mut self.data.orders;
-        if let Some(known) = orders.get_mut(&place) {
-            *known = packed;
-            return;
-        }
-        let expires = order.touched + limits::ORDER_KEEP_MS;
-        if let Some((place, gone)) = orders.insert(place, packed, expires, limits::ORDERS_MAX) {
-            self.data.names.forget(&place, &gone.get());
-        }
-    }
-
-    /// Takes an order's dead letters off the list, if none of its lines waits any more.
-    fn unlist_order(&mut self, work: &mut Work, order: &mut Order) {
-        if order.lines.values().any(|line| line.waits) {
-            return;
-        }
-        for letter in core::mem::take(&mut order.letters) {
-            self.unbury(work, &letter);
-        }
-    }
-
-    /// Books the lines of an order that waited for the SKU of a listing.
+    /// Books the lines of an order that waited for the SKU of a listing, and moves those that had another SKU.
     pub(super) fn order_named(
         &mut self,
         work: &mut Work,
@@ -304,24 +218,8 @@ impl State {
         let delivery = alloc::format!("{channel}:{order}");
         let (received, letter) = (work.stamp.now, next_letter(work));
         let cause = Cause { channel, delivery: &delivery, received, letter };
+        named.extend(self.move_to_mapped(work, cause, (&place, &mut known), listing));
         // If a level is at its bounds, the next fact about the order lists it again.
         let _ = self.settle_order(work, cause, (place, known), &named, None);
     }
-}
-
-/// Says in words what lines wait for: their ids, and the listings without a SKU.
-fn in_words(lines: &[(&str, Option<String>)]) -> String {
-    let mut reason = String::from("pending:");
-    for (id, listing) in lines {
-        let Some(listing) = listing else {
-            // Writing to a String cannot fail.
-            let _ = write!(reason, " line {id:?} names no SKU and no listing;");
-            continue;
-        };
-        if reason.len() < limits::NAME_LEN_MAX {
-            let _ = write!(reason, " no SKU is mapped to {listing:?} of line {id:?};");
-        }
-    }
-    reason.truncate(reason.trim_end_matches(';').len());
-    reason
 }

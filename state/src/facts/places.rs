@@ -9,6 +9,7 @@ use crate::command::AssignedUnits;
 use crate::ledger::MovementKind;
 use crate::machine::{State, Work};
 use crate::order::{BookedUnits, LinePlaces, OrderLine};
+use crate::versions::Feature;
 use crate::{Millis, Packed};
 
 /// A line of an order: the channel's ids of the order and of the line.
@@ -22,6 +23,30 @@ impl State {
         let found = known.places.find(place, own.as_deref()).map(String::from);
         let is_own = own.as_deref() == Some(place);
         found.or_else(|| is_own.then(|| known.definition.location.clone()))
+    }
+
+    /// Notes the places that the next facts of a delivery are about.
+    pub(super) fn note_places(
+        &mut self,
+        work: &mut Work,
+        channel: &str,
+        places: &[(String, String)],
+    ) {
+        if self.data.channels.get(channel).is_some_and(|known| !known.places.known.is_empty()) {
+            work.places.extend(places.iter().cloned());
+        } else {
+            self.note_first_places(channel, places.iter().map(|(_, place)| place));
+        }
+    }
+
+    /// Notes the places in an order of a channel of which no place was entered yet, so that a person is told of them.
+    fn note_first_places<'a>(&mut self, channel: &str, places: impl Iterator<Item = &'a String>) {
+        if !self.uses(Feature::Orders) {
+            return;
+        }
+        let Some(known) = self.data.channels.get_mut(channel) else { return };
+        let own = known.own_place().map(String::from);
+        places.for_each(|place| known.places.note_first(place, own.as_deref()));
     }
 
     /// The ledger's location of the place that a delivery names for a line or a removal.
@@ -59,6 +84,7 @@ impl State {
         let Some(mut known) = self.data.orders.get(&place).map(Packed::get) else { return Ok(()) };
         let Some(channel) = self.data.channels.get(cause.channel) else { return Ok(()) };
         if channel.places.known.is_empty() {
+            self.note_first_places(cause.channel, units.iter().map(|of| &of.place));
             return Ok(());
         }
         let own = channel.definition.location.clone();

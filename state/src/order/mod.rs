@@ -5,21 +5,41 @@
 //! its id counts. Stock moves by the difference between what the merged line implies and what was already moved for it.
 //! So a fact that arrives as a webhook, again in a later delivery about the order, and once more by polling moves stock
 //! once.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `traits` | what a channel says about an order besides its lines |
+//! | `ending` | units that are written off, and lines that a person closed |
+//! | `sale` | one sale that several channels report |
+//! | `places` | units at other locations than their line's |
+//! | `index` | the search for open orders and for copies |
 
+mod ending;
+mod index;
 mod places;
+pub(crate) mod sale;
+mod traits;
 
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Millis;
 use crate::kits::{Kits, Parts};
 use crate::ledger::MovementKind;
 use crate::limits::LATE_MS;
+use crate::{Id, Millis};
 
+pub use ending::{CloseAs, Closing, RemainingUnits, WriteOff};
+pub use index::{OrderIndex, OrderSet};
 pub use places::{BookedUnits, LinePlaces};
+pub use sale::LinePart;
+pub use traits::{History, OrderStatus, OrderTraits, OriginalNumber};
+
+/// A channel, and the channel's id of an order.
+pub type OrderPlace = (Id, Id);
 
 /// One line of an order's image.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,7 +82,7 @@ pub enum Removal {
     Cancelled,
     /// They came back.
     Returned,
-    /// Stock does not change.
+    /// They do not go back on sale. If they were not shipped, they are [written off](WriteOff).
     NoRestock,
     /// They were shipped.
     Fulfilled,
@@ -87,6 +107,27 @@ pub struct Order {
     pub letters: Vec<(u64, u32)>,
     /// Lines of which some units are at another location than the line, by the channel's id of the line.
     pub places: BTreeMap<String, LinePlaces>,
+    /// When it was placed, by the channel's clock, or else the version of its oldest image; 0 if release 0.2 stored it.
+    #[serde(with = "formats::since_3")]
+    pub placed: Millis,
+    /// Tells it from another order with the same number; 0 if unknown. See [`OrderTraits::key`].
+    #[serde(with = "formats::since_3")]
+    pub key: u64,
+    /// Its number, if a later order has that by now.
+    #[serde(with = "formats::since_3")]
+    pub former_number: Option<String>,
+    /// True if it was imported as history. The units that had left by then move no stock.
+    #[serde(with = "formats::since_3")]
+    pub is_history: bool,
+    /// Numbers that it may have on another channel.
+    #[serde(with = "formats::since_3")]
+    pub originals: Vec<OriginalNumber>,
+    /// True if one of these numbers is that of a known order.
+    #[serde(with = "formats::since_3")]
+    pub is_copy: bool,
+    /// The other orders that report the same sale: its original, and copies.
+    #[serde(with = "formats::since_3")]
+    pub same_sale: Vec<OrderPlace>,
 }
 
 /// One line, merged.
@@ -120,6 +161,18 @@ pub struct OrderLine {
     pub early: BTreeSet<String>,
     /// Units that were booked for it already.
     pub moved: BookedUnitsByKind,
+    /// The SKU in the channel's payloads, if a mapping gave the line another.
+    #[serde(with = "formats::since_3")]
+    pub own_sku: Option<String>,
+    /// The status in the newest image.
+    #[serde(with = "formats::since_3")]
+    pub status: OrderStatus,
+    /// Set once the channel has taken units out of the order without a restock.
+    #[serde(with = "formats::since_3")]
+    pub write_off: Option<WriteOff>,
+    /// Set if another order reports the same sale, or if a person closed the line.
+    #[serde(with = "formats::since_3")]
+    pub part: Option<Box<LinePart>>,
 }
 
 /// A line as it was before [`Order::since`], merged from the images of that time.
@@ -151,6 +204,60 @@ impl Order {
     #[must_use]
     pub const fn is_before(&self, at: Millis) -> bool {
         at.saturating_add(LATE_MS) < self.since
+    }
+
+    /// The version of its newest image; 0 without one.
+    #[must_use]
+    pub fn version(&self) -> u64 {
+        self.lines.values().map(|line| line.version).fold(self.whole, u64::max)
+    }
+
+    /// When it was placed, or the nearest time that is known.
+    #[must_use]
+    pub fn placed_at(&self) -> Millis {
+        let versions = self.lines.values().map(|line| line.version);
+        let known = versions.chain([self.placed]).filter(|time| *time > 0);
+        known.min().unwrap_or(self.touched)
+    }
+
+    /// The [open](OrderLine::open) units of all lines.
+    #[must_use]
+    pub fn open(&self) -> i64 {
+        self.lines.values().map(|line| line.open(self.whole)).sum()
+    }
+
+    /// Returns true if it holds units, or waits for those that another order of its sale holds.
+    pub(crate) fn is_unfinished(&self) -> bool {
+        self.open() > 0 || self.lines.values().any(|line| line.decided(self.whole).net().0 > 0)
+    }
+
+    /// Merges the traits of an image, after its lines. `is_new` is true for the first image of the order.
+    pub(crate) fn merge_traits(
+        &mut self,
+        version: u64,
+        traits: &OrderTraits,
+        lines: &[LineImage],
+        is_new: bool,
+        now: Millis,
+    ) {
+        let placed = if traits.placed == 0 { version } else { traits.placed };
+        self.placed = if self.placed == 0 { placed } else { self.placed.min(placed) };
+        self.key = traits.key.filter(|key| *key != 0).unwrap_or(self.key);
+        // A shop that deletes its imported orders gets nothing back.
+        let status = if self.is_history { OrderStatus::Discarded } else { traits.status };
+        for image in lines {
+            if let Some(line) = self.lines.get_mut(&image.id) {
+                line.merge_status(version, status);
+            }
+        }
+        let is_history =
+            |signs: &History| (is_new || signs.is_certain) && signs.is_past(self.since, now);
+        if let Some(history) = traits.history.filter(is_history).filter(|_| !self.is_history) {
+            // The units that had left at the import were on no shelf, like those from before the channel was known.
+            self.is_history = true;
+            self.since = self.since.max(history.imported.saturating_add(LATE_MS + 1));
+            self.was_so_before(version, false, lines);
+        }
     }
 
     /// Merges an image from before [`Order::since`].
@@ -225,6 +332,19 @@ impl OrderLine {
         self.returned = self.returned.max(image.returned);
     }
 
+    /// Merges what the status in an image says, after the image itself.
+    pub(crate) fn merge_status(&mut self, version: u64, status: OrderStatus) {
+        if version != self.version {
+            return;
+        }
+        self.status = status;
+        if let Some(write_off) = self.write_off.as_mut().filter(|known| known.version < version)
+            && status == OrderStatus::Awaited
+        {
+            write_off.revoke(version);
+        }
+    }
+
     /// The movements that all facts so far imply. `whole` is the version of the order's newest whole image. Removals
     /// wait for an image, because nothing was sold before it.
     #[must_use]
@@ -232,22 +352,54 @@ impl OrderLine {
         if self.version == 0 {
             return BookedUnitsByKind::default();
         }
-        let sold = if self.version < whole { 0 } else { self.quantity };
+        let (mut now, written_off) = self.comes_to_now(whole);
+        now.fulfilled += written_off;
         let LineBefore { ordered, fulfilled, returned } = self.before;
         // Without an image from that time, as many units were ordered then as now.
-        let ordered = if ordered.0 == 0 { sold } else { ordered.1 };
-        let then = self.comes_to(ordered, (fulfilled, returned), |id| self.early.contains(id));
-        self.comes_to(sold, (self.fulfilled, self.returned), |_| true).since(then)
+        let ordered = if ordered.0 == 0 { now.sold } else { ordered.1 };
+        let remaining = self.write_off.and_then(|known| known.remaining_before);
+        let (mut then, written_off) =
+            self.comes_to(ordered, (fulfilled, returned), remaining, |id| self.early.contains(id));
+        // Units that were written off then, and are not any more, never left the shelf.
+        then.fulfilled += written_off.min((now.fulfilled - then.fulfilled).max(0));
+        now.since(then)
+    }
+
+    /// The movements that the ledger must have for the line: its part, or else all that its facts imply.
+    #[must_use]
+    pub fn due(&self, whole: u64) -> BookedUnitsByKind {
+        self.part.as_ref().map_or_else(|| self.implied(whole), |part| part.due)
+    }
+
+    /// The units that the line commits, or will once it has a SKU.
+    #[must_use]
+    pub fn open(&self, whole: u64) -> i64 {
+        self.due(whole).net().0.max(0)
+    }
+
+    /// The units that were not shipped and never will be, and that the channel did not put back on sale.
+    #[must_use]
+    pub fn written_off(&self, whole: u64) -> i64 {
+        self.write_off.map_or(0, |_| self.comes_to_now(whole).1)
+    }
+
+    fn comes_to_now(&self, whole: u64) -> (BookedUnitsByKind, i64) {
+        let sold = if self.version < whole { 0 } else { self.quantity };
+        let sold =
+            if self.status == OrderStatus::Discarded { sold.max(self.fulfilled) } else { sold };
+        let remaining = self.write_off.and_then(|known| known.remaining);
+        self.comes_to(sold, (self.fulfilled, self.returned), remaining, |_| true)
     }
 
     /// The movements for `sold` ordered units, of which images call some shipped and some returned, with the removals
-    /// that count.
+    /// that count. Also returns the units that are written off, which the movements still leave committed.
     fn comes_to(
         &self,
         sold: i64,
         (fulfilled, returned): (i64, i64),
+        remaining: Option<i64>,
         counts: impl Fn(&str) -> bool,
-    ) -> BookedUnitsByKind {
+    ) -> (BookedUnitsByKind, i64) {
         let sum = |wanted: Removal| -> i64 {
             let of_kind =
                 self.removals.iter().filter(|(id, (removal, _))| *removal == wanted && counts(id));
@@ -258,22 +410,30 @@ impl OrderLine {
         let returned = sum(Removal::Returned).max(returned);
         // Units that were shipped and are no longer ordered have come back. Reported returns are these units first.
         let back = (shipped - sold).max(0);
-        BookedUnitsByKind {
+        let units = BookedUnitsByKind {
             sold,
             cancelled,
             // Units that were cancelled after they were shipped have come back too.
             fulfilled: shipped.min(sold - cancelled),
             returned: (returned - back).max(0),
-        }
+        };
+        let written_off =
+            |_| WriteOff::units(remaining, units.net().0, sum(Removal::NoRestock), shipped);
+        (units, self.write_off.map_or(0, written_off))
     }
 
-    /// The movements that are still to be booked: kind and units, in this order. Those of 0 units do not count. After
-    /// they are booked, the net of `moved` equals the net of what is implied.
+    /// The movements that are still to be booked: kind and units, in this order. Those of 0 units do not count.
     #[must_use]
     pub fn owed(&self, whole: u64) -> [(MovementKind, i64); 4] {
-        let implied = self.implied(whole);
+        self.moved.up_to(self.due(whole))
+    }
+}
+
+impl BookedUnitsByKind {
+    /// The movements after which the net of these units equals the net of `implied`.
+    pub(crate) fn up_to(self, implied: Self) -> [(MovementKind, i64); 4] {
         let (committed, on_hand) = implied.net();
-        let mut moved = self.moved;
+        let mut moved = self;
         let sold = (implied.sold - moved.sold).max(0);
         moved.sold += sold;
         moved.fulfilled += (implied.fulfilled - moved.fulfilled).max(0);
@@ -286,8 +446,8 @@ impl OrderLine {
         [
             (MovementKind::Sale, sold + (-surplus).max(0)),
             (MovementKind::Cancellation, surplus.max(0)),
-            (MovementKind::Fulfilment, moved.fulfilled - self.moved.fulfilled),
-            (MovementKind::Return, moved.returned - self.moved.returned),
+            (MovementKind::Fulfilment, moved.fulfilled - self.fulfilled),
+            (MovementKind::Return, moved.returned - self.returned),
         ]
     }
 }

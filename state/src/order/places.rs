@@ -33,6 +33,19 @@ pub struct BookedUnits {
     pub on_hand: i64,
 }
 
+impl OrderLine {
+    /// The units that are committed for the line, by location.
+    #[must_use]
+    pub fn committed_at(&self, places: Option<&LinePlaces>) -> BTreeMap<String, i64> {
+        let elsewhere = places.into_iter().flat_map(|places| &places.booked);
+        let mut all: BTreeMap<String, i64> =
+            elsewhere.map(|(at, units)| (at.clone(), units.committed)).collect();
+        all.insert(self.location.clone(), self.moved.net().0 - all.values().sum::<i64>());
+        all.retain(|_, units| *units > 0);
+        all
+    }
+}
+
 impl LinePlaces {
     /// Returns true if there is nothing to keep.
     pub(crate) fn is_empty(&self) -> bool {
@@ -55,6 +68,10 @@ impl LinePlaces {
             }
         });
         self.booked.remove(to);
+        if let Some(part) = &mut line.part {
+            // The channel took the units off sale at the new location, whichever order books them.
+            part.heard.sold -= part.heard.net().0;
+        }
         let from = core::mem::replace(&mut line.location, to.into());
         if rest != BookedUnits::default() {
             self.booked.insert(from, rest);

@@ -150,12 +150,13 @@ pub fn image(order: &str, version: u64, lines: &[(&str, Option<&str>, i64)]) -> 
         version,
         whole: false,
         lines: lines.iter().map(line).collect(),
+        traits: None,
     }
 }
 
 /// An image whose lines may also name a listing, and say what was shipped and returned.
 pub fn image_of(order: &str, version: u64, whole: bool, lines: Vec<LineImage>) -> Fact {
-    Fact::Image { order: order.into(), version, whole, lines }
+    Fact::Image { order: order.into(), version, whole, lines, traits: None }
 }
 
 pub fn refund(

@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use state::Millis;
 use state::allocation::{Mode, Policy};
 use state::command::{
-    ApiRequest, AssignedUnits, Command, Confirm, Fact, HoldLine, ListingSpec, MovementRequest,
-    SkuSettings, StockCount, StockMove, UnitsToHold,
+    ApiRequest, AssignedUnits, CloseOrder, Command, Confirm, Fact, HoldLine, ListingSpec,
+    MovementRequest, SkuSettings, StockCount, StockMove, UnitsToHold,
 };
 use state::escrow::events::{QuotaEventKind, QuotaReservation};
 use state::escrow::{Holder, Size};
 use state::held::{UnpaidLine, UnpaidOrder};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS};
-use state::order::{LineImage, Removal};
+use state::order::{CloseAs, LineImage, OrderTraits, OriginalNumber, Removal};
 use state::origin::Lane;
 use state::policy::{Buffer, Each, Weights};
 use state::reservation::ReservedLine;
@@ -125,6 +125,17 @@ pub fn fact(text: &str) -> Fact {
             let lines = lines.iter().map(|word| image_line(word)).collect();
             image_of(order, version(v), true, lines)
         }
+        ["copy", order, v, of, ref lines @ ..] => {
+            let number = option(&[of], "of").unwrap().into();
+            let originals = vec![OriginalNumber { number, source: String::new() }];
+            Fact::Image {
+                order: order.into(),
+                version: version(v),
+                whole: true,
+                lines: lines.iter().map(|word| image_line(word)).collect(),
+                traits: OrderTraits { originals, ..OrderTraits::default() }.boxed(),
+            }
+        }
         ["refund", order, v, id, part, how] => {
             let removal = match how {
                 "cancelled" => Removal::Cancelled,
@@ -181,6 +192,16 @@ pub fn fact(text: &str) -> Fact {
         ["unreadable", ref why @ ..] => Fact::Dead { reason: why.join(" "), body: b"{".to_vec() },
         _ => panic!("{text}"),
     }
+}
+
+/// A person closes an order.
+pub fn close(channel: &str, order: &str, outcome: &str) -> Command {
+    let (_, outcome) = CloseAs::NAMES.into_iter().find(|(name, _)| *name == outcome).unwrap();
+    super::ask(ApiRequest::CloseOrder(CloseOrder {
+        channel: channel.into(),
+        order: order.into(),
+        outcome,
+    }))
 }
 
 /// `L1=2*3`: three units of a line are shipped from the place 2.

@@ -136,7 +136,7 @@ fn compose(inner: &ShopInner, job: &WebhookJob, target: usize, number: u32) -> O
     let mut guard = inner.lock();
     let ShopState { dialect, book, waiting, subscription, .. } = &mut *guard;
     waiting.remove(&(job.notice.topic, job.notice.subject));
-    let try_ = Try { number, target, now: clock::now_ms() };
+    let try_ = Try { number, target, site: inner.address, now: clock::now_ms() };
     (*subscription != Subscription::Disabled).then(|| dialect.compose(book, &job.notice, &try_))
 }
 

@@ -114,6 +114,9 @@ fn document(placed: &ShopOrder, stock: &StoreStock<'_>) -> Value {
         "test": order.test,
         "currencyCode": order.currency,
         "sourceName": order.source_name,
+        "sourceIdentifier": null,
+        "tags": [],
+        "customAttributes": [],
         "retailLocation": order.location_id.map(|id| json!({"id": gid("Location", id)})),
         "displayFinancialStatus": order.financial_status.to_uppercase(),
         "displayFulfillmentStatus": match order.fulfillment_status {

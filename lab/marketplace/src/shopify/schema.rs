@@ -12,7 +12,7 @@ const LIST_USUAL: u64 = 10;
 
 /// Types and their fields: `name(arguments):Type`. A field without a type is a scalar, `[Type]` is a list, and a
 /// `TypeConnection` has pages.
-const SCHEMA: [(&str, &str); 22] = [
+const SCHEMA: [(&str, &str); 23] = [
     (
         "QueryRoot",
         "inventoryItem(id):InventoryItem nodes(ids):[Node] order(id):Order \
@@ -52,10 +52,12 @@ const SCHEMA: [(&str, &str); 22] = [
     ("InventoryItem", "id sku tracked inventoryLevel(locationId):InventoryLevel"),
     ("InventoryLevel", "id location:Reference quantities(names):[InventoryQuantity]"),
     ("InventoryQuantity", "name quantity"),
+    ("Attribute", "key value"),
     (
         "Order",
         "id name createdAt processedAt updatedAt cancelledAt cancelReason closedAt confirmed edited \
-         test currencyCode sourceName displayFinancialStatus displayFulfillmentStatus \
+         test currencyCode sourceName sourceIdentifier tags customAttributes:[Attribute] \
+         displayFinancialStatus displayFulfillmentStatus \
          retailLocation:Reference lineItems(first,after):LineItemConnection \
          refunds(first):[Refund] fulfillmentOrders(first,after):FulfillmentOrderConnection \
          fulfillments(first):[Fulfillment]",

@@ -115,7 +115,7 @@ impl Dialect for WoocommerceShop {
             };
         let mut message = WireMessage::json(
             &[
-                ("x-wc-webhook-source", "https://shop.example/"),
+                ("x-wc-webhook-source", &format!("http://{}/", try_.site)),
                 ("x-wc-webhook-topic", notice.topic),
                 ("x-wc-webhook-resource", resource),
                 ("x-wc-webhook-event", event),

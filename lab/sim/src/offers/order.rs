@@ -96,6 +96,7 @@ impl StorefrontOrder {
             version: self.changed,
             whole: true,
             lines: vec![line],
+            traits: None,
         }
     }
 

@@ -144,6 +144,7 @@ fn only_a_cancelled_sale_of_odoo_is_told_as_one() {
                 version: 1,
                 whole: true,
                 lines: vec![LineImage { id: "81".into(), ..LineImage::default() }],
+                traits: None,
             }])),
         );
         let parsed = Parsed::new(order.topic, order.understood);
@@ -210,7 +211,7 @@ fn known(line: &str, quantity: i64) -> Order {
 
 fn image(line: &str, quantity: i64) -> Fact {
     let lines = vec![LineImage { id: line.into(), quantity, ..LineImage::default() }];
-    Fact::Image { order: "7".into(), version: 5, whole: false, lines }
+    Fact::Image { order: "7".into(), version: 5, whole: false, lines, traits: None }
 }
 
 fn events(known: Option<Order>, topic: &str, fact: Fact, raw: &str) -> Vec<String> {
@@ -238,7 +239,13 @@ fn what_the_ledger_knows_is_not_told_again() {
     assert_eq!(events(Some(known("2", 3)), "o", image("1", 0), ""), [""; 0]);
     // Some orders count their returned units themselves.
     let line = LineImage { id: "1".into(), quantity: 2, returned: 1, ..LineImage::default() };
-    let back = Fact::Image { order: "7".into(), version: 5, whole: false, lines: vec![line] };
+    let back = Fact::Image {
+        order: "7".into(),
+        version: 5,
+        whole: false,
+        lines: vec![line],
+        traits: None,
+    };
     assert_eq!(events(Some(known("1", 2)), "o", back.clone(), ""), ["refunds.created"]);
     let mut told = known("1", 2);
     told.lines.values_mut().for_each(|line| line.returned = 1);

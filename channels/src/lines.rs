@@ -1,0 +1,80 @@
+//! Reads the lines of an order one by one, so that a line which cannot be read does not keep the others on sale.
+
+use serde::Deserialize;
+use serde_json::Value;
+use state::command::Fact;
+use state::limits::REASON_LEN_MAX;
+
+use crate::Understood;
+use crate::json::{self, Scalar, shortened};
+
+/// The lines of an order that cannot be booked.
+#[derive(Default)]
+pub(crate) struct OddLines {
+    /// The fault of the first one, and its id.
+    first: Option<(String, String)>,
+    odd: usize,
+    good: usize,
+}
+
+impl OddLines {
+    /// Returns a line that was read, or notes its fault. `id` is the line's, as far as it can be read.
+    pub(crate) fn take<T>(&mut self, id: &str, line: Result<T, String>) -> Option<T> {
+        match line {
+            Ok(_) => self.good += 1,
+            Err(_) => self.odd += 1,
+        }
+        line.map_err(|why| self.first.get_or_insert_with(|| (why, shortened(id)))).ok()
+    }
+
+    /// Reads the lines that have the expected shape and valid values. `id` is the member with a line's id.
+    pub(crate) fn read<'a, Line: Deserialize<'a>, T>(
+        &mut self,
+        lines: &'a [Value],
+        id: &str,
+        read: impl Fn(Line) -> Result<T, String>,
+    ) -> Vec<T> {
+        let one = |line: &'a Value| {
+            let id = line.get(id).and_then(|id| json::shaped::<Scalar>(id).ok());
+            self.take(
+                &id.as_ref().map_or("?".into(), Scalar::text),
+                json::shaped(line).and_then(&read),
+            )
+        };
+        lines.iter().filter_map(one).collect()
+    }
+
+    /// Returns true if all lines were read. Otherwise the image is not whole, and the odd lines stay as they were.
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.odd == 0
+    }
+
+    /// Adds the dead letter for the odd lines to the facts about their order.
+    pub(crate) fn add_to(
+        self,
+        order: &str,
+        understood: Result<Understood, String>,
+    ) -> Result<Understood, String> {
+        let (letter, mut understood) = (self.fact(order)?, understood?);
+        if let Understood::Facts(facts) = &mut understood {
+            facts.extend(letter);
+        }
+        Ok(understood)
+    }
+
+    /// The dead letter for the odd lines, if there are any. If no line was read, the error is that of the first.
+    pub(crate) fn fact(self, order: &str) -> Result<Option<Fact>, String> {
+        let Some((why, id)) = self.first else { return Ok(None) };
+        if self.good == 0 {
+            return Err(why);
+        }
+        let more = if self.odd > 1 { format!(" and {} more", self.odd - 1) } else { String::new() };
+        let order = shortened(order);
+        let reason = format!(
+            "odd_line: the order {order} is booked without its line {id}{more}. Correct the line in the shop, or book \
+             its units by hand. Its fault: {why}"
+        );
+        let reason = reason.chars().take(REASON_LEN_MAX).collect();
+        Ok(Some(Fact::Dead { reason, body: Vec::new() }))
+    }
+}

@@ -1,0 +1,80 @@
+//! Finds the number that an order has on the channel from which an app copied it. No standard says where an app writes
+//! it. A number that no other channel has does no harm: the state joins two orders only if it knows both.
+
+use serde_json::Value;
+use sha2::{Digest, Sha256};
+use state::limits::ORIGINAL_NUMBERS_MAX;
+use state::order::OriginalNumber;
+
+/// Most bytes of a number, and of the text that names its source.
+const LEN_MAX: usize = 64;
+/// Words that name another order which is not the original: a replacement takes units of its own.
+const RELATED: [&str; 6] = ["replac", "exchang", "return", "reship", "related", "parent"];
+/// Digits between the hyphens in the numbers of Amazon and of eBay.
+const SHAPES: [[usize; 3]; 2] = [[3, 7, 7], [2, 5, 5]];
+
+/// The numbers that were found in an order, the first ones only.
+#[derive(Default)]
+pub(crate) struct Originals(pub(crate) Vec<OriginalNumber>);
+
+impl Originals {
+    /// Adds the value of a field that holds such a number. `source` says whose it is.
+    pub(crate) fn add(&mut self, source: &str, value: &Value) {
+        match value {
+            Value::String(text) => self.add_text(source, text),
+            Value::Number(number) => self.add_text(source, &number.to_string()),
+            _ => {}
+        }
+    }
+
+    /// Adds a named value if its name speaks of an order and `is_marked`, or else the numbers in it that have a
+    /// marketplace's shape.
+    pub(crate) fn add_named(&mut self, name: &str, value: &Value, is_marked: bool) {
+        if is_related(name) {
+            return;
+        }
+        if is_marked && name.to_ascii_lowercase().contains("order") {
+            self.add(name, value);
+        }
+        if let Some(text) = value.as_str().filter(|text| text.len() <= LEN_MAX) {
+            self.add_shaped(text);
+        }
+    }
+
+    /// Adds the numbers in a short text, such as a tag, that have the shape of Amazon's or eBay's.
+    pub(crate) fn add_shaped(&mut self, text: &str) {
+        let words = text.split(|c: char| !c.is_ascii_digit() && c != '-');
+        for number in words.map(|word| word.trim_matches('-')) {
+            let has_shape = |shape: &[usize; 3]| number.split('-').map(str::len).eq(*shape);
+            if SHAPES.iter().any(has_shape) && !is_related(text) {
+                self.add_text("", number);
+            }
+        }
+    }
+
+    fn add_text(&mut self, source: &str, text: &str) {
+        let number = text.trim().trim_start_matches("gid://shopify/Order/").trim_start_matches('#');
+        let is_number = number.len() <= LEN_MAX
+            && number.bytes().all(|byte| byte.is_ascii_graphic())
+            && number.bytes().any(|byte| byte.is_ascii_digit());
+        let is_new = self.0.iter().all(|known| known.number != number);
+        if is_number && is_new && self.0.len() < ORIGINAL_NUMBERS_MAX {
+            let source = source.chars().filter(char::is_ascii).take(LEN_MAX).collect::<String>();
+            self.0.push(OriginalNumber {
+                number: number.into(),
+                source: source.to_ascii_lowercase(),
+            });
+        }
+    }
+}
+
+/// The hash of a value that tells two orders with one number apart; 0 for an empty one.
+pub(crate) fn order_key(value: &str) -> u64 {
+    let hash = Sha256::digest(value).first_chunk().copied().filter(|_| !value.is_empty());
+    hash.map_or(0, u64::from_be_bytes)
+}
+
+fn is_related(text: &str) -> bool {
+    let text = text.to_ascii_lowercase();
+    RELATED.iter().any(|word| text.contains(word))
+}

@@ -1,0 +1,170 @@
+//! `stockraft order …`
+
+use clap::builder::PossibleValuesParser;
+use clap::{Args, Subcommand};
+use state::order::CloseAs;
+
+use super::ask::{ask, ask_at_most};
+use super::output::{Rows, cell, headings, show};
+use super::{CommandError, NodeAddress};
+use base::terminal::say_error;
+use client::{Answer, ApiCall};
+use model::orders::{CountedOrders, OrderClosing, OrderFilters, OrderSummary};
+use model::page::ListPage;
+
+/// Most SKUs or orders that one cell or sentence names.
+const NAMED_MAX: usize = 5;
+
+#[derive(Subcommand)]
+pub(super) enum OrderCommand {
+    /// Lists orders, oldest first: the open ones, unless a number or a status is given.
+    #[command(after_help = "Example:\n  stockraft order list --sku MUG-01 --older-than 14d\n  \
+                            stockraft order list --number 1042")]
+    List(OrderFilterArgs),
+    /// Ends orders that their channel will never end, and says what became of their open units.
+    #[command(after_help = "Example:\n  stockraft order close woo 1042 1043 --as shipped")]
+    Close {
+        /// The channel.
+        channel: String,
+        /// The channel's numbers of the orders.
+        #[arg(required = true)]
+        numbers: Vec<String>,
+        /// shipped: the units leave the stock on hand now. cancelled: they can be sold again. counted: they have left,
+        /// and a count has taken them off already. booked: a movement has freed them already.
+        #[arg(long = "as", value_parser = PossibleValuesParser::new(CloseAs::NAMES.map(|(name, _)| name)))]
+        outcome: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+}
+
+#[derive(Args)]
+pub(super) struct OrderFilterArgs {
+    /// Orders of this channel.
+    #[arg(long)]
+    channel: Option<String>,
+    /// Orders with this number, and their copies on other channels.
+    #[arg(long)]
+    number: Option<String>,
+    /// Orders with a line of this SKU, or of a kit that contains it.
+    #[arg(long)]
+    sku: Option<String>,
+    /// Orders with this status: open, shipped, cancelled, written-off, closed, history, same-sale, or all.
+    #[arg(long)]
+    status: Option<String>,
+    /// Orders that were placed at least this long ago, such as 14d.
+    #[arg(long)]
+    older_than: Option<humantime::Duration>,
+    /// Orders that were placed at most this long ago.
+    #[arg(long)]
+    newer_than: Option<humantime::Duration>,
+    /// The most orders to show.
+    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(1..))]
+    limit: u64,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+pub(super) async fn run(command: OrderCommand) -> Result<(), CommandError> {
+    match command {
+        OrderCommand::List(filters) => list(filters).await,
+        OrderCommand::Close { channel, numbers, outcome, target } => {
+            close(&target, &channel, &numbers, &OrderClosing { outcome }).await
+        }
+    }
+}
+
+async fn list(asked: OrderFilterArgs) -> Result<(), CommandError> {
+    let OrderFilterArgs { channel, number, sku, status, older_than, newer_than, limit, target } =
+        asked;
+    let filters = OrderFilters {
+        channel,
+        number,
+        sku,
+        status: status.map(|status| status.replace('-', "_")),
+        older_than_s: older_than.map(|age| age.as_secs()),
+        newer_than_s: newer_than.map(|age| age.as_secs()),
+    };
+    let call = ApiCall::get(&["v1", "orders"]).query(&filters);
+    let mut page = ask_at_most::<OrderSummary>(&target, call, limit).await?;
+    page.items.sort_by(|one, other| one.placed.cmp(&other.placed));
+    show(&target, &page, |page| orders(&page.items));
+    if page.next.is_some() {
+        say_error(&format!(
+            "there may be more than these {limit}, and older ones: see --limit and --older-than"
+        ));
+    }
+    Ok(())
+}
+
+/// Closes each order, also after one was refused.
+async fn close(
+    target: &NodeAddress,
+    channel: &str,
+    numbers: &[String],
+    closing: &OrderClosing,
+) -> Result<(), CommandError> {
+    let (mut items, mut refusals) = (Vec::new(), Vec::new());
+    for number in numbers {
+        let call = ApiCall::post(&["v1", "orders", channel, number, "close"]).body(closing);
+        match ask::<OrderSummary>(target, call).await {
+            Ok(order) => items.push(order),
+            Err(CommandError::Operation(why)) => refusals.push(format!("{}: {why}", cell(number))),
+            Err(usage) => return Err(usage),
+        }
+    }
+    if !items.is_empty() {
+        show(target, &ListPage { items, next: None }, |page| orders(&page.items));
+    }
+    if refusals.is_empty() { Ok(()) } else { Err(CommandError::Operation(refusals.join("\n"))) }
+}
+
+fn orders(orders: &[Answer<OrderSummary>]) -> Rows {
+    let row = |order: &Answer<OrderSummary>| {
+        let OrderSummary { channel, order, status, placed, open, skus, same_sale, note } = &**order;
+        let same_sale: Vec<String> = same_sale.iter().map(ToString::to_string).collect();
+        let (skus, same_sale) = (some_of(skus), some_of(&same_sale));
+        vec![
+            cell(channel),
+            cell(order),
+            cell(status),
+            cell(placed),
+            cell(open),
+            skus,
+            same_sale,
+            cell(note),
+        ]
+    };
+    let header =
+        headings(&["channel", "order", "status", "placed", "open", "skus", "same_sale", "note"]);
+    std::iter::once(header).chain(orders.iter().map(row)).collect()
+}
+
+/// The first names of a list as one cell.
+fn some_of(names: &[String]) -> String {
+    let first: Vec<String> = names.iter().take(NAMED_MAX).map(cell).collect();
+    match names.len().saturating_sub(NAMED_MAX) {
+        _ if names.is_empty() => "-".into(),
+        0 => first.join(", "),
+        more => format!("{} and {more} more", first.join(", ")),
+    }
+}
+
+/// Says which open orders a count of a SKU took into account.
+pub(super) fn counted(sku: &str, counted: &CountedOrders) -> String {
+    let each = counted.orders.iter().map(|of| {
+        let day = of.placed.split('T').next().unwrap_or_default();
+        format!("{} {} ({} since {day})", of.channel, of.order, of.units)
+    });
+    let orders = some_of(&each.collect::<Vec<_>>());
+    let orders = if counted.orders.is_empty() { String::new() } else { format!(": {orders}") };
+    format!(
+        "{}: {} sold units count as not shipped, and are not on sale{orders}",
+        cell(&sku),
+        counted.committed
+    )
+}
+
+/// What to do about the orders that [`counted`] names.
+pub(super) const COUNTED_ADVICE: &str =
+    "If such an order had left before the count: stockraft order close CHANNEL NUMBER --as counted";

@@ -1,0 +1,120 @@
+//! Every order ends: its channel says that no more will be shipped, or a person closes it.
+
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::{Cause, NotApplied, next_letter};
+use crate::command::CloseOrder;
+use crate::limits;
+use crate::machine::{State, Work};
+use crate::order::{CloseAs, Closing, Order, OrderPlace, OrderStatus, RemainingUnits};
+
+impl State {
+    /// Records how many units of some lines will still be shipped. Their other open units are written off.
+    pub(super) fn remaining(
+        &mut self,
+        work: &mut Work,
+        cause: Cause<'_>,
+        (order, version): (&str, u64),
+        lines: &[RemainingUnits],
+    ) -> Result<(), NotApplied> {
+        if !lines.iter().all(|line| (0..=limits::QUANTITY_MAX).contains(&line.units)) {
+            return Err("a remaining quantity is out of range".into());
+        }
+        let place = work.order_place(cause.channel, order);
+        let is_too_old = version.saturating_add(limits::ORDER_KEEP_MS) < work.stamp.now;
+        if is_too_old && self.data.orders.get(&place).is_none() {
+            // The image of the same delivery is a dead letter already.
+            return Ok(());
+        }
+        let named: Vec<_> = lines.iter().map(|of| (of.line.as_str(), None, None)).collect();
+        let mut known = self.open_order(work, &place, version, &named)?;
+        let is_before = known.is_before(version);
+        for RemainingUnits { line, units } in lines {
+            let Some(line) = known.lines.get_mut(line) else { continue };
+            let write_off = line.write_off.get_or_insert_default();
+            write_off.merge(version, *units, is_before);
+            if line.version > write_off.version && line.status == OrderStatus::Awaited {
+                write_off.revoke(line.version);
+            }
+        }
+        let changed = lines.iter().map(|of| of.line.clone()).collect();
+        self.settle_order(work, cause, (place, known), &changed, Some(version))
+    }
+
+    /// Ends the open units of an order, and of the other orders of its sale, as a person says.
+    pub(crate) fn close_order(
+        &mut self,
+        work: &mut Work,
+        asked: &CloseOrder,
+    ) -> Result<(), String> {
+        let CloseOrder { channel, order, outcome } = asked;
+        let place: OrderPlace = (channel.into(), order.into());
+        let known = self.order(&place).ok_or("there is no such order")?;
+        let others = known.same_sale.iter().filter_map(|of| Some((of.clone(), self.order(of)?)));
+        let mut sale: Vec<(OrderPlace, Order)> = others.collect();
+        sale.push((place, known));
+        if sale.iter().all(|(_, order)| order.open() == 0) {
+            return Err("the order has no open units".into());
+        }
+        if *outcome != CloseAs::Booked {
+            sale.iter().try_for_each(|(_, order)| self.check_committed(order))?;
+        }
+        let now = work.stamp.now;
+        for (_, order) in &mut sale {
+            order.close(*outcome, now)?;
+        }
+        let Some((place, known)) = sale.pop() else { return Ok(()) };
+        for (place, other) in sale {
+            self.put_order(place, &other);
+        }
+        let delivery = alloc::format!("close:{channel}:{order}");
+        let cause =
+            Cause { channel, delivery: &delivery, received: now, letter: next_letter(work) };
+        let lines: BTreeSet<String> = known.lines.keys().cloned().collect();
+        work.closing = Some(*outcome);
+        // A line without a SKU has its dead letter already.
+        let _ = self.settle_order(work, cause, (place, known), &lines, Some(now));
+        work.closing = None;
+        Ok(())
+    }
+
+    /// Refuses to free units that a requested movement has freed already.
+    fn check_committed(&self, order: &Order) -> Result<(), String> {
+        for (id, line) in &order.lines {
+            let Some(sku) = line.sku.as_ref().filter(|_| line.parts.is_empty()) else { continue };
+            for (location, units) in line.committed_at(order.places.get(id)) {
+                let stock = self.data.stock.get(sku.as_str());
+                let level = stock.and_then(|stock| stock.levels.get(location.as_str()));
+                let committed = level.map_or(0, |level| level.committed);
+                if committed < units {
+                    return Err(alloc::format!(
+                        "the order holds {units} of {sku:?} at {location:?}, but only {committed} are committed \
+                         there. If a movement has freed them already, close the order as \"booked\""
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Order {
+    fn close(&mut self, outcome: CloseAs, time: u64) -> Result<(), String> {
+        self.touched = time;
+        for line in self.lines.values_mut() {
+            let (ordered, units) =
+                (line.implied(self.whole).sold, line.decided(self.whole).net().0);
+            if units <= 0 {
+                continue;
+            }
+            let closings = &mut line.part_mut().closings;
+            if closings.len() >= limits::LINE_REMOVALS_MAX {
+                return Err("the order was closed too often".into());
+            }
+            closings.push(Closing { outcome, units, ordered, time });
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,105 @@
+//! Open orders move with a new mapping. The shop sells the stock of the new SKU for them, so that SKU must owe their
+//! units. Units that were shipped stay booked as they were.
+
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+
+use super::Cause;
+use crate::booking::Booking;
+use crate::ledger::MovementKind;
+use crate::limits::WAITING_MAX;
+use crate::machine::{State, Work};
+use crate::names::Waiter;
+use crate::order::{Order, OrderLine, OrderPlace, OrderSet};
+use crate::versions::Feature;
+
+impl State {
+    /// Lets the open orders that name an id of a channel wait for their move, because a person has mapped the id. Each
+    /// command moves some of them.
+    pub(crate) fn note_mapped(&mut self, channel: &str, id: &str, sku: &str) {
+        if !self.uses(Feature::Orders) {
+            return;
+        }
+        // A line that was booked under the SKU in its payload may name the item by nothing else.
+        let by_sku = (id != sku).then(|| self.orders_in(OrderSet::OpenOf(id)));
+        let found = self.orders_in(OrderSet::OpenListed(id)).chain(by_sku.into_iter().flatten());
+        let moving = found.filter(|(place, order)| {
+            let moves = |order: Order| {
+                order
+                    .lines
+                    .values()
+                    .any(|line| self.new_sku(channel, id, line, order.whole).is_some())
+            };
+            place.0 == channel && moves(order.get())
+        });
+        let moving: BTreeSet<_> =
+            moving.map(|(place, _)| place.1.clone()).take(WAITING_MAX).collect();
+        let listed = (channel.into(), id.into());
+        self.data.names.make_ready(&listed, moving.into_iter().map(Waiter::Order));
+    }
+
+    /// The SKU to which an open line must move, now that an id is mapped.
+    fn new_sku(&self, channel: &str, id: &str, line: &OrderLine, whole: u64) -> Option<String> {
+        let (booked, listing) = (line.sku.as_deref()?, line.listing.as_deref());
+        let own = line.own_sku.as_deref().unwrap_or(booked);
+        if line.open(whole) == 0 || listing != Some(id) && own != id {
+            return None;
+        }
+        self.data.names.resolve(channel, listing, Some(own)).filter(|sku| sku != booked)
+    }
+
+    /// Moves the open units of the lines that name an id to the id's SKU. Returns the ids of these lines.
+    pub(super) fn move_to_mapped(
+        &mut self,
+        work: &mut Work,
+        cause: Cause<'_>,
+        (place, order): (&OrderPlace, &mut Order),
+        id: &str,
+    ) -> BTreeSet<String> {
+        let mut moved = BTreeSet::new();
+        if !self.uses(Feature::Orders) {
+            return moved;
+        }
+        for (line_id, line) in &mut order.lines {
+            let Some(sku) = self.new_sku(&place.0, id, line, order.whole) else { continue };
+            let before = line.clone();
+            line.own_sku =
+                line.own_sku.take().or_else(|| line.sku.clone()).filter(|own| *own != sku);
+            line.name(&self.data.kits, sku);
+            for (location, quantity) in line.committed_at(order.places.get(line_id)) {
+                for (kind, of) in
+                    [(MovementKind::Cancellation, &before), (MovementKind::Sale, &*line)]
+                {
+                    let booking = Booking {
+                        kind,
+                        sku: of.sku.as_deref().unwrap_or_default(),
+                        parts: &of.parts,
+                        quantity,
+                        location: &location,
+                        to_location: None,
+                        channel: Some(&place.0),
+                        is_reported: true,
+                        listing: of.listing.as_deref(),
+                        cause: cause.delivery,
+                        reference: Some(alloc::format!("{}/{line_id}", place.1)),
+                        reason: Some("the listing was mapped to another SKU"),
+                        occurred: Some(of.version),
+                        since: cause.received,
+                    };
+                    // The shop put nothing back. It took the units off the listing that is mapped now.
+                    if self.book(work, &booking).is_ok()
+                        && kind == MovementKind::Sale
+                        && of.part.is_none()
+                    {
+                        self.hear(&booking);
+                    }
+                }
+            }
+            if let Some(part) = &mut line.part {
+                part.heard.sold -= part.heard.net().0;
+            }
+            moved.insert(line_id.clone());
+        }
+        moved
+    }
+}

@@ -1,0 +1,257 @@
+//! Books the movements that orders owe, and stores the orders.
+
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::fmt::Write as _;
+
+use super::{Cause, NotApplied};
+use crate::booking::Booking;
+use crate::ledger::MovementKind;
+use crate::limits;
+use crate::listing::Stale;
+use crate::machine::{State, Work};
+use crate::order::{CloseAs, Order, OrderLine, OrderPlace, sale};
+use crate::{Millis, Packed};
+
+/// A line whose movements are booked.
+struct LineToBook<'a> {
+    cause: Cause<'a>,
+    /// The ids of the order and the line.
+    reference: String,
+    /// See [`Order::whole`].
+    whole: u64,
+    /// When the change happened, by the channel's clock.
+    at: Millis,
+    /// True if that was before [`Order::since`].
+    is_before: bool,
+}
+
+impl LineToBook<'_> {
+    /// A movement of the line at its own location.
+    fn booking<'a>(
+        &'a self,
+        line: &'a OrderLine,
+        kind: MovementKind,
+        quantity: i64,
+    ) -> Booking<'a> {
+        // An event from before the channel was known can undo a sale that is known only since. The undo must not look
+        // older than that sale, or the channel's listing would ignore it.
+        let undoes =
+            self.is_before && matches!(kind, MovementKind::Cancellation | MovementKind::Return);
+        Booking {
+            kind,
+            sku: line.sku.as_deref().unwrap_or_default(),
+            parts: &line.parts,
+            quantity,
+            location: &line.location,
+            to_location: None,
+            channel: Some(self.cause.channel),
+            is_reported: true,
+            listing: line.listing.as_deref(),
+            cause: self.cause.delivery,
+            reference: Some(self.reference.clone()),
+            reason: None,
+            occurred: Some(if undoes { self.at.max(line.version) } else { self.at }),
+            since: self.cause.received,
+        }
+    }
+}
+
+impl State {
+    /// Books what is owed for lines of an order, and for the other orders of its sale, and stores them. `happened` is
+    /// when, by the channel's clock; without it, what was ordered waited since then.
+    pub(super) fn settle_order(
+        &mut self,
+        work: &mut Work,
+        cause: Cause<'_>,
+        (place, mut order): (OrderPlace, Order),
+        lines: &BTreeSet<String>,
+        happened: Option<Millis>,
+    ) -> Result<(), NotApplied> {
+        let others = order.same_sale.iter().map(|of| Some((of.clone(), self.order(of)?)));
+        let Some(mut orders) = others.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())
+        else {
+            order.keep_parts();
+            return self.settle_lines(work, cause, (place, order), lines, happened);
+        };
+        orders.push((place.clone(), order));
+        orders.sort_by(|(one, _), (other, _)| one.cmp(other));
+        sale::divide(&mut orders);
+        let mut outcome = Ok(());
+        for (of, mut order) in orders {
+            // The orders of a sale are forgotten together.
+            order.touched = work.stamp.now;
+            let is_told = of == place;
+            let all = order.lines.iter();
+            let all =
+                all.filter(|(id, line)| line.part.is_some() || is_told && lines.contains(*id));
+            let all = all.map(|(id, _)| id.clone()).collect();
+            let channel = of.0.clone();
+            let cause = Cause { channel: &channel, ..cause };
+            let settled = self.settle_lines(work, cause, (of, order), &all, happened);
+            if is_told {
+                outcome = settled;
+            }
+        }
+        outcome
+    }
+
+    fn settle_lines(
+        &mut self,
+        work: &mut Work,
+        cause: Cause<'_>,
+        (place, mut order): (OrderPlace, Order),
+        lines: &BTreeSet<String>,
+        happened: Option<Millis>,
+    ) -> Result<(), NotApplied> {
+        let whole = order.whole;
+        let is_before = happened.is_some_and(|at| order.is_before(at));
+        let (mut outcome, mut waits, mut still) = (Ok(()), Vec::new(), false);
+        for id in lines {
+            let Some(line) = order.lines.get_mut(id) else { continue };
+            let moves = line.sku.is_none() && line.due(whole).net() != (0, 0);
+            self.data.names.note(&place, line, moves);
+            if line.sku.is_none() {
+                still |= moves && line.waits;
+                if moves && !line.waits {
+                    waits.push((id.as_str(), line.listing.clone()));
+                }
+                line.waits = moves;
+                continue;
+            }
+            let (reference, at) =
+                (alloc::format!("{}/{id}", place.1), happened.unwrap_or(line.version));
+            let to_book = LineToBook { cause, reference, whole, at, is_before };
+            let mut places = order.places.remove(id).unwrap_or_default();
+            let wanted = places.wanted(line, line.due(whole));
+            if work.closing == Some(CloseAs::Booked) {
+                (line.moved, places.booked) = (line.due(whole), wanted.clone());
+            }
+            self.bring_back(work, cause, (&place.1, id), line, (&mut places, &wanted));
+            if !self.book_line(work, &to_book, line) {
+                outcome = Err("the level would leave its bounds".into());
+            }
+            self.hear_part(work, &to_book, line);
+            self.commit_elsewhere(work, cause, (&place.1, id), line, (&mut places, &wanted));
+            if !places.is_empty() {
+                order.places.insert(id.clone(), places);
+            }
+        }
+        if waits.is_empty() {
+            self.unlist_order(work, &mut order);
+            outcome = if still { outcome.and(Err(NotApplied::Waits)) } else { outcome };
+        } else {
+            outcome = Err(NotApplied::Pending(in_words(&waits)));
+            if order.letters.len() < limits::ORDER_LETTERS_MAX {
+                order.letters.push(cause.letter);
+            }
+        }
+        self.put_order(place, &order);
+        outcome
+    }
+
+    /// Books the movements that a line owes. Returns false if a level is at its bounds.
+    fn book_line(
+        &mut self,
+        work: &mut Work,
+        to_book: &LineToBook<'_>,
+        line: &mut OrderLine,
+    ) -> bool {
+        let mut is_booked = true;
+        for (kind, quantity) in line.owed(to_book.whole).into_iter().filter(|(_, units)| *units > 0)
+        {
+            let is_written_off =
+                kind == MovementKind::Fulfilment && line.written_off(to_book.whole) > 0;
+            let reason = if work.closing.is_some() {
+                Some("a person closed the order")
+            } else {
+                is_written_off.then_some("taken out of the order without a restock")
+            };
+            let is_reported = work.closing.is_none();
+            let booking = Booking { is_reported, reason, ..to_book.booking(line, kind, quantity) };
+            if self.book(work, &booking).is_err() {
+                is_booked = false;
+                continue;
+            }
+            if line.part.is_some() {
+                self.note_on_hand(&booking);
+            } else {
+                self.hear(&booking);
+            }
+            line.moved.book(kind, quantity);
+        }
+        is_booked
+    }
+
+    /// Notes what a channel did to its own quantity for a line of which the ledger books only a part.
+    fn hear_part(&mut self, work: &mut Work, to_book: &LineToBook<'_>, line: &mut OrderLine) {
+        let Some(mut heard) = line.part.as_ref().map(|part| part.heard) else { return };
+        let changes = heard.up_to(line.implied(to_book.whole));
+        for (kind, quantity) in changes.into_iter().filter(|(_, units)| *units > 0) {
+            let booking = to_book.booking(line, kind, quantity);
+            self.note_on_sale(&booking);
+            let stale = Stale::new(kind.class(), booking.since.min(work.stamp.now));
+            for sku in booking.moves().map(|(sku, _)| sku).chain([booking.sku]) {
+                work.touch(sku, Some(stale));
+            }
+            heard.book(kind, quantity);
+        }
+        line.part_mut().heard = heard;
+    }
+
+    /// A stored order.
+    pub(super) fn order(&self, place: &OrderPlace) -> Option<Order> {
+        self.data.orders.get(place).map(Packed::get)
+    }
+
+    pub(super) fn put_order(&mut self, place: OrderPlace, order: &Order) {
+        let packed = Packed::new(order);
+        let orders = &mut self.data.orders;
+        if let Some(known) = orders.get_mut(&place) {
+            self.order_index.change(&place, Some(&known.get()), Some(order));
+            *known = packed;
+            return;
+        }
+        self.order_index.change(&place, None, Some(order));
+        let expires = order.touched + limits::ORDER_KEEP_MS;
+        if let Some((place, gone)) = orders.insert(place, packed, expires, limits::ORDERS_MAX) {
+            self.forget_order(&place, &gone.get());
+        }
+    }
+
+    /// Takes an order that is no longer stored out of the lists that name it.
+    pub(crate) fn forget_order(&mut self, place: &OrderPlace, order: &Order) {
+        self.data.names.forget(place, order);
+        self.order_index.change(place, Some(order), None);
+    }
+
+    /// Takes an order's dead letters off the list, if none of its lines waits any more. An open order that has lost its
+    /// number waits for a person.
+    fn unlist_order(&mut self, work: &mut Work, order: &mut Order) {
+        let is_lost = order.former_number.is_some() && order.open() > 0;
+        if is_lost || order.lines.values().any(|line| line.waits) {
+            return;
+        }
+        for letter in core::mem::take(&mut order.letters) {
+            self.unbury(work, &letter);
+        }
+    }
+}
+
+/// Says in words what lines wait for: their ids, and the listings without a SKU.
+fn in_words(lines: &[(&str, Option<String>)]) -> String {
+    let mut reason = String::from("pending:");
+    for (id, listing) in lines {
+        let Some(listing) = listing else {
+            // Writing to a String cannot fail.
+            let _ = write!(reason, " line {id:?} names no SKU and no listing;");
+            continue;
+        };
+        if reason.len() < limits::NAME_LEN_MAX {
+            let _ = write!(reason, " no SKU is mapped to {listing:?} of line {id:?};");
+        }
+    }
+    reason.truncate(reason.trim_end_matches(';').len());
+    reason
+}

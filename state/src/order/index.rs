@@ -1,0 +1,88 @@
+//! Finds orders among millions: the open ones, and those that name the number of another order.
+//!
+//! The index is derived from the orders. It holds hashes only, 16 bytes an entry, so a caller checks each order that it
+//! finds.
+
+use alloc::collections::BTreeSet;
+use core::ops::Bound;
+
+use super::{Order, OrderPlace};
+use crate::buckets::{hash_of, rank_of};
+use crate::data::Data;
+
+/// A set of orders that the index lists.
+#[derive(Clone, Copy, Debug)]
+pub enum OrderSet<'a> {
+    /// Orders with units that are neither shipped nor cancelled.
+    Open,
+    /// Orders with open units of this SKU, also as a component of a kit.
+    OpenOf(&'a str),
+    /// Orders with an open line that names its item by this id of its channel.
+    OpenListed(&'a str),
+    /// Orders that have had this number, or that name it as their original's.
+    Naming(&'a str),
+}
+
+impl OrderSet<'_> {
+    fn hash(self) -> u64 {
+        hash_of(&match self {
+            Self::Open => (0_u32, ""),
+            Self::OpenOf(sku) => (1, sku),
+            Self::OpenListed(id) => (2, id),
+            Self::Naming(number) => (3, number),
+        })
+    }
+}
+
+/// The index: hashes of sets, each with the [ranks](crate::buckets::Buckets::ranked) of its orders.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct OrderIndex(BTreeSet<(u64, u64)>);
+
+impl OrderIndex {
+    pub(crate) fn of(data: &Data) -> Self {
+        let entries = data.orders.entries().iter().flat_map(|(place, order)| {
+            let rank = rank_of(place);
+            sets(&order.get()).into_iter().map(move |set| (set, rank))
+        });
+        Self(entries.collect())
+    }
+
+    /// The ranks of the orders in a set, in ascending order, after a rank.
+    pub fn ranks(
+        &self,
+        set: OrderSet<'_>,
+        after: Option<u64>,
+    ) -> impl Iterator<Item = u64> + use<'_> {
+        let set = set.hash();
+        let first = after.map_or(Bound::Included((set, 0)), |rank| Bound::Excluded((set, rank)));
+        self.0.range((first, Bound::Included((set, u64::MAX)))).map(|(_, rank)| *rank)
+    }
+
+    /// Notes that an order was added, changed or removed.
+    pub(crate) fn change(
+        &mut self,
+        place: &OrderPlace,
+        before: Option<&Order>,
+        after: Option<&Order>,
+    ) {
+        let [before, after] = [before, after].map(|order| order.map(sets).unwrap_or_default());
+        let rank = rank_of(place);
+        for set in before.difference(&after) {
+            self.0.remove(&(*set, rank));
+        }
+        self.0.extend(after.difference(&before).map(|set| (*set, rank)));
+    }
+}
+
+/// The hashes of the sets to which an order belongs.
+fn sets(order: &Order) -> BTreeSet<u64> {
+    let numbers = order.originals.iter().map(|of| &of.number).chain(&order.former_number);
+    let mut sets: BTreeSet<u64> = numbers.map(|number| OrderSet::Naming(number).hash()).collect();
+    for line in order.lines.values().filter(|line| line.open(order.whole) > 0) {
+        let skus = line.sku.iter().chain(line.parts.iter().map(|(part, _)| part));
+        let ids = line.listing.iter().chain(&line.own_sku).map(|id| OrderSet::OpenListed(id));
+        let all = skus.map(|sku| OrderSet::OpenOf(sku)).chain(ids).chain([OrderSet::Open]);
+        sets.extend(all.map(OrderSet::hash));
+    }
+    sets
+}

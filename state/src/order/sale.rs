@@ -1,0 +1,164 @@
+//! One sale that several channels report: an order, and the copies that apps made of it in other shops.
+//!
+//! Each channel's orders are added up by SKU. The sale has the most units that any channel calls ordered, shipped and
+//! returned. These units are divided among the lines, and each line books its part. So they count once, leave with the
+//! first shipment, and stay committed until every channel has cancelled them.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+
+use serde::{Deserialize, Serialize};
+
+use super::{BookedUnitsByKind, Closing, Order, OrderLine, OrderPlace};
+
+/// Set on a line for which the ledger books other units than its channel reports.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LinePart {
+    /// The movements that the ledger must have for the line.
+    pub due: BookedUnitsByKind,
+    /// The movements that the channel made in its own quantity, as far as its listings know them. A shop takes the
+    /// units of a copy off sale like those of any order.
+    pub heard: BookedUnitsByKind,
+    /// Decisions of persons, oldest first.
+    pub closings: Vec<Closing>,
+}
+
+/// The units of a SKU in a line, on a channel, or in the whole sale.
+#[derive(Clone, Copy, Default)]
+struct SaleUnits {
+    /// Ordered and not cancelled, with the shipped ones.
+    wanted: i64,
+    shipped: i64,
+    returned: i64,
+}
+
+impl SaleUnits {
+    const fn of(units: BookedUnitsByKind) -> Self {
+        let wanted = units.sold - units.cancelled;
+        Self { wanted, shipped: units.fulfilled, returned: units.returned }
+    }
+
+    fn with(self, other: Self, combine: fn(i64, i64) -> i64) -> Self {
+        Self {
+            wanted: combine(self.wanted, other.wanted),
+            shipped: combine(self.shipped, other.shipped),
+            returned: combine(self.returned, other.returned),
+        }
+    }
+
+    const fn movements(self) -> BookedUnitsByKind {
+        let Self { wanted, shipped, returned } = self;
+        BookedUnitsByKind { sold: wanted, cancelled: 0, fulfilled: shipped, returned }
+    }
+}
+
+/// A line of one of the orders of a sale.
+struct SaleLine<'a> {
+    channel: &'a str,
+    is_copy: bool,
+    /// True if some of its units are at another location than the line.
+    is_spread: bool,
+    /// The units that its channel reports, with the decisions of persons.
+    own: SaleUnits,
+    /// The units of `own` that its channel wrote off.
+    written_off: i64,
+    line: &'a mut OrderLine,
+}
+
+impl OrderLine {
+    /// The line's part. A new one begins with what is booked.
+    pub(crate) fn part_mut(&mut self) -> &mut LinePart {
+        let moved = self.moved;
+        self.part.get_or_insert_with(|| {
+            LinePart { due: moved, heard: moved, closings: Vec::new() }.into()
+        })
+    }
+
+    /// The movements that the channel's facts and the decisions of persons imply, without regard to other orders.
+    #[must_use]
+    pub fn decided(&self, whole: u64) -> BookedUnitsByKind {
+        let closings = self.part.iter().flat_map(|part| &part.closings);
+        closings.fold(self.implied(whole), |units, closing| closing.apply(units))
+    }
+}
+
+impl Order {
+    /// Sets the parts of an order that is settled alone. If other orders of its sale are forgotten, they have booked
+    /// their parts for good, so the parts of this order do not grow.
+    pub(crate) fn keep_parts(&mut self) {
+        let (whole, is_alone) = (self.whole, self.same_sale.is_empty());
+        for line in self.lines.values_mut().filter(|line| line.part.is_some()) {
+            let own = line.decided(whole);
+            let part = line.part_mut();
+            if is_alone {
+                part.due = own;
+                continue;
+            }
+            let before = SaleUnits::of(part.due);
+            let wanted = before.wanted.min(SaleUnits::of(own).wanted.max(before.shipped));
+            let shipped = before.shipped.max(own.fulfilled).min(wanted);
+            part.due = SaleUnits { wanted, shipped, ..before }.movements();
+        }
+    }
+}
+
+/// Sets the parts of all lines of one sale's orders.
+pub(crate) fn divide(orders: &mut [(OrderPlace, Order)]) {
+    let mut by_sku: BTreeMap<String, Vec<SaleLine<'_>>> = BTreeMap::new();
+    for ((channel, _), order) in orders {
+        for (id, line) in &mut order.lines {
+            let own = line.decided(order.whole);
+            let Some(sku) = line.sku.clone() else {
+                if let Some(part) = &mut line.part {
+                    part.due = own;
+                }
+                continue;
+            };
+            let spread = order.places.get(id);
+            by_sku.entry(sku).or_default().push(SaleLine {
+                channel,
+                is_copy: order.is_copy,
+                is_spread: spread.is_some_and(|at| !at.wanted(line, own).is_empty()),
+                own: SaleUnits::of(own),
+                written_off: line.written_off(order.whole).min(own.fulfilled),
+                line,
+            });
+        }
+    }
+    by_sku.into_values().for_each(divide_sku);
+}
+
+fn divide_sku(mut lines: Vec<SaleLine<'_>>) {
+    // Apps cancel a copy without a restock when its original is cancelled. The original says what became of the units.
+    if lines.iter().any(|line| !line.is_copy) {
+        for copy in lines.iter_mut().filter(|line| line.is_copy) {
+            copy.own.wanted -= copy.written_off;
+            copy.own.shipped -= copy.written_off;
+        }
+    }
+    let mut by_channel: BTreeMap<&str, SaleUnits> = BTreeMap::new();
+    for line in &lines {
+        let sum = by_channel.entry(line.channel).or_default();
+        *sum = sum.with(line.own, i64::saturating_add);
+    }
+    let mut rest =
+        by_channel.values().fold(SaleUnits::default(), |most, of| most.with(*of, i64::max));
+    let locations: BTreeSet<&String> = lines.iter().map(|of| &of.line.location).collect();
+    if locations.len() > 1 || lines.iter().any(|line| line.is_spread) {
+        // The channel that ships knows where the units are. Orders are copied to where they are packed.
+        let shipped = |line: &SaleLine<'_>| by_channel.get(line.channel).map(|of| of.shipped);
+        lines.sort_by_key(|line| Reverse((shipped(line), line.is_copy)));
+    } else {
+        // The line that has booked the units keeps them, which saves movements.
+        lines.sort_by_key(|of| (Reverse(SaleUnits::of(of.line.moved).wanted), of.is_copy));
+    }
+    for SaleLine { own, line, .. } in lines {
+        let wanted = own.wanted.min(rest.wanted);
+        let returned = own.returned.min(rest.returned);
+        let part = SaleUnits { wanted, shipped: wanted.min(rest.shipped), returned };
+        rest = rest.with(part, i64::saturating_sub);
+        line.part_mut().due = part.movements();
+    }
+}

@@ -1,0 +1,86 @@
+//! What a channel says about an order besides its lines.
+
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::Millis;
+use crate::limits::{DAY_MS, DISTINCT_NUMBER_LEN, HISTORY_AFTER_MS};
+
+/// The traits of an order in one image. The default says nothing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OrderTraits {
+    /// When the order was placed, by the channel's clock; 0 if unknown.
+    pub placed: Millis,
+    /// Set by a channel that can give out a number twice: the hash of a value that differs between two such orders, or
+    /// 0 if this image has no such value.
+    pub key: Option<u64>,
+    /// What the status says about the order's units.
+    pub status: OrderStatus,
+    /// Set if the order may have been imported as history.
+    pub history: Option<History>,
+    /// Numbers that the order may have on another channel, from which it was copied.
+    pub originals: Vec<OriginalNumber>,
+}
+
+impl OrderTraits {
+    /// The traits as an image holds them: `None` if they say nothing.
+    #[must_use]
+    pub fn boxed(self) -> Option<Box<Self>> {
+        (self != Self::default()).then(|| Box::new(self))
+    }
+}
+
+/// What the status of an order says about its units.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum OrderStatus {
+    /// Nothing that the lines do not say.
+    #[default]
+    Plain,
+    /// All units will be shipped, also those that an earlier status wrote off.
+    Awaited,
+    /// The order is put away. The image has no units, but units that were shipped before do not come back.
+    Discarded,
+}
+
+/// Signs that an order was entered after its units had left. The image counts those units as shipped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct History {
+    /// When the units left, as far as the order says.
+    pub happened: Millis,
+    /// Refunds and shipments up to this time are part of the import.
+    pub imported: Millis,
+    /// False if a pre-order could look the same. Such an order is history only if it was never seen open.
+    pub is_certain: bool,
+}
+
+impl History {
+    /// Returns true if the units left so long ago that the ledger cannot have them: before their channel was known
+    /// (`since`), or weeks ago. A sale that is only entered a few days late still takes its units.
+    pub(crate) const fn is_past(self, since: Millis, now: Millis) -> bool {
+        let age = now.saturating_sub(self.happened);
+        age > HISTORY_AFTER_MS || age > DAY_MS && self.happened < since
+    }
+}
+
+/// The number of an order on another channel.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct OriginalNumber {
+    /// The number.
+    pub number: String,
+    /// The text that says where the number comes from, in lower case: `amazon`, `_ebay_order_id`.
+    pub source: String,
+}
+
+impl OriginalNumber {
+    /// Returns true if the number may be one of this channel. Every shop has an order 1001, so a short number counts
+    /// only if its source names the channel or its kind.
+    pub(crate) fn may_be_of(&self, channel: &str, kind: &str) -> bool {
+        let name = channel.to_ascii_lowercase();
+        self.number.len() >= DISTINCT_NUMBER_LEN
+            || self.source.contains(kind)
+            || self.source == name
+    }
+}
