@@ -205,6 +205,8 @@ fn expected_levels(deliveries: &[Delivery]) -> BTreeMap<(String, String), (i64, 
         let wanted = ordered - sum(Removal::Cancelled).min(ordered);
         let shipped = sum(Removal::Fulfilled).max(line.shipped);
         let (left, back) = (shipped.min(wanted), (shipped - ordered).max(0));
+        // Units that are refunded without a restock leave like shipped ones.
+        let left = (left + sum(Removal::NoRestock)).min(wanted);
         level.0 += wanted - left;
         // Units that were taken out after they were shipped have come back, and may have been reported as returned.
         level.1 += (sum(Removal::Returned).max(line.returned) - back).max(0) - left;
@@ -411,7 +413,11 @@ fn an_order_lives_as_long_as_it_is_heard_of() {
         let level = &node.state.data().stock.get("MUG").unwrap().levels["main"];
         assert_eq!(level.committed, 2);
     }
+    // An open order is kept however long nothing is heard of it.
+    node.now += 2 * limits::ORDER_KEEP_MS;
+    node.apply(Command::Tick);
     let late = node.now;
+    hear(&mut node, refund("1", late, ("F1", "1", Some("MUG")), 2, Removal::Fulfilled));
     node.now += limits::ORDER_KEEP_MS + HOUR_MS;
     node.apply(Command::Tick);
     assert!(node.state.data().orders.entries().is_empty());
@@ -419,7 +425,7 @@ fn an_order_lives_as_long_as_it_is_heard_of() {
     // A fact that is as old as a forgotten order is not applied, and not lost either.
     hear(&mut node, image("1", late, &[("1", Some("MUG"), 2)]));
     let data = node.state.data();
-    assert_eq!(data.stock.get("MUG").unwrap().levels["main"].committed, 2);
+    assert_eq!(data.stock.get("MUG").unwrap().levels["main"].committed, 0);
     let reasons: Vec<_> = data.dead.entries().iter().map(|(_, letter)| &letter.reason).collect();
     assert_eq!(reasons, ["too_old: the order may have been forgotten already"]);
 }

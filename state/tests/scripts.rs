@@ -22,7 +22,7 @@
 //! * in a delivery, `unpaid 1 v1 L1=MUG*2` holds units for an hour; `aside CHANNEL SKU UNITS` reports units that are set
 //!   aside; `restore CHANNEL...` continues from a backup of the state, and waits for the orders of these channels;
 //! * `each 10 COMMAND` does a command for the numbers 1 to 10 in place of `#`, and tells the last outcome;
-//! * `version 2` switches to the rules of release 0.3; `close CHANNEL ORDER shipped`; in a delivery, `copy 7 v1 of=NUMBER
+//! * `version 1` begins with the rules of release 0.2, and `version 2` leaves them; `close CHANNEL ORDER shipped`; in a delivery, `copy 7 v1 of=NUMBER
 //!   L1=MUG*2` is an order that names the number of another;
 //! * `reserve`, `sell`, `release`, `extend`; `escrow`, `grant`, `destroyed`, and `at HOLDER` with its report;
 //! * queries: `show`, `drifts`, `reloads`, `cursor`, `due`, `idle`, `judge`.
@@ -225,7 +225,7 @@ impl Player {
                 self.node.state = State::new(data);
                 Command::Tick
             }
-            ["version", version] => Command::UseVersion(version.parse().unwrap()),
+            ["version", version] => self.switch(version.parse().unwrap()),
             ["close", channel, order, outcome] => close(channel, order, outcome),
             ["reconcile" | "decide", ..] => of_drifts(&words),
             ["map", sku, ref listings @ ..] => mapping(sku, listings),
@@ -278,6 +278,14 @@ impl Player {
             writeln!(told, "dead letter: {reason}").unwrap();
         }
         told
+    }
+
+    /// Switches to a version. Only a new state can use the first one.
+    fn switch(&mut self, version: u32) -> Command {
+        if version == state::versions::FIRST {
+            self.node.state = State::default();
+        }
+        Command::UseVersion(version)
     }
 
     fn letters(&self) -> BTreeSet<((u64, u32), String)> {

@@ -177,10 +177,7 @@ pub fn assert_sound(understood: &Understood) {
             }
             Fact::Remaining { order, lines, .. } => {
                 assert!(is_name(order) && !lines.is_empty(), "{fact:?}");
-                assert!(
-                    lines.iter().all(|of| is_name(&of.line) && is_quantity(of.units)),
-                    "{fact:?}"
-                );
+                assert!(lines.iter().all(|of| is_name(&of.line) && is_quantity(of.units)));
             }
             Fact::Dead { reason, .. } => assert!(reason.starts_with("odd_line: "), "{reason}"),
             Fact::Places(places) => {

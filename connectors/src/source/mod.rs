@@ -224,7 +224,7 @@ impl OrderSource for ChannelSource {
         page: Option<&str>,
     ) -> Result<RecordsPage, ApiError> {
         let mut page = self.changes(since_ms, page).await?;
-        if matches!(self, Self::WooCommerce(_)) {
+        if matches!(self, Self::WooCommerce(..)) {
             page.next.take_if(|next| super::woocommerce::is_in_trash(next));
         }
         Ok(page)

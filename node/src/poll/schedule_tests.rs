@@ -60,7 +60,7 @@ struct Shop {
 fn image(order: usize, version: u64) -> Fact {
     let line =
         LineImage { id: "1".into(), sku: Some("MUG".into()), quantity: 1, ..LineImage::default() };
-    Fact::Image { order: order.to_string(), version, whole: true, lines: vec![line] }
+    Fact::Image { order: order.to_string(), version, whole: true, lines: vec![line], traits: None }
 }
 
 impl OrderSource for World {

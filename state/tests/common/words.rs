@@ -108,14 +108,16 @@ pub fn spec(id: &str, settings: &[&str]) -> ListingSpec {
 }
 
 /// `v2` is two milliseconds after the beginning, `v16m` is 16 minutes after it, and `v-30d` is 30 days before it.
-pub fn fact(text: &str) -> Fact {
-    let version = |word: &str| {
-        let word = word.trim_start_matches('v');
-        let ms = |word: &str| {
-            if word.ends_with(char::is_alphabetic) { duration(word) } else { number(word) }
-        };
-        word.strip_prefix('-').map_or_else(|| START + ms(word), |before| START - ms(before))
+fn version(word: &str) -> Millis {
+    let word = word.trim_start_matches('v');
+    let ms = |word: &str| {
+        if word.ends_with(char::is_alphabetic) { duration(word) } else { number(word) }
     };
+    word.strip_prefix('-').map_or_else(|| START + ms(word), |before| START - ms(before))
+}
+
+/// A line of a delivery.
+pub fn fact(text: &str) -> Fact {
     match text.split_whitespace().collect::<Vec<_>>()[..] {
         ["order", order, v, ref lines @ ..] => {
             let lines = lines.iter().map(|word| image_line(word)).collect();
@@ -125,17 +127,7 @@ pub fn fact(text: &str) -> Fact {
             let lines = lines.iter().map(|word| image_line(word)).collect();
             image_of(order, version(v), true, lines)
         }
-        ["copy", order, v, of, ref lines @ ..] => {
-            let number = option(&[of], "of").unwrap().into();
-            let originals = vec![OriginalNumber { number, source: String::new() }];
-            Fact::Image {
-                order: order.into(),
-                version: version(v),
-                whole: true,
-                lines: lines.iter().map(|word| image_line(word)).collect(),
-                traits: OrderTraits { originals, ..OrderTraits::default() }.boxed(),
-            }
-        }
+        ["copy", order, v, of, ref lines @ ..] => copy(order, version(v), of, lines),
         ["refund", order, v, id, part, how] => {
             let removal = match how {
                 "cancelled" => Removal::Cancelled,
@@ -192,6 +184,15 @@ pub fn fact(text: &str) -> Fact {
         ["unreadable", ref why @ ..] => Fact::Dead { reason: why.join(" "), body: b"{".to_vec() },
         _ => panic!("{text}"),
     }
+}
+
+/// The image of an order that names the number of another: `of=NUMBER`.
+fn copy(order: &str, version: u64, of: &str, lines: &[&str]) -> Fact {
+    let number = option(&[of], "of").unwrap().into();
+    let originals = vec![OriginalNumber { number, source: String::new() }];
+    let traits = OrderTraits { originals, ..OrderTraits::default() }.boxed();
+    let lines = lines.iter().map(|word| image_line(word)).collect();
+    Fact::Image { order: order.into(), version, whole: true, lines, traits }
 }
 
 /// A person closes an order.
