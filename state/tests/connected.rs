@@ -199,6 +199,7 @@ fn what_owes_nothing_leaves_the_room_to_what_does() {
     let spec = ListingSpec { id: "v-1".into(), ..ListingSpec::default() };
     node.apply(Command::List(vec![("CUP".into(), "shop".into(), spec)]));
     assert_eq!(waiting(&node), 0);
-    assert_eq!(node.state.data().stock.get("CUP").unwrap().levels["main"].committed, 3);
+    // The open order that was booked under the SKU in its payload moves too.
+    assert_eq!(node.state.data().stock.get("CUP").unwrap().levels["main"].committed, 3 + 2);
     node.check().unwrap();
 }

@@ -226,9 +226,11 @@ impl Order {
         self.lines.values().map(|line| line.open(self.whole)).sum()
     }
 
-    /// Returns true if it holds units, or waits for those that another order of its sale holds.
+    /// Returns true if it holds units, or waits for those that another order of its sale holds. A line without a SKU
+    /// holds none.
     pub(crate) fn is_unfinished(&self) -> bool {
-        self.open() > 0 || self.lines.values().any(|line| line.decided(self.whole).net().0 > 0)
+        let mut booked = self.lines.values().filter(|line| line.sku.is_some());
+        booked.any(|line| line.open(self.whole) > 0 || line.decided(self.whole).net().0 > 0)
     }
 
     /// Merges the traits of an image, after its lines. `is_new` is true for the first image of the order.
