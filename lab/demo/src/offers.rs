@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use oracle::{Judge, JudgedItem, SellingChannel, SharingPolicy, StockEvent, WrongOffer, percent};
+use oracle::{
+    Figures, Judge, JudgedItem, SellingChannel, SharingPolicy, StockEvent, WrongOffer, percent,
+};
 use tokio::time::{Instant, sleep};
 
 use super::shops::DemoShops;
@@ -41,7 +43,7 @@ pub(super) struct Offers {
 pub(super) struct KindOfOffers {
     pub(super) kind: String,
     /// Shown units as a percentage of those that should have been shown, since every offer has shown stock.
-    pub(super) fill: String,
+    pub(super) fill: Option<String>,
     pub(super) wrong: usize,
 }
 
@@ -163,15 +165,20 @@ impl Offers {
         let kinds = of_shops.chain(self.shelves.judge.verdict(at).kinds);
         let kinds = kinds.map(|(kind, figures)| {
             let wrong = wrong.iter().filter(|offer| offer.kind == kind).count();
-            KindOfOffers { fill: percent(figures.fill_ppm()), wrong, kind }
+            KindOfOffers { fill: measured_fill(&figures), wrong, kind }
         });
         kinds.collect()
     }
 
-    /// Units on sale as a percentage of those that should have been, since every offer has shown stock.
-    pub(super) fn fill(&mut self) -> String {
-        percent(self.shops.judge.verdict(self.now()).whole.fill_ppm())
+    /// Units on sale as a percentage of those that should have been, since every offer has shown stock. `None` until
+    /// some time has been measured.
+    pub(super) fn fill(&mut self) -> Option<String> {
+        measured_fill(&self.shops.judge.verdict(self.now()).whole)
     }
+}
+
+fn measured_fill(figures: &Figures) -> Option<String> {
+    (figures.wanted > 0).then(|| percent(figures.fill_ppm()))
 }
 
 fn item(n: u64) -> JudgedItem {

@@ -81,11 +81,9 @@ impl Story {
             0 => "nothing sold twice".to_owned(),
             units => format!("{units} units sold twice"),
         };
-        let line = format!(
-            "{:>5} s  {orders} orders, {twice}, {} % of the stock on sale",
-            elapsed.as_secs(),
-            offers.fill()
-        );
+        let fill = offers.fill().map(|fill| format!(", {fill} % of the stock on sale"));
+        let (seconds, fill) = (elapsed.as_secs(), fill.unwrap_or_default());
+        let line = format!("{seconds:>5} s  {orders} orders, {twice}{fill}");
         if self.is_terminal {
             // If the terminal is gone, the demo ends for that reason.
             let _ = write!(std::io::stdout(), "\r{line}\x1b[K");

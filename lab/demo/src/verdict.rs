@@ -28,13 +28,18 @@ pub(super) struct Findings {
     pushed: Vec<String>,
     listings: u64,
     /// Units on sale as a percentage of those that should have been.
-    fill: String,
+    fill: Option<String>,
     kinds: Vec<KindOfOffers>,
     wrong: Vec<String>,
     misbelieved: Vec<String>,
     replicas_differ: Vec<String>,
     oversold: u64,
     worst_ms: u64,
+}
+
+/// A percentage with its sign, or a dash if none was measured.
+fn in_percent(figure: Option<&String>) -> String {
+    figure.map_or_else(|| "-".into(), |figure| format!("{figure} %"))
 }
 
 /// Compares the shops with the nodes.
@@ -150,13 +155,20 @@ impl Findings {
     fn print_promises(&self, killed: Option<&str>) {
         let killed =
             killed.map(|region| format!(", though {region} was killed")).unwrap_or_default();
+        let fill = self.fill.as_ref();
+        let fill = fill.map(|fill| format!("; {fill} % of the stock was on sale all the time"));
         say(&format!(
             "  \
              {} orders, each counted once. {} of their webhooks came twice, {} never came and were found\n  \
              {} units sold, none of them twice\n  \
-             {} offers, each shows what the shelf allows; {} % of the stock was on sale all the time\n  \
+             {} offers, each shows what the shelf allows{}\n  \
              every region holds the same stock, to the unit{killed}",
-            self.orders, self.duplicates_sent, self.dropped, self.sold, self.listings, self.fill,
+            self.orders,
+            self.duplicates_sent,
+            self.dropped,
+            self.sold,
+            self.listings,
+            fill.unwrap_or_default(),
         ));
     }
 
@@ -169,7 +181,7 @@ impl Findings {
              doubled                  {}\n  quantities told          {}\n  \
              listings checked         {}\n  showing a wrong quantity {}\n  \
              believed wrongly         {}\n  \
-             on sale of what should be {} %\n  \
+             on sale of what should be {}\n  \
              oversold units           {}\n  worst consistency window {} ms\n  \
              replicas                 {}",
             self.sent,
@@ -184,14 +196,15 @@ impl Findings {
             self.listings,
             self.wrong.len(),
             self.misbelieved.len(),
-            self.fill,
+            in_percent(self.fill.as_ref()),
             self.oversold,
             self.worst_ms,
             if self.replicas_differ.is_empty() { "equal" } else { "DIFFER" },
         ));
         for KindOfOffers { kind, fill, wrong } in &self.kinds {
             say(&format!(
-                "  {kind:<12} {fill:>6} % of its part shown, {wrong} listings wrong at rest"
+                "  {kind:<12} {:>8} of its part shown, {wrong} listings wrong at rest",
+                in_percent(fill.as_ref())
             ));
         }
     }
