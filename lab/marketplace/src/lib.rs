@@ -76,9 +76,9 @@ mod wire;
 pub use error::ShopError;
 pub use options::{Costs, Outage};
 pub use shop::{
-    AnswerRate, ComparedRow, MoveKind, OrderBook, Restock, SaleWay, SentWebhook, SetResult,
-    SettingManner, ShopChange, ShopFaults, ShopItem, ShopKind, ShopOptions, ShopOrder,
-    ShopOrderLine, SimulatedShop, Stats, Subscription, Totals, VirtualShop, WalmartAuth,
+    AnswerRate, ComparedRow, MoveKind, OpenOrder, OrderBook, OriginalOrder, Restock, SaleWay,
+    SentWebhook, SetResult, SettingManner, ShopChange, ShopFaults, ShopItem, ShopKind, ShopOptions,
+    ShopOrder, ShopOrderLine, SimulatedShop, Stats, Subscription, Totals, VirtualShop, WalmartAuth,
     WebhookDraft,
 };
 pub use warehouse::{Bin, Oversell, Warehouse};

@@ -22,6 +22,8 @@ use running::{Running, SimulatedKind};
 const UNITS: i64 = 100;
 /// The shortest time between two reports of what happened.
 const EVERY: Duration = Duration::from_secs(5);
+/// The longest time in an option, in seconds.
+const DAY_S: u64 = 86_400;
 
 /// What is simulated, and how.
 #[derive(Args)]
@@ -50,7 +52,7 @@ pub(super) struct SimulateArgs {
     #[arg(long)]
     quantity: Option<i64>,
     /// Another place that has each SKU too, such as a shop beside the warehouse. May be repeated. Locations of Shopify
-    /// and Odoo are numbers. The stock at a place is called SKU@ID.
+    /// and Odoo are numbers. The stock at a place is called SKU@ID. Amazon then sells only from these places.
     #[arg(long = "place", value_name = "ID")]
     places: Vec<String>,
     /// Orders a second, on average.
@@ -65,6 +67,19 @@ pub(super) struct SimulateArgs {
     /// The outage of its API at the start: slow=MS, error=STATUS, limit=SECONDS, timeout, drop or down.
     #[arg(long)]
     outage: Option<String>,
+    /// Webhooks wait for a queue that runs once in so many seconds. WooCommerce's runs once in 60 by default.
+    #[expect(clippy::doc_markdown, reason = "it is a help text")]
+    #[arg(long, value_name = "SECONDS", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=DAY_S))]
+    webhook_queue: u64,
+    /// For so many seconds after a quantity is set, Amazon and Walmart still report the old one.
+    #[arg(long, value_name = "SECONDS", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=DAY_S))]
+    reading_lag: u64,
+    /// eBay refuses to raise a listing above this quantity.
+    #[arg(long, value_name = "UNITS")]
+    selling_limit: Option<u32>,
+    /// Another program sets every quantity to 0, once in so many seconds.
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=DAY_S))]
+    second_writer: Option<u64>,
     /// Most calls a second that its API answers.
     #[arg(long, value_name = "N")]
     calls_per_second: Option<u32>,
@@ -107,14 +122,17 @@ pub(super) async fn run(options: SimulateArgs) -> Result<(), CommandError> {
     for order in orders {
         running.obey(order).map_err(usage)?;
     }
-    serve(&running).await;
+    serve(&running, options.second_writer.map(Duration::from_secs)).await;
     say(&running.summary());
     running.shutdown().await;
     Ok(())
 }
 
-/// Follows instructions on standard input, and reports what happened, until it is stopped.
-async fn serve(running: &Running) {
+/// Follows instructions on standard input, and reports what happened, until it is stopped. A second program
+/// writes once in `writes_every`.
+async fn serve(running: &Running, writes_every: Option<Duration>) {
+    let pause = writes_every.unwrap_or(EVERY);
+    let mut writes = tokio::time::interval_at(tokio::time::Instant::now() + pause, pause);
     let mut lines = BufReader::new(tokio::io::stdin()).lines();
     let mut listens = true;
     let mut every = tokio::time::interval(EVERY);
@@ -135,6 +153,11 @@ async fn serve(running: &Running) {
                 // The parent process has closed standard input.
                 _ => listens = false,
             },
+            _ = writes.tick(), if writes_every.is_some() => {
+                if let Err(why) = running.obey(ShopInstruction::Overwrite(0)) {
+                    say_error(&why);
+                }
+            }
             _ = every.tick() => {
                 let summary = running.summary();
                 if summary != printed {

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use marketplace::Outage;
+use marketplace::{OriginalOrder, Outage, ShopKind};
 
 /// All instructions, for the answer to `help`.
 pub(super) const ALL: &str = "outage none|slow MS|error STATUS|limit SECONDS|timeout|drop|down; fault NAME CHANCE; \
-    rate ORDERS_PER_SECOND; sell SKU UNITS; set SKU UNITS; hold SKU UNITS; expire; show";
+    rate ORDERS_PER_SECOND; sell SKU UNITS; set SKU UNITS; hold SKU UNITS; checkout SKU UNITS; orders; \
+    pay|ship|cancel|resell [ORDER]; copy amazon|ebay|walmart NUMBER SKU UNITS; flash ORDERS; overwrite UNITS; expire; \
+    show";
 
 /// One instruction.
 #[derive(Clone, Debug, PartialEq)]
@@ -23,11 +25,36 @@ pub(super) enum ShopInstruction {
     Set(String, i64),
     /// Sets units aside without an order.
     Hold(String, u32),
+    /// Orders units without paying for them.
+    CheckOut(String, u32),
+    /// Prints the open orders.
+    Orders,
+    /// Changes the order with this id, or all open orders that can be changed so.
+    Change(OrderChange, Option<String>),
+    /// Adds a copy of another channel's order for units of a SKU.
+    CopyOf(OriginalOrder, String, u32),
+    /// Takes so many orders, and loses their webhooks.
+    Flash(u32),
+    /// Sets every quantity, as another program does.
+    Overwrite(i64),
     /// Makes all access tokens invalid.
     Expire,
     /// Prints the shown quantities.
     Show,
 }
+
+/// What happens to an open order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum OrderChange {
+    Pay,
+    Ship,
+    Cancel,
+    /// It is cancelled, and another customer buys its units at once.
+    Resell,
+}
+
+/// Most orders of one flash sale.
+const FLASH_ORDERS_MAX: u32 = 100_000;
 
 impl ShopInstruction {
     /// Parses a line. The error lists the valid instructions.
@@ -52,6 +79,35 @@ impl ShopInstruction {
             }
             ["hold", sku, units] => {
                 Self::Hold((*sku).to_owned(), units.parse().map_err(|_| wrong())?)
+            }
+            ["checkout", sku, units] => {
+                Self::CheckOut((*sku).to_owned(), units.parse().map_err(|_| wrong())?)
+            }
+            ["orders"] => Self::Orders,
+            [verb @ ("pay" | "ship" | "cancel" | "resell"), order @ ..] if order.len() <= 1 => {
+                let change = match *verb {
+                    "pay" => OrderChange::Pay,
+                    "ship" => OrderChange::Ship,
+                    "cancel" => OrderChange::Cancel,
+                    _ => OrderChange::Resell,
+                };
+                Self::Change(change, order.first().map(|order| (*order).to_owned()))
+            }
+            ["copy", source, number, sku, units] => {
+                let sources = [ShopKind::Amazon, ShopKind::Ebay, ShopKind::Walmart];
+                let source = sources.into_iter().find(|kind| kind.as_str() == *source);
+                let original = OriginalOrder {
+                    source: source.ok_or_else(wrong)?,
+                    number: (*number).to_owned(),
+                };
+                Self::CopyOf(original, (*sku).to_owned(), units.parse().map_err(|_| wrong())?)
+            }
+            ["flash", orders] => {
+                let orders = orders.parse().ok().filter(|orders| *orders <= FLASH_ORDERS_MAX);
+                Self::Flash(orders.ok_or_else(wrong)?)
+            }
+            ["overwrite", units] => {
+                Self::Overwrite(units.parse::<i32>().map_err(|_| wrong())?.into())
             }
             ["expire"] => Self::Expire,
             ["show"] => Self::Show,
@@ -104,8 +160,17 @@ mod tests {
             ShopInstruction::parse("set MUG -2"),
             Ok(ShopInstruction::Set("MUG".into(), -2))
         );
-        for wrong in ["", "outage", "outage error 404", "fault x 2", "sell MUG", "rate NaN", "stop"]
-        {
+        for wrong in [
+            "",
+            "outage",
+            "outage error 404",
+            "fault x 2",
+            "sell MUG",
+            "rate NaN",
+            "stop",
+            "ship 1 2",
+            "copy etsy 1 MUG 1",
+        ] {
             assert!(ShopInstruction::parse(wrong).is_err(), "{wrong:?}");
         }
     }

@@ -166,7 +166,7 @@ fn wire(visit: &Visit<'_>, index: usize) -> Value {
     let mut item = json!({"sku": listed.sku});
     let Some(members) = item.as_object_mut() else { return item };
     if included.contains(&"fulfillmentAvailability") {
-        let own = availability(visit.book, &listed.sku);
+        let own = availability(visit.book, &listed.sku, visit.now);
         members.insert("fulfillmentAvailability".to_owned(), own);
     }
     if included.contains(&"productTypes") {

@@ -30,10 +30,11 @@ pub(super) fn code(item: &str) -> &str {
 }
 
 /// The quantities that a listing shows, by place.
-pub(super) fn availability(book: &OrderBook, sku: &str) -> Value {
-    let items = book.items_of(sku).filter_map(|index| book.items.get(index));
-    let items = items
-        .map(|item| json!({"fulfillmentChannelCode": code(&item.sku), "quantity": item.units}));
+pub(super) fn availability(book: &OrderBook, sku: &str, now: Millis) -> Value {
+    let items = book.items_of(sku).filter_map(|index| {
+        let code = code(&book.items.get(index)?.sku);
+        Some(json!({"fulfillmentChannelCode": code, "quantity": book.reading(index, now)}))
+    });
     items.collect()
 }
 

@@ -120,6 +120,10 @@ fn set_one(seller: &mut EbaySeller, book: &mut OrderBook, row: &Value, now: Mill
         book.refuse(item, listed, now);
         return refused(sku, 400, 25_004, "The quantity must be a valid number greater than 0.");
     }
+    if listed > shown && seller.options.ebay.selling_limit.is_some_and(|most| listed > most) {
+        book.refuse(item, listed, now);
+        return refused(sku, 400, 25_026, "Selling limit exceeded.");
+    }
     if book.push_log.row_fails() {
         book.refuse(item, listed, now);
         return refused(sku, 500, 25_001, "A system error has occurred.");

@@ -83,11 +83,15 @@ pub struct EbayOptions {
     ///
     /// Source: the overview of the Fulfillment API, and the `AsyncAPI` document of `ORDER_CONFIRMATION`.
     pub immediate_payment: bool,
+    /// The largest quantity to which a listing can be raised.
+    ///
+    /// Source: error 25026 in the Inventory API.
+    pub selling_limit: Option<i64>,
 }
 
 impl Default for EbayOptions {
     fn default() -> Self {
-        Self { out_of_stock_control: true, immediate_payment: true }
+        Self { out_of_stock_control: true, immediate_payment: true, selling_limit: None }
     }
 }
 

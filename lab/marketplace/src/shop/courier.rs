@@ -101,6 +101,10 @@ pub(super) async fn deliver(inner: Arc<ShopInner>, mut job: WebhookJob) {
 }
 
 async fn run(inner: &ShopInner, job: &mut WebhookJob) -> bool {
+    let every = inner.options.queue_runs_every.as_millis();
+    if let Some(since_run) = u128::from(clock::now_ms().unsigned_abs()).checked_rem(every) {
+        job.delay += Duration::from_millis(u64::try_from(every - since_run).unwrap_or(0));
+    }
     if !job.delay.is_zero() {
         sleep(job.delay).await;
     }

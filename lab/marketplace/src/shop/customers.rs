@@ -111,9 +111,16 @@ fn visit(inner: &Arc<ShopInner>) {
         }
         let foreign = state.faults.amazon.amazon_fulfilled;
         let is_foreign = foreign > 0.0 && random.chance(foreign);
-        let way = if is_foreign { SaleWay::Marketplace } else { SaleWay::Online };
+        let may_hold = inner.options.kind == ShopKind::WooCommerce && state.faults.unpaid > 0.0;
+        let way = if is_foreign {
+            SaleWay::Marketplace
+        } else if may_hold && random.chance(state.faults.unpaid) {
+            SaleWay::Unpaid
+        } else {
+            SaleWay::Online
+        };
         let (order, change) = state.book.place(&basket, way, now)?;
-        let steps = steps(state, &mut random, &basket);
+        let steps = steps(state, &mut random, &basket, way);
         state.stats.changes_due += u64::from(!steps.is_empty());
         Ok(((order, steps), change))
     });
@@ -152,6 +159,7 @@ fn steps(
     state: &ShopState,
     random: &mut Random,
     basket: &[(usize, u32)],
+    way: SaleWay,
 ) -> Vec<(Duration, OrderStep)> {
     let faults = &state.faults;
     if state.dialect.manner().partial == Partial::Payments {
@@ -166,7 +174,7 @@ fn steps(
         }
         return steps;
     }
-    if state.book.rules.paid_later {
+    if state.book.rules.paid_later || way == SaleWay::Unpaid {
         steps.push((wait(faults, random), OrderStep::Pay));
     }
     let partial = state.dialect.manner().partial;

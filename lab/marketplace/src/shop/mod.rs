@@ -12,6 +12,7 @@
 //! | what a kind must define | `dialect` |
 //! | how a webhook is sent and repeated, and the proof of its address before | `courier`, `handshake` |
 //! | customers, and what follows a sale | `customers` |
+//! | unpaid orders, copies of orders, flash sales, a second program | `habits` |
 //! | the server of the API: a call, its tokens, and how many calls are allowed | `server`, `call`, `tokens`, `allowance` |
 //! | answers to repeated calls | `keys` |
 //! | the same shop in virtual time | `virtual_shop` |
@@ -28,6 +29,7 @@ pub(crate) mod tokens;
 mod allowance;
 mod courier;
 pub(crate) mod customers;
+mod habits;
 mod handshake;
 mod log;
 mod options;
@@ -48,10 +50,11 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 pub use book::{
-    ComparedRow, MoveKind, OrderBook, Restock, SaleWay, SetResult, ShopChange, ShopOrder,
-    ShopOrderLine,
+    ComparedRow, MoveKind, OrderBook, OriginalOrder, Restock, SaleWay, SetResult, ShopChange,
+    ShopOrder, ShopOrderLine,
 };
 pub use dialect::WebhookDraft;
+pub use habits::OpenOrder;
 pub use log::{SentWebhook, Stats};
 pub use options::{
     AnswerRate, SettingManner, ShopFaults, ShopItem, ShopKind, ShopOptions, WalmartAuth,
@@ -261,7 +264,8 @@ impl SimulatedShop {
         })
     }
 
-    /// Marks an order as paid, for kinds with a later payment (Amazon; eBay without immediate payment).
+    /// Marks an order as paid, for kinds with a later payment (Amazon; eBay without immediate payment; an unpaid order
+    /// of `WooCommerce`).
     pub fn pay(&self, order: u64) -> Result<(), ShopError> {
         self.inner.transact(|state, now| Ok(((), state.book.pay(order, now)?)))
     }
@@ -343,7 +347,7 @@ impl SimulatedShop {
     pub fn set_available(&self, sku: &str, units: i64) -> Result<(), ShopError> {
         self.inner.transact(|state, now| {
             let item = state.book.item_of(sku)?;
-            state.book.set(item, units, now);
+            state.book.set(item, units - state.book.unpaid(item), now);
             Ok(((), ShopChange::QuantitiesSet))
         })
     }

@@ -172,6 +172,11 @@ pub struct ShopOptions {
     pub rate: Option<AnswerRate>,
     /// The time until a feed is processed (Amazon, Walmart). It is not scaled.
     pub feed_after: Duration,
+    /// How long readings keep the quantity from before a setting (Amazon, Walmart). It is not scaled.
+    pub reading_lag: Duration,
+    /// Webhooks wait for a queue that runs this often, as those of `WooCommerce` wait for its cron. Zero sends them at
+    /// once. It is not scaled.
+    pub queue_runs_every: Duration,
     /// The URLs of webhooks (`http://` only). The first is the primary one, and a retry goes to the next. Without any,
     /// there is no subscription and nothing is sent.
     pub targets: Vec<String>,
@@ -242,6 +247,8 @@ impl ShopOptions {
             warehouse: None,
             rate: None,
             feed_after: Duration::from_millis(500),
+            reading_lag: Duration::ZERO,
+            queue_runs_every: Duration::ZERO,
             targets: Vec::new(),
             orders_per_second: 0.0,
             moves_per_second: 0.0,
@@ -333,6 +340,8 @@ pub struct ShopFaults {
     pub answer_lost: f64,
     /// An order of a random customer is cancelled later.
     pub cancel: f64,
+    /// An order of a random customer holds its units until it is paid or cancelled (`WooCommerce`).
+    pub unpaid: f64,
     /// An order is reduced later: by a refund (Shopify, `WooCommerce`), a cancelled line (Walmart) or fewer units
     /// (generic). An Amazon order is shipped in two parts. Other kinds have no reductions.
     pub partial: f64,
@@ -360,6 +369,8 @@ pub struct ShopFaults {
     pub push_answer_lost: f64,
     /// A row of a bulk call is not carried out. The answer is a success that says so.
     pub row_error: f64,
+    /// The list of all quantities leaves out a SKU that single calls know (Walmart).
+    pub omitted: f64,
     /// A row of a feed is reported as applied, and was not (Amazon, Walmart).
     pub report_lies: f64,
     /// A feed is refused as a whole, and its report does not name the row (Walmart).
@@ -411,6 +422,7 @@ impl Default for ShopFaults {
             drop: 0.0,
             answer_lost: 0.0,
             cancel: 0.0,
+            unpaid: 0.0,
             partial: 0.0,
             no_restock: 0.25,
             edit: 0.0,
@@ -423,6 +435,7 @@ impl Default for ShopFaults {
             api_answer_lost: 0.0,
             push_answer_lost: 0.0,
             row_error: 0.0,
+            omitted: 0.0,
             report_lies: 0.0,
             feed_error: 0.0,
             conflict: 0.0,

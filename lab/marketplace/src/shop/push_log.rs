@@ -28,6 +28,7 @@ pub(crate) struct PushLog {
     conflict: f64,
     report_lies: f64,
     feed_error: f64,
+    omitted: f64,
 }
 
 impl PushLog {
@@ -35,12 +36,19 @@ impl PushLog {
         let (pushes, counts, mishaps) = (Vec::new(), PushCounts::default(), Random::new(seed));
         let (row_error, conflict) = (faults.row_error, faults.conflict);
         let (report_lies, feed_error) = (faults.report_lies, faults.feed_error);
-        Self { pushes, counts, mishaps, row_error, conflict, report_lies, feed_error }
+        let omitted = faults.omitted;
+        Self { pushes, counts, mishaps, row_error, conflict, report_lies, feed_error, omitted }
     }
 
     pub(crate) const fn set_faults(&mut self, faults: &ShopFaults) {
         (self.row_error, self.conflict) = (faults.row_error, faults.conflict);
         (self.report_lies, self.feed_error) = (faults.report_lies, faults.feed_error);
+        self.omitted = faults.omitted;
+    }
+
+    /// Whether a list leaves out its next SKU.
+    pub(crate) fn omits(&mut self) -> bool {
+        self.omitted > 0.0 && self.mishaps.chance(self.omitted)
     }
 
     /// Whether a fault hits the next row of a bulk call.

@@ -105,7 +105,12 @@ pub(super) fn order_image(order: &book::ShopOrder, locations: &StoreLocations) -
             "fulfilled"
         }),
         location_id: order.over_counter.then(|| location(0)),
-        source_name: if order.over_counter { "pos" } else { "web" },
+        source_name: match &order.copy_of {
+            Some(original) => original.source.as_str(),
+            None if order.over_counter => "pos",
+            None => "web",
+        },
+        source_identifier: order.copy_of.as_ref().map(|original| original.number.clone()),
         fulfillments,
         refunds,
         ..OrderPayload::new(order.id, order.number, time(order.created_ms), lines)

@@ -114,7 +114,7 @@ fn document(placed: &ShopOrder, stock: &StoreStock<'_>) -> Value {
         "test": order.test,
         "currencyCode": order.currency,
         "sourceName": order.source_name,
-        "sourceIdentifier": null,
+        "sourceIdentifier": order.source_identifier,
         "tags": [],
         "customAttributes": [],
         "retailLocation": order.location_id.map(|id| json!({"id": gid("Location", id)})),

@@ -57,6 +57,8 @@ pub struct OrderPayload {
     pub location_id: Option<u64>,
     /// The sales channel.
     pub source_name: &'static str,
+    /// The order's number at that channel, if an app copied it from there.
+    pub source_identifier: Option<String>,
     /// The ordered lines.
     pub line_items: Vec<LineItem>,
     /// All shipments so far.
@@ -86,6 +88,7 @@ impl OrderPayload {
             fulfillment_status: None,
             location_id: None,
             source_name: "web",
+            source_identifier: None,
             line_items,
             fulfillments: Vec::new(),
             refunds: Vec::new(),

@@ -36,14 +36,14 @@ pub(super) fn answer(book: &mut OrderBook, call: &ShopCall, now: Millis) -> Answ
             let index = nodes::item(book, call.param("sku").unwrap_or_default(), node);
             index.map_or_else(
                 |_| nothing(),
-                |index| call::json(200, &wire(book, index, input(book, index))),
+                |index| call::json(200, &wire(book, index, input(book, index, now))),
             )
         }
-        (&Method::GET, false, Some("")) => list(book, call),
+        (&Method::GET, false, Some("")) => list(book, call, now),
         (&Method::GET, false, Some(sku)) => {
             book.push_log.counts.reads += 1;
             let index = book.item_of(&decoded(sku.strip_prefix('/').unwrap_or_default()));
-            index.map_or_else(|_| nothing(), |index| call::json(200, &stock(book, index)))
+            index.map_or_else(|_| nothing(), |index| call::json(200, &stock(book, index, now)))
         }
         _ => nothing(),
     }
@@ -87,8 +87,8 @@ pub(super) fn reserved(book: &OrderBook, index: usize) -> i64 {
     book.shelf(index).map_or(0, |(_, promised)| promised)
 }
 
-fn input(book: &OrderBook, index: usize) -> i64 {
-    book.items.get(index).map_or(0, |item| item.units) + reserved(book, index)
+fn input(book: &OrderBook, index: usize, now: Millis) -> i64 {
+    book.reading(index, now) + reserved(book, index)
 }
 
 fn each(amount: i64) -> Value {
@@ -100,15 +100,15 @@ fn wire(book: &OrderBook, index: usize, amount: i64) -> Value {
 }
 
 /// The quantities of an item at all ship nodes.
-fn stock(book: &OrderBook, index: usize) -> Value {
+fn stock(book: &OrderBook, index: usize, now: Millis) -> Value {
     let Some(item) = book.items.get(index) else { return Value::Null };
     let (sku, _) = split(&item.sku);
     let items = book.items_of(sku).filter_map(|index| Some((index, book.items.get(index)?)));
     let nodes = items.map(|(index, item)| {
         json!({
             "shipNode": nodes::of_item(&item.sku),
-            "inputQty": each(input(book, index)),
-            "availToSellQty": each(item.units.max(0)),
+            "inputQty": each(input(book, index, now)),
+            "availToSellQty": each(book.reading(index, now).max(0)),
             "reservedQty": each(reserved(book, index)),
         })
     });
@@ -116,7 +116,7 @@ fn stock(book: &OrderBook, index: usize) -> Value {
 }
 
 /// One page of all items. Each page has another cursor.
-fn list(book: &mut OrderBook, call: &ShopCall) -> Answer {
+fn list(book: &mut OrderBook, call: &ShopCall, now: Millis) -> Answer {
     book.push_log.counts.reads += 1;
     let limit = match call.count("limit", LIMIT, LIMIT_MAX) {
         Ok(limit) => limit,
@@ -131,9 +131,10 @@ fn list(book: &mut OrderBook, call: &ShopCall) -> Answer {
     let skus = items.filter(|(_, item)| split(&item.sku).1.is_none()).map(|(index, _)| index);
     let skus: Vec<usize> = skus.collect();
     let total = skus.len();
-    let page = skus.into_iter().skip(place).take(limit);
-    let page: Vec<Value> = page.map(|index| stock(book, index)).collect();
+    let mut page: Vec<usize> = skus.into_iter().skip(place).take(limit).collect();
     let next = place + page.len();
+    page.retain(|_| !book.push_log.omits());
+    let page: Vec<Value> = page.into_iter().map(|index| stock(book, index, now)).collect();
     let mut meta = json!({"totalCount": total});
     if let (Some(fields), true) = (meta.as_object_mut(), next < total) {
         fields.insert("nextCursor".to_owned(), format!("c{next}").into());

@@ -29,10 +29,10 @@ pub(super) fn answer(book: &OrderBook, call: &ShopCall, known: bool) -> Answer {
     let Some(id) = parts.next() else { return list(book, call) };
     let order = id.parse().ok().and_then(|id: u64| book.orders.get(&id));
     match (order, parts.next()) {
-        (Some(order), None) => call::json(200, &payload::order(order)),
+        (Some(order), None) => found_fields(call, payload::order(order)),
         (Some(order), Some("refunds")) => {
             let refunds = order.refunds.iter().map(|refund| payload::refund(order, refund));
-            call::json(200, &refunds.collect())
+            found_fields(call, refunds.collect())
         }
         _ => error(404, "woocommerce_rest_shop_order_invalid_id", "Invalid ID."),
     }
@@ -43,7 +43,7 @@ fn list(book: &OrderBook, call: &ShopCall) -> Answer {
         Err(message) => error(400, "rest_invalid_param", &message),
         Ok((orders, total, pages)) => {
             let body = orders.into_iter().map(payload::order).collect();
-            let mut answer = call::json(200, &body);
+            let mut answer = found_fields(call, body);
             for (name, value) in [("x-wp-total", total), ("x-wp-totalpages", pages)] {
                 answer.headers_mut().insert(name, HeaderValue::from(value));
             }
@@ -106,6 +106,22 @@ fn seconds(call: &ShopCall, name: &str) -> Result<Option<Millis>, String> {
     let gmt = matches!(call.param("dates_are_gmt"), Some("true" | "1"));
     let offset = if gmt { 0 } else { Millis::from(SITE_OFFSET_S) };
     Ok(Some(utc.timestamp().as_second() - offset))
+}
+
+/// The answer 200, with only those fields of each record that `_fields` names. Without it, all are sent.
+///
+/// Source: `rest_filter_response_fields` of `WordPress`.
+pub(super) fn found_fields(call: &ShopCall, mut body: Value) -> Answer {
+    let wanted = call.list("_fields");
+    let is_wanted = |name: &str| wanted.iter().any(|path| path.split('.').next() == Some(name));
+    let records = match &mut body {
+        Value::Array(records) => records.as_mut_slice(),
+        record => std::slice::from_mut(record),
+    };
+    for fields in records.iter_mut().filter_map(Value::as_object_mut) {
+        fields.retain(|name, _| wanted.is_empty() || is_wanted(name));
+    }
+    call::json(200, &body)
 }
 
 pub(super) fn error(status: u16, code: &str, message: &str) -> Answer {

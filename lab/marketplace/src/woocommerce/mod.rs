@@ -11,6 +11,8 @@
 //! Quantities are set by `products/batch` and by `products/{parent}/variations/batch`. There is no comparison, so the
 //! last call wins.
 //!
+//! An unpaid order is `pending`. It holds its units, and lowers `stock_quantity` only when it is paid.
+//!
 //! Source: the plugin's own code, `class-wc-webhook.php`, `wc-webhook-functions.php` and its REST
 //! controllers of products.
 
@@ -86,13 +88,13 @@ impl Dialect for WoocommerceShop {
     fn tell(&mut self, book: &OrderBook, change: ShopChange, _now: Millis) -> Vec<WebhookDraft> {
         let (topic, id) = match change {
             ShopChange::Placed { order } => ("order.created", order),
-            ShopChange::Cancelled { order }
+            ShopChange::Paid { order }
+            | ShopChange::Cancelled { order }
             | ShopChange::Reduced { order, .. }
             | ShopChange::Edited { order }
             | ShopChange::Shipped { order } => ("order.updated", order),
             ShopChange::Trashed { order } => ("order.deleted", order),
             ShopChange::Moved { .. }
-            | ShopChange::Paid { .. }
             | ShopChange::CancelRequested { .. }
             | ShopChange::QuantitiesSet => return Vec::new(),
         };

@@ -23,6 +23,7 @@ pub(super) fn time(at: Millis, offset_s: i32) -> String {
 pub(super) fn status(order: &ShopOrder) -> &'static str {
     match order.status {
         _ if order.trashed => "trash",
+        ShopOrderStatus::Open if !order.paid => "pending",
         ShopOrderStatus::Open => "processing",
         ShopOrderStatus::Shipped => "completed",
         ShopOrderStatus::Cancelled => "cancelled",
@@ -39,7 +40,7 @@ pub(super) fn order(order: &ShopOrder) -> Value {
         "parent_id": 0,
         "number": order.id.to_string(),
         "order_key": format!("wc_order_{}", order.id),
-        "created_via": "checkout",
+        "created_via": if order.began_unpaid && order.id.is_multiple_of(2) { "store-api" } else { "checkout" },
         "version": "11.2.0",
         "status": status(order),
         "currency": "EUR",
@@ -48,11 +49,11 @@ pub(super) fn order(order: &ShopOrder) -> Value {
         "date_created_gmt": utc(order.created_ms),
         "date_modified": site(order.modified_ms),
         "date_modified_gmt": utc(order.modified_ms),
-        "date_paid_gmt": utc(order.created_ms),
+        "date_paid_gmt": order.paid.then(|| utc(order.created_ms)),
         "date_completed_gmt": completed,
         "total": money(units),
         "payment_url": format!("https://shop.example/checkout/order-pay/{}/", order.id),
-        "line_items": order.lines.chunk_by(|a, b| a.bundle == b.bundle).flat_map(lines).collect::<Vec<_>>(),
+        "line_items": order.lines.chunk_by(|a, b| a.bundle == b.bundle).flat_map(|parts| lines(parts, order.paid)).collect::<Vec<_>>(),
         "refunds": order.refunds.iter().map(|refund| json!({
             "id": refund.id, "reason": "", "total": format!("-{}", money(refund.quantity)),
         })).collect::<Vec<_>>(),
@@ -63,8 +64,8 @@ pub(super) fn order(order: &ShopOrder) -> Value {
 /// Lines that are parts of the same bundle, or of none. A bundle has a line of its own before them.
 ///
 /// Source: the REST API reference of the extension Product Bundles.
-fn lines(parts: &[ShopOrderLine]) -> Vec<Value> {
-    let mut lines: Vec<Value> = parts.iter().map(line).collect();
+fn lines(parts: &[ShopOrderLine], is_paid: bool) -> Vec<Value> {
+    let mut lines: Vec<Value> = parts.iter().map(|part| line(part, is_paid)).collect();
     let Some(bundle) = parts.first().and_then(|part| part.bundle.as_ref()) else { return lines };
     for fields in lines.iter_mut().filter_map(Value::as_object_mut) {
         fields.insert("bundled_by".to_owned(), json!(bundle.id));
@@ -106,10 +107,11 @@ pub(super) fn units(quantity: &Value, in_tenths: bool) -> Option<i64> {
     }
 }
 
-fn line(line: &ShopOrderLine) -> Value {
+fn line(line: &ShopOrderLine, is_paid: bool) -> Value {
     let quantity = |units| quantity(units, line.in_tenths);
     let reduced = line.ordered - line.cancelled - line.returned;
-    let mut meta = vec![meta(line.id * 10, "_reduced_stock", &quantity(reduced))];
+    let reduced = is_paid.then(|| meta(line.id * 10, "_reduced_stock", &quantity(reduced)));
+    let mut meta: Vec<Value> = reduced.into_iter().collect();
     if line.restocked > 0 {
         meta.push(self::meta(
             line.id * 10 + 1,

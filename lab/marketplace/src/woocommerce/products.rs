@@ -3,7 +3,11 @@
 use hyper::Method;
 use serde_json::{Value, json};
 
-use super::{WoocommerceShop, api::error, payload};
+use super::{
+    WoocommerceShop,
+    api::{error, found_fields},
+    payload,
+};
 use crate::{
     clock::Millis,
     shop::{
@@ -80,7 +84,7 @@ fn list(
         })
     });
     let page: Vec<Value> = found.take(per_page).map(|item| shown(shop, book, item)).collect();
-    call::json(200, &Value::Array(page))
+    found_fields(call, Value::Array(page))
 }
 
 fn set(
@@ -140,7 +144,7 @@ fn set_one(
         }
         // A quantity for a product without stock management is ignored silently.
         Ok(Some(units)) if shop.unmanaged.contains(&id) => book.refuse(item, units, now),
-        Ok(Some(units)) => book.set(item, units, now),
+        Ok(Some(units)) => book.set(item, units - book.unpaid(item), now),
         Ok(None) => {}
     }
     shown(shop, book, item)
@@ -153,7 +157,7 @@ fn shown(shop: &WoocommerceShop, book: &OrderBook, index: usize) -> Value {
     let managed = !shop.unmanaged.contains(&item.listing);
     // Source: `WC_Product_Variation::get_manage_stock` and `get_stock_quantity`, which fall back on the parent.
     let by_parent = book.catalogue.stock_of(index) != index;
-    let units = book.on_sale(index);
+    let units = book.on_sale(index) + book.unpaid(index);
     let quantity = payload::quantity(units, book.catalogue.in_tenths.contains(&item.listing));
     let kind = match parent {
         Some(_) => "variation",

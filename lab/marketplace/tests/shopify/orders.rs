@@ -278,3 +278,19 @@ async fn a_dropped_webhook_is_found_by_asking() {
     let ids: Vec<_> = asked.iter().map(|order| order["id"].clone()).collect();
     assert_eq!(ids, [lost, told].map(|id| json!(format!("gid://shopify/Order/{id}"))));
 }
+
+/// A copy lowers the store's quantity like a sale. If it also took stock, a hub that counts it twice would pass.
+#[tokio::test]
+async fn a_copy_names_its_original_and_takes_no_stock() {
+    let store = open(ShopOptions { items: vec![item("MUG", 1, 5)], ..options() }).await;
+    let source = marketplace::ShopKind::Amazon;
+    let original = marketplace::OriginalOrder { source, number: "111-1".into() };
+    let id = format!("gid://shopify/Order/{}", store.copy(original, "MUG", 2).unwrap());
+    let document = "query Order($id: ID!) { order(id: $id) { sourceName sourceIdentifier } }";
+    let answer = ask(&store, document, json!({"id": id})).await;
+    assert_eq!(
+        answer["data"]["order"],
+        json!({"sourceName": "amazon", "sourceIdentifier": "111-1"})
+    );
+    assert_eq!((store.available("MUG"), store.expected_lines().len()), (Some(3), 0));
+}

@@ -214,3 +214,23 @@ async fn calls_are_limited_and_lost_on_order() {
     assert_eq!((sender.available("MUG"), sender.stats().call_faults), (Some(7), 1));
     sender.shutdown().await;
 }
+
+/// A refusal of one number is no refusal of the listing.
+#[tokio::test]
+async fn ebay_refuses_only_a_raise_above_the_selling_limit() {
+    let ebay = ebay::EbayOptions { selling_limit: Some(8), ..Default::default() };
+    let sender = start(ShopOptions { ebay, ..options(ShopKind::Ebay) }).await;
+    let set = async |units: i64| {
+        let offers =
+            [json!({"offerId": ebay::offer_id(93).to_string(), "availableQuantity": units})];
+        let row = json!({"sku": "MUG", "shipToLocationAvailability": {"quantity": units}, "offers": offers});
+        let answer = post(&sender, PRICES, &json!({"requests": [row]})).await;
+        (answer.body["responses"][0]["errors"][0]["errorId"].as_i64(), sender.available("MUG"))
+    };
+    assert_eq!(set(11).await, (Some(25_026), Some(10)));
+    assert_eq!(
+        [set(9).await, set(0).await, set(8).await],
+        [9, 0, 8].map(|units| (None, Some(units)))
+    );
+    sender.shutdown().await;
+}

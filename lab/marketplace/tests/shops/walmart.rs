@@ -250,3 +250,18 @@ async fn too_many_calls_and_old_tokens_are_refused() {
     assert!((0..=1_000_000).contains(&(at - marketplace::clock::now_ms())), "{at}");
     assert!(sender.pushes().is_empty());
 }
+
+/// A hub must not take an old reading for sales, nor a gap in the list for a deleted listing.
+#[tokio::test]
+async fn readings_lag_and_the_list_has_gaps() {
+    let faults = marketplace::ShopFaults { omitted: 1.0, ..Default::default() };
+    let reading_lag = std::time::Duration::from_secs(3_600);
+    let sender =
+        SimulatedShop::start(ShopOptions { faults, reading_lag, ..walmart() }).await.unwrap();
+    let token = token(&sender).await;
+    assert_eq!(put(&sender, &token, "MUG", told("MUG", 99)).await.body, told("MUG", 99));
+    assert_eq!(get(&sender, &token, "/v3/inventory?sku=MUG").await.body, told("MUG", 10));
+    assert_eq!(sender.available("MUG"), Some(99));
+    let list = get(&sender, &token, "/v3/inventories").await.body;
+    assert_eq!(list["elements"]["inventories"], json!([]));
+}

@@ -238,3 +238,52 @@ async fn the_api_filters_pages_and_refuses() {
         truth(&sender).into_iter().map(|(sku, counts)| json!([sku, counts])).collect();
     assert_eq!(known, json!([["MUG", [5, 3, 0, 0]]]));
 }
+
+/// If an unpaid order lowered the quantity, a hub that ignores holds would pass.
+#[tokio::test]
+async fn an_unpaid_order_holds_units_and_leaves_the_quantity() {
+    let sender = SimulatedShop::start(woo()).await.unwrap();
+    let ShopOptions { api_id, api_secret, .. } = sender.options();
+    let url = format!(
+        "{}/wp-json/wc/v3/products?include=93&_fields=stock_quantity&unknown=1\
+         &consumer_key={api_id}&consumer_secret={api_secret}",
+        sender.url()
+    );
+    let quantity = async || call("GET", &url, &[], "").await.unwrap().body;
+    let [paid, given_up] = [4, 3].map(|units| sender.check_out(&[("MUG", units)]).unwrap());
+    assert_eq!(quantity().await, json!([{"stock_quantity": 10}]));
+    assert!(sender.sell_one("MUG", 4).is_err());
+    let order = get(&sender, &format!("/{paid}")).await.body;
+    assert_eq!(
+        (&order["status"], &order["line_items"][0]["meta_data"]),
+        (&json!("pending"), &json!([]))
+    );
+    sender.pay(paid).unwrap();
+    sender.cancel(given_up).unwrap();
+    assert_eq!(
+        (quantity().await, sender.available("MUG")),
+        (json!([{"stock_quantity": 6}]), Some(6))
+    );
+    let statuses = get(&sender, "?_fields=status&order=asc").await.body;
+    assert_eq!(statuses, json!([{"status": "processing"}, {"status": "cancelled"}]));
+    sender.shutdown().await;
+}
+
+/// A shop that tells each sale at once would hide a hub that needs webhooks.
+#[tokio::test]
+async fn webhooks_wait_for_the_queue_and_those_of_a_flash_sale_are_lost() {
+    let receiver = Receiver::open(|_, _| 200).await;
+    let queue_runs_every = Duration::from_millis(300);
+    let sender = open(&receiver, ShopOptions { queue_runs_every, ..woo() }).await;
+    assert_eq!(sender.flash_sale(3), 3);
+    sender.sell_one("MUG", 1).unwrap();
+    soon(sender.drained()).await;
+    let webhooks = sender.webhooks();
+    assert_eq!(
+        webhooks.iter().map(|sent| sent.dropped).collect::<Vec<_>>(),
+        [true, true, true, false]
+    );
+    let (happened, sent) = (webhooks[3].at_ms, webhooks[3].attempts[0].at_ms);
+    assert!(sent / 300 > happened / 300, "{happened}, {sent}");
+    sender.shutdown().await;
+}

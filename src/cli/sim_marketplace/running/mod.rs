@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
+use std::time::Duration;
 
 use clap::ValueEnum;
 use marketplace::amazon::UsagePlan;
-use marketplace::{AnswerRate, SimulatedShop};
+use marketplace::{AnswerRate, OpenOrder, ShopError, SimulatedShop};
 
-use super::orders::ShopInstruction;
+use super::orders::{OrderChange, ShopInstruction};
 use super::{ItemArgument, SimulateArgs};
 use marketplace::connect::{self, Settings};
 
@@ -143,6 +144,20 @@ impl Running {
             }
             ShopInstruction::Set(sku, units) => shop.set_available(&sku, units).map_err(failed)?,
             ShopInstruction::Hold(sku, units) => shop.hold(&sku, units).map_err(failed)?,
+            ShopInstruction::CheckOut(sku, units) => {
+                shop.check_out(&[(&sku, units)]).map_err(failed)?;
+            }
+            ShopInstruction::Orders => {
+                return Ok(shop.open_orders().iter().map(order_line).collect());
+            }
+            ShopInstruction::Change(change, order) => self.change(change, order.as_deref())?,
+            ShopInstruction::CopyOf(original, sku, units) => {
+                shop.copy(original, &sku, units).map_err(failed)?;
+            }
+            ShopInstruction::Flash(orders) => {
+                return Ok(vec![format!("{} orders without a webhook", shop.flash_sale(orders))]);
+            }
+            ShopInstruction::Overwrite(units) => shop.overwrite(units).map_err(failed)?,
             ShopInstruction::Expire => shop.expire_tokens(),
             ShopInstruction::Fault(name, chance) => {
                 let mut faults = shop.faults();
@@ -151,6 +166,34 @@ impl Running {
             }
         }
         Ok(Vec::new())
+    }
+
+    /// Changes the open order with this id, or all that can be changed so.
+    fn change(&self, change: OrderChange, name: Option<&str>) -> Result<(), String> {
+        let mut orders = self.0.open_orders();
+        orders.retain(|order| match (name, change) {
+            (Some(name), _) => order.name == name,
+            (None, OrderChange::Pay) => !order.is_paid,
+            (None, OrderChange::Ship) => order.is_paid,
+            (None, OrderChange::Cancel | OrderChange::Resell) => true,
+        });
+        if orders.is_empty() {
+            return Err("there is no such order; `orders` lists the open ones".into());
+        }
+        let changed = orders.iter().try_for_each(|order| match change {
+            OrderChange::Pay => self.0.pay(order.id),
+            OrderChange::Ship => self.0.ship(order.id),
+            OrderChange::Cancel => self.0.cancel(order.id),
+            OrderChange::Resell => self.resell(order),
+        });
+        changed.map_err(|error| error.to_string())
+    }
+
+    fn resell(&self, order: &OpenOrder) -> Result<(), ShopError> {
+        let basket: Vec<_> =
+            order.lines.iter().map(|(sku, units)| (sku.as_str(), *units)).collect();
+        self.0.cancel(order.id)?;
+        self.0.sell(&basket).map(drop)
     }
 
     /// One line about what happened so far.
@@ -183,6 +226,14 @@ impl Running {
     }
 }
 
+/// An open order as `orders` prints it.
+fn order_line(order: &OpenOrder) -> String {
+    let lines: Vec<String> =
+        order.lines.iter().map(|(sku, units)| format!("{sku} {units}")).collect();
+    let status = if order.is_paid { "paid" } else { "unpaid" };
+    format!("{} {status}: {}", order.name, lines.join(", "))
+}
+
 /// The options of the simulation.
 pub(super) fn set_up(
     options: &SimulateArgs,
@@ -209,6 +260,16 @@ pub(super) fn set_up(
     of.orders_per_second = options.orders_per_second;
     of.seed = options.seed;
     of.time_scale = options.time_scale;
+    if options.selling_limit.is_some() && options.kind != SimulatedKind::Ebay {
+        return Err("--selling-limit needs --kind ebay".into());
+    }
+    let lags = matches!(options.kind, SimulatedKind::Amazon | SimulatedKind::Walmart);
+    if options.reading_lag > 0 && !lags {
+        return Err("--reading-lag needs --kind amazon or --kind walmart".into());
+    }
+    of.ebay.selling_limit = options.selling_limit.map(i64::from);
+    of.reading_lag = Duration::from_secs(options.reading_lag);
+    of.queue_runs_every = Duration::from_secs(options.webhook_queue);
     match (kind, options.calls_per_second) {
         (_, None) => {}
         // The rate in points of the bucket, by the cost of the cheapest call.
@@ -242,6 +303,11 @@ fn chances(kind: marketplace::ShopKind, of: &mut marketplace::ShopFaults) -> Cha
         ("api-error", &mut of.api_error),
         ("api-answer-lost", &mut of.api_answer_lost),
     ];
+    match kind {
+        marketplace::ShopKind::WooCommerce => chances.push(("unpaid", &mut of.unpaid)),
+        marketplace::ShopKind::Walmart => chances.push(("omitted", &mut of.omitted)),
+        _ => {}
+    }
     match kind {
         marketplace::ShopKind::Shopify => {
             chances.extend([("refund", &mut of.partial), ("edit", &mut of.edit)]);

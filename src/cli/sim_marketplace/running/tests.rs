@@ -87,3 +87,31 @@ async fn it_does_as_it_is_told() {
         running.shutdown().await;
     }
 }
+
+/// A node refuses an Amazon listing without a supply source beside one that has it.
+#[tokio::test]
+async fn amazon_with_places_lists_only_these() {
+    let running = start(SimulatedKind::Amazon, &["--items", "1", "--place", "7"]).await;
+    assert_eq!(running.listings(), "sku,channel,id,location_id\nSIM-001,amazon,SIM-001,7\n");
+    running.shutdown().await;
+}
+
+/// Without these instructions, a user could not see what a node does with the rest of an order's life.
+#[tokio::test]
+async fn orders_are_paid_shipped_and_sold_again() {
+    let running = start(SimulatedKind::Woocommerce, &["--items", "1", "--quantity", "5"]).await;
+    let obey = |line: &str| ShopInstruction::parse(line).and_then(|order| running.obey(order));
+    let after = |line: &str, asked: &str| obey(line).and_then(|_| obey(asked)).unwrap().join("; ");
+    let unpaid = after("checkout SIM-001 2", "orders");
+    let (id, rest) = unpaid.split_once(' ').unwrap();
+    assert_eq!(rest, "unpaid: SIM-001 2");
+    assert!(obey("ship").is_err() && obey(&format!("ship {id}")).is_err());
+    assert_eq!(after(&format!("pay {id}"), "orders"), format!("{id} paid: SIM-001 2"));
+    let resold = after("resell", "orders");
+    assert!(resold.ends_with(" paid: SIM-001 2") && !resold.starts_with(id), "{resold}");
+    assert_eq!(after("ship", "orders"), "");
+    assert_eq!(obey("flash 9"), Ok(vec!["3 orders without a webhook".to_owned()]));
+    assert_eq!(after("overwrite 7", "show"), "SIM-001 7");
+    assert!(obey("copy amazon 1 SIM-001 1").unwrap_err().contains("only shopify"));
+    running.shutdown().await;
+}

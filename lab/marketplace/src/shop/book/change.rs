@@ -68,7 +68,9 @@ impl OrderBook {
             modified_ms: at,
             version: 1,
             status: ShopOrderStatus::Open,
-            paid: !self.rules.paid_later,
+            paid: !self.rules.paid_later && way != SaleWay::Unpaid,
+            began_unpaid: way == SaleWay::Unpaid,
+            copy_of: None,
             cancel_requested: false,
             by_marketplace,
             over_counter: way == SaleWay::Counter,
@@ -80,6 +82,7 @@ impl OrderBook {
         };
         self.by_modified.insert((at, id));
         self.orders.insert(id, order);
+        self.count_hold(id, 1);
         self.mark(id);
         Ok((id, ShopChange::Placed { order: id }))
     }
@@ -152,7 +155,8 @@ impl OrderBook {
     }
 
     /// Marks an order as paid.
-    pub(crate) fn pay(&mut self, id: u64, now: Millis) -> Result<ShopChange, ShopError> {
+    pub fn pay(&mut self, id: u64, now: Millis) -> Result<ShopChange, ShopError> {
+        self.count_hold(id, -1);
         self.open_order(id)?.paid = true;
         self.touch(id, now);
         Ok(ShopChange::Paid { order: id })
@@ -192,6 +196,7 @@ impl OrderBook {
         }
         let picks = order.unshipped();
         let refund = self.rules.refund_ends_units.then(|| self.ids(picks.len()));
+        self.count_hold(id, -1);
         let at = self.touch(id, now);
         let Some(order) = self.orders.get_mut(&id) else { return Err(ShopError::UnknownOrder(id)) };
         order.status = ShopOrderStatus::Cancelled;
@@ -212,9 +217,13 @@ impl OrderBook {
                 });
             }
         }
-        let freed = if order.by_marketplace { Vec::new() } else { freed };
+        let (is_copy, is_own) = (order.copy_of.is_some(), !order.by_marketplace);
         for (item, units) in freed {
-            self.put_back(item, units, relists);
+            if is_own {
+                self.put_back(item, units, relists);
+            } else if is_copy {
+                self.put_on_show(item, units);
+            }
         }
         Ok(ShopChange::Cancelled { order: id })
     }
@@ -232,6 +241,9 @@ impl OrderBook {
         let order = self.orders.get(&id).ok_or(ShopError::UnknownOrder(id))?;
         if order.status == ShopOrderStatus::Cancelled {
             return Err(ShopError::Cancelled(id));
+        }
+        if order.holds_units() {
+            return Err(ShopError::Unpaid(id));
         }
         let units = i64::from(quantity);
         let fits = |(place, line): (usize, &ShopOrderLine)| {
@@ -324,6 +336,8 @@ impl OrderBook {
         let order = self.orders.get(&id).ok_or(ShopError::UnknownOrder(id))?;
         if order.status == ShopOrderStatus::Cancelled {
             Err(ShopError::Cancelled(id))
+        } else if order.holds_units() {
+            Err(ShopError::Unpaid(id))
         } else {
             Ok(())
         }

@@ -3,6 +3,7 @@
 
 mod catalogue;
 mod change;
+mod habits;
 mod shelf;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,6 +12,7 @@ use serde::Serialize;
 
 use catalogue::Catalogue;
 pub use change::Restock;
+pub use habits::OriginalOrder;
 pub use shelf::{ComparedRow, SetResult};
 
 use super::{
@@ -66,6 +68,8 @@ pub(crate) enum ShopOrderStatus {
 pub enum SaleWay {
     /// In the web shop.
     Online,
+    /// In the web shop, to a customer who pays later. Until then the shop holds the units.
+    Unpaid,
     /// At the counter of the place that has the items.
     Counter,
     /// By the marketplace from its own stock. It does not concern the seller's stock.
@@ -87,6 +91,10 @@ pub struct ShopOrder {
     pub(crate) version: u32,
     pub(crate) status: ShopOrderStatus,
     pub(crate) paid: bool,
+    /// It was placed as [`SaleWay::Unpaid`].
+    pub(crate) began_unpaid: bool,
+    /// The order of which it is a copy.
+    pub copy_of: Option<OriginalOrder>,
     pub(crate) cancel_requested: bool,
     /// The marketplace ships it from its own stock. It does not concern the seller's stock.
     pub(crate) by_marketplace: bool,
@@ -250,6 +258,8 @@ pub(crate) struct Extra {
     pub(crate) on_sale: i64,
     /// Units that are set aside without an order.
     pub(crate) held: i64,
+    /// Units that unpaid orders hold.
+    unpaid: i64,
     /// The days within which the seller promises to ship, if the listing names them.
     pub(crate) handling_days: Option<i64>,
 }
@@ -278,6 +288,10 @@ pub struct OrderBook {
     /// Quantities that will be shown later, by time and in the order of acceptance: the item's index, and the units.
     /// `None` stands for another event at that time.
     due: BTreeMap<(Millis, u64), Option<(usize, i64)>>,
+    /// How long a reading lacks a setting.
+    reading_lag_ms: Millis,
+    /// By item, oldest first: until when readings have the units from before a setting, and those units.
+    replaced: BTreeMap<usize, Vec<(Millis, i64)>>,
     name: String,
     warehouse: Option<Warehouse>,
     by_modified: BTreeSet<(Millis, u64)>,
@@ -309,6 +323,9 @@ impl OrderBook {
             happened: Vec::new(),
             rules,
             due: BTreeMap::new(),
+            reading_lag_ms: Millis::try_from(options.reading_lag.as_millis())
+                .unwrap_or(Millis::MAX),
+            replaced: BTreeMap::new(),
             answers: AnsweredKeys::default(),
             name: options.name.clone(),
             warehouse: options.warehouse.clone(),

@@ -52,6 +52,7 @@ impl OrderBook {
         if let Some(extra) = self.extras.get_mut(index) {
             extra.allotted += units - from;
         }
+        self.note_replaced(index, from, now);
     }
 
     /// Sets the shown quantity of an item at a later time.
@@ -101,7 +102,8 @@ impl OrderBook {
                 continue;
             };
             extra.allotted += units - item.units;
-            item.units = units;
+            let from = std::mem::replace(&mut item.units, units);
+            self.note_replaced(index, from, now);
         }
         is_due
     }
