@@ -59,8 +59,8 @@ bench: ## the figures of docs/develop/benchmarks.md, from this machine; next to 
 bench-raft: ## commits a second of Raft alone, on loopback and with 200 ms between the nodes
 	$(CARGO) test --release --locked -p stockraft-cluster --test nodes rate:: -- --ignored --nocapture
 
-bench-offers: ## how full the shops are on real nodes: `make bench-offers MINUTES=10`, once without call limits and once with them
-	$(CARGO) bench --locked --bench offers -- $(MINUTES) $(SALES)
+bench-offers: ## how full the shops are on real nodes: `make bench-offers MINUTES=10`, without call limits, with late webhooks, and with call limits; ROWS=late runs one of these
+	$(CARGO) bench --locked --bench offers -- $(MINUTES) $(SALES) $(ROWS)
 
 WEBHOOKS ?= 100000
 bench-regions: ## what 200 ms between regions cost; needs root, ip and TUN devices: `make bench-regions WEBHOOKS=10000` is a look

@@ -3,9 +3,10 @@
 //! marketplaces' own orders. A plain hub serves the same customers for comparison: it sets the newest target at each
 //! event and never reads.
 //!
-//! `cargo bench --bench offers -- [MINUTES] [SALES A SECOND ...]`. The rows without call limits run side by side, each
-//! with nodes of its own, for that many minutes plus two. Then they run with the call limits of the real services, and no
-//! figure must be reached.
+//! `cargo bench --bench offers -- [MINUTES] [SALES A SECOND ...] [none|late|limits ...]`. The rows of one hardship run
+//! side by side, each with nodes of its own, for that many minutes plus two. With `late`, the webhooks of `WooCommerce`
+//! wait for a queue that runs once a minute. With `limits`, shops have the call limits of the real services, and no
+//! figure must be reached. By default all three run.
 
 #![expect(clippy::indexing_slicing, reason = "a bench may end when something is not there")]
 
@@ -34,12 +35,24 @@ const LOOK: Duration = Duration::from_millis(100);
 const OPENING: Duration = Duration::from_secs(90);
 const SEED: u64 = 1;
 
+/// What makes a row hard.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Hardship {
+    None,
+    LateWebhooks,
+    CallLimits,
+}
+
+/// The hardships with their names on the command line.
+const HARDSHIPS: [(Hardship, &str); 3] =
+    [(Hardship::None, "none"), (Hardship::LateWebhooks, "late"), (Hardship::CallLimits, "limits")];
+
 /// One row of the table, with the product and the plain hub.
 struct Row {
     policy: SharingPolicy,
     sales: u32,
     seconds: u32,
-    is_limited: bool,
+    hardship: Hardship,
 }
 
 #[expect(clippy::print_stdout, reason = "a bench prints what it measured")]
@@ -51,10 +64,12 @@ fn main() -> Fallible<()> {
     println!("{} s of selling in each row\n{}", seconds, oracle::heading(&kinds));
     let runtime = tokio::runtime::Runtime::new()?;
     let mut missed = Vec::new();
-    for is_limited in [false, true] {
+    let is_named = |name: &str| std::env::args().any(|arg| arg == name);
+    let runs_all = !HARDSHIPS.iter().any(|(_, name)| is_named(name));
+    for (hardship, _) in HARDSHIPS.into_iter().filter(|(_, name)| runs_all || is_named(name)) {
         let policies = [SharingPolicy::Shared, SharingPolicy::Split { low_share_ppm: 250_000 }];
         let of_policy = |policy| {
-            sales.iter().map(move |sales| Row { policy, sales: *sales, seconds, is_limited })
+            sales.iter().map(move |sales| Row { policy, sales: *sales, seconds, hardship })
         };
         let rows: Vec<Row> = policies.into_iter().flat_map(of_policy).collect();
         let starting = Mutex::new(());
@@ -63,9 +78,10 @@ fn main() -> Fallible<()> {
             let name = row.name();
             println!("{}", product.row(&name, "product", &kinds));
             println!("{}", plain.row(&name, "plain", &kinds));
-            if !is_limited {
+            if hardship != Hardship::CallLimits {
                 product.late.iter().for_each(|late| println!("  late: {late}"));
-                let of_row = misses(&product, Conditions { policy: row.policy, has_faults: false });
+                let has_faults = hardship == Hardship::LateWebhooks;
+                let of_row = misses(&product, Conditions { policy: row.policy, has_faults });
                 missed.extend(of_row.into_iter().map(|what| format!("{name}: {what}")));
             }
         }
@@ -80,8 +96,16 @@ fn main() -> Fallible<()> {
 impl Row {
     fn name(&self) -> String {
         let mode = if self.policy.is_split() { "split" } else { "shared" };
-        let limits = if self.is_limited { "real limits" } else { "no limits" };
-        format!("{mode}, {}/s, {limits}", self.sales)
+        let hardship = match self.hardship {
+            Hardship::None => "no limits",
+            Hardship::LateWebhooks => "late webhooks",
+            Hardship::CallLimits => "real limits",
+        };
+        format!("{mode}, {}/s, {hardship}", self.sales)
+    }
+
+    fn is_limited(&self) -> bool {
+        self.hardship == Hardship::CallLimits
     }
 
     /// Runs the row. Rows take `starting` in turn, so that their nodes do not all start at once.
@@ -91,8 +115,8 @@ impl Row {
         let turn = starting.lock().await;
         let mut markets = Vec::new();
         for is_plain in [false, true] {
-            let shops = shops::open(SKUS, self.is_limited).await?;
-            let how = (self.policy, is_plain, self.is_limited);
+            let shops = shops::open(SKUS, self.hardship).await?;
+            let how = (self.policy, is_plain, self.is_limited());
             markets.push(Market::new(shops, how, &season.opening));
         }
         let cluster = Cluster::with_tables(3, &self.config(&markets[0])).await;
@@ -130,7 +154,7 @@ impl Row {
             "[allocation]\nreconcile_every = \"10m\"\n\
              [[policy]]\nsku = \"*\"\nmode = \"{mode}\"\nweights = {{ {} }}\n{}",
             weights.join(", "),
-            shops::config(&market.shops, self.is_limited)
+            shops::config(&market.shops, self.is_limited())
         )
     }
 }

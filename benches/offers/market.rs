@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
 
 use marketplace::season::sku_name;
-use oracle::{Judge, JudgedItem, SellingChannel, SharingPolicy, StockEvent, Verdict};
+use oracle::{Judge, JudgedItem, SellingChannel, SharingPolicy, StockEvent, Verdict, Webhook};
 
 use super::Fallible;
 use super::shops::{SERVICES, Shop};
@@ -86,7 +86,8 @@ impl Market {
         let (at, channel) = (self.now(), SERVICES[shop].name.to_string());
         let order = self.shops[shop].sell(sku, units);
         if order.is_some() {
-            self.judge.take(at, &item(sku), &StockEvent::Sold { channel, units, is_told: true });
+            let webhook = self.shops[shop].webhook();
+            self.judge.take(at, &item(sku), &StockEvent::Sold { channel, units, webhook });
             self.moved(shop, sku, -units);
         } else {
             self.judge.take(at, &item(sku), &StockEvent::TurnedAway { channel, units });
@@ -103,7 +104,8 @@ impl Market {
         }
         let is_restocked = self.shops[shop].shown().get(sku).copied() != before;
         let (at, channel) = (self.now(), SERVICES[shop].name.to_string());
-        let event = StockEvent::Cancelled { channel, units, is_restocked, is_told: true };
+        let webhook = self.shops[shop].webhook();
+        let event = StockEvent::Cancelled { channel, units, is_restocked, webhook };
         self.judge.take(at, &item(sku), &event);
         self.moved(shop, sku, units);
         if !is_restocked {
@@ -115,7 +117,11 @@ impl Market {
     fn moved(&mut self, shop: usize, sku: &str, units: i64) {
         *self.shown.entry((shop, sku.into())).or_default() += units;
         if let Some(plain) = &mut self.plain {
-            plain.hear(sku.into(), units);
+            let waits = match self.shops[shop].webhook() {
+                Webhook::Late(after) => Duration::from_millis(after),
+                Webhook::Prompt | Webhook::Lost => Duration::ZERO,
+            };
+            plain.hear_after(waits, sku.into(), units);
         }
     }
 
@@ -158,7 +164,7 @@ struct PlainHub {
     is_split: bool,
     is_limited: bool,
     ledger: BTreeMap<String, i64>,
-    /// Events that have not reached the hub yet, oldest first.
+    /// Events that have not reached the hub yet, by the time at which they will.
     news: VecDeque<(Instant, String, i64)>,
     /// For each marketplace, the SKUs to set and the earliest time of the next call.
     due: Vec<(BTreeSet<String>, Instant)>,
@@ -172,7 +178,14 @@ impl PlainHub {
     }
 
     fn hear(&mut self, sku: String, units: i64) {
-        self.news.push_back((Instant::now() + HEARD_AFTER, sku, units));
+        self.hear_after(Duration::ZERO, sku, units);
+    }
+
+    /// Hears of an event whose webhook waits so long at its shop.
+    fn hear_after(&mut self, waits: Duration, sku: String, units: i64) {
+        let at = Instant::now() + waits + HEARD_AFTER;
+        let place = self.news.partition_point(|(known, ..)| *known <= at);
+        self.news.insert(place, (at, sku, units));
     }
 
     fn work(&mut self, shops: &[Shop]) -> Fallible<()> {

@@ -7,12 +7,15 @@ use std::time::Duration;
 use marketplace::connect::{shop_config, shop_listing, shop_target};
 use marketplace::season::sku_name;
 use marketplace::{AnswerRate, ShopItem, ShopKind, ShopOptions, SimulatedShop};
+use oracle::Webhook;
 use serde_json::{Map, Value, json};
 
-use super::Fallible;
+use super::{Fallible, Hardship};
 
 /// The webhook URL as registered at eBay. The answer to eBay's challenge contains it.
 const ENDPOINT: &str = "https://bench.example/webhooks/";
+/// How often a `WooCommerce` shop with default settings runs its queue of webhooks.
+const QUEUE_RUNS_EVERY: Duration = Duration::from_secs(60);
 
 /// A kind of marketplace, with the limits of the real service.
 pub(crate) struct Service {
@@ -46,8 +49,9 @@ pub(crate) const SERVICES: [Service; 5] = [
 /// One marketplace.
 pub(crate) struct Shop(SimulatedShop);
 
-/// Opens one marketplace of each kind. If `is_limited` is true, they refuse calls above the real service's limits.
-pub(crate) async fn open(skus: usize, is_limited: bool) -> Fallible<Vec<Shop>> {
+/// Opens one marketplace of each kind.
+pub(crate) async fn open(skus: usize, hardship: Hardship) -> Fallible<Vec<Shop>> {
+    let is_limited = hardship == Hardship::CallLimits;
     let mut shops = Vec::new();
     for service in &SERVICES {
         let kind = match service.name {
@@ -66,6 +70,9 @@ pub(crate) async fn open(skus: usize, is_limited: bool) -> Fallible<Vec<Shop>> {
             rate: (is_limited && kind == ShopKind::Walmart).then_some(rate),
             ..ShopOptions::new(service.name, kind)
         };
+        if hardship == Hardship::LateWebhooks && kind == ShopKind::WooCommerce {
+            options.queue_runs_every = QUEUE_RUNS_EVERY;
+        }
         if !is_limited {
             (options.costs.maximum_available, options.costs.restore_rate) = (1_000_000, 1_000_000);
             if kind == ShopKind::Amazon {
@@ -110,6 +117,13 @@ impl Shop {
         self.0.set_targets(&[shop_target(&self.0, &webhooks)])?;
         self.0.subscribed().await;
         Ok(())
+    }
+
+    /// The fate of a webhook about an event at this moment.
+    pub(crate) fn webhook(&self) -> Webhook {
+        let every = u64::try_from(self.0.options().queue_runs_every.as_millis()).unwrap_or(0);
+        let since_run = marketplace::clock::now_ms().unsigned_abs().checked_rem(every);
+        since_run.map_or(Webhook::Prompt, |since_run| Webhook::Late(every - since_run))
     }
 
     /// A customer buys units. Returns the order if the offer shows enough.

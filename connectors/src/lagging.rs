@@ -19,9 +19,9 @@ pub const LAG: Duration = Duration::from_secs(180);
 
 /// The stock of an offer, as a reading has it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ReadStock {
+pub struct ReadStock {
     /// The units that can be bought.
-    pub(crate) shown: i64,
+    pub shown: i64,
     /// The units that the channel reserves for open orders, and subtracts from the quantity that it was told.
     pub(crate) reserved: i64,
     /// The quantity that it was told.
@@ -30,13 +30,14 @@ pub(crate) struct ReadStock {
 
 impl ReadStock {
     /// The stock at a channel that reserves nothing.
-    pub(crate) const fn plain(shown: i64) -> Self {
+    #[must_use]
+    pub const fn plain(shown: i64) -> Self {
         Self { shown, reserved: 0, told: shown }
     }
 }
 
 /// The settings that readings may still lack. It holds those of two lags at most, which the channel's rate bounds.
-pub(crate) struct RecentSettings {
+pub struct RecentSettings {
     lag: Duration,
     inner: Mutex<RecentSettingsInner>,
 }
@@ -57,7 +58,9 @@ struct RecentSetting {
 }
 
 impl RecentSettings {
-    pub(crate) fn new(lag: Duration) -> Self {
+    /// Creates an empty record for readings that lag by at most `lag`.
+    #[must_use]
+    pub fn new(lag: Duration) -> Self {
         let inner = RecentSettingsInner { offers: BTreeMap::new(), swept: Instant::now() };
         Self { lag, inner: Mutex::new(inner) }
     }
@@ -67,7 +70,7 @@ impl RecentSettings {
     }
 
     /// Records that the channel confirmed `told` for an offer that had the stock `before`.
-    pub(crate) fn record(&self, place: &OfferAddress, before: ReadStock, told: i64) {
+    pub fn record(&self, place: &OfferAddress, before: ReadStock, told: i64) {
         let mut inner = self.inner();
         if inner.swept.elapsed() >= self.lag {
             inner.swept = Instant::now();
@@ -88,7 +91,7 @@ impl RecentSettings {
     }
 
     /// The stock that a reading stands for.
-    pub(crate) fn correct(&self, place: &OfferAddress, read: ReadStock) -> ReadStock {
+    pub fn correct(&self, place: &OfferAddress, read: ReadStock) -> ReadStock {
         let (mut inner, key) = (self.inner(), key(place));
         let Some(setting) = inner.offers.get_mut(&key) else { return read };
         setting.expire(self.lag);

@@ -19,6 +19,8 @@ pub(crate) enum Bug {
     AnsweredBeforeAgreed,
     /// A push without an answer counts as refused.
     UnknownIsRefused,
+    /// A row that a channel found stale is sent again with its old quantity, although units were sold in between.
+    SoldIsPutBack,
     /// An intent that may have been committed is forgotten.
     IntentForgotten,
     /// An ack is answered before it is committed.
@@ -33,13 +35,14 @@ pub(crate) enum Bug {
 
 static PLANTED: OnceLock<Bug> = OnceLock::new();
 
-const NAMES: [(&str, Bug); 11] = [
+const NAMES: [(&str, Bug); 12] = [
     ("skip-flush", Bug::SkipFlush),
     ("sync-error-ignored", Bug::SyncErrorIgnored),
     ("same-incarnation", Bug::SameIncarnation),
     ("gap-is-applied", Bug::GapIsApplied),
     ("answered-before-agreed", Bug::AnsweredBeforeAgreed),
     ("unknown-is-refused", Bug::UnknownIsRefused),
+    ("sold-is-put-back", Bug::SoldIsPutBack),
     ("intent-forgotten", Bug::IntentForgotten),
     ("ack-is-early", Bug::AckIsEarly),
     ("spent-is-left", Bug::SpentIsLeft),

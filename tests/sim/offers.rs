@@ -15,12 +15,13 @@ fn shops_show_what_there_is() {
 #[test]
 fn the_same_seed_is_the_same_run() {
     let figures = |seed: u64| {
-        let (_, said) = sim(&format!("--offers --seed {seed} --minutes 1 --sales 2"));
+        let options = "--minutes 1 --sales 2 --modes split --troubles faults+unpaid+flash";
+        let (_, said) = sim(&format!("--offers --seed {seed} {options}"));
         let rows = said.lines().filter(|line| line.contains("/s, ")).map(ToString::to_string);
         rows.collect::<Vec<_>>()
     };
     let first = figures(3);
-    assert!(first.len() >= 8, "{first:?}");
+    assert_eq!(first.len(), 2, "{first:?}");
     assert_eq!(first, figures(3));
     assert_ne!(first, figures(4));
 }
@@ -32,4 +33,16 @@ fn busy_skus_are_pushed_in_time() {
     let options = "--sales 8 --modes shared --faults none --no-yardstick";
     let (is_reached, said) = sim(&format!("--offers --seed 2 --minutes 3 {options}"));
     assert!(is_reached, "{said}");
+}
+
+// Real shops tell sales a minute late, hold units for unpaid orders, and sell restocked units before either is told.
+// The rules of 0.2 offer such units elsewhere. If the judge did not notice that, its verdict would mean nothing.
+#[test]
+fn held_and_restocked_units_are_not_sold_twice() {
+    let options = "--offers --seed 1 --minutes 3 --sales 2 --modes shared --no-yardstick \
+                   --troubles scarce+queue+unpaid+restock";
+    let (is_reached, said) = sim(options);
+    assert!(is_reached, "{said}");
+    let (is_reached, said) = sim(&format!("{options} --rules 0.2"));
+    assert!(!is_reached && said.contains("held units on sale"), "{said}");
 }

@@ -76,3 +76,18 @@ fn a_shortened_history_fails_again_and_is_much_shorter() {
     // The printed end is that of the shortened history itself.
     assert_eq!(again.lines().last(), found.lines().last());
 }
+
+// With prompt webhooks, a sold unit that is put back on sale is taken off again within seconds, and the end is right in
+// any case. Only a judge of the way under faults can find it.
+#[test]
+fn the_oracle_finds_a_raise_over_sales_whose_webhooks_are_lost() {
+    let options = "--offers --seed 1 --minutes 1 --modes shared --sales 2 --troubles scarce+flash \
+                   --rules 0.2 --no-yardstick";
+    let said = simulated("sold-is-put-back", options);
+    assert!(
+        said.contains("raised an offer above the stock") && !said.contains("wrong after"),
+        "{said}"
+    );
+    let (code, said) = run(None, options);
+    assert_eq!(code, Some(0), "{said}");
+}

@@ -1,5 +1,6 @@
 //! A change of a target, which an offer must show within a time window.
 
+use crate::leeway::Leeway;
 use crate::{Millis, Units};
 
 /// The time within which other offers must show a sale. Also the longest time that a sale may take to reach the hub.
@@ -20,19 +21,35 @@ pub(crate) struct PendingChange {
     fewer: Units,
     /// The sum of later increases of the target, 0 or more.
     more: Units,
-    /// True if no hub could have been in time, because the channel was down or a push got no answer.
+    /// The units of untold events since the change.
+    leeway: Leeway,
+    /// True if no hub could have been in time: the channel was down, a push got no answer or was refused, or the offer
+    /// lacked only untold events.
     pub(crate) is_excused: bool,
 }
 
 impl PendingChange {
     pub(crate) const fn new(due: Millis, target: Units, is_excused: bool) -> Self {
-        Self { due, target, fewer: 0, more: 0, is_excused }
+        Self { due, target, fewer: 0, more: 0, leeway: Leeway { fewer: 0, more: 0 }, is_excused }
     }
 
     /// Records a later change of the target.
     pub(crate) fn then(&mut self, units: Units) {
         self.fewer += units.min(0);
         self.more += units.max(0);
+    }
+
+    /// Records events that the hub cannot know.
+    pub(crate) const fn allow(&mut self, leeway: Leeway) {
+        self.leeway = self.leeway.plus(leeway);
+    }
+
+    /// Excuses the change if a shown quantity lacks only untold events.
+    pub(crate) fn excuse_by(&mut self, quantity: Units, held_back: Units) {
+        let mut widened = self.clone();
+        widened.then(-self.leeway.fewer);
+        widened.then(self.leeway.more);
+        self.is_excused |= self.leeway != Leeway::default() && widened.is_in(quantity, held_back);
     }
 
     /// Returns true if a quantity that was set takes this change into account. A hub may know some of the later

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::Units;
+use crate::{Millis, Units};
 
 /// One SKU at one location of the ledger, with its own stock.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,6 +27,17 @@ impl fmt::Display for JudgedItem {
     }
 }
 
+/// The fate of the webhook about an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Webhook {
+    /// It reaches the hub within about a second.
+    Prompt,
+    /// It reaches the hub after this time.
+    Late(Millis),
+    /// It never reaches the hub.
+    Lost,
+}
+
 /// An event for one item. Channels have the names that were given to [`Judge::new`](crate::Judge::new).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StockEvent {
@@ -46,8 +57,8 @@ pub enum StockEvent {
         channel: String,
         /// The number of units.
         units: Units,
-        /// True if a webhook about it reaches the hub.
-        is_told: bool,
+        /// Its webhook.
+        webhook: Webhook,
     },
     /// An order was cancelled before it was shipped, or was returned.
     Cancelled {
@@ -57,27 +68,86 @@ pub enum StockEvent {
         units: Units,
         /// True if the marketplace raised its own offer.
         is_restocked: bool,
-        /// True if a webhook about it reaches the hub.
-        is_told: bool,
+        /// Its webhook.
+        webhook: Webhook,
+    },
+    /// A marketplace holds units for an unpaid order. It does not sell them again, and does not lower its quantity.
+    Held {
+        /// The channel.
+        channel: String,
+        /// The number of units.
+        units: Units,
+        /// Its webhook.
+        webhook: Webhook,
+    },
+    /// A hold ended. If the order was paid, the marketplace lowered its quantity. Otherwise the units are on sale again.
+    HoldEnded {
+        /// The channel.
+        channel: String,
+        /// The number of units.
+        units: Units,
+        /// True if the order was paid.
+        is_paid: bool,
+        /// Its webhook.
+        webhook: Webhook,
+    },
+    /// A shop got a copy of another channel's order, and changed its own offer by it. The stock does not change.
+    Copied {
+        /// The shop with the copy.
+        channel: String,
+        /// The units that the shop took off its offer.
+        units: Units,
+        /// Its webhook.
+        webhook: Webhook,
+    },
+    /// The webhook of a sale does not say from which location it is shipped. A hub takes its units off the channel's
+    /// default location until the marketplace's API has told it.
+    Unplaced {
+        /// The channel.
+        channel: String,
+        /// The units that the hub lacks here until then. Negative at the sale's true location.
+        units: Units,
+        /// Its webhook.
+        webhook: Webhook,
     },
     /// The marketplace changed an offer on request of an API client.
     Set {
         /// The channel.
         channel: String,
-        /// The quantity that it now shows.
+        /// Its new quantity, held units included.
         quantity: Units,
     },
     /// A person changed an offer at the marketplace. There is no webhook about it.
     Edited {
         /// The channel.
         channel: String,
-        /// The quantity that it now shows.
+        /// Its new quantity, held units included.
         quantity: Units,
     },
-    /// A push got no answer. The marketplace may have applied it, or may still do so.
+    /// Another program changed this offer along with many others of its channel. There is no webhook about it.
+    Overwritten {
+        /// The channel.
+        channel: String,
+        /// Its new quantity, held units included.
+        quantity: Units,
+    },
+    /// The hub read an offer for the first time since another program changed it.
+    Noticed {
+        /// The channel.
+        channel: String,
+    },
+    /// The marketplace refused a push, or denied that it has the offer. A hub need not raise the offer until a push
+    /// succeeds. It must still lower it.
+    Refused {
+        /// The channel.
+        channel: String,
+    },
+    /// A push gets no answer. The marketplace may apply it, now or later.
     Unanswered {
         /// The channel.
         channel: String,
+        /// The quantity in the push.
+        quantity: Units,
     },
     /// A customer wanted more units than the offer showed, and bought none.
     TurnedAway {
@@ -86,4 +156,27 @@ pub enum StockEvent {
         /// The units that the customer wanted.
         units: Units,
     },
+}
+
+impl StockEvent {
+    /// The channel at which it happened, if any.
+    #[must_use]
+    pub fn channel(&self) -> Option<&str> {
+        match self {
+            Self::Received { .. } | Self::Adjusted { .. } => None,
+            Self::Sold { channel, .. }
+            | Self::Cancelled { channel, .. }
+            | Self::Held { channel, .. }
+            | Self::HoldEnded { channel, .. }
+            | Self::Copied { channel, .. }
+            | Self::Unplaced { channel, .. }
+            | Self::Set { channel, .. }
+            | Self::Edited { channel, .. }
+            | Self::Overwritten { channel, .. }
+            | Self::Noticed { channel }
+            | Self::Refused { channel }
+            | Self::Unanswered { channel, .. }
+            | Self::TurnedAway { channel, .. } => Some(channel),
+        }
+    }
 }

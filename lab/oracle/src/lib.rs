@@ -10,6 +10,7 @@
 //! | `policy` | channels, and the target of each offer |
 //! | `stock` | one SKU at one location, with its offers |
 //! | `change` | changes of a target that an offer must show within a time window |
+//! | `leeway` | events that a hub cannot know yet, and the units that they excuse |
 //! | `judge` | takes events in the order of time |
 //! | `verdict` | the figures, by kind of channel |
 //! | `table` | a verdict as a row |
@@ -18,13 +19,14 @@
 mod change;
 mod event;
 mod judge;
+mod leeway;
 mod policy;
 mod reach;
 mod stock;
 mod table;
 mod verdict;
 
-pub use event::{JudgedItem, StockEvent};
+pub use event::{JudgedItem, StockEvent, Webhook};
 pub use judge::Judge;
 pub use policy::{SellingChannel, SharingPolicy, WHOLE_PPM};
 pub use reach::{Conditions, misses};

@@ -2,17 +2,18 @@
 
 use crate::policy::WHOLE_PPM;
 use crate::stock::FOUND_MS;
-use crate::{Excuse, Millis, OversellCause, SharingPolicy, Verdict, WrongOffer, percent};
+use crate::{Excuse, Figures, Millis, OversellCause, SharingPolicy, Verdict, WrongOffer, percent};
 
 /// The least part of the target quantities that must be on sale: for each kind of channel in `shared`, and for all
-/// offers of a SKU together in `split`.
+/// offers of a SKU together in `split`. The rest also bounds the units above the target. With faults, both bounds
+/// hold for the units that have no excuse.
 const FILL_SHARED_PPM: u64 = 997_000;
 const FILL_SPLIT_PPM: u64 = 990_000;
 /// The most units that may be oversold in `shared`, where the last unit may be sold twice within seconds.
 const OVERSOLD_SHARED_PPM: u64 = 1_500;
 /// The most units that may be turned away in `shared`.
 const TURNED_AWAY_SHARED_PPM: u64 = 1_000;
-/// The most changes that may be late in a run without faults. Amazon applies a push after it has answered, and its own
+/// The most changes that may be late without an excuse. Amazon applies a push after it has answered, and its own
 /// sales of a busy SKU can hide that.
 const LATE_PPM: u64 = 200;
 /// After this time without events, polls and readings have found everything but what a channel may still list.
@@ -38,66 +39,85 @@ pub struct Conditions {
 #[must_use]
 pub fn misses(verdict: &Verdict, of: Conditions) -> Vec<String> {
     let mut misses = at_rest(verdict, of.has_faults);
-    if of.has_faults {
-        return misses;
-    }
-    let whole = &verdict.whole;
-    let mut must = |is_reached: bool, what: String| {
-        if !is_reached {
-            misses.push(what);
-        }
-    };
-    let late: Vec<String> = verdict.late.iter().take(EXAMPLES).map(ToString::to_string).collect();
-    let is_rare = whole.late * WHOLE_PPM <= whole.changes * LATE_PPM;
-    must(is_rare, format!("{} changes were late: {}", whole.late, late.join("; ")));
-    let oversold = whole.oversold_units();
+    misses.extend(on_the_way(verdict, of));
     if of.policy.is_split() {
-        let fill = whole.fill_ppm();
-        must(
-            fill >= FILL_SPLIT_PPM,
-            format!("fill is {} %, not {} %", percent(fill), percent(FILL_SPLIT_PPM)),
-        );
-        must(oversold == 0, format!("{oversold} units were oversold"));
-        return misses;
+        misses.extend(fill("all shops", &verdict.whole, FILL_SPLIT_PPM, of.has_faults));
+    } else {
+        for (kind, figures) in &verdict.kinds {
+            misses.extend(fill(kind, figures, FILL_SHARED_PPM, of.has_faults));
+        }
     }
-    for (kind, figures) in &verdict.kinds {
-        let fill = figures.fill_ppm();
-        must(
-            fill >= FILL_SHARED_PPM,
-            format!("fill of {kind} is {} %, not {} %", percent(fill), percent(FILL_SHARED_PPM)),
-        );
+    misses
+}
+
+/// The misses among late changes, raises and sales.
+fn on_the_way(verdict: &Verdict, of: Conditions) -> Vec<String> {
+    let (whole, mut misses) = (&verdict.whole, Vec::new());
+    if whole.late * WHOLE_PPM > whole.changes * LATE_PPM {
+        misses.push(format!("{} changes were late: {}", whole.late, examples(&verdict.late)));
+    }
+    if whole.raised_above_stock > 0 {
+        let (count, examples) = (whole.raised_above_stock, examples(&verdict.faults));
+        misses.push(format!("{count} pushes raised an offer above the stock: {examples}"));
     }
     for (cause, units) in &whole.oversold {
-        must(*cause == OversellCause::SameSeconds, format!("{units} units were oversold: {cause}"));
+        let is_allowed = if of.has_faults {
+            !cause.is_hubs_fault()
+        } else {
+            !of.policy.is_split() && *cause == OversellCause::SameSeconds
+        };
+        if !is_allowed {
+            misses.push(format!("{units} units were oversold: {cause}"));
+        }
     }
-    let ppm = whole.oversold_ppm();
-    must(
-        ppm <= OVERSOLD_SHARED_PPM,
-        format!("{oversold} of {} units were oversold, more than 1.5 per 1,000", whole.sold),
-    );
-    must(
-        whole.turned_away_ppm() <= TURNED_AWAY_SHARED_PPM,
-        format!("{} of {} units were turned away", whole.turned_away, whole.sold),
-    );
+    if of.has_faults || of.policy.is_split() {
+        return misses;
+    }
+    if whole.oversold_ppm() > OVERSOLD_SHARED_PPM {
+        let (oversold, sold) = (whole.oversold_units(), whole.sold);
+        misses.push(format!("{oversold} of {sold} units were oversold, more than 1.5 per 1,000"));
+    }
+    if whole.turned_away_ppm() > TURNED_AWAY_SHARED_PPM {
+        misses.push(format!("{} of {} units were turned away", whole.turned_away, whole.sold));
+    }
     misses
+}
+
+/// The misses among the units below and above the target.
+fn fill(who: &str, figures: &Figures, least_ppm: u64, has_faults: bool) -> Vec<String> {
+    let (mut misses, most_ppm) = (Vec::new(), WHOLE_PPM - least_ppm);
+    let fill =
+        if has_faults { WHOLE_PPM - figures.short_unexcused_ppm() } else { figures.fill_ppm() };
+    if fill < least_ppm {
+        let counted = if has_faults { " with the excused units" } else { "" };
+        let (fill, least) = (percent(fill), percent(least_ppm));
+        misses.push(format!("fill of {who} is {fill} %{counted}, not {least} %"));
+    }
+    if figures.excess_unexcused_ppm() > most_ppm {
+        let (excess, most) = (percent(figures.excess_unexcused_ppm()), percent(most_ppm));
+        misses.push(format!("{who} showed {excess} % above the target, more than {most} %"));
+    }
+    misses
+}
+
+fn examples(all: &[impl ToString]) -> String {
+    all.iter().take(EXAMPLES).map(ToString::to_string).collect::<Vec<_>>().join("; ")
 }
 
 fn at_rest(verdict: &Verdict, has_faults: bool) -> Vec<String> {
     let wrong = verdict.rests.iter().filter_map(|rest| {
-        let wrong: Vec<&WrongOffer> = if !has_faults && rest.after_ms >= CALM_MS
-            || rest.after_ms >= ALL_FOUND_MS
-        {
-            rest.wrong.iter().filter(|offer| offer.excuse != Some(Excuse::PerhapsSold)).collect()
+        let is_all_found = !has_faults && rest.after_ms >= CALM_MS || rest.after_ms >= ALL_FOUND_MS;
+        let wrong: Vec<&WrongOffer> = if is_all_found {
+            let lasts = |excuse| matches!(excuse, Excuse::Refused | Excuse::PerhapsSold);
+            rest.wrong.iter().filter(|offer| !offer.excuse.is_some_and(lasts)).collect()
         } else if rest.after_ms >= ALL_TOLD_MS {
             rest.unexcused().collect()
         } else {
             Vec::new()
         };
         let (count, seconds) = (wrong.len(), rest.after_ms / 1_000);
-        let examples: Vec<String> =
-            wrong.into_iter().take(EXAMPLES).map(ToString::to_string).collect();
         (count > 0).then(|| {
-            let (examples, offers) = (examples.join("; "), rest.offers);
+            let (examples, offers) = (examples(&wrong), rest.offers);
             format!("{count} of {offers} offers are wrong after {seconds} s: {examples}")
         })
     });

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::change::{ADJUSTMENT_MS, PendingChange, RETURN_MS, SALE_MS};
+use crate::leeway::{Leeway, UntoldEvents};
 use crate::policy::{SellingChannel, WHOLE_PPM};
 use crate::{Excuse, Millis, OversellCause, SharingPolicy, Units};
 
@@ -25,10 +26,7 @@ pub(crate) struct TrueStock {
     on_the_way: VecDeque<(Millis, String, Units)>,
     /// Cancellations that offers need not show yet, with their times.
     cancellations: VecDeque<(Millis, Units)>,
-    /// The last event without a webhook.
-    pub(crate) untold: Option<(Millis, Excuse)>,
-    /// The time until which an edit by hand may be an order or a receipt that is not listed yet.
-    pub(crate) perhaps_sold_until: Millis,
+    pub(crate) untold: UntoldEvents,
     /// The time at which stock was last received, if the hub can have heard of no sale since.
     pub(crate) received: Option<Millis>,
 }
@@ -36,39 +34,104 @@ pub(crate) struct TrueStock {
 /// The offer of one channel.
 #[derive(Debug, Default)]
 pub(crate) struct Offer {
-    pub(crate) shown: Units,
+    /// The units that customers can buy: its quantity less the held units. Negative if it holds more than its quantity.
+    pub(crate) free: Units,
+    /// The units that it holds for unpaid orders.
+    pub(crate) held: Units,
+    /// True if the marketplace refused a push, and has applied none since.
+    pub(crate) is_refused: bool,
     /// Changes of the offer's target, in `shared`.
     pub(crate) changes: Vec<PendingChange>,
     /// The time since when more units are on sale than there are.
     pub(crate) above_since: Option<Millis>,
     /// The cause of that, if it was a push or an edit.
     pub(crate) above_cause: Option<OversellCause>,
-    /// The time of the last push that got no answer.
-    pub(crate) unanswered: Option<Millis>,
+    /// The times and quantities of recent pushes that got no answer, oldest first.
+    unanswered: Vec<(Millis, Units)>,
 }
 
 impl Offer {
-    pub(crate) fn is_unanswered(&self, at: Millis) -> bool {
-        self.unanswered.is_some_and(|since| at < since + UNANSWERED_MS)
+    pub(crate) fn new(shown: Units) -> Self {
+        Self { free: shown, ..Self::default() }
     }
 
-    pub(crate) fn unanswered(&mut self, at: Millis) {
-        self.unanswered = Some(at);
+    /// The units that it has on sale.
+    pub(crate) fn shown(&self) -> Units {
+        self.free.max(0)
+    }
+
+    /// The time until which a push that got no answer may still be applied.
+    pub(crate) fn unanswered_until(&self) -> Millis {
+        self.unanswered.last().map_or(0, |(since, _)| since + UNANSWERED_MS)
+    }
+
+    pub(crate) fn unanswered(&mut self, at: Millis, quantity: Units) {
+        self.unanswered.retain(|(since, _)| at < since + UNANSWERED_MS);
+        self.unanswered.push((at, quantity));
         self.changes.iter_mut().for_each(|change| change.is_excused = true);
+    }
+
+    /// Returns true if its quantity may be that of a push that got no answer.
+    fn shows_unanswered(&self, at: Millis) -> bool {
+        let mut pushes = self.unanswered.iter();
+        pushes.any(|(since, sent)| at < since + UNANSWERED_MS && *sent == self.free + self.held)
     }
 }
 
 impl TrueStock {
     /// The total that all offers show.
     pub(crate) fn shown(&self) -> Units {
-        self.offers.values().map(|offer| offer.shown).sum()
+        self.offers.values().map(Offer::shown).sum()
     }
 
-    /// Why the hub may not know the available units yet.
-    pub(crate) fn excuse(&self, at: Millis) -> Option<Excuse> {
-        let recent = self.untold.filter(|(since, _)| at < since + FOUND_MS);
-        let perhaps_sold = (at < self.perhaps_sold_until).then_some(Excuse::PerhapsSold);
-        recent.map(|(_, excuse)| excuse).or(perhaps_sold)
+    /// The offer of a channel, or all offers for `None`.
+    pub(crate) fn offers_of<'a>(
+        &'a self,
+        channel: Option<&'a str>,
+    ) -> impl Iterator<Item = (&'a String, &'a Offer)> {
+        self.offers.iter().filter(move |(name, _)| channel.is_none_or(|channel| channel == *name))
+    }
+
+    /// Why a channel's offer may differ from its target by `difference`. `None` stands for all offers together.
+    pub(crate) fn excuse(
+        &self,
+        at: Millis,
+        channel: Option<&str>,
+        difference: Units,
+    ) -> Option<Excuse> {
+        if difference <= 0 && self.offers_of(channel).any(|(_, offer)| offer.is_refused) {
+            return Some(Excuse::Refused);
+        }
+        self.untold.excuse(at, channel, difference)
+    }
+
+    /// The units of a difference that have no excuse, times the milliseconds between two times.
+    pub(crate) fn unexcused(
+        &self,
+        (mut from, to): (Millis, Millis),
+        channel: Option<&str>,
+        difference: Units,
+    ) -> u128 {
+        let is_refused = self.offers_of(channel).any(|(_, offer)| offer.is_refused);
+        if difference == 0 || difference < 0 && is_refused {
+            return 0;
+        }
+        let mut sum = 0;
+        while from < to {
+            let sales = self.on_the_way.iter().map(|(at, _, units)| (at + SALE_MS, -units));
+            let returns = self.cancellations.iter().map(|(at, units)| (at + RETURN_MS, *units));
+            let due = sales.chain(returns).map(|(until, units)| (until, Leeway::of_change(units)));
+            let untold =
+                self.untold.reaching(from, channel).map(|event| (event.until, event.leeway));
+            let (mut next, mut leeway) = (to, Leeway::default());
+            for (until, units) in due.chain(untold).filter(|(until, _)| from < *until) {
+                (next, leeway) = (next.min(until), leeway.plus(units));
+            }
+            let units = difference.abs() - leeway.excused(difference);
+            sum += u128::from(units.unsigned_abs()) * u128::from(next - from);
+            from = next;
+        }
+        sum
     }
 
     pub(crate) fn sold(&mut self, at: Millis, channel: &str, units: Units) {
@@ -98,29 +161,60 @@ impl TrueStock {
 
     /// How many more units are on sale than there are. In `shared`, only this channel's offer counts.
     fn above(&self, policy: SharingPolicy, channel: &str) -> Units {
-        let shown = || self.offers.get(channel).map_or(0, |offer| offer.shown);
+        let shown = || self.offers.get(channel).map_or(0, Offer::shown);
         let on_sale = if policy.is_split() { self.shown() } else { shown() };
         on_sale - self.available.max(0)
     }
 
-    /// The reason why a new push puts more units on sale than there are.
+    /// The reason why a push leaves more units on sale than there are; `None` if the hub cannot know of the sales that
+    /// took them.
+    ///
+    /// A hub reads an offer before it sets it. So a sale at that channel is no excuse, however late its webhook is,
+    /// unless something hides it: an untold restock, or a push that overwrote it.
     pub(crate) fn cause_of_setting(
         &self,
         at: Millis,
         policy: SharingPolicy,
         channel: &str,
     ) -> Option<OversellCause> {
-        let above = self.above(policy, channel);
         let (elsewhere, here) = self.sold_lately(at, channel);
-        if above <= elsewhere {
+        let (mut unknown, mut readable, mut hiding) = (elsewhere, 0, 0);
+        for event in self.untold.reaching(at, (!policy.is_split()).then_some(channel)) {
+            if event.channel == channel && event.is_readable {
+                readable += event.leeway.more;
+            } else {
+                unknown += event.leeway.more;
+                // A restock hides nothing once its webhook has come.
+                let is_told = event.excuse == Excuse::WebhookLate && event.until <= at + RETURN_MS;
+                if event.channel == channel && !is_told {
+                    hiding += event.leeway.fewer;
+                }
+            }
+        }
+        let above = self.above(policy, channel) - unknown - readable.min(hiding);
+        let is_unanswered = |(name, offer): (&String, &Offer)| {
+            if name == channel {
+                offer.shows_unanswered(at)
+            } else {
+                policy.is_split() && offer.above_cause == Some(OversellCause::Unanswered)
+            }
+        };
+        if above <= 0 {
             None
-        } else if above <= elsewhere + here {
+        } else if above <= here {
             Some(OversellCause::SaleOverwritten)
-        } else if self.excuse(at) == Some(Excuse::WebhookLost) {
-            Some(OversellCause::WebhookLost)
+        } else if self.offers.iter().any(is_unanswered) {
+            Some(OversellCause::Unanswered)
+        } else if above <= here + self.held() {
+            Some(OversellCause::Held)
         } else {
             Some(OversellCause::RaisedAboveStock)
         }
+    }
+
+    /// The units that all offers hold for unpaid orders.
+    fn held(&self) -> Units {
+        self.offers.values().map(|offer| offer.held).sum()
     }
 
     /// Records since when offers have more units on sale than there are.
@@ -146,16 +240,27 @@ impl TrueStock {
         let offer = self.offers.get(channel);
         let since = offer.and_then(|offer| offer.above_since).unwrap_or(at);
         let own = offer.and_then(|offer| offer.above_cause);
+        let above = self.above(policy, channel) - self.sold_lately(at, channel).0;
         // The offer of a busy SKU is above the stock for long, and yet no sale is older than its time window.
-        let is_recent =
-            at <= since + SALE_MS || self.above(policy, channel) <= self.sold_lately(at, channel).0;
-        match own {
+        let is_recent = at <= since + SALE_MS || above <= 0;
+        let judged = (!policy.is_split()).then_some(channel);
+        let untold = self.untold.leeway(at, judged).more;
+        // In `split`, one offer that shows too much lets any other sell the unit that does not exist.
+        let of_others = || self.offers_of(judged).find_map(|(_, offer)| offer.above_cause);
+        match own.or_else(of_others) {
             None | Some(OversellCause::SaleOverwritten) if is_recent => OversellCause::SameSeconds,
             Some(cause) => cause,
             None if is_down => OversellCause::ChannelDown,
-            None if self.excuse(at) == Some(Excuse::WebhookLost) => OversellCause::WebhookLost,
-            None if offer.is_some_and(|offer| offer.is_unanswered(at)) => OversellCause::Unanswered,
-            None => OversellCause::Late,
+            None => match self.untold.excuse(at, judged, above) {
+                Some(Excuse::WebhookLost) => OversellCause::WebhookLost,
+                Some(Excuse::WebhookLate) => OversellCause::WebhookLate,
+                Some(_) => OversellCause::Edited,
+                None if self.offers_of(judged).any(|(_, offer)| at < offer.unanswered_until()) => {
+                    OversellCause::Unanswered
+                }
+                None if above <= untold + self.held() => OversellCause::Held,
+                None => OversellCause::Late,
+            },
         }
     }
 
@@ -176,7 +281,7 @@ impl TrueStock {
             .iter()
             .zip(targets)
             .map(|(channel, target)| {
-                let shown = self.offers.get(&channel.name).map_or(0, |offer| offer.shown);
+                let shown = self.offers.get(&channel.name).map_or(0, Offer::shown);
                 let product = available * i128::from(channel.weight);
                 let share = i128::from(shown.max(0) + channel.buffer);
                 Share {

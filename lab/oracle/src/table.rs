@@ -6,10 +6,12 @@ use crate::{Verdict, WrongAtRest, percent};
 #[must_use]
 pub fn heading(kinds: &[&str]) -> String {
     format!(
-        "{:<24} {:<7} {:>6} {:<26} {:>16} {:>9} {:>6} | {}",
+        "{:<28} {:<7} {:>6} {:>7} {:>11} {:<26} {:>16} {:>9} {:>6} | {}",
         "run",
         "hub",
         "fill %",
+        "above %",
+        "unexcused %",
         "wrong at rest",
         "late",
         "oversold",
@@ -19,8 +21,9 @@ pub fn heading(kinds: &[&str]) -> String {
 }
 
 impl Verdict {
-    /// The results of one hub in one run: fill; wrong offers by seconds after the last event; changes that were late,
-    /// late with an excuse, and all; units oversold and sold; units turned away; fill by kind.
+    /// The results of one hub in one run: fill; units above the target; units below and above it without an excuse;
+    /// wrong offers by seconds after the last event; changes that were late, late with an excuse, and all; units
+    /// oversold and sold; units turned away; fill by kind.
     #[must_use]
     pub fn row(&self, run: &str, hub: &str, kinds: &[&str]) -> String {
         let whole = &self.whole;
@@ -32,8 +35,14 @@ impl Verdict {
         let causes = whole.oversold.iter().map(|(cause, units)| format!("  {units} {cause}"));
         let causes: Vec<String> = causes.collect();
         format!(
-            "{run:<24} {hub:<7} {:>6} {:<26} {:>16} {:>9} {:>6} | {}{}",
+            "{run:<28} {hub:<7} {:>6} {:>7} {:>11} {:<26} {:>16} {:>9} {:>6} | {}{}",
             percent(whole.fill_ppm()),
+            percent(whole.excess_ppm()),
+            format!(
+                "-{}/+{}",
+                percent(whole.short_unexcused_ppm()),
+                percent(whole.excess_unexcused_ppm())
+            ),
             rests.join(" "),
             format!("{}+{}/{}", whole.late, whole.late_excused, whole.changes),
             format!("{}/{}", whole.oversold_units(), whole.sold),

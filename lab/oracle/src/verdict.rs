@@ -6,7 +6,7 @@ use std::fmt;
 use crate::policy::WHOLE_PPM;
 use crate::{JudgedItem, Millis, Units};
 
-/// The number of late changes that are kept as examples.
+/// The number of late changes, and of other faults, that are kept as examples.
 const LATE_MAX: usize = 10;
 
 /// Why more units were sold than there were.
@@ -19,16 +19,28 @@ pub enum OversellCause {
     SaleOverwritten,
     /// A push was above the stock, and no recent sale explains it.
     RaisedAboveStock,
-    /// A person raised the offer at the marketplace.
+    /// A person or another program raised the offer at the marketplace.
     Edited,
     /// The channel's API did not answer.
     ChannelDown,
     /// The webhook of an order was lost.
     WebhookLost,
+    /// The webhook of an order was late.
+    WebhookLate,
     /// A push got no answer.
     Unanswered,
+    /// The units were held for an unpaid order, and were on sale all the same.
+    Held,
     /// The offer was not lowered in time, for an unknown reason.
     Late,
+}
+
+impl OversellCause {
+    /// Returns true if a correct hub prevents it, whatever else fails.
+    #[must_use]
+    pub const fn is_hubs_fault(self) -> bool {
+        matches!(self, Self::RaisedAboveStock | Self::Held | Self::Late)
+    }
 }
 
 impl fmt::Display for OversellCause {
@@ -40,21 +52,27 @@ impl fmt::Display for OversellCause {
             Self::Edited => "edited by hand",
             Self::ChannelDown => "channel down",
             Self::WebhookLost => "webhook lost",
+            Self::WebhookLate => "webhook late",
+            Self::Held => "held units on sale",
             Self::Unanswered => "setting not answered",
             Self::Late => "lowered late",
         })
     }
 }
 
-/// Why an offer may be wrong for a while: there was no webhook.
+/// Why an offer may be wrong for a while. The excuses that last longest come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Excuse {
-    /// A webhook of the SKU was lost.
-    WebhookLost,
-    /// A person changed an offer of the SKU at the marketplace.
-    Edited,
+    /// The marketplace refused a push. This excuses only an offer that shows too little.
+    Refused,
     /// A person edited an offer, and the marketplace may still list an order or a receipt that explains it.
     PerhapsSold,
+    /// A person or another program changed an offer of the SKU at the marketplace.
+    Edited,
+    /// A webhook of the SKU was lost.
+    WebhookLost,
+    /// A webhook of the SKU is late.
+    WebhookLate,
 }
 
 /// The results of one kind of channel, or of all.
@@ -66,12 +84,18 @@ pub struct Figures {
     pub wanted: u128,
     /// Units that they showed above their target, times milliseconds.
     pub excess: u128,
+    /// Units below the target that have no excuse, times milliseconds.
+    pub short_unexcused: u128,
+    /// Units above the target that have no excuse, times milliseconds. A sale excuses its units for 5 s.
+    pub excess_unexcused: u128,
+    /// The number of pushes that raised an offer above the stock without an excuse.
+    pub raised_above_stock: u64,
     /// The number of changes of targets.
     pub changes: u64,
     /// The number of changes that were shown too late.
     pub late: u64,
     /// The number of changes that were late when the hub could not do better: the channel was down, a push got no
-    /// answer, or a webhook was lost.
+    /// answer or was refused, or only the units of untold events were lacking.
     pub late_excused: u64,
     /// Units sold.
     pub sold: Units,
@@ -86,6 +110,30 @@ impl Figures {
     #[must_use]
     pub fn fill_ppm(&self) -> u64 {
         part_ppm(self.on_sale, self.wanted).unwrap_or(WHOLE_PPM)
+    }
+
+    /// The units shown above the target as a part of the target quantities, in millionths.
+    #[must_use]
+    pub fn excess_ppm(&self) -> u64 {
+        part_ppm(self.excess, self.wanted).unwrap_or(0)
+    }
+
+    /// The units below the target that have no excuse, as a part of the target quantities, in millionths.
+    #[must_use]
+    pub fn short_unexcused_ppm(&self) -> u64 {
+        part_ppm(self.short_unexcused, self.wanted).unwrap_or(0)
+    }
+
+    /// The units above the target that have no excuse, as a part of the target quantities, in millionths.
+    #[must_use]
+    pub fn excess_unexcused_ppm(&self) -> u64 {
+        part_ppm(self.excess_unexcused, self.wanted).unwrap_or(0)
+    }
+
+    /// Drops the figures of fill and excess.
+    pub const fn forget_fill(&mut self) {
+        (self.on_sale, self.wanted, self.excess) = (0, 0, 0);
+        (self.short_unexcused, self.excess_unexcused) = (0, 0);
     }
 
     /// The units sold beyond stock, for any cause.
@@ -111,6 +159,9 @@ impl Figures {
         self.on_sale += other.on_sale;
         self.wanted += other.wanted;
         self.excess += other.excess;
+        self.short_unexcused += other.short_unexcused;
+        self.excess_unexcused += other.excess_unexcused;
+        self.raised_above_stock += other.raised_above_stock;
         self.changes += other.changes;
         self.late += other.late;
         self.late_excused += other.late_excused;
@@ -215,6 +266,8 @@ pub struct Verdict {
     pub rests: Vec<WrongAtRest>,
     /// The first late changes.
     pub late: Vec<LateChange>,
+    /// The first raises above the stock, and the first oversells that are the hub's fault, in words.
+    pub faults: Vec<String>,
 }
 
 impl Verdict {
@@ -224,11 +277,19 @@ impl Verdict {
         }
     }
 
+    pub(crate) fn note_fault(&mut self, at: Millis, what: &str) {
+        if self.faults.len() < LATE_MAX {
+            self.faults.push(format!("{what} at {}.{:03}", at / 1_000, at % 1_000));
+        }
+    }
+
     /// Adds the results of another run with the same channels and the same checks at rest.
     pub fn add(&mut self, other: Self) {
         self.whole.add(&other.whole);
         self.late.extend(other.late);
         self.late.truncate(LATE_MAX);
+        self.faults.extend(other.faults);
+        self.faults.truncate(LATE_MAX);
         for (kind, figures) in &other.kinds {
             self.kinds.entry(kind.clone()).or_default().add(figures);
         }

@@ -119,12 +119,7 @@ pub(super) fn start(sim: &Sim, n: usize) {
     let id = u64::try_from(n).unwrap_or(0) + 1;
     let origin = Origin { node: id, incarnation };
     let of_clock = sim.clone();
-    let clock: Clock = Arc::new(move || {
-        of_clock.with(|world| {
-            let now = world.now;
-            world.node(n).clock(now)
-        })
-    });
+    let clock: Clock = Arc::new(move || of_clock.clock(n));
     let measures = Arc::new(NodeMetrics::new());
     let disk = Disk { sim: sim.clone(), node: n };
     let opened = Inbox::over(disk, origin, BOUNDS, Arc::clone(&clock), Arc::clone(&measures));

@@ -1,5 +1,6 @@
 //! The world of a run: one clock, one source of random numbers, and everything that is simulated.
 
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -48,6 +49,8 @@ struct WorldInner {
     config: Arc<Config>,
     seed: u64,
     first_version: u32,
+    /// A copy of each node's `clock_ahead`, which can be read while the world is locked.
+    clocks_ahead: [AtomicI64; NODES],
 }
 
 /// Everything that is simulated.
@@ -119,7 +122,8 @@ impl Sim {
             story: None,
         };
         let (began, world, config) = (Instant::now(), Mutex::new(world), Arc::new(config));
-        Self(Arc::new(WorldInner { began, world, config, seed, first_version }))
+        let clocks_ahead = Default::default();
+        Self(Arc::new(WorldInner { began, world, config, seed, first_version, clocks_ahead }))
     }
 
     pub(super) fn config(&self) -> Arc<Config> {
@@ -140,17 +144,31 @@ impl Sim {
         self.0.began.elapsed()
     }
 
+    /// True time.
+    fn now(&self) -> u64 {
+        BEGIN_MS + u64::try_from(self.elapsed().as_millis()).unwrap_or(u64::MAX)
+    }
+
+    /// The time that a node's clock shows. It takes no lock, because a node may read it while it looks at its replica.
+    pub(super) fn clock(&self, n: usize) -> u64 {
+        let ahead = self.0.clocks_ahead.get(n).map_or(0, |ahead| ahead.load(Ordering::Relaxed));
+        self.now().saturating_add_signed(ahead)
+    }
+
     /// Reads and changes the world at one moment.
     pub(super) fn with<T>(&self, change: impl FnOnce(&mut World) -> T) -> T {
-        let elapsed = u64::try_from(self.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let now = self.now();
         let mut world = self.0.world.lock().unwrap_or_else(PoisonError::into_inner);
-        let now = BEGIN_MS + elapsed;
         if world.now != now {
             world.now = now;
             // Random numbers depend only on the time. So if an event is left out, the others stay the same.
             world.dice = Random::new(self.0.seed ^ now.wrapping_mul(0x9e37_79b9_7f4a_7c15));
         }
-        change(&mut world)
+        let result = change(&mut world);
+        for (copy, node) in self.0.clocks_ahead.iter().zip(&world.nodes) {
+            copy.store(node.clock_ahead, Ordering::Relaxed);
+        }
+        result
     }
 
     /// Runs a task that the run waits for.

@@ -10,6 +10,7 @@ use super::lease::ChannelLease;
 use super::rate_limit::Urgency;
 use super::send::ListingTask;
 use super::{Lost, Pusher, Rows};
+use crate::planted::{self, Bug};
 use crate::replica::agreed::ClusterView;
 use connectors::compared::followed;
 use connectors::{QuantityApi, QuantityRow, RowOutcome};
@@ -93,6 +94,9 @@ impl RowTry<'_> {
         let Settled::Observed(shown) = reading.result else { return None };
         (shown != self.sent.from).then(|| {
             (self.sent, self.result) = (followed(self.intended, shown), RowOutcome::Untouched);
+            if planted::has(Bug::SoldIsPutBack) {
+                self.sent.quantity = self.intended.quantity;
+            }
         })
     }
 }

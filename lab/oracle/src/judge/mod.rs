@@ -1,5 +1,7 @@
 //! Takes events in order of time, and compares the offers with their targets.
 
+mod untold;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::change::{ADJUSTMENT_MS, PendingChange, RETURN_MS, SALE_MS};
@@ -9,13 +11,20 @@ use crate::{
     StockEvent, Units, Verdict, WrongAtRest, WrongOffer,
 };
 
+/// The longest pause that a hub may make between two calls to a channel that is down.
+const RETRY_MS_MAX: Millis = 60_000;
+
 /// The judge of one run.
 #[derive(Debug)]
 pub struct Judge {
     policy: SharingPolicy,
     channels: BTreeMap<String, SellingChannel>,
-    /// Channels whose API does not answer at the moment.
-    down: BTreeSet<String>,
+    /// Channels whose API does not answer at the moment, and since when.
+    down: BTreeMap<String, Millis>,
+    /// The time until which the hub cannot push to each channel: a call hangs, or the hub waits to try again.
+    stalled_until: BTreeMap<String, Millis>,
+    /// The time within which polls find the order of a lost webhook, while its channel is up.
+    polled_within: Millis,
     /// The time that each channel may take to list an order.
     listed_within: BTreeMap<String, Millis>,
     /// Channels that also list receipts.
@@ -32,8 +41,6 @@ struct Cut<'a> {
     by: Option<&'a str>,
     /// The time within which the other offers must show the change.
     window: Millis,
-    /// True if the hub cannot know of the change.
-    is_untold: bool,
 }
 
 impl Judge {
@@ -44,7 +51,9 @@ impl Judge {
         Self {
             policy,
             channels: channels.collect(),
-            down: BTreeSet::new(),
+            down: BTreeMap::new(),
+            stalled_until: BTreeMap::new(),
+            polled_within: FOUND_MS,
             listed_within: BTreeMap::new(),
             with_receipts: BTreeSet::new(),
             stocks: BTreeMap::new(),
@@ -60,7 +69,7 @@ impl Judge {
 
     /// Adds an offer, with the quantity that it shows at the beginning.
     pub fn offer(&mut self, channel: &str, item: &JudgedItem, shown: Units) {
-        let offer = Offer { shown, ..Offer::default() };
+        let offer = Offer::new(shown);
         self.stocks.entry(item.clone()).or_default().offers.insert(channel.into(), offer);
     }
 
@@ -72,6 +81,11 @@ impl Judge {
     /// Says that a channel also lists receipts, as an ERP does. Until it can have, additional units there may be real.
     pub fn lists_receipts(&mut self, channel: &str) {
         self.with_receipts.insert(channel.into());
+    }
+
+    /// Says within which time polls find the order of a lost webhook, while its channel is up. By default 11 minutes.
+    pub const fn polls_within(&mut self, within: Millis) {
+        self.polled_within = within;
     }
 
     /// Starts to count time.
@@ -89,49 +103,97 @@ impl Judge {
     /// Records that a channel's API stops answering. Its customers go on buying.
     pub fn down(&mut self, at: Millis, channel: &str) {
         self.count_all(at);
-        self.down.insert(channel.into());
+        self.down.entry(channel.into()).or_insert(at);
+        self.excuse_changes(channel);
+        self.poll_from(at, channel, Millis::MAX);
+    }
+
+    /// Records that a channel's API answers again. A hub whose pauses double notices that within as long a time as the
+    /// outage lasted.
+    pub fn up(&mut self, at: Millis, channel: &str) {
+        self.count_all(at);
+        let Some(since) = self.down.remove(channel) else { return };
+        let noticed = at + (at - since).min(RETRY_MS_MAX);
+        self.stalls(channel, noticed);
+        self.poll_from(at, channel, at);
+    }
+
+    /// Records that the hub cannot push to a channel until a time, because it waits for the answer to a call.
+    pub fn stalls(&mut self, channel: &str, until: Millis) {
+        let known = self.stalled_until.entry(channel.into()).or_default();
+        *known = until.max(*known);
+        self.excuse_changes(channel);
+    }
+
+    /// Excuses all changes that wait for a channel.
+    fn excuse_changes(&mut self, channel: &str) {
         for stock in self.stocks.values_mut() {
-            let of_channel = stock.offers.get_mut(channel).map(|offer| &mut offer.changes);
-            let all = stock.changes.iter_mut().chain(of_channel.into_iter().flatten());
+            let Some(offer) = stock.offers.get_mut(channel) else { continue };
+            let all = stock.changes.iter_mut().chain(&mut offer.changes);
             all.for_each(|change| change.is_excused = true);
         }
     }
 
-    /// Records that a channel's API answers again.
-    pub fn up(&mut self, at: Millis, channel: &str) {
-        self.count_all(at);
-        self.down.remove(channel);
+    /// The time until which the hub cannot push to a channel; `None` stands for any channel of the item.
+    fn blocked_until(&self, stock: &TrueStock, channel: Option<&str>) -> Millis {
+        let until = stock.offers_of(channel).map(|(name, offer)| {
+            let stalled = self.stalled_until.get(name).copied().unwrap_or(0);
+            let down = if self.down.contains_key(name) { Millis::MAX } else { 0 };
+            down.max(stalled).max(offer.unanswered_until())
+        });
+        until.max().unwrap_or(0)
     }
 
     /// Takes one event. Events must be in order of time.
     pub fn take(&mut self, at: Millis, item: &JudgedItem, event: &StockEvent) {
         self.count(at, item);
-        let adjusted = Cut { by: None, window: ADJUSTMENT_MS, is_untold: false };
+        self.note_untold(at, item, event);
+        let adjusted = Cut { by: None, window: ADJUSTMENT_MS };
         match event {
             StockEvent::Received { units } => {
                 self.change(at, item, *units, &adjusted);
                 let stock = self.stocks.entry(item.clone()).or_default();
-                // The hub hears of a sale with a lost webhook after the receipt, and takes it off one share.
-                stock.received = (stock.excuse(at) != Some(Excuse::WebhookLost)).then_some(at);
+                // The hub hears of an untold sale after the receipt, and takes it off one share.
+                let is_told = stock.untold.at(at).all(|event| event.excuse < Excuse::WebhookLost);
+                stock.received = is_told.then_some(at);
             }
             StockEvent::Adjusted { units } => self.change(at, item, *units, &adjusted),
-            StockEvent::Sold { channel, units, is_told } => {
-                self.sold(at, item, (channel, *units));
-                let cut = Cut { by: Some(channel), window: SALE_MS, is_untold: !is_told };
-                self.change(at, item, -units, &cut);
+            StockEvent::Sold { channel, units, .. } => self.sold(at, item, channel, *units),
+            StockEvent::Held { channel, units, .. } => {
+                self.sold(at, item, channel, *units);
+                self.with_offer(item, channel, |offer| offer.held += units);
             }
-            StockEvent::Cancelled { channel, units, is_restocked, is_told } => {
-                let by = is_restocked.then_some(channel.as_str());
-                self.change(at, item, *units, &Cut { by, window: RETURN_MS, is_untold: !is_told });
-                self.stocks.entry(item.clone()).or_default().cancelled(at, *units);
+            StockEvent::HoldEnded { channel, units, is_paid, .. } => {
+                self.with_offer(item, channel, |offer| offer.held -= units);
+                if !is_paid {
+                    self.cancelled(at, item, Some(channel), *units);
+                }
+            }
+            StockEvent::Cancelled { channel, units, is_restocked, .. } => {
+                self.cancelled(at, item, is_restocked.then_some(channel), *units);
+            }
+            StockEvent::Copied { channel, units, .. } => {
+                self.with_offer(item, channel, |offer| offer.free -= units);
             }
             StockEvent::Set { channel, quantity } => self.set(at, item, channel, *quantity),
-            StockEvent::Edited { channel, quantity } => self.edited(at, item, channel, *quantity),
-            StockEvent::Unanswered { channel } => {
-                let stock = self.stocks.get_mut(item);
-                if let Some(offer) = stock.and_then(|stock| stock.offers.get_mut(channel)) {
-                    offer.unanswered(at);
-                }
+            StockEvent::Edited { channel, quantity }
+            | StockEvent::Overwritten { channel, quantity } => {
+                self.with_offer(item, channel, |offer| {
+                    if quantity - offer.held > offer.free {
+                        offer.above_cause = Some(OversellCause::Edited);
+                    }
+                    offer.free = quantity - offer.held;
+                });
+            }
+            StockEvent::Noticed { .. } | StockEvent::Unplaced { .. } => {}
+            StockEvent::Refused { channel } => {
+                self.with_offer(item, channel, |offer| {
+                    offer.is_refused = true;
+                    offer.changes.iter_mut().for_each(|change| change.is_excused = true);
+                });
+            }
+            StockEvent::Unanswered { channel, quantity } => {
+                self.with_offer(item, channel, |offer| offer.unanswered(at, *quantity));
             }
             StockEvent::TurnedAway { channel, units } => {
                 let stock = self.stocks.get(item).map_or(0, |stock| stock.available);
@@ -142,6 +204,13 @@ impl Judge {
         }
         if let Some(stock) = self.stocks.get_mut(item) {
             stock.note_above(at, self.policy);
+        }
+    }
+
+    fn with_offer(&mut self, item: &JudgedItem, channel: &str, change: impl FnOnce(&mut Offer)) {
+        let stock = self.stocks.get_mut(item);
+        if let Some(offer) = stock.and_then(|stock| stock.offers.get_mut(channel)) {
+            change(offer);
         }
     }
 
@@ -161,7 +230,7 @@ impl Judge {
             let channels = self.channels_of(stock);
             let targets = self.policy.targets(stock.available, &channels);
             let shown =
-                |channel: &SellingChannel| stock.offers.get(&channel.name).map_or(0, |of| of.shown);
+                |channel: &SellingChannel| stock.offers.get(&channel.name).map_or(0, Offer::shown);
             let are_wrong = match self.policy {
                 SharingPolicy::Shared => {
                     let both = channels.iter().zip(&targets);
@@ -173,13 +242,18 @@ impl Judge {
             };
             for ((channel, target), is_wrong) in channels.iter().zip(targets).zip(are_wrong) {
                 if is_wrong {
+                    let excuse = if self.policy.is_split() {
+                        stock.excuse(at, None, stock.shown() - self.total(stock))
+                    } else {
+                        stock.excuse(at, Some(&channel.name), shown(channel) - target)
+                    };
                     wrong.push(WrongOffer {
                         channel: channel.name.clone(),
                         kind: channel.kind.clone(),
                         item: item.clone(),
                         shown: shown(channel),
                         target,
-                        excuse: stock.excuse(at),
+                        excuse,
                     });
                 }
             }
@@ -222,52 +296,65 @@ impl Judge {
     /// Counts the time since an item's last event, in which nothing changed.
     fn count(&mut self, at: Millis, item: &JudgedItem) {
         let Some(mut stock) = self.stocks.remove(item) else { return };
-        let passed = u128::from(at.saturating_sub(stock.counted_until));
-        stock.counted_until = at;
+        let span = (std::mem::replace(&mut stock.counted_until, at), at);
         let channels = self.channels_of(&stock);
         let targets = self.policy.targets(stock.available, &channels);
         let names: Vec<String> = channels.iter().map(|channel| channel.name.clone()).collect();
-        let unsigned = |units: Units| u128::try_from(units).unwrap_or(0);
-        let fill = |figures: &mut Figures, shown: Units, target: Units| {
-            figures.on_sale += unsigned(shown.min(target)) * passed;
-            figures.wanted += unsigned(target) * passed;
-            figures.excess += unsigned(shown - target) * passed;
-        };
         let is_split = self.policy.is_split();
         for (name, target) in names.iter().zip(targets) {
             let Some(offer) = stock.offers.get_mut(name) else { continue };
-            let shown = offer.shown;
-            if self.is_measuring && !self.down.contains(name) {
-                let kind = self.channels.get(name).map(|channel| channel.kind.clone());
-                fill(
-                    self.verdict.kinds.entry(kind.unwrap_or_default()).or_default(),
-                    shown,
-                    target,
-                );
+            let (shown, expired) = (offer.shown(), expired(&mut offer.changes, at));
+            if self.is_measuring && !self.down.contains_key(name) {
+                let mut fill = Figures::of_offer(span, shown, target);
                 if !is_split {
-                    fill(&mut self.verdict.whole, shown, target);
+                    self.judge_fill(&mut fill, &stock, span, Some(name), shown - target);
+                    self.verdict.whole.add(&fill);
                 }
+                let kind = self.channels.get(name).map(|channel| channel.kind.clone());
+                self.verdict.kinds.entry(kind.unwrap_or_default()).or_default().add(&fill);
             }
-            for change in expired(&mut offer.changes, at) {
-                if shown != target {
-                    self.note(name, |figures| figures.missed(&change));
-                    self.note_late(&change, Some(name), item, (shown, target));
-                }
+            for mut change in expired.into_iter().filter(|_| shown != target) {
+                change.excuse_by(shown, 0);
+                change.is_excused |=
+                    stock.excuse(at, Some(name), shown - target) == Some(Excuse::Refused);
+                self.note(name, |figures| figures.missed(&change));
+                self.note_late(&change, Some(name), item, (shown, target));
             }
         }
         if is_split {
             let (shown, total) = (stock.shown(), self.total(&stock));
             if self.is_measuring {
-                fill(&mut self.verdict.whole, shown, total);
+                let mut fill = Figures::of_offer(span, shown, total);
+                self.judge_fill(&mut fill, &stock, span, None, shown - total);
+                self.verdict.whole.add(&fill);
             }
-            for change in expired(&mut stock.changes, at) {
-                if shown != total {
-                    self.verdict.whole.missed(&change);
-                    self.note_late(&change, None, item, (shown, total));
-                }
+            for mut change in expired(&mut stock.changes, at).into_iter().filter(|_| shown != total)
+            {
+                change.excuse_by(shown, 0);
+                change.is_excused |= stock.excuse(at, None, shown - total) == Some(Excuse::Refused);
+                self.verdict.whole.missed(&change);
+                self.note_late(&change, None, item, (shown, total));
             }
         }
         self.stocks.insert(item.clone(), stock);
+    }
+
+    /// Adds the units of a difference from the target that have no excuse. `None` stands for all offers together.
+    fn judge_fill(
+        &self,
+        fill: &mut Figures,
+        stock: &TrueStock,
+        (from, to): (Millis, Millis),
+        channel: Option<&str>,
+        difference: Units,
+    ) {
+        if difference == 0 {
+            return;
+        }
+        let from = from.max(self.blocked_until(stock, channel));
+        let figure =
+            if difference < 0 { &mut fill.short_unexcused } else { &mut fill.excess_unexcused };
+        *figure += stock.unexcused((from, to), channel, difference);
     }
 
     /// Keeps a late change as an example, unless it is excused.
@@ -285,8 +372,15 @@ impl Judge {
         }
     }
 
-    fn sold(&mut self, at: Millis, item: &JudgedItem, (channel, units): (&str, Units)) {
-        let is_down = self.down.contains(channel);
+    fn sold(&mut self, at: Millis, item: &JudgedItem, channel: &str, units: Units) {
+        let is_stalled = |name: &String| {
+            self.down.contains_key(name)
+                || self.stalled_until.get(name).is_some_and(|until| at < *until)
+        };
+        let is_down = self.stocks.get(item).is_some_and(|stock| {
+            let judged = (!self.policy.is_split()).then_some(channel);
+            stock.offers_of(judged).any(|(name, _)| is_stalled(name))
+        });
         let stock = self.stocks.entry(item.clone()).or_default();
         let beyond = (units - stock.available.max(0)).clamp(0, units);
         let cause = stock.cause_of_oversell(at, self.policy, channel, is_down);
@@ -298,15 +392,21 @@ impl Judge {
                 *figures.oversold.entry(cause).or_default() += beyond;
             }
         });
+        if beyond > 0 && cause.is_hubs_fault() {
+            self.verdict.note_fault(at, &format!("{channel} oversold {item} ({cause})"));
+        }
+        self.change(at, item, -units, &Cut { by: Some(channel), window: SALE_MS });
+    }
+
+    /// Records units that can be sold again. `by` is the marketplace, if it raised its own offer.
+    fn cancelled(&mut self, at: Millis, item: &JudgedItem, by: Option<&String>, units: Units) {
+        self.change(at, item, units, &Cut { by: by.map(String::as_str), window: RETURN_MS });
+        self.stocks.entry(item.clone()).or_default().cancelled(at, units);
     }
 
     /// Changes the available stock, and with it the targets of all offers.
     fn change(&mut self, at: Millis, item: &JudgedItem, units: Units, cut: &Cut) {
         let Some(mut stock) = self.stocks.remove(item) else { return };
-        if cut.is_untold {
-            stock.untold = Some((at, Excuse::WebhookLost));
-        }
-        let is_unknown = stock.excuse(at).is_some();
         let channels = self.channels_of(&stock);
         let (targets, total) =
             (self.policy.targets(stock.available, &channels), self.total(&stock));
@@ -316,37 +416,37 @@ impl Judge {
         let names: Vec<String> = channels.iter().map(|channel| channel.name.clone()).collect();
         // A sale has a shorter window than a cancellation before it, so an offer may show the sale alone.
         let not_due = if units < 0 { stock.cancelled_lately(at) } else { 0 };
-        let pending = |target, is_excused| {
+        let pending = |judge: &Self, stock: &TrueStock, channel: Option<&str>, target| {
+            let is_excused = at < judge.blocked_until(stock, channel);
             let mut change = PendingChange::new(at + cut.window, target, is_excused);
             change.then(-not_due);
+            change.allow(stock.untold.leeway(at, channel));
             change
         };
         for (name, (before, now)) in names.iter().zip(targets.into_iter().zip(targets_now)) {
-            let Some(offer) = stock.offers.get_mut(name) else { continue };
             let is_own = cut.by == Some(name.as_str());
+            let is_changed = !self.policy.is_split() && now != before;
+            let change = (is_changed && !is_own).then(|| pending(self, &stock, Some(name), now));
+            let Some(offer) = stock.offers.get_mut(name) else { continue };
             if is_own {
-                offer.shown += units;
+                offer.free += units;
             }
-            if self.policy.is_split() || now == before {
+            if !is_changed {
                 continue;
             }
             offer.changes.iter_mut().for_each(|change| change.then(now - before));
             self.note(name, |figures| figures.changes += 1);
-            let is_excused = is_unknown || self.down.contains(name) || offer.is_unanswered(at);
-            if offer.shown == now {
+            if offer.shown() == now {
                 offer.changes.clear();
-            } else if !is_own {
-                offer.changes.push(pending(now, is_excused));
+            } else {
+                offer.changes.extend(change);
             }
         }
         if self.policy.is_split() && total_now != total {
             stock.changes.iter_mut().for_each(|change| change.then(total_now - total));
             self.verdict.whole.changes += 1;
-            let is_excused = is_unknown
-                || !self.down.is_empty()
-                || stock.offers.values().any(|offer| offer.is_unanswered(at));
             if cut.by.is_none() && stock.shown() != total_now {
-                stock.changes.push(pending(total_now, is_excused));
+                stock.changes.push(pending(self, &stock, None, total_now));
             }
         }
         self.stocks.insert(item.clone(), stock);
@@ -357,36 +457,46 @@ impl Judge {
         let policy = self.policy;
         let Some(stock) = self.stocks.get_mut(item) else { return };
         let Some(offer) = stock.offers.get_mut(channel) else { return };
-        let is_raised = quantity > offer.shown;
-        offer.shown = quantity;
-        offer.changes.retain(|change| !change.is_in(quantity, 0));
-        let cause = stock.cause_of_setting(at, policy, channel).filter(|_| is_raised);
+        let before = offer.shown();
+        (offer.free, offer.is_refused) = (quantity - offer.held, false);
+        let (shown, is_raised) = (offer.shown(), offer.shown() > before);
+        offer.changes.retain(|change| !change.is_in(shown, 0));
+        offer.changes.iter_mut().for_each(|change| change.excuse_by(shown, 0));
+        let cause = stock.cause_of_setting(at, policy, channel);
         if let Some(offer) = stock.offers.get_mut(channel) {
-            offer.above_cause = cause.or(offer.above_cause.filter(|_| !is_raised));
+            offer.above_cause = if is_raised { cause } else { cause.and(offer.above_cause) };
         }
-        let shown = stock.shown();
-        let empty = stock.offers.iter().filter(|(_, offer)| offer.shown == 0).map(|(name, _)| name);
+        let is_blind = cause == Some(OversellCause::Unanswered);
+        for sale in stock.untold.of_channel(at, channel) {
+            sale.is_readable &= !is_blind && sale.since + SALE_MS < at;
+        }
+        let total = stock.shown();
+        let empty =
+            stock.offers.iter().filter(|(_, offer)| offer.shown() == 0).map(|(name, _)| name);
         let held_back = empty.filter_map(|name| Some(self.channels.get(name)?.buffer)).sum();
-        stock.changes.retain(|change| !change.is_in(shown, held_back));
-    }
-
-    fn edited(&mut self, at: Millis, item: &JudgedItem, channel: &str, quantity: Units) {
-        let Some(stock) = self.stocks.get_mut(item) else { return };
-        stock.untold = Some((at, Excuse::Edited));
-        let Some(offer) = stock.offers.get_mut(channel) else { return };
-        let is_raised = quantity > offer.shown;
-        offer.shown = quantity;
-        if is_raised {
-            offer.above_cause = Some(OversellCause::Edited);
-        }
-        let may_be_listed = !is_raised || self.with_receipts.contains(channel);
-        if let Some(within) = self.listed_within.get(channel).filter(|_| may_be_listed) {
-            stock.perhaps_sold_until = stock.perhaps_sold_until.max(at + within + FOUND_MS);
+        stock.changes.retain(|change| !change.is_in(total, held_back));
+        stock.changes.iter_mut().for_each(|change| change.excuse_by(total, held_back));
+        if let Some(cause) = cause.filter(|cause| is_raised && cause.is_hubs_fault()) {
+            let what = format!("{channel} was raised from {before} to {shown} of {item} ({cause})");
+            self.verdict.note_fault(at, &what);
+            self.note(channel, |figures| figures.raised_above_stock += 1);
         }
     }
 }
 
 impl Figures {
+    /// The fill of an offer between two times.
+    fn of_offer((from, to): (Millis, Millis), shown: Units, target: Units) -> Self {
+        let passed = u128::from(to.saturating_sub(from));
+        let over_time = |units: Units| u128::try_from(units).unwrap_or(0) * passed;
+        Self {
+            on_sale: over_time(shown.min(target)),
+            wanted: over_time(target),
+            excess: over_time(shown - target),
+            ..Self::default()
+        }
+    }
+
     fn missed(&mut self, change: &PendingChange) {
         if change.is_excused { self.late_excused += 1 } else { self.late += 1 }
     }

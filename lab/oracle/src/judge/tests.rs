@@ -1,7 +1,7 @@
 //! Short histories whose results can be computed by hand.
 
 use super::*;
-use crate::{Conditions, misses, percent};
+use crate::{Conditions, Webhook, misses, percent};
 
 const SECOND: Millis = 1_000;
 const MINUTE: Millis = 60 * SECOND;
@@ -42,7 +42,27 @@ impl Run {
     }
 
     fn sells(&mut self, at: Millis, channel: &str, units: Units) -> &mut Self {
-        self.take(at, &StockEvent::Sold { channel: channel.into(), units, is_told: true })
+        self.take(
+            at,
+            &StockEvent::Sold { channel: channel.into(), units, webhook: Webhook::Prompt },
+        )
+    }
+
+    fn sells_untold(
+        &mut self,
+        at: Millis,
+        channel: &str,
+        units: Units,
+        webhook: Webhook,
+    ) -> &mut Self {
+        self.take(at, &StockEvent::Sold { channel: channel.into(), units, webhook })
+    }
+
+    /// The figures that were not reached in a run with faults, a minute after the last event.
+    fn missed_with_faults(&mut self, at: Millis) -> String {
+        self.judge.rest(at, MINUTE);
+        misses(&self.judge.verdict(at), Conditions { policy: self.policy, has_faults: true })
+            .join("; ")
     }
 
     fn is_set(&mut self, at: Millis, channel: &str, quantity: Units) -> &mut Self {
@@ -71,7 +91,7 @@ fn a_sale_need_not_show_an_earlier_cancellation_before_that_is_due() {
             channel: "a".into(),
             units: 1,
             is_restocked: true,
-            is_told: true,
+            webhook: Webhook::Prompt,
         };
         run.take(0, &cancelled).sells(sold_at, "a", 3).is_set(sold_at + SECOND, "b", 7);
         run.is_set(sold_at + 20 * SECOND, "b", 8).ends(5 * MINUTE).0.late
@@ -84,15 +104,15 @@ fn a_sale_need_not_show_an_earlier_cancellation_before_that_is_due() {
 // A hub that hears of a sale only after a receipt takes it off one share, so that the shares are not exact.
 #[test]
 fn shares_are_exact_after_a_receipt_unless_a_webhook_was_lost() {
-    let wrong = |is_told| {
+    let wrong = |webhook| {
         let split = SharingPolicy::Split { low_share_ppm: LOW };
         let mut run = Run::new(split, 10, &[("a", 1, 5), ("b", 1, 5)]);
-        run.take(0, &StockEvent::Sold { channel: "a".into(), units: 2, is_told });
+        run.take(0, &StockEvent::Sold { channel: "a".into(), units: 2, webhook });
         run.take(MINUTE, &StockEvent::Received { units: 10 });
         run.is_set(2 * MINUTE, "a", 8).is_set(2 * MINUTE, "b", 10);
         run.judge.wrong(20 * MINUTE).len()
     };
-    assert_eq!([true, false].map(wrong), [2, 0]);
+    assert_eq!([Webhook::Prompt, Webhook::Lost].map(wrong), [2, 0]);
 }
 
 // If the judge reported faults where there are none, people would stop using it.
@@ -124,7 +144,7 @@ fn a_change_that_is_not_shown_is_late() {
         channel: "a".into(),
         units: 1,
         is_restocked: true,
-        is_told: true,
+        webhook: Webhook::Prompt,
     };
     let events: [(StockEvent, Millis); 2] =
         [(cancelled(), MINUTE), (StockEvent::Received { units: 1 }, 5 * MINUTE)];
@@ -213,7 +233,8 @@ fn units_taken_off_may_be_sold_where_purchases_are_listed_once_paid() {
         run.take(0, &StockEvent::Edited { channel: "a".into(), quantity });
         run.judge.rest(minutes * MINUTE, minutes * MINUTE);
         let verdict = run.judge.verdict(minutes * MINUTE);
-        misses(&verdict, Conditions { policy: run.policy, has_faults: true }).len()
+        let missed = misses(&verdict, Conditions { policy: run.policy, has_faults: true });
+        missed.iter().filter(|what| what.contains("wrong after")).count()
     };
     assert_eq!((misses_after(4, 12), misses_after(4, 72)), (0, 1));
     // Units that were added are no purchase.
@@ -223,7 +244,7 @@ fn units_taken_off_may_be_sold_where_purchases_are_listed_once_paid() {
 #[test]
 fn a_lost_webhook_excuses_for_eleven_minutes() {
     let mut run = Run::shared(5);
-    run.take(0, &StockEvent::Sold { channel: "a".into(), units: 1, is_told: false });
+    run.take(0, &StockEvent::Sold { channel: "a".into(), units: 1, webhook: Webhook::Lost });
     run.judge.rest(MINUTE, MINUTE);
     run.judge.rest(11 * MINUTE, 11 * MINUTE);
     let verdict = run.judge.verdict(11 * MINUTE);
@@ -277,4 +298,101 @@ fn a_split_is_judged_by_what_offers_show_together() {
     assert_eq!(run.ends(9 * MINUTE).0.late, 0);
     run.take(9 * MINUTE, &StockEvent::Received { units: 10 });
     assert_eq!(run.ends(15 * MINUTE).0.late, 1);
+}
+
+// If one lost webhook excused its SKU, a busy SKU would never be judged in a run with faults.
+#[test]
+fn an_untold_sale_excuses_only_its_own_units() {
+    for webhook in [Webhook::Lost, Webhook::Late(5 * MINUTE)] {
+        let missed = |quantity| {
+            let mut run = Run::shared(100);
+            run.sells_untold(0, "a", 2, webhook).sells(10 * SECOND, "a", 3);
+            run.is_set(11 * SECOND, "b", quantity).missed_with_faults(2 * MINUTE)
+        };
+        assert_eq!([95, 97].map(missed), ["", ""]);
+        let (above, below) = (missed(98), missed(94));
+        assert!(above.contains("1 changes were late") && above.contains("b shows 98"), "{above}");
+        assert!(above.contains("kind of b showed 0.9"), "{above}");
+        assert!(below.contains("b shows 94") && below.contains("fill of kind of b"), "{below}");
+    }
+}
+
+#[test]
+fn an_excuse_ends_when_the_hub_can_know() {
+    let missed = |webhook, is_down| {
+        let mut run = Run::shared(10);
+        run.judge.polls_within(70 * SECOND);
+        run.sells_untold(0, "a", 1, webhook);
+        if is_down {
+            run.judge.down(SECOND, "a");
+            run.judge.up(MINUTE, "a");
+        }
+        run.missed_with_faults(2 * MINUTE).contains("b shows 10")
+    };
+    assert!(missed(Webhook::Late(MINUTE), false) && missed(Webhook::Lost, false));
+    assert!(!missed(Webhook::Lost, true));
+}
+
+// A hub can read what a shop has sold. So a late webhook does not excuse putting those units on sale there again.
+#[test]
+fn an_oversell_that_a_raise_caused_fails_a_run_with_faults() {
+    let late = Webhook::Late(MINUTE);
+    let mut run = Run::shared(1);
+    run.sells_untold(0, "a", 1, late).sells(10 * SECOND, "b", 1).is_set(11 * SECOND, "a", 0);
+    assert_eq!(run.oversold(20 * SECOND), [(OversellCause::WebhookLate, 1)]);
+    assert_eq!(run.missed_with_faults(2 * MINUTE), "");
+    let mut run = Run::shared(1);
+    run.sells_untold(0, "a", 1, late).is_set(10 * SECOND, "a", 1).sells(20 * SECOND, "a", 1);
+    let missed = run.is_set(21 * SECOND, "b", 0).missed_with_faults(2 * MINUTE);
+    assert!(missed.contains("a was raised from 0 to 1 of MUG"), "{missed}");
+    assert!(missed.contains("1 units were oversold: raised above stock"), "{missed}");
+}
+
+// The holding shop subtracts its held units itself. All others must not sell them.
+#[test]
+fn held_units_are_on_sale_nowhere() {
+    let webhook = Webhook::Prompt;
+    let held = || {
+        let mut run = Run::shared(5);
+        run.take(0, &StockEvent::Held { channel: "a".into(), units: 4, webhook });
+        run
+    };
+    assert_eq!(held().is_set(SECOND, "b", 1).missed_with_faults(MINUTE), "");
+    let twice = held().is_set(SECOND, "b", 1).is_set(SECOND, "a", 1).missed_with_faults(MINUTE);
+    assert!(twice.contains("a shows 0 of MUG at main, and should show 1"), "{twice}");
+    assert_eq!(held().sells(MINUTE, "b", 3).oversold(MINUTE), [(OversellCause::Held, 2)]);
+    for (is_paid, target) in [(true, 1), (false, 5)] {
+        let ended = StockEvent::HoldEnded { channel: "a".into(), units: 4, is_paid, webhook };
+        let mut run = held();
+        run.is_set(SECOND, "b", 1).take(MINUTE, &ended).is_set(MINUTE, "b", target);
+        assert_eq!(run.missed_with_faults(3 * MINUTE), "");
+    }
+}
+
+#[test]
+fn a_refusal_excuses_no_offer_that_shows_too_much() {
+    let missed = |units| {
+        let mut run = Run::shared(5);
+        run.take(0, &StockEvent::Refused { channel: "b".into() });
+        run.take(0, &StockEvent::Adjusted { units }).is_set(SECOND, "a", 5 + units);
+        run.missed_with_faults(10 * MINUTE).contains("b shows 5")
+    };
+    assert_eq!([100, -2].map(missed), [false, true]);
+}
+
+// Another program that empties one shop must not close the others for long.
+#[test]
+fn a_second_writer_excuses_other_channels_for_a_minute() {
+    let missed = |raised_at| {
+        let mut run = Run::shared(5);
+        run.take(0, &StockEvent::Overwritten { channel: "a".into(), quantity: 0 });
+        run.take(MINUTE, &StockEvent::Noticed { channel: "a".into() }).is_set(MINUTE, "b", 0);
+        run.is_set(raised_at, "b", 5).missed_with_faults(9 * MINUTE)
+    };
+    assert_eq!(missed(2 * MINUTE), "");
+    assert!(
+        missed(8 * MINUTE).starts_with("fill of kind of b is 33.33 %"),
+        "{}",
+        missed(8 * MINUTE)
+    );
 }

@@ -5,17 +5,20 @@ use std::time::Duration;
 
 use channels::Understood;
 use channels::poll::{PolledRecord, RecordsPage};
-use marketplace::SettingManner;
+use marketplace::{SettingManner, ShopKind};
+use state::versions::FIRST;
 use tokio::time::sleep;
 
 use super::kinds::{KINDS, offer_at};
 use super::order::StorefrontOrder;
 use super::storefront::Storefronts;
+use super::troubles::Trouble;
 use crate::call::{CallFate, CallPlan, api_error};
 use crate::world::{Sim, World};
 use base::task;
 use connectors::api::{ApiError, gate};
 use connectors::compared::{self, Compared, NotShown, ReadFirst, Shown, UNKNOWN};
+use connectors::lagging::{LAG, ReadStock, RecentSettings};
 use connectors::{
     Calls, OfferAddress, OrderSource, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
 };
@@ -30,6 +33,10 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 const APPLIES_AFTER: Duration = Duration::from_millis(500);
 /// How many of a thousand pushes get no answer, if calls fail.
 const UNANSWERED: u64 = 20;
+/// The time from a call without an answer until the next one: the timeout, and a pause.
+const STALLS_MS: u64 = 6_000;
+/// How many of a thousand offers Walmart leaves out of an answer, if it leaves out any.
+const OMITTED: u64 = 10;
 
 /// The API of one marketplace.
 #[derive(Clone)]
@@ -37,27 +44,37 @@ pub(crate) struct StorefrontApi {
     sim: Sim,
     shop: usize,
     compared: Arc<Compared>,
+    /// The correction that the product's client of Walmart makes, in runs whose readings lag.
+    recent: Option<Arc<RecentSettings>>,
 }
 
 impl StorefrontApi {
     pub(crate) fn new(sim: &Sim, shop: usize) -> Self {
-        Self { sim: sim.clone(), shop, compared: Arc::default() }
+        let is_walmart = KINDS.get(shop).is_some_and(|kind| kind.shop == ShopKind::Walmart);
+        let is_corrected = is_walmart
+            && sim.first_version() > FIRST
+            && sim.with(|world| world.fronts().troubles.has(Trouble::Lag));
+        let recent = is_corrected.then(|| Arc::new(RecentSettings::new(LAG)));
+        Self { sim: sim.clone(), shop, compared: Arc::default(), recent }
     }
 
     fn manner(&self) -> SettingManner {
         KINDS.get(self.shop).map_or(SettingManner::Plain, |kind| kind.shop.setting_manner())
     }
 
-    /// Makes a call once the node's rate allows it.
+    /// Makes a call once the node's rate allows it. `settings` are the offers that it sets, with their quantities.
     async fn call<T: Send + 'static>(
         &self,
-        is_setting: bool,
+        settings: &[(String, i64)],
         mut carry_out: impl FnMut(&mut Storefronts, u64) -> T + Send + 'static,
     ) -> Result<T, PushError> {
         gate::pass().await?;
         let plan = self.sim.with(|world| {
             let (there, back) = (world.between(40, 200), world.between(30, 100));
-            let fate = fate(world, self.shop, is_setting);
+            let (now, fate) = (world.now, fate(world, self.shop, !settings.is_empty()));
+            if matches!(fate, CallFate::Unanswered | CallFate::Lost | CallFate::Late(_)) {
+                world.fronts().unanswered(now, self.shop, settings, now + STALLS_MS);
+            }
             CallPlan { fate, there, back, timeout: TIMEOUT, repeated_after: None }
         });
         let at_shop = move |world: &mut World| {
@@ -68,24 +85,28 @@ impl StorefrontApi {
     }
 
     /// Sets quantities without comparing.
-    pub(super) async fn set_plainly(&self, rows: Vec<(String, i64)>) -> Result<(), PushError> {
-        let (shop, sim) = (self.shop, self.sim.clone());
+    pub(super) async fn set_plainly(
+        &self,
+        rows: Vec<(String, i64)>,
+    ) -> Result<Vec<RowOutcome>, PushError> {
+        let (shop, sim, settings) = (self.shop, self.sim.clone(), rows.clone());
         let later = self.manner() == SettingManner::AppliesLater;
-        let offers: Vec<String> = rows.iter().map(|(offer, _)| offer.clone()).collect();
         let set = move |fronts: &mut Storefronts, now: u64| {
-            for (offer, quantity) in &rows {
-                if later {
+            let set_one = |(offer, quantity): &(String, i64)| {
+                if fronts.is_over_limit(shop, offer, *quantity) {
+                    fronts.refused(now, shop, offer);
+                    RowOutcome::Failed("the selling limit is exceeded".into())
+                } else if later {
                     apply_later(sim.clone(), shop, offer.clone(), *quantity);
+                    RowOutcome::Accepted
                 } else {
                     fronts.set(now, shop, offer, *quantity);
+                    RowOutcome::Confirmed
                 }
-            }
+            };
+            rows.iter().map(set_one).collect()
         };
-        let answered = self.call(true, set).await;
-        if matches!(answered, Err(PushError::Unknown(_))) {
-            self.sim.with(|world| unanswered(world, shop, &offers));
-        }
-        answered
+        self.call(&settings, set).await
     }
 
     /// Compares and sets, all or nothing, once for each key.
@@ -95,15 +116,21 @@ impl StorefrontApi {
         key: &str,
     ) -> Result<Vec<RowOutcome>, PushError> {
         let (shop, rows, key) = (self.shop, rows.to_vec(), key.to_string());
-        let offers: Vec<String> = rows.iter().map(|row| offer_at(&row.place)).collect();
+        let settings: Vec<_> =
+            rows.iter().map(|row| (offer_at(&row.place), row.quantity)).collect();
         let set =
             move |fronts: &mut Storefronts, now| fronts.compare_and_set(now, shop, &rows, &key);
-        let answered = self.call(true, set).await;
-        if matches!(answered, Err(PushError::Unknown(_))) {
-            self.sim.with(|world| unanswered(world, shop, &offers));
-        }
-        answered
+        self.call(&settings, set).await
     }
+}
+
+/// Returns true if a marketplace leaves the next offer out of its answer.
+fn omits(world: &mut World, shop: usize) -> bool {
+    let fronts = world.fronts();
+    fronts.is_stocked
+        && fronts.troubles.has(Trouble::Omitted)
+        && fronts.shop(shop).kind.shop == ShopKind::Walmart
+        && world.dice.below(1_000) < OMITTED
 }
 
 fn fate(world: &mut World, shop: usize, is_setting: bool) -> CallFate {
@@ -114,20 +141,13 @@ fn fate(world: &mut World, shop: usize, is_setting: bool) -> CallFate {
     if fronts.shop(shop).down_until > now {
         return CallFate::down();
     }
-    if !fronts.is_faulty || !is_setting || dice >= UNANSWERED {
+    if !fronts.troubles.has(Trouble::Faults) || !is_setting || dice >= UNANSWERED {
         return CallFate::Answered;
     }
     match kind {
         0..60 => CallFate::Unanswered,
         60..95 => CallFate::Lost,
         _ => CallFate::Late(TIMEOUT + late),
-    }
-}
-
-fn unanswered(world: &mut World, shop: usize, offers: &[String]) {
-    let now = world.now;
-    for offer in offers {
-        world.fronts().unanswered(now, shop, offer);
     }
 }
 
@@ -148,14 +168,27 @@ impl ReadFirst for StorefrontApi {
     }
 
     async fn shown(&self, places: &[OfferAddress]) -> Result<Vec<Shown>, PushError> {
-        let (shop, offers) = (self.shop, places.iter().map(offer_at));
-        let offers: Vec<String> = offers.collect();
-        let read = move |fronts: &mut Storefronts, _| {
-            let shown = |offer: &String| fronts.shop(shop).shows(offer);
-            let shown = offers.iter().map(shown);
-            shown.map(|shown| shown.ok_or(NotShown::Never(UNKNOWN.into()))).collect()
+        let shop = self.shop;
+        let offers: Vec<(String, bool)> = self.sim.with(|world| {
+            places.iter().map(|place| (offer_at(place), omits(world, shop))).collect()
+        });
+        let read = move |fronts: &mut Storefronts, now| {
+            let shown = |(offer, is_omitted): &(String, bool)| {
+                if *is_omitted {
+                    fronts.refused(now, shop, offer);
+                }
+                let shown = fronts.read(now, shop, offer).filter(|_| !is_omitted);
+                shown.ok_or(NotShown::Never(UNKNOWN.into()))
+            };
+            offers.iter().map(shown).collect()
         };
-        self.call(false, read).await
+        let mut shown: Vec<Shown> = self.call(&[], read).await?;
+        for (place, shown) in places.iter().zip(&mut shown) {
+            if let (Some(recent), Ok(shown)) = (&self.recent, shown) {
+                *shown = recent.correct(place, ReadStock::plain(*shown)).shown;
+            }
+        }
+        Ok(shown)
     }
 
     async fn send(&self, rows: &[&QuantityRow]) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
@@ -163,10 +196,13 @@ impl ReadFirst for StorefrontApi {
             return Ok(TimedAnswer::now(Vec::new()));
         }
         let quantities = rows.iter().map(|row| (offer_at(&row.place), row.quantity));
-        self.set_plainly(quantities.collect()).await?;
-        let later = self.manner() == SettingManner::AppliesLater;
-        let outcome = if later { RowOutcome::Accepted } else { RowOutcome::Confirmed };
-        Ok(TimedAnswer::now(vec![outcome; rows.len()]))
+        let outcomes = self.set_plainly(quantities.collect()).await?;
+        if let Some(recent) = &self.recent {
+            for row in rows {
+                recent.record(&row.place, ReadStock::plain(row.from), row.quantity);
+            }
+        }
+        Ok(TimedAnswer::now(outcomes))
     }
 }
 
@@ -207,7 +243,7 @@ impl OrderSource for StorefrontApi {
         let (shop, id) = (self.shop, id.parse().unwrap_or(0));
         let order =
             move |fronts: &mut Storefronts, _| fronts.shop(shop).order(id).as_ref().map(polled);
-        self.call(false, order).await.map_err(api_error)
+        self.call(&[], order).await.map_err(api_error)
     }
 
     async fn changes(&self, since_ms: u64, page: Option<&str>) -> Result<RecordsPage, ApiError> {
@@ -227,7 +263,7 @@ impl OrderSource for StorefrontApi {
                 newest_ms: last.map(|(changed, _)| changed),
             }
         };
-        self.call(false, changes).await.map_err(api_error)
+        self.call(&[], changes).await.map_err(api_error)
     }
 }
 

@@ -6,6 +6,8 @@ use super::kinds::{KINDS, StorefrontKind, judged_as, judged_channels, offers};
 
 /// The three minutes that a marketplace has to list an order, and the minute until the next poll.
 const LISTED_WITHIN_MS: u64 = 240_000;
+/// The minute until the next poll, the seconds until an order is listed, and those of the poll and the push.
+const POLLED_WITHIN_MS: u64 = 70_000;
 /// The marketplace that lists a purchase only once it is paid, and the time in milliseconds that buyers have.
 const LISTS_ONCE_PAID: (&str, u64) = ("ebay", 3_600_000);
 
@@ -32,6 +34,7 @@ fn judge(
         names.into_iter().map(channel)
     });
     let mut judge = Judge::new(policy, channels.collect());
+    judge.polls_within(POLLED_WITHIN_MS);
     for kind in kinds() {
         for name in judged_channels(kind) {
             judge.lists_within(&name, LISTED_WITHIN_MS);
@@ -53,19 +56,6 @@ fn judge(
     judge
 }
 
-/// The channel of an event.
-fn channel_of(event: &StockEvent) -> Option<&str> {
-    match event {
-        StockEvent::Received { .. } | StockEvent::Adjusted { .. } => None,
-        StockEvent::Sold { channel, .. }
-        | StockEvent::Cancelled { channel, .. }
-        | StockEvent::Set { channel, .. }
-        | StockEvent::Edited { channel, .. }
-        | StockEvent::Unanswered { channel }
-        | StockEvent::TurnedAway { channel, .. } => Some(channel),
-    }
-}
-
 impl Judges {
     /// Creates judges for shops that show nothing yet, and for the opening stock of each SKU.
     pub(super) fn new(policy: SharingPolicy, opening: &[(JudgedItem, i64)]) -> Self {
@@ -77,7 +67,7 @@ impl Judges {
 
     /// Passes an event to the judges that it concerns.
     pub(super) fn take(&mut self, at: u64, item: &JudgedItem, event: &StockEvent) {
-        let channel = channel_of(event);
+        let channel = event.channel();
         let is_of = |shows_on_hand: bool| {
             let is_named = |kind: &&StorefrontKind| {
                 channel.is_some_and(|name| judged_channels(kind).iter().any(|known| known == name))
@@ -101,7 +91,7 @@ impl Judges {
     /// The combined verdict. An ERP's stock does not count as on sale.
     pub(super) fn verdict(&mut self, at: u64) -> Verdict {
         let (mut verdict, mut on_hand) = (self.on_sale.verdict(at), self.on_hand.verdict(at));
-        (on_hand.whole.on_sale, on_hand.whole.wanted, on_hand.whole.excess) = (0, 0, 0);
+        on_hand.whole.forget_fill();
         verdict.add(on_hand);
         verdict
     }

@@ -12,6 +12,7 @@
 //! | `judges` | the judge of the units on sale, and the one of the stock on hand |
 //! | `api` | their APIs as the nodes reach them |
 //! | `telling` | webhooks on their way |
+//! | `troubles` | what goes wrong in a run |
 //! | `plain` | the yardstick: a simple hub that sets the newest target at each event |
 //! | `table` | the printed table |
 
@@ -23,6 +24,7 @@ mod plain;
 mod storefront;
 mod table;
 mod telling;
+mod troubles;
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -42,6 +44,8 @@ use config::Config;
 use judges::Judges;
 use kinds::{COUNTER, KINDS, WAREHOUSE, judged_channels, offers, spec_of};
 use plain::PlainHub;
+use storefront::Purchase;
+use troubles::{Trouble, Troubles};
 
 pub(super) use api::StorefrontApi;
 pub(super) use storefront::Storefronts;
@@ -61,6 +65,8 @@ const AT_COUNTER: i64 = 8;
 const LOW_SHARE_PPM: u64 = 250_000;
 /// How many of a hundred cancelled orders are put back on sale, at marketplaces that do not always do that.
 const RESTOCKED: u64 = 70;
+/// Scarce stock is one in so many units of the usual stock.
+const SCARCE: i64 = 5;
 
 /// The input of a run. The same scene gives the same run.
 #[derive(Clone, Copy, Debug)]
@@ -70,11 +76,46 @@ struct Scene {
     sales: u32,
     /// Duration of the sales.
     seconds: u32,
-    conditions: Conditions,
+    policy: SharingPolicy,
+    troubles: Troubles,
     /// The version of commands, which decides the nodes' rules.
     version: u32,
     /// True if the yardstick replaces the nodes.
     is_plain: bool,
+}
+
+impl Scene {
+    const fn conditions(&self) -> Conditions {
+        Conditions { policy: self.policy, has_faults: !self.troubles.is_calm() }
+    }
+
+    /// The opening stock, and the actions of customers, suppliers and people.
+    fn season(&self) -> Season {
+        let (pace, weights) = ((self.sales.into(), self.seconds), KINDS.map(|kind| kind.weight));
+        let mut season = Season::new(self.seed, pace, &weights, self.troubles.has(Trouble::Faults));
+        if self.troubles.has(Trouble::Scarce) {
+            let received = season.events.iter_mut().filter_map(|(_, event)| match event {
+                Happening::Receipt { units, .. } => Some(units),
+                _ => None,
+            });
+            for units in season.opening.iter_mut().chain(received) {
+                *units = (*units / SCARCE).max(2);
+            }
+        }
+        season
+    }
+
+    /// The seconds after the last customer at which all offers are judged.
+    const fn looks(&self) -> &'static [u64] {
+        if self.troubles.has(Trouble::Faults) {
+            // An edit by hand may be an order until marketplaces have listed theirs, and until buyers must have paid.
+            &[60, 660, 900, 4_320]
+        } else if self.troubles.is_calm() {
+            &[30, 60]
+        } else {
+            &[60, 660]
+        }
+    }
 }
 
 /// The result of a run.
@@ -120,7 +161,7 @@ fn config(is_split: bool) -> Result<Config, String> {
 }
 
 fn simulate(scene: Scene, is_telling: bool) -> Result<Finding, String> {
-    let config = config(scene.conditions.policy.is_split())?;
+    let config = config(scene.policy.is_split())?;
     let run = async move || whole(scene, config, is_telling).await;
     let (found, processor_time) = in_virtual_time(run)?;
     let (verdict, story) = found?;
@@ -132,26 +173,21 @@ async fn whole(
     config: Config,
     is_telling: bool,
 ) -> Result<(Verdict, Vec<String>), String> {
-    let Conditions { policy, has_faults } = scene.conditions;
+    let Scene { policy, troubles, .. } = scene;
     let sim =
         Sim::new(scene.seed, scene.version, Kinds::named(&["none".into()]), config, Vec::new());
-    let season = Season::new(
-        scene.seed,
-        (scene.sales.into(), scene.seconds),
-        &KINDS.map(|kind| kind.weight),
-        has_faults,
-    );
+    let season = scene.season();
     let opening = (0..SKUS).zip(&season.opening);
     let opening: Vec<_> = opening.flat_map(|(sku, units)| by_place(sku, *units)).collect();
     let judges = Judges::new(policy, &opening);
     sim.with(|world| {
-        let mut fronts = Storefronts::new(world.now, judges, &opening, has_faults);
+        let mut fronts = Storefronts::new(world.now, judges, &opening, troubles);
         fronts.plain = scene.is_plain.then(|| PlainHub::new(policy.is_split()));
         if is_telling {
             (fronts.story, world.story) = (Some(Vec::new()), Some(Vec::new()));
         }
         world.storefronts = Some(fronts);
-        if has_faults {
+        if troubles.has(Trouble::Faults) {
             set_clocks(world);
         }
     });
@@ -162,19 +198,20 @@ async fn whole(
     }
     sleep(WARM_UP).await;
     let began = Instant::now();
+    let lasts = Duration::from_secs(scene.seconds.into());
+    sim.with(|world| world.fronts().is_stocked = true);
     judged(&sim, Judge::begin);
+    troubles::start(&sim, troubles, lasts);
     for (n, (at, event)) in season.events.into_iter().enumerate() {
         sleep_until(began + Duration::from_millis(at)).await;
         act(&sim, n, &event);
     }
-    let end = began + Duration::from_secs(scene.seconds.into());
+    let end = began + lasts;
     sleep_until(end).await;
     judged(&sim, Judge::end);
     sim.with(|world| world.fronts().is_selling = false);
-    // The last two looks are after the times in which marketplaces list orders, and in which buyers can pay.
-    let looks: &[u64] = if has_faults { &[60, 660, 900, 4_320] } else { &[30, 60] };
-    look(&sim, end, looks).await;
-    if !has_faults {
+    look(&sim, end + troubles::aftermath(troubles), scene.looks()).await;
+    if troubles.is_calm() {
         // Nobody buys after these receipts, so shares are judged to the unit.
         for sku in 0..SKUS {
             act(&sim, usize::MAX - sku, &Happening::Receipt { sku, units: LAST_RECEIPT });
@@ -289,18 +326,21 @@ async fn open(sim: &Sim, opening: Vec<(JudgedItem, i64)>) {
 fn act(sim: &Sim, n: usize, event: &Happening) {
     match *event {
         Happening::Wants { shop, sku, units, cancelled_after_ms } => {
-            let sku = sku_name(sku);
-            let order = sim.with(|world| {
-                let when = (world.now, telling::is_told(world));
-                let order = world.fronts().sell(when, shop, &sku, units)?;
-                if when.1 {
-                    telling::tell(sim, world, shop, order.clone());
+            sim.with(|world| {
+                let (now, webhook) = (world.now, telling::fate(world, shop));
+                let is_paid = troubles::pays_at_once(world, shop);
+                let offer = world.fronts().chosen_offer(shop, &sku_name(sku));
+                let purchase = Purchase { shop, offer, units, is_paid };
+                let Some(order) = world.fronts().sell(now, &purchase, webhook) else { return };
+                telling::tell(sim, world, shop, Some(order.clone()), webhook);
+                if !is_paid {
+                    task::spawn(troubles::end_hold(sim.clone(), shop, order.id));
+                } else if let Some(after) = cancelled_after_ms {
+                    task::spawn(cancel(sim.clone(), shop, order.id, Duration::from_millis(after)));
+                } else {
+                    troubles::copy_perhaps(sim, world, shop, order);
                 }
-                Some(order.id)
             });
-            if let (Some(order), Some(after)) = (order, cancelled_after_ms) {
-                task::spawn(cancel(sim.clone(), shop, order, Duration::from_millis(after)));
-            }
         }
         Happening::Receipt { sku, units } => {
             for (item, units) in by_place(sku, units) {
@@ -348,11 +388,14 @@ async fn cancel(sim: Sim, shop: usize, order: u64, after: Duration) {
         }
         let restocks = world.fronts().shop(shop).kind.restocks;
         let is_restocked = world.dice.below(100) < RESTOCKED || restocks;
-        let when = (world.now, telling::is_told(world));
-        let cancelled = world.fronts().cancel(when, shop, order, is_restocked);
-        if let Some(order) = cancelled.filter(|_| when.1) {
-            telling::tell(&sim, world, shop, order);
+        let hides_sale = is_restocked && world.fronts().troubles.has(Trouble::Restock);
+        let webhook = if hides_sale { troubles::RESTOCK_TOLD } else { telling::fate(world, shop) };
+        let now = world.now;
+        let cancelled = world.fronts().cancel(now, shop, order, is_restocked, webhook);
+        if let Some(order) = cancelled.clone().filter(|_| hides_sale) {
+            task::spawn(troubles::sell_again(sim.clone(), shop, order));
         }
+        telling::tell(&sim, world, shop, cancelled, webhook);
     });
 }
 
@@ -366,12 +409,19 @@ mod tests {
     #[test]
     fn the_yardstick_reaches_every_figure() {
         for is_split in [false, true] {
-            let conditions = Conditions { policy: policy(is_split), has_faults: false };
-            let scene =
-                Scene { seed: 1, sales: 8, seconds: 120, conditions, version: 1, is_plain: true };
+            let (policy, troubles) = (policy(is_split), Troubles::default());
+            let scene = Scene {
+                seed: 1,
+                sales: 8,
+                seconds: 120,
+                policy,
+                troubles,
+                version: 1,
+                is_plain: true,
+            };
             let found = simulate(scene, false).unwrap();
             assert!(found.verdict.whole.sold > 500, "next to nothing was sold");
-            assert_eq!(misses(&found.verdict, conditions), Vec::<String>::new());
+            assert_eq!(misses(&found.verdict, scene.conditions()), Vec::<String>::new());
         }
     }
 }

@@ -1,12 +1,16 @@
 //! An order of a simulated marketplace as a hub learns of it.
 
-use marketplace::ShopOrder;
+use marketplace::{OriginalOrder, ShopOrder};
 use oracle::JudgedItem;
 use serde_json::{Value, json};
 use state::command::{AssignedUnits, Fact};
-use state::order::LineImage;
+use state::held::{UnpaidLine, UnpaidOrder};
+use state::order::{LineImage, OrderTraits, OriginalNumber};
 
 use super::kinds::{StorefrontKind, judged_as, listing_of, place_of};
+
+/// How long `WooCommerce` holds the units of an unpaid order by default.
+const HELD_FOR_MS: u64 = 3_600_000;
 
 /// One version of an order with one line.
 #[derive(Clone, Debug)]
@@ -20,6 +24,9 @@ pub(super) struct StorefrontOrder {
     ships_from: Option<&'static str>,
     pub(super) units: i64,
     is_cancelled: bool,
+    /// True if the marketplace holds its units until it is paid.
+    is_unpaid: bool,
+    copy_of: Option<OriginalOrder>,
     /// Time of the last change by the marketplace's clock.
     changed: u64,
 }
@@ -35,6 +42,8 @@ impl StorefrontOrder {
             ships_from: place_of(kind, &line.sku),
             units: line.ordered,
             is_cancelled: line.wanted() == 0,
+            is_unpaid: order.holds_units(),
+            copy_of: order.copy_of.clone(),
             changed: order.modified_ms.cast_unsigned(),
         })
     }
@@ -59,9 +68,11 @@ impl StorefrontOrder {
     }
 
     fn json(&self) -> Value {
-        let Self { id, item, units, is_cancelled, changed, .. } = self;
+        let Self { id, item, units, is_cancelled, is_unpaid, changed, .. } = self;
+        let copy_of = self.copy_of.as_ref().map(|original| &original.number);
         json!({
             "id": id, "sku": item.sku, "quantity": units, "cancelled": is_cancelled, "changed": changed,
+            "unpaid": is_unpaid, "copy_of": copy_of,
         })
     }
 
@@ -70,7 +81,7 @@ impl StorefrontOrder {
     pub(super) fn facts(&self) -> Vec<Fact> {
         let order = self.id.to_string();
         let unplaced = self.ships_from.map(|_| Fact::Unplaced { order });
-        [self.image()].into_iter().chain(unplaced).collect()
+        [self.image()].into_iter().chain(self.hold()).chain(unplaced).collect()
     }
 
     /// The facts in the body of an answer of the API.
@@ -80,7 +91,18 @@ impl StorefrontOrder {
             let units = vec![AssignedUnits { line: "1".into(), place: place.into(), units }];
             Fact::Assigned { order, version, units }
         });
-        [self.image()].into_iter().chain(assigned).collect()
+        [self.image()].into_iter().chain(self.hold()).chain(assigned).collect()
+    }
+
+    /// The fact that the marketplace holds its units, if it does.
+    fn hold(&self) -> Option<Fact> {
+        self.is_unpaid.then(|| {
+            let (listing, sku) =
+                (Some(listing_of(&self.offer).into()), Some(self.item.sku.clone()));
+            let lines = vec![UnpaidLine { listing, sku, quantity: self.units }];
+            let (order, version) = (self.id.to_string(), self.changed);
+            Fact::Held(UnpaidOrder { order, version, for_ms: HELD_FOR_MS, lines })
+        })
     }
 
     fn image(&self) -> Fact {
@@ -91,17 +113,22 @@ impl StorefrontOrder {
             quantity: self.owed(),
             ..LineImage::default()
         };
+        let originals = self.copy_of.iter().map(|original| OriginalNumber {
+            number: original.number.clone(),
+            source: original.source.as_str().into(),
+        });
         Fact::Image {
             order: self.id.to_string(),
             version: self.changed,
             whole: true,
             lines: vec![line],
-            traits: None,
+            traits: OrderTraits { originals: originals.collect(), ..OrderTraits::default() }
+                .boxed(),
         }
     }
 
-    /// Units that are still ordered.
+    /// Units that are paid and still ordered.
     pub(super) const fn owed(&self) -> i64 {
-        if self.is_cancelled { 0 } else { self.units }
+        if self.is_cancelled || self.is_unpaid { 0 } else { self.units }
     }
 }

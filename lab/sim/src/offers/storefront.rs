@@ -1,20 +1,39 @@
 //! The marketplaces of a run for the judge, which gets all their events.
 
-use marketplace::{ComparedRow, OrderBook, SaleWay, ShopItem, ShopOptions};
-use oracle::{JudgedItem, StockEvent};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use marketplace::{
+    ComparedRow, OrderBook, OriginalOrder, SaleWay, ShopItem, ShopKind, ShopOptions,
+};
+use oracle::{JudgedItem, StockEvent, Webhook};
 
 use super::judges::Judges;
-use super::kinds::{COUNTER, KINDS, StorefrontKind, judged_as, offer_at, offers};
+use super::kinds::{COUNTER, KINDS, StorefrontKind, judged_as, judged_channels, offer_at, offers};
 use super::order::StorefrontOrder;
 use super::plain::PlainHub;
+use super::troubles::{Trouble, Troubles};
 use crate::world::World;
 use crate::{LOCATION, call};
 use connectors::{QuantityRow, RowOutcome};
 
 /// Marketplaces with a counter sell one order in so many there.
 const COUNTER_ONE_IN: usize = 4;
-/// Time until a new order appears in lists.
+/// Time until a new order appears in lists. `WooCommerce` has one database, and lists it at once.
 const LISTED_AFTER_MS: i64 = 2_000;
+/// How long readings lack a setting, where they lag.
+const READING_LAG: Duration = Duration::from_secs(60);
+/// The largest raise that eBay takes from a seller at the selling limit.
+const RAISE_MAX: i64 = 3;
+
+/// A customer's wish at one offer.
+pub(super) struct Purchase {
+    pub(super) shop: usize,
+    pub(super) offer: String,
+    pub(super) units: i64,
+    /// False if the customer pays later.
+    pub(super) is_paid: bool,
+}
 
 /// All marketplaces of a run, and their judges.
 pub(crate) struct Storefronts {
@@ -26,8 +45,10 @@ pub(crate) struct Storefronts {
     pub(super) story: Option<Vec<(u64, String)>>,
     /// True while customers buy and cancel.
     pub(super) is_selling: bool,
-    /// True if calls and webhooks fail.
-    pub(super) is_faulty: bool,
+    /// What goes wrong.
+    pub(super) troubles: Troubles,
+    /// True once the shops had the time to get their opening stock. Until then they refuse no quantity.
+    pub(super) is_stocked: bool,
     /// The yardstick, if it replaces the nodes.
     pub(super) plain: Option<PlainHub>,
     orders: u64,
@@ -41,14 +62,27 @@ pub(super) struct Storefront {
     /// How far its clock is ahead.
     pub(super) clock_ahead: i64,
     pub(super) down_until: u64,
+    /// Its offers.
+    offers: Vec<String>,
+    /// The offers that another program has set, and that nobody has read since.
+    overwritten: BTreeSet<String>,
 }
 
 impl Storefront {
-    fn new<'a>(kind: &'static StorefrontKind, items: impl Iterator<Item = &'a JudgedItem>) -> Self {
-        let offers = items.flat_map(|item| offers(kind, item)).zip(1..);
-        let items = offers.map(|(sku, listing)| ShopItem { sku, listing, units: 0 }).collect();
-        let book = OrderBook::new(&ShopOptions { items, ..ShopOptions::new(kind.name, kind.shop) });
-        Self { kind, book, clock_ahead: 0, down_until: 0 }
+    fn new(
+        kind: &'static StorefrontKind,
+        opening: &[(JudgedItem, i64)],
+        troubles: Troubles,
+    ) -> Self {
+        let offers: Vec<String> = opening.iter().flat_map(|(item, _)| offers(kind, item)).collect();
+        let items = offers.iter().cloned().zip(1..);
+        let items = items.map(|(sku, listing)| ShopItem { sku, listing, units: 0 }).collect();
+        let lags =
+            troubles.has(Trouble::Lag) && matches!(kind.shop, ShopKind::Walmart | ShopKind::Amazon);
+        let reading_lag = if lags { READING_LAG } else { Duration::ZERO };
+        let options = ShopOptions { items, reading_lag, ..ShopOptions::new(kind.name, kind.shop) };
+        let book = OrderBook::new(&options);
+        Self { kind, book, clock_ahead: 0, down_until: 0, offers, overwritten: BTreeSet::new() }
     }
 
     /// The time that its clock shows.
@@ -56,19 +90,24 @@ impl Storefront {
         now.cast_signed() + self.clock_ahead
     }
 
-    pub(super) fn shows(&self, offer: &str) -> Option<i64> {
-        self.book.item_of(offer).ok().map(|item| self.book.on_sale(item))
+    /// The true quantity of an offer, held units included.
+    fn shows(&self, offer: &str) -> Option<i64> {
+        self.book.item_of(offer).ok().map(|item| self.book.on_sale(item) + self.book.unpaid(item))
     }
 
     /// Sets the quantity of an offer. Returns false if there is no such offer.
     fn show(&mut self, offer: &str, quantity: i64, now: u64) -> bool {
-        self.book.item_of(offer).map(|item| self.book.set(item, quantity, self.clock(now))).is_ok()
+        let Ok(item) = self.book.item_of(offer) else { return false };
+        self.book.set(item, quantity - self.book.unpaid(item), self.clock(now));
+        true
     }
 
-    /// Sells units of an offer, if it shows enough.
-    fn sell(&mut self, offer: &str, units: i64, now: u64) -> Option<StorefrontOrder> {
-        let basket = [(self.book.item_of(offer).ok()?, u32::try_from(units).ok()?)];
-        let (id, _) = self.book.place(&basket, SaleWay::Online, self.clock(now)).ok()?;
+    /// Sells units of an offer, if it has enough on sale.
+    fn sell(&mut self, purchase: &Purchase, now: u64) -> Option<StorefrontOrder> {
+        let item = self.book.item_of(&purchase.offer).ok()?;
+        let way = if purchase.is_paid { SaleWay::Online } else { SaleWay::Unpaid };
+        let basket = [(item, u32::try_from(purchase.units).ok()?)];
+        let (id, _) = self.book.place(&basket, way, self.clock(now)).ok()?;
         self.order(id)
     }
 
@@ -85,9 +124,9 @@ impl Storefront {
         after: Option<(u64, u64)>,
     ) -> impl Iterator<Item = StorefrontOrder> {
         let (changed, id) = after.map_or((since, 0), |(changed, id)| (changed, id + 1));
-        let listed = self
-            .book
-            .modified_between((changed.cast_signed(), id), self.clock(now) - LISTED_AFTER_MS);
+        let delay = if self.kind.shop == ShopKind::WooCommerce { 0 } else { LISTED_AFTER_MS };
+        let listed =
+            self.book.modified_between((changed.cast_signed(), id), self.clock(now) - delay);
         listed.filter_map(|order| StorefrontOrder::of(self.kind, order))
     }
 }
@@ -97,9 +136,9 @@ impl Storefronts {
         began: u64,
         judges: Judges,
         opening: &[(JudgedItem, i64)],
-        is_faulty: bool,
+        troubles: Troubles,
     ) -> Self {
-        let shop = |kind| Storefront::new(kind, opening.iter().map(|(item, _)| item));
+        let shop = |kind| Storefront::new(kind, opening, troubles);
         let shops = KINDS.iter().map(shop).collect();
         Self {
             began,
@@ -107,7 +146,8 @@ impl Storefronts {
             shops,
             story: None,
             is_selling: true,
-            is_faulty,
+            troubles,
+            is_stocked: false,
             plain: None,
             orders: 0,
         }
@@ -131,46 +171,141 @@ impl Storefronts {
         story.push((at, format!("{sku} at {location} {event:?}: shops show {}", shown.join(" "))));
     }
 
-    /// A customer buys, if the marketplace shows enough units. Returns the order, if there is one.
-    pub(super) fn sell(
+    /// Passes an event about an offer to the judge. `event` gets the name of the offer's channel.
+    fn judge_offer(
         &mut self,
-        (now, is_told): (u64, bool),
+        now: u64,
         shop: usize,
-        sku: &str,
-        units: i64,
-    ) -> Option<StorefrontOrder> {
+        offer: &str,
+        event: impl FnOnce(String) -> StockEvent,
+    ) {
+        let (item, channel) = judged_as(self.shop(shop).kind, offer);
+        self.judge(now, &item, &event(channel));
+    }
+
+    /// The offer of a SKU that the next customer takes. Customers use all places and all listings.
+    pub(super) fn chosen_offer(&mut self, shop: usize, sku: &str) -> String {
         let kind = self.shop(shop).kind;
-        // Customers use all places and all listings.
         let turn = usize::try_from(self.orders).unwrap_or(0);
         let is_at_counter = kind.has_counter && turn.is_multiple_of(COUNTER_ONE_IN);
         let location = if is_at_counter { COUNTER } else { LOCATION };
         let mut found = offers(kind, &JudgedItem::new(sku, location));
-        let offer = found.swap_remove(turn % found.len());
-        let (item, channel) = judged_as(kind, &offer);
-        let Some(order) = self.shop(shop).sell(&offer, units, now) else {
-            self.judge(now, &item, &StockEvent::TurnedAway { channel, units });
-            return None;
-        };
-        self.orders += 1;
-        self.judge(now, &order.item, &StockEvent::Sold { channel, units, is_told });
-        Some(order)
+        found.swap_remove(turn % found.len())
+    }
+
+    /// A customer buys, if the marketplace has enough units on sale. Returns the order, if there is one.
+    pub(super) fn sell(
+        &mut self,
+        now: u64,
+        purchase: &Purchase,
+        webhook: Webhook,
+    ) -> Option<StorefrontOrder> {
+        let Purchase { shop, ref offer, units, is_paid } = *purchase;
+        let order = self.shop(shop).sell(purchase, now);
+        self.orders += u64::from(order.is_some());
+        self.judge_offer(now, shop, offer, |channel| match order {
+            None => StockEvent::TurnedAway { channel, units },
+            Some(_) if is_paid => StockEvent::Sold { channel, units, webhook },
+            Some(_) => StockEvent::Held { channel, units, webhook },
+        });
+        let is_at_counter = order.as_ref().filter(|order| order.item.location == COUNTER);
+        if let Some(order) = is_at_counter.filter(|_| self.troubles.has(Trouble::Faults)) {
+            for (location, units) in [(LOCATION, units), (COUNTER, -units)] {
+                let channel = self.shop(shop).kind.name.into();
+                let event = StockEvent::Unplaced { channel, units, webhook };
+                self.judge(now, &JudgedItem::new(&order.item.sku, location), &event);
+            }
+        }
+        order
     }
 
     /// A customer cancels an order.
     pub(super) fn cancel(
         &mut self,
-        (now, is_told): (u64, bool),
+        now: u64,
         shop: usize,
         id: u64,
         is_restocked: bool,
+        webhook: Webhook,
     ) -> Option<StorefrontOrder> {
         let storefront = self.shop(shop);
         storefront.book.cancel(id, is_restocked, storefront.clock(now)).ok()?;
         let order = storefront.order(id)?;
-        let ((_, channel), units) = (judged_as(storefront.kind, &order.offer), order.units);
-        let event = StockEvent::Cancelled { channel, units, is_restocked, is_told };
-        self.judge(now, &order.item, &event);
+        let units = order.units;
+        let event = |channel| StockEvent::Cancelled { channel, units, is_restocked, webhook };
+        self.judge_offer(now, shop, &order.offer, event);
         Some(order)
+    }
+
+    /// An unpaid order is paid or cancelled.
+    pub(super) fn end_hold(
+        &mut self,
+        now: u64,
+        shop: usize,
+        id: u64,
+        is_paid: bool,
+        webhook: Webhook,
+    ) -> Option<StorefrontOrder> {
+        let storefront = self.shop(shop);
+        let (clock, book) = (storefront.clock(now), &mut storefront.book);
+        if is_paid { book.pay(id, clock) } else { book.cancel(id, true, clock) }.ok()?;
+        let order = storefront.order(id)?;
+        let units = order.units;
+        let event = |channel| StockEvent::HoldEnded { channel, units, is_paid, webhook };
+        self.judge_offer(now, shop, &order.offer, event);
+        Some(order)
+    }
+
+    /// An app copies the order of a marketplace into a shop.
+    pub(super) fn copy(
+        &mut self,
+        now: u64,
+        shop: usize,
+        source: ShopKind,
+        order: &StorefrontOrder,
+        webhook: Webhook,
+    ) -> Option<StorefrontOrder> {
+        let (storefront, units) = (self.shop(shop), order.units);
+        let line = (storefront.book.item_of(&order.offer).ok()?, u32::try_from(units).ok()?);
+        let original = OriginalOrder { source, number: order.id.to_string() };
+        let (id, _) = storefront.book.copy(original, line, storefront.clock(now)).ok()?;
+        let event = |channel| StockEvent::Copied { channel, units, webhook };
+        self.judge_offer(now, shop, &order.offer, event);
+        self.shop(shop).order(id)
+    }
+
+    /// A client of the API reads a quantity.
+    pub(super) fn read(&mut self, now: u64, shop: usize, offer: &str) -> Option<i64> {
+        if self.shop(shop).overwritten.remove(offer) {
+            self.judge_offer(now, shop, offer, |channel| StockEvent::Noticed { channel });
+        }
+        let storefront = self.shop(shop);
+        let item = storefront.book.item_of(offer).ok()?;
+        Some(storefront.book.reading(item, storefront.clock(now)))
+    }
+
+    /// Returns true if a quantity is above the marketplace's selling limit.
+    pub(super) fn is_over_limit(&mut self, shop: usize, offer: &str, quantity: i64) -> bool {
+        let has_limit = self.is_stocked && self.troubles.has(Trouble::Limit);
+        let storefront = self.shop(shop);
+        has_limit
+            && storefront.kind.shop == ShopKind::Ebay
+            && storefront.shows(offer).is_some_and(|shown| quantity > shown + RAISE_MAX)
+    }
+
+    /// Records that a marketplace refused a quantity, or left an offer out of its answer.
+    pub(super) fn refused(&mut self, now: u64, shop: usize, offer: &str) {
+        self.judge_offer(now, shop, offer, |channel| StockEvent::Refused { channel });
+    }
+
+    /// Another program sets all offers of a marketplace.
+    pub(super) fn overwrite(&mut self, now: u64, shop: usize, quantity: i64) {
+        for offer in self.shop(shop).offers.clone() {
+            self.shop(shop).show(&offer, quantity, now);
+            let event = |channel| StockEvent::Overwritten { channel, quantity };
+            self.judge_offer(now, shop, &offer, event);
+            self.shop(shop).overwritten.insert(offer);
+        }
     }
 
     /// A client of the API sets a quantity.
@@ -204,14 +339,17 @@ impl Storefronts {
     }
 
     fn was_set(&mut self, now: u64, shop: usize, offer: &str, quantity: i64) {
-        let (item, channel) = judged_as(self.shop(shop).kind, offer);
-        self.judge(now, &item, &StockEvent::Set { channel, quantity });
+        self.judge_offer(now, shop, offer, |channel| StockEvent::Set { channel, quantity });
     }
 
-    /// Records that a push to an offer got no answer.
-    pub(super) fn unanswered(&mut self, now: u64, shop: usize, offer: &str) {
-        let (item, channel) = judged_as(self.shop(shop).kind, offer);
-        self.judge(now, &item, &StockEvent::Unanswered { channel });
+    /// Records that a push will get no answer, and that its sender waits for one until a time.
+    pub(super) fn unanswered(&mut self, now: u64, shop: usize, rows: &[(String, i64)], until: u64) {
+        for (offer, quantity) in rows {
+            let event = |channel| StockEvent::Unanswered { channel, quantity: *quantity };
+            self.judge_offer(now, shop, offer, event);
+        }
+        let (names, until) = (judged_channels(self.shop(shop).kind), until - self.began);
+        self.judges.each(|judge| names.iter().for_each(|name| judge.stalls(name, until)));
     }
 
     /// A person edits a quantity at the marketplace.

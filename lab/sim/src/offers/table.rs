@@ -2,16 +2,15 @@
 
 use std::time::Duration;
 
-use oracle::{Conditions, Verdict, misses};
+use oracle::{Verdict, misses};
 use state::versions::{FIRST, KNOWN, release};
 
 use super::kinds::KINDS;
+use super::troubles::Troubles;
 use super::{Scene, policy, simulate};
 
 pub(super) const SHARED: &str = "shared";
 pub(super) const SPLIT: &str = "split";
-const CALM: &str = "calm";
-const FAULTS: &str = "faults";
 
 /// Options for runs in which shops are judged by their own orders.
 #[derive(Clone, Debug, clap::Args)]
@@ -29,10 +28,11 @@ pub(crate) struct OfferOptions {
     #[arg(long, value_delimiter = ',', default_values_t = [SHARED.to_string(), SPLIT.to_string()],
           value_parser = [SHARED, SPLIT], requires = "offers")]
     modes: Vec<String>,
-    /// With --offers: what goes wrong, with a run for each.
-    #[arg(long, value_delimiter = ',', default_values = [CALM, FAULTS], value_parser = [CALM, FAULTS],
-          requires = "offers")]
-    troubles: Vec<String>,
+    /// With --offers: what goes wrong, with a run for each: calm, faults, scarce, queue, unpaid, restock, limit,
+    /// omitted, lag, writer, copies or flash. Join several with + for one run: `queue+unpaid`.
+    #[arg(long, value_delimiter = ',', default_values = ["calm", "faults"],
+          value_parser = Troubles::parse, requires = "offers")]
+    troubles: Vec<Troubles>,
     /// With --offers: the release whose rules the nodes follow, such as 0.2. By default this one.
     #[arg(long = "rules", value_name = "RELEASE", value_parser = version_of, requires = "offers")]
     version: Option<u32>,
@@ -42,6 +42,26 @@ pub(crate) struct OfferOptions {
     /// With --offers: leave out the yardstick, a simple hub that sets the newest target at each event.
     #[arg(long, requires = "offers")]
     no_yardstick: bool,
+}
+
+impl OfferOptions {
+    /// One scene for each row. `is_calm` leaves out those with troubles.
+    fn scenes(&self, seed: u64, is_calm: bool) -> Vec<Scene> {
+        let (seconds, version) = (self.minutes.max(1) * 60, self.version.unwrap_or(KNOWN));
+        let mut scenes = Vec::new();
+        for policy in self.modes.iter().map(|mode| policy(mode == SPLIT)) {
+            for &sales in &self.sales {
+                for &troubles in self.troubles.iter().filter(|of| of.is_calm() || !is_calm) {
+                    let scene =
+                        Scene { seed, sales, seconds, policy, troubles, version, is_plain: false };
+                    scenes.push(scene);
+                    scenes
+                        .extend((!self.no_yardstick).then_some(Scene { is_plain: true, ..scene }));
+                }
+            }
+        }
+        scenes
+    }
 }
 
 /// The version of commands of a release.
@@ -64,44 +84,26 @@ pub(crate) fn run(
     say(&format!("seeds {seed} to {last}: {minutes} min of selling on {channels} marketplaces"));
     say(&oracle::heading(&KINDS.map(|kind| kind.name)));
     let (mut missed, mut time) = (Vec::new(), Duration::ZERO);
-    for mode in &options.modes {
-        let is_split = mode == SPLIT;
-        for sales in &options.sales {
-            for has_faults in options.troubles.iter().map(|trouble| trouble == FAULTS) {
-                if has_faults && is_calm {
-                    continue;
-                }
-                for is_plain in [false, true] {
-                    if is_plain && options.no_yardstick {
-                        continue;
-                    }
-                    let conditions = Conditions { policy: policy(is_split), has_faults };
-                    let (seconds, version) = (minutes * 60, options.version.unwrap_or(KNOWN));
-                    let scene =
-                        Scene { seed, sales: *sales, seconds, conditions, version, is_plain };
-                    let mut verdict = Verdict::default();
-                    for n in 0..seeds.max(1) {
-                        let is_telling = !options.story.is_empty() && !is_plain;
-                        let scene = Scene { seed: seed.wrapping_add(n), ..scene };
-                        let found = simulate(scene, is_telling)?;
-                        let is_about = |line: &&String| {
-                            options.story.iter().all(|word| line.contains(word.as_str()))
-                        };
-                        let late = found.verdict.late.iter().filter(|_| is_telling);
-                        let late: Vec<String> = late.map(|late| format!("late: {late}")).collect();
-                        let lines = found.story.iter().chain(&late);
-                        lines.filter(is_about).for_each(|line| say(line));
-                        verdict.add(found.verdict);
-                        time += found.processor_time;
-                    }
-                    let hub = if is_plain { "plain" } else { "product" };
-                    say(&verdict.row(&name(&scene), hub, &KINDS.map(|kind| kind.name)));
-                    if !is_plain {
-                        let of_scene = misses(&verdict, conditions).into_iter();
-                        missed.extend(of_scene.map(|what| format!("{}: {what}", name(&scene))));
-                    }
-                }
+    for scene in options.scenes(seed, is_calm) {
+        let mut verdict = Verdict::default();
+        let is_telling = !options.story.is_empty() && !scene.is_plain;
+        for n in 0..seeds.max(1) {
+            let found = simulate(Scene { seed: seed.wrapping_add(n), ..scene }, is_telling)?;
+            if is_telling {
+                let late = found.verdict.late.iter().map(|late| format!("late: {late}"));
+                let faults = found.verdict.faults.iter().map(|fault| format!("fault: {fault}"));
+                let is_about = |line: &String| options.story.iter().all(|word| line.contains(word));
+                let lines = found.story.into_iter().chain(late).chain(faults);
+                lines.filter(is_about).for_each(|line| say(&line));
             }
+            verdict.add(found.verdict);
+            time += found.processor_time;
+        }
+        let hub = if scene.is_plain { "plain" } else { "product" };
+        say(&verdict.row(&name(&scene), hub, &KINDS.map(|kind| kind.name)));
+        if !scene.is_plain {
+            let of_scene = misses(&verdict, scene.conditions()).into_iter();
+            missed.extend(of_scene.map(|what| format!("{}: {what}", name(&scene))));
         }
     }
     say(&format!("{:.1} s of processor time", time.as_secs_f64()));
@@ -116,8 +118,7 @@ pub(crate) fn run(
 }
 
 fn name(scene: &Scene) -> String {
-    let Scene { sales, conditions, .. } = scene;
-    let mode = if conditions.policy.is_split() { SPLIT } else { SHARED };
-    let faults = if conditions.has_faults { FAULTS } else { CALM };
-    format!("{mode}, {sales}/s, {faults}")
+    let Scene { sales, policy, troubles, .. } = scene;
+    let mode = if policy.is_split() { SPLIT } else { SHARED };
+    format!("{mode}, {sales}/s, {troubles}")
 }

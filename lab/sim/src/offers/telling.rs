@@ -3,10 +3,13 @@
 use std::time::Duration;
 
 use channels::{Parsed, Understood};
+use marketplace::ShopKind;
+use oracle::Webhook;
 use tokio::time::sleep;
 
 use super::order::StorefrontOrder;
 use super::storefront::Storefronts;
+use super::troubles::Trouble;
 use crate::world::{NODES, Sim, World};
 use base::task;
 use node::inbox::delivery::{WebhookAction, deliver};
@@ -14,21 +17,44 @@ use node::inbox::delivery::{WebhookAction, deliver};
 /// How many of a thousand webhooks are lost, and how many are late, if any fail.
 const LOST: u64 = 20;
 const LATE: u64 = 50;
+/// The time between two runs of the queue of `WooCommerce`.
+const QUEUE_RUNS_EVERY_MS: u64 = 60_000;
 /// How often a webhook is sent. The pause between tries is a second.
 const TRIES: u32 = 5;
 
-/// Returns true if the webhook of the current event is not lost.
-pub(super) fn is_told(world: &mut World) -> bool {
-    let drawn = world.dice.below(1_000);
-    !world.fronts().is_faulty || drawn >= LOST
+/// Decides what becomes of the webhook about the current event at a marketplace.
+pub(super) fn fate(world: &mut World, shop: usize) -> Webhook {
+    let (drawn, late) = (world.dice.below(1_000), 3_000 + world.dice.below(17_000));
+    let until_queue_runs = QUEUE_RUNS_EVERY_MS - world.now % QUEUE_RUNS_EVERY_MS;
+    let fronts = world.fronts();
+    let may_fail = fronts.troubles.has(Trouble::Faults);
+    let is_queued =
+        fronts.troubles.has(Trouble::Queue) && fronts.shop(shop).kind.shop == ShopKind::WooCommerce;
+    if may_fail && drawn < LOST {
+        Webhook::Lost
+    } else if is_queued {
+        Webhook::Late(until_queue_runs + drawn)
+    } else if may_fail && drawn < LOST + LATE {
+        Webhook::Late(late)
+    } else {
+        Webhook::Prompt
+    }
 }
 
-/// Sends an order to the hub, about a second later.
-pub(super) fn tell(sim: &Sim, world: &mut World, shop: usize, order: StorefrontOrder) {
-    let drawn = world.dice.below(1_000);
-    let (usual, late) = (world.between(500, 1_500), world.between(3_000, 20_000));
-    let is_late = world.fronts().is_faulty && drawn < LATE;
-    let wait = if is_late { late } else { usual };
+/// Sends an order to the hub, if there is one. A prompt webhook takes about a second.
+pub(super) fn tell(
+    sim: &Sim,
+    world: &mut World,
+    shop: usize,
+    order: Option<StorefrontOrder>,
+    webhook: Webhook,
+) {
+    let Some(order) = order else { return };
+    let wait = match webhook {
+        Webhook::Prompt => world.between(500, 1_500),
+        Webhook::Late(after) => Duration::from_millis(after),
+        Webhook::Lost => return,
+    };
     let sim = sim.clone();
     task::spawn(async move {
         sleep(wait).await;

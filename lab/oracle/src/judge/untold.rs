@@ -1,0 +1,138 @@
+//! The excuse that each event gives a hub: how many units, for which offers, and for how long.
+
+use super::Judge;
+use crate::change::{RETURN_MS, SALE_MS};
+use crate::leeway::{Leeway, Reach, Untold};
+use crate::stock::FOUND_MS;
+use crate::{Excuse, JudgedItem, Millis, StockEvent, Units, Webhook};
+
+/// How long other channels may be lowered once the hub has read what another program wrote. By then the hub has seen
+/// that many offers fell, and that no order explains it.
+const WRITER_KNOWN_MS: Millis = 60_000;
+
+impl Judge {
+    /// Records the excuse that an event gives. The event is not applied yet.
+    pub(super) fn note_untold(&mut self, at: Millis, item: &JudgedItem, event: &StockEvent) {
+        let Some(channel) = event.channel() else { return };
+        let events = self.untold_of(at, item, channel, event);
+        let Some(stock) = self.stocks.get_mut(item) else { return };
+        if matches!(event, StockEvent::Noticed { .. }) {
+            let is_written =
+                |event: &&mut Untold| event.excuse == Excuse::Edited && event.reach == Reach::All;
+            for written in stock.untold.of_channel(at, channel).filter(is_written) {
+                written.until = written.until.min(at + WRITER_KNOWN_MS);
+            }
+        }
+        for event in events {
+            let offers = stock.offers.iter_mut();
+            let offers = offers.filter(|(name, _)| event.reach == Reach::All || *name == channel);
+            let changes = offers.flat_map(|(_, offer)| &mut offer.changes);
+            changes.chain(&mut stock.changes).for_each(|change| change.allow(event.leeway));
+            stock.untold.add(event);
+        }
+    }
+
+    fn untold_of(
+        &self,
+        at: Millis,
+        item: &JudgedItem,
+        channel: &str,
+        event: &StockEvent,
+    ) -> Vec<Untold> {
+        let untold = |excuse, leeway, reach, until| Untold {
+            channel: channel.into(),
+            excuse,
+            leeway,
+            reach,
+            since: at,
+            until,
+            is_readable: matches!(event, StockEvent::Sold { .. }),
+        };
+        let of_order = |webhook: Webhook, leeway: Leeway, window: Millis| {
+            let (excuse, until) = match webhook {
+                Webhook::Prompt => (Excuse::WebhookLate, at + window),
+                Webhook::Late(after) => (Excuse::WebhookLate, at + after + window),
+                Webhook::Lost if self.down.contains_key(channel) => {
+                    (Excuse::WebhookLost, Millis::MAX)
+                }
+                Webhook::Lost => (Excuse::WebhookLost, at + self.polled_within),
+            };
+            untold(excuse, leeway, Reach::All, until)
+        };
+        let edited_by = |quantity: Units| {
+            let offer = self.stocks.get(item).and_then(|stock| stock.offers.get(channel));
+            offer.map_or(0, |offer| quantity - offer.held - offer.free)
+        };
+        match *event {
+            // The offers may still hold the units, and the channel may have taken them off too.
+            StockEvent::HoldEnded { units, is_paid: true, webhook, .. } => {
+                vec![of_order(webhook, Leeway { fewer: units, more: 0 }, SALE_MS)]
+            }
+            // Until the hub knows that it is a copy, it looks like a sale.
+            StockEvent::Copied { units, webhook, .. } => {
+                vec![of_order(webhook, Leeway::of_change(units), SALE_MS)]
+            }
+            // Like the order of a lost webhook, the place is unknown for as long as the channel is down.
+            StockEvent::Unplaced { units, webhook, .. } => {
+                let until = match webhook {
+                    Webhook::Lost => return Vec::new(),
+                    _ if self.down.contains_key(channel) => Millis::MAX,
+                    Webhook::Prompt => at + SALE_MS,
+                    Webhook::Late(after) => at + after + SALE_MS,
+                };
+                vec![untold(Excuse::WebhookLost, Leeway::of_change(units), Reach::All, until)]
+            }
+            // The time window of a change covers a prompt webhook.
+            StockEvent::Sold { webhook: Webhook::Prompt, .. }
+            | StockEvent::Held { webhook: Webhook::Prompt, .. }
+            | StockEvent::Cancelled { webhook: Webhook::Prompt, .. }
+            | StockEvent::HoldEnded { webhook: Webhook::Prompt, .. } => Vec::new(),
+            StockEvent::Sold { units, webhook, .. } | StockEvent::Held { units, webhook, .. } => {
+                vec![of_order(webhook, Leeway::of_change(-units), SALE_MS)]
+            }
+            StockEvent::Cancelled { units, webhook, .. }
+            | StockEvent::HoldEnded { units, webhook, .. } => {
+                vec![of_order(webhook, Leeway::of_change(units), RETURN_MS)]
+            }
+            StockEvent::Edited { quantity, .. } => {
+                let by = edited_by(quantity);
+                let leeway = Leeway::of_change(-by);
+                // Units that are gone may be sold, so all offers may lack them. A surplus is on one offer only.
+                let reach = if by < 0 { Reach::All } else { Reach::Own };
+                let may_be_listed = by < 0 || self.with_receipts.contains(channel);
+                match self.listed_within.get(channel).filter(|_| may_be_listed) {
+                    Some(within) => {
+                        vec![untold(Excuse::PerhapsSold, leeway, reach, at + within + FOUND_MS)]
+                    }
+                    None => vec![untold(Excuse::Edited, leeway, reach, at + FOUND_MS)],
+                }
+            }
+            StockEvent::Overwritten { quantity, .. } => {
+                let by = edited_by(quantity);
+                let written =
+                    |reach| untold(Excuse::Edited, Leeway::of_change(-by), reach, at + FOUND_MS);
+                [Some(written(Reach::Own)), (by < 0).then(|| written(Reach::All))]
+                    .into_iter()
+                    .flatten()
+                    .collect()
+            }
+            StockEvent::Received { .. }
+            | StockEvent::Adjusted { .. }
+            | StockEvent::Set { .. }
+            | StockEvent::Noticed { .. }
+            | StockEvent::Refused { .. }
+            | StockEvent::Unanswered { .. }
+            | StockEvent::TurnedAway { .. } => Vec::new(),
+        }
+    }
+
+    /// Gives the hub its whole time again to find a channel's lost webhooks, counted from `from`.
+    pub(super) fn poll_from(&mut self, at: Millis, channel: &str, from: Millis) {
+        for stock in self.stocks.values_mut() {
+            let events = stock.untold.of_channel(at, channel);
+            for lost in events.filter(|event| event.excuse == Excuse::WebhookLost) {
+                lost.until = from.saturating_add(self.polled_within);
+            }
+        }
+    }
+}
