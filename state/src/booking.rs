@@ -189,8 +189,9 @@ impl State {
     pub(crate) fn note_sold_elsewhere(&mut self, booking: &Booking<'_>) {
         let Some(channel) = booking.channel else { return };
         let moved = self.moved_by(channel, booking);
+        let is_wary = self.uses(Feature::Offers);
         for (place, units) in &moved {
-            self.change_listing(place, |listing| listing.was_not_sold(*units));
+            self.change_listing(place, |listing| listing.was_not_sold(*units, is_wary));
         }
         self.note_pace(booking, &moved, u64::saturating_sub);
     }

@@ -113,6 +113,10 @@ pub struct Listing {
     /// The last quantity that a reading found and no order explained.
     #[serde(with = "formats::since_3")]
     pub overwrite: Option<Overwrite>,
+    /// Units among the open restocks that only take back a sale, which was made at another place. No reading needs to
+    /// show them. At most `open.restocked`.
+    #[serde(with = "formats::since_3")]
+    pub taken_back: i64,
 }
 
 /// A push that was committed and has no outcome yet.
@@ -293,6 +297,7 @@ impl Listing {
     pub(crate) fn confirm(&mut self, push: InFlight, stamp: Stamp) {
         self.shown = Some(push.quantity);
         self.open = self.since_request;
+        self.taken_back = self.taken_back.min(self.open.restocked);
         self.must_read = !self.open.is_empty();
         self.end_unanswered(stamp.now);
         if push.fed {

@@ -81,7 +81,11 @@ impl Listing {
 
     /// Takes back units that were recorded as sold here, and were sold elsewhere. If the listing was read or pushed since,
     /// its open sales are those of other orders. So they stay, and a reading may find these units gone or not.
-    pub(crate) fn was_not_sold(&mut self, units: i64) {
+    /// If `is_wary`, they are told apart from restocks, which may hide a sale.
+    pub(crate) fn was_not_sold(&mut self, units: i64, is_wary: bool) {
+        if is_wary {
+            self.taken_back = (self.taken_back + units.min(self.open.sold)).min(limits::LEVEL_MAX);
+        }
         self.open.add(units.min(self.open.sold));
         self.since_request.add(units.min(self.since_request.sold));
     }
@@ -145,7 +149,7 @@ impl Listing {
             }
             if terms.is_wary {
                 // Restocks that arrived after the request may have happened after the reading.
-                let restocked = self.open.restocked - since.restocked;
+                let restocked = self.open.restocked - since.restocked - self.taken_back;
                 self.unexplained.miss_restock(restocked - (quantity - least).max(0), now);
             }
             self.open = Open {
@@ -157,6 +161,7 @@ impl Listing {
         }
         self.shown = Some(quantity);
         self.observed = Some((quantity, now));
+        self.taken_back = self.taken_back.min(self.open.restocked);
         self.must_read = !self.open.is_empty();
         self.end_unanswered(now);
         if let Some(push) = &mut self.unanswered {
