@@ -32,6 +32,7 @@ impl Judge {
         }
     }
 
+    #[expect(clippy::too_many_lines, reason = "one arm for each kind of event")]
     fn untold_of(
         &self,
         at: Millis,
@@ -86,7 +87,14 @@ impl Judge {
             StockEvent::Sold { webhook: Webhook::Prompt, .. }
             | StockEvent::Held { webhook: Webhook::Prompt, .. }
             | StockEvent::Cancelled { webhook: Webhook::Prompt, .. }
-            | StockEvent::HoldEnded { webhook: Webhook::Prompt, .. } => Vec::new(),
+            | StockEvent::HoldEnded { webhook: Webhook::Prompt, .. }
+            | StockEvent::Received { .. }
+            | StockEvent::Adjusted { .. }
+            | StockEvent::Set { .. }
+            | StockEvent::Noticed { .. }
+            | StockEvent::Refused { .. }
+            | StockEvent::Unanswered { .. }
+            | StockEvent::TurnedAway { .. } => Vec::new(),
             StockEvent::Sold { units, webhook, .. } | StockEvent::Held { units, webhook, .. } => {
                 vec![of_order(webhook, Leeway::of_change(-units), SALE_MS)]
             }
@@ -116,13 +124,6 @@ impl Judge {
                     .flatten()
                     .collect()
             }
-            StockEvent::Received { .. }
-            | StockEvent::Adjusted { .. }
-            | StockEvent::Set { .. }
-            | StockEvent::Noticed { .. }
-            | StockEvent::Refused { .. }
-            | StockEvent::Unanswered { .. }
-            | StockEvent::TurnedAway { .. } => Vec::new(),
         }
     }
 
