@@ -32,9 +32,6 @@ impl Seller {
         };
         let cluster = Cluster::start(1, |node| node.more = section(&store) + &section(&woo)).await;
         let node = &cluster.nodes[0];
-        let count = |n| json!({ "id": format!("count-{n}"), "kind": "adjustment", "sku": format!("P-{n}"), "quantity": 100 });
-        let counts = json!({ "movements": (1..=12).map(count).collect::<Vec<_>>() });
-        assert_eq!(node.post("/v1/movements", &counts).await.status, 200);
         for shop in [&store, &woo] {
             shop.set_targets(&[shop_target(shop, &node.webhook_url(""))]).unwrap();
             let row = |item: &ShopItem| {
@@ -48,6 +45,11 @@ impl Seller {
             let rows: Vec<Value> = shop.options().items.iter().map(row).collect();
             let answer = node.post("/v1/listings", &json!({ "listings": rows })).await;
             assert_eq!(answer.status, 200, "{}", answer.text());
+        }
+        let count = |n| json!({ "id": format!("count-{n}"), "kind": "adjustment", "sku": format!("P-{n}"), "quantity": 100 });
+        let counts = json!({ "movements": (1..=12).map(count).collect::<Vec<_>>() });
+        assert_eq!(node.post("/v1/movements", &counts).await.status, 200);
+        for shop in [&store, &woo] {
             let channel = format!("/v1/channels/{}", shop.options().name);
             until_true("the shop was read", async || {
                 let stock = node.get("/v1/stock/P-12").await;
