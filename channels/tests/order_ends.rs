@@ -91,6 +91,7 @@ fn woo(minute: u64, status: &str, lines: &[Value], more: &Value) -> Told {
         shipped: vec!["picked-up".into()],
         cancelled: vec!["expired".into()],
         original_keys: vec!["_imported".into()],
+        hold_ms: None,
     };
     let order = json!({ "id": 77, "status": status, "date_modified_gmt": gmt(minute), "line_items": lines });
     let body = with(order, more).to_string();

@@ -3,6 +3,8 @@
 use channels::woocommerce::OrderSettings;
 use serde::Deserialize;
 
+use crate::Millis;
+
 /// A shop's own statuses, and the metadata of its copies of other channels' orders.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -13,6 +15,8 @@ pub struct OrdersConfig {
     pub cancelled: Vec<String>,
     /// Keys of metadata that hold the number of the order on the channel from which it was copied.
     pub original_keys: Vec<String>,
+    /// How long the shop holds the units of an unpaid order, if its setting "Hold stock" is not 60 minutes.
+    pub hold: Option<Millis>,
 }
 
 impl OrdersConfig {
@@ -42,7 +46,8 @@ impl OrdersConfig {
         if let Some(status) = shipped.iter().find(|status| cancelled.contains(status)) {
             return Err(format!("orders: {status:?} is both shipped and cancelled"));
         }
-        Ok(OrderSettings { shipped, cancelled, original_keys: self.original_keys.clone() })
+        let (original_keys, hold_ms) = (self.original_keys.clone(), self.hold.map(|hold| hold.0));
+        Ok(OrderSettings { shipped, cancelled, original_keys, hold_ms })
     }
 }
 
@@ -55,6 +60,7 @@ mod tests {
     fn a_status_that_cannot_work_is_a_fault() {
         let settings = |text: &str| toml::from_str::<OrdersConfig>(text).unwrap().settings();
         assert_eq!(settings("shipped = [\"wc-picked-up\"]").unwrap().shipped, ["picked-up"]);
+        assert_eq!(settings("hold = \"2h\"").unwrap().hold_ms, Some(7_200_000));
         for (text, fault) in [
             ("shipped = [\"Picked up\"]", "its slug"),
             ("cancelled = [\"\"]", "its slug"),

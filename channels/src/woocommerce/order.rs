@@ -104,7 +104,7 @@ pub(super) fn understand(value: &Value, settings: &OrderSettings) -> Result<Unde
     let ended =
         (!ended.is_empty()).then(|| Fact::Remaining { order: id.clone(), version, lines: ended });
     let image = Fact::Image { order: id, version, whole: is_whole, lines, traits: traits.boxed() };
-    let held = super::unpaid::held(value, version);
+    let held = super::unpaid::held(value, version, settings);
     Ok(Understood::Facts(
         iter::once(image).chain(left).chain(ended).chain(held).chain(odd).collect(),
     ))

@@ -12,6 +12,8 @@ pub struct OrderSettings {
     pub cancelled: Vec<String>,
     /// Further keys of metadata that hold the order's number on the channel from which it was copied.
     pub original_keys: Vec<String>,
+    /// How long the shop holds the units of an unpaid order; `None` for the shop's default.
+    pub hold_ms: Option<u64>,
 }
 
 impl OrderSettings {

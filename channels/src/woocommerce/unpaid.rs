@@ -10,6 +10,7 @@ use state::command::Fact;
 use state::held::{UnpaidLine, UnpaidOrder};
 use state::limits::HOUR_MS;
 
+use super::OrderSettings;
 use crate::json::{self, Scalar};
 
 /// The default of the shop's setting "Hold stock".
@@ -34,14 +35,15 @@ struct Line {
 }
 
 /// The hold of an order whose image has this version; `None` if it holds nothing. Odd lines hold nothing.
-pub(super) fn held(order: &Value, version: u64) -> Option<Fact> {
+pub(super) fn held(order: &Value, version: u64, settings: &OrderSettings) -> Option<Fact> {
     let order: Order = json::shaped(order).ok()?;
     let is_checkout = !matches!(order.created_via.as_deref(), Some("admin" | "rest-api"));
     if order.status != "pending" || !is_checkout {
         return None;
     }
     let lines: Vec<UnpaidLine> = order.line_items.iter().filter_map(line).collect();
-    let unpaid = UnpaidOrder { order: order.id.to_string(), version, for_ms: HOLD_MS, lines };
+    let for_ms = settings.hold_ms.unwrap_or(HOLD_MS);
+    let unpaid = UnpaidOrder { order: order.id.to_string(), version, for_ms, lines };
     (!unpaid.lines.is_empty()).then_some(Fact::Held(unpaid))
 }
 
