@@ -16,6 +16,8 @@ pub(crate) struct Dues {
     pub(crate) urgent: DueListings,
     /// Listings with a [`fault`](Listing::fault), by the time when it was set.
     pub(crate) failures: DueListings,
+    /// The same listings, by the time when they are tried again.
+    pub(crate) retries: DueListings,
     counts: BTreeMap<Id, ListingCounts>,
     /// Listings that were removed from their SKUs and may still sell.
     pub(crate) leaving: u64,
@@ -49,6 +51,7 @@ impl Dues {
         self.flights.change(place, before.in_flight, after.in_flight);
         self.urgent.change(place, before.urgent, after.urgent);
         self.failures.change(place, before.failed, after.failed);
+        self.retries.change(place, before.retries, after.retries);
         self.leaving = self.leaving + u64::from(after.leaves) - u64::from(before.leaves);
         if before.counted() != after.counted() {
             let counts = self.counts.entry(place.0.channel().into()).or_default();
@@ -73,6 +76,7 @@ pub(crate) struct Times {
     wakes: Option<Millis>,
     in_flight: Option<Millis>,
     failed: Option<Millis>,
+    retries: Option<Millis>,
     is_listed: bool,
     is_open: bool,
     is_uncounted: bool,
@@ -96,6 +100,7 @@ impl Times {
             wakes: listing.wakes_at(),
             in_flight: listing.in_flight.map(|push| push.stale.deadline),
             failed: listing.fault.as_ref().map(|_| listing.failed_at),
+            retries: listing.retries_at(),
             is_listed: true,
             is_open: listing.is_open(),
             is_uncounted: listing.uncounted,

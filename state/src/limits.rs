@@ -251,6 +251,8 @@ pub const OVERWRITE_PAUSE_MAX_MS: Millis = 10 * MINUTE_MS;
 pub const OVERWRITE_KEEP_MS: Millis = 3 * HOUR_MS;
 /// How long a listing whose push was refused rests, if nothing about it changes.
 pub const FAILED_RETRY_MS: Millis = DAY_MS;
+/// The first such rest of a listing that shows more than its target.
+pub const FAILED_LOWERING_RETRY_MS: Millis = 15 * SECOND_MS;
 /// Unpaid orders that hold units at the same time. A further one becomes a dead letter.
 pub const UNPAID_ORDERS_MAX: usize = 100_000;
 /// The longest pause of a channel that ends by itself.

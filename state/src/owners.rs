@@ -149,18 +149,19 @@ impl State {
         Reply::Rejected("nothing of this is listed there".into())
     }
 
-    /// The failed listing that has rested longest, and when it is tried again.
+    /// The failed listing that is tried again next, and when.
     pub(crate) fn next_retry(&self) -> Option<(Millis, Place)> {
-        let (at, channel, name) = self.failures().first().filter(|_| self.uses(Feature::Offers))?;
-        Some((at + limits::FAILED_RETRY_MS, place_of(channel, name)))
+        let (at, channel, name) =
+            self.dues.retries.first().filter(|_| self.uses(Feature::Offers))?;
+        Some((at, place_of(channel, name)))
     }
 
-    /// Tries the failed listings again that have rested for a day.
+    /// Tries the failed listings again whose rest is over.
     pub(crate) fn retry_failed(&mut self, work: &mut Work) {
         for _ in 0..limits::EXPIRED_PER_COMMAND_MAX {
             let due = self.next_retry().filter(|(time, _)| *time <= work.stamp.now);
             let Some((_, place)) = due else { return };
-            self.push_anew(work, &place, Class::Adjustment);
+            self.push_anew(work, &place, Class::Return);
         }
     }
 

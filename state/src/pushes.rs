@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 
 use crate::Reply;
 use crate::allocation::{Mode, policy_of};
+use crate::channel::Channel;
 use crate::command::{Outcome, Settled};
 use crate::limits;
 use crate::listing::{Class, InFlight, Listing, Place, ReadingTerms, Stale, place_of, sku_of};
@@ -152,12 +153,7 @@ impl State {
         let before = self.data.listing_at(&place).filter(|listing| listing.spec.id == id);
         let (Some(before), Some(known)) = (before, self.data.channels.get(channel)) else { return };
         let is_new = self.uses(Feature::Offers);
-        let terms = ReadingTerms {
-            patience: known.patience_ms(),
-            is_first: self.data.is_outdated(&before),
-            is_wary: is_new && !known.definition.shows_on_hand(),
-            has_writer: known.second_writer.is_at_work(stamp.now),
-        };
+        let terms = self.reading_terms(known, &before);
         let all_leave = known.leaving.is_some();
         // An unpaid order may hold the units that a push takes off sale. Only a poll tells if others may have them.
         let may_hold = known.definition.holds_unpaid() && known.definition.fetches;
@@ -203,7 +199,9 @@ impl State {
                 let target = || Some(self.data.allocation(channel, &name)?.desired);
                 let refused = push.map(|push| push.quantity).or_else(target).filter(|_| is_new);
                 self.change_listing(&place, |listing| {
-                    listing.refused = refused;
+                    if let Some(target) = refused {
+                        listing.note_refused(target, stamp.now);
+                    }
                     listing.fail(shortened(reason), all_leave, stamp.now);
                 });
                 None
@@ -216,6 +214,15 @@ impl State {
             _ => None,
         };
         self.note_settled(work, &place, confirmed);
+    }
+
+    fn reading_terms(&self, channel: &Channel, listing: &Listing) -> ReadingTerms {
+        ReadingTerms {
+            patience: channel.patience_ms(),
+            is_first: self.data.is_outdated(listing),
+            is_wary: self.uses(Feature::Offers) && !channel.definition.shows_on_hand(),
+            has_writer: channel.second_writer.is_at_work(self.data.now),
+        }
     }
 
     /// Notes at the channel what an outcome showed: a change that it took, or a second writer.

@@ -193,12 +193,7 @@ impl Player {
     fn block(&mut self, lines: &[&str]) -> String {
         let words: Vec<&str> = lines[0].split_whitespace().collect();
         if let ["each", count, ref first @ ..] = words[..] {
-            let all = [&[first.join(" ").as_str()], &lines[1..]].concat().join("\n");
-            let outcomes = (1..=number(count)).map(|n| {
-                let numbered = all.replace('#', &n.to_string());
-                self.block(&numbered.lines().collect::<Vec<_>>())
-            });
-            return outcomes.collect::<Vec<_>>().pop().unwrap();
+            return self.each(number(count), &[&[first.join(" ").as_str()], &lines[1..]].concat());
         }
         if let Some(shown) = self.shown(&words) {
             return shown;
@@ -217,14 +212,7 @@ impl Player {
                 self.operate(words[0], rest)
             }
             ["looked", channel, ago] => self.looked(channel, duration(ago)),
-            ["restore", ref polled @ ..] => {
-                let mut data = self.node.state.data().clone();
-                let polled = polled.iter().map(ToString::to_string).collect();
-                self.node.now += SECOND_MS;
-                data.restore(&RestorePlan { now: self.node.now, polled, shadow: Some([].into()) });
-                self.node.state = State::new(data);
-                Command::Tick
-            }
+            ["restore", ref polled @ ..] => self.restore(polled),
             ["version", version] => self.switch(version.parse().unwrap()),
             ["close", channel, order, outcome] => close(channel, order, outcome),
             ["reconcile" | "decide", ..] => of_drifts(&words),
@@ -266,6 +254,31 @@ impl Player {
             }
             _ => self.movements(lines),
         };
+        self.apply(command)
+    }
+
+    /// Plays a block for each number from 1 on, and returns the last outcome.
+    fn each(&mut self, count: u64, lines: &[&str]) -> String {
+        let mut outcome = String::new();
+        for n in 1..=count {
+            let numbered = lines.join("\n").replace('#', &n.to_string());
+            outcome = self.block(&numbered.lines().collect::<Vec<_>>());
+        }
+        outcome
+    }
+
+    /// Continues from a backup of the state.
+    fn restore(&mut self, polled: &[&str]) -> Command {
+        let mut data = self.node.state.data().clone();
+        let polled = polled.iter().map(ToString::to_string).collect();
+        self.node.now += SECOND_MS;
+        data.restore(&RestorePlan { now: self.node.now, polled, shadow: Some([].into()) });
+        self.node.state = State::new(data);
+        Command::Tick
+    }
+
+    /// Applies a command, and tells all that follows.
+    fn apply(&mut self, command: Command) -> String {
         let before: BTreeSet<_> = self.letters();
         let (reply, effects) = self.node.apply(command);
         let mut told = told(&reply, &effects);

@@ -40,6 +40,16 @@ fn busy_skus_are_pushed_in_time() {
     assert!(is_reached, "{said}");
 }
 
+// A refused raise, an omitted offer, lost webhooks of a flash sale, a second writer and copied orders each left shops
+// wrong for minutes, or for good.
+#[test]
+fn one_shops_mistakes_do_not_last() {
+    let options = "--offers --seed 1 --minutes 3 --sales 2 --modes shared --no-yardstick";
+    let (is_reached, said) =
+        sim(&format!("{options} --troubles scarce+limit+omitted+flash,writer+copies"));
+    assert!(is_reached, "{said}");
+}
+
 // Real shops tell sales a minute late, hold units for unpaid orders, and sell restocked units before either is told.
 // The rules of 0.2 offer such units elsewhere. If the judge did not notice that, its verdict would mean nothing.
 #[test]

@@ -16,7 +16,7 @@
 //!    order explains are a [drift](crate::drift).
 //! 6. **A restock must not hide a sale.** If a reading lacks restocked units, they are missing until the next poll.
 //! 7. **A refusal concerns one number.** A listing whose push failed is tried again when its target has changed much,
-//!    when the channel tells anything about it, and once a day.
+//!    when the channel tells anything about it, soon if it shows too much, and once a day.
 //!
 //! | module | holds |
 //! | --- | --- |
@@ -104,6 +104,9 @@ pub struct Listing {
     /// The target when `fault` was set; `None` if release 0.2 set it.
     #[serde(with = "formats::since_3")]
     pub refused: Option<i64>,
+    /// Calls that failed since the last confirmed push.
+    #[serde(with = "formats::since_3")]
+    pub failures: u32,
     /// Units among `shown` that the channel [holds](crate::held) for unpaid orders.
     #[serde(with = "formats::since_3")]
     pub unpaid: i64,
@@ -304,7 +307,7 @@ impl Listing {
             // The other lane may have read the listing before the feed set it, so that reading must not count.
             self.request(stamp);
         }
-        (self.in_flight, self.fault) = (None, None);
+        (self.in_flight, self.fault, self.failures) = (None, None, 0);
         self.confirmed = Some((push.quantity, stamp.now));
     }
 

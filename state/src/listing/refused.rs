@@ -2,6 +2,8 @@
 //! listing that is given up goes on selling what it shows.
 
 use super::Listing;
+use crate::Millis;
+use crate::limits::{FAILED_LOWERING_RETRY_MS, FAILED_RETRY_MS};
 
 impl Listing {
     /// Returns true if a failed listing should be tried with this target: it shows more than that, or the target is
@@ -13,6 +15,24 @@ impl Listing {
             target != refused && (is_lowering || is_far)
         };
         self.fault.is_some() && self.refused.is_none_or(is_worth)
+    }
+
+    /// Records the target of a call that is about to [fail](Self::fail).
+    pub(crate) const fn note_refused(&mut self, target: i64, now: Millis) {
+        let is_in_a_row = now < self.failed_at + 2 * FAILED_RETRY_MS;
+        self.failures = if is_in_a_row { self.failures.saturating_add(1) } else { 1 };
+        self.refused = Some(target);
+    }
+
+    /// When a failed listing is tried again, even if nothing changes. One that shows too much rests only briefly, and
+    /// four times as long after each further failure.
+    pub(crate) fn retries_at(&self) -> Option<Millis> {
+        self.fault.as_ref()?;
+        let is_lowering =
+            self.refused.zip(self.shown).is_some_and(|(target, shown)| target < shown);
+        let pause = 4_u64.saturating_pow(self.failures.saturating_sub(1));
+        let pause = FAILED_LOWERING_RETRY_MS.saturating_mul(pause).min(FAILED_RETRY_MS);
+        Some(self.failed_at + if is_lowering { pause } else { FAILED_RETRY_MS })
     }
 
     /// Returns true if it failed under rules that try it again.

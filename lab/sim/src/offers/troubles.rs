@@ -72,6 +72,13 @@ const NAMES: [(Trouble, &str); 11] = [
     (Trouble::Flash, "flash"),
 ];
 
+impl Trouble {
+    #[expect(clippy::as_conversions, reason = "there are fewer than 16 variants")]
+    const fn bit(self) -> u16 {
+        1 << self as u16
+    }
+}
+
 /// The troubles of one run, one bit each.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Troubles(u16);
@@ -88,13 +95,13 @@ impl Troubles {
                 let known = NAMES.map(|(_, name)| name).join(", ");
                 return Err(format!("known are {}, {known}", Self::CALM));
             };
-            troubles.0 |= 1 << *trouble as u16;
+            troubles.0 |= trouble.bit();
         }
         Ok(troubles)
     }
 
     pub(super) const fn has(self, trouble: Trouble) -> bool {
-        self.0 & (1 << trouble as u16) != 0
+        self.0 & trouble.bit() != 0
     }
 
     pub(super) const fn is_calm(self) -> bool {
