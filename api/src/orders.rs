@@ -29,6 +29,7 @@ pub(super) const COUNTED_TOGETHER_MAX: usize = 1_000;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Status {
     Open,
+    Unpaid,
     Shipped,
     Cancelled,
     WrittenOff,
@@ -38,8 +39,9 @@ enum Status {
 }
 
 impl Status {
-    const NAMES: [(&'static str, Self); 7] = [
+    const NAMES: [(&'static str, Self); 8] = [
         ("open", Self::Open),
+        ("unpaid", Self::Unpaid),
         ("shipped", Self::Shipped),
         ("cancelled", Self::Cancelled),
         ("written_off", Self::WrittenOff),
@@ -48,7 +50,7 @@ impl Status {
         ("same_sale", Self::SameSale),
     ];
 
-    fn of(order: &Order) -> Self {
+    fn of(data: &Data, place: &OrderPlace, order: &Order) -> Self {
         let any = |is: &dyn Fn(&OrderLine) -> bool| order.lines.values().any(is);
         let whole = order.whole;
         let is_elsewhere = |line: &OrderLine| {
@@ -57,6 +59,8 @@ impl Status {
         };
         if order.open() > 0 {
             Self::Open
+        } else if data.held.get(place).is_some() {
+            Self::Unpaid
         } else if order.is_history {
             Self::History
         } else if any(&|line| line.part.as_ref().is_some_and(|part| !part.closings.is_empty())) {
@@ -121,7 +125,12 @@ impl OrderSearch {
         (self.status == Some(Status::Open)).then(|| indexed(set).collect())
     }
 
-    fn summary(&self, place: &OrderPlace, order: &Packed<Order>) -> Option<OrderSummary> {
+    fn summary(
+        &self,
+        data: &Data,
+        place: &OrderPlace,
+        order: &Packed<Order>,
+    ) -> Option<OrderSummary> {
         let OrderFilters { channel, number, sku, older_than_s, newer_than_s, .. } = &self.filters;
         if channel.as_ref().is_some_and(|channel| *channel != place.0) {
             return None;
@@ -132,6 +141,7 @@ impl OrderSearch {
             let mut named = order.originals.iter().map(|of| &of.number).chain(&order.former_number);
             place.1 == *number || named.any(|known| known == number)
         };
+        let status = Status::of(data, place, &order);
         let is_match = number.as_ref().is_none_or(has_number)
             && sku.as_ref().is_none_or(|sku| {
                 order
@@ -141,20 +151,21 @@ impl OrderSearch {
             })
             && older_than_s.is_none_or(|least| age_s >= least)
             && newer_than_s.is_none_or(|most| age_s <= most)
-            && self.status.is_none_or(|status| status == Status::of(&order));
-        is_match.then(|| summary(place, &order))
+            && self.status.is_none_or(|wanted| wanted == status);
+        is_match.then(|| summary(place, &order, status))
     }
 
     /// A page of the matches among the first `examined_max` candidates.
     fn page<'a>(
         &self,
+        data: &Data,
         candidates: impl Iterator<Item = (u64, Option<(&'a OrderPlace, &'a Packed<Order>)>)>,
         examined_max: usize,
         limit: usize,
     ) -> ListPage<OrderSummary> {
         let mut items = Vec::new();
         for (examined, (rank, found)) in (1..).zip(candidates) {
-            items.extend(found.and_then(|(place, order)| self.summary(place, order)));
+            items.extend(found.and_then(|(place, order)| self.summary(data, place, order)));
             if items.len() == limit || examined == examined_max {
                 return ListPage { items, next: Some(rank.to_string()) };
             }
@@ -171,8 +182,7 @@ fn each(line: &OrderLine, sku: &str) -> i64 {
     line.parts.iter().find(|(part, _)| part == sku).map_or(0, |(_, units)| *units)
 }
 
-fn summary((channel, id): &OrderPlace, order: &Order) -> OrderSummary {
-    let status = Status::of(order);
+fn summary((channel, id): &OrderPlace, order: &Order, status: Status) -> OrderSummary {
     let skus: BTreeSet<&String> =
         order.lines.values().filter_map(|line| line.sku.as_ref()).collect();
     let name = |(channel, order): &OrderPlace| OrderName {
@@ -234,10 +244,10 @@ pub(super) async fn list(
         let orders = frozen.data.orders.entries();
         Ok(if let Some(ranks) = ranks {
             let found = ranks.into_iter().map(|rank| (rank, orders.at_rank(rank)));
-            search.page(found, INDEXED_MAX, limit)
+            search.page(&frozen.data, found, INDEXED_MAX, limit)
         } else {
             let all = orders.ranked(after).map(|(rank, place, order)| (rank, Some((place, order))));
-            search.page(all, SCANNED_MAX, limit)
+            search.page(&frozen.data, all, SCANNED_MAX, limit)
         })
     });
     page.await.map(Json)
@@ -270,7 +280,11 @@ pub(super) async fn close(
     let content = ["close", &channel, &order, outcome.name()].join("\0");
     let asked = ApiRequest::CloseOrder(CloseOrder { channel, order, outcome });
     match admin.ask(&headers, content.as_bytes(), asked).await?.1 {
-        AnsweredRequest::Changed(Ok(())) => Ok(Json(summary(&place, &known()?))),
+        AnsweredRequest::Changed(Ok(())) => {
+            let order = known()?;
+            let status = Status::of(admin.read().state().data(), &place, &order);
+            Ok(Json(summary(&place, &order, status)))
+        }
         AnsweredRequest::Changed(Err(why)) => Err(Problem::unprocessable("rejected", why)),
         other => Err(Problem::internal(format!("unexpected answer {other:?}"))),
     }

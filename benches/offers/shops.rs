@@ -90,10 +90,13 @@ pub(crate) fn config(shops: &[Shop], is_limited: bool) -> String {
     let mut text = String::new();
     for (n, (shop, service)) in shops.iter().zip(&SERVICES).enumerate() {
         let (per_second, burst) = if is_limited { service.rate } else { (1_000.0, 1_000) };
+        // With `every`, the quick polls that a WooCommerce has by default must be asked for.
+        let is_woocommerce = shop.0.options().kind == ShopKind::WooCommerce;
+        let quick = if is_woocommerce { ", quick = \"2s\"" } else { "" };
         // Writing to a String cannot fail.
         let _ = write!(
             text,
-            "[[channel]]\n{}home = {}\npoll = {{ every = \"1m\" }}\n\
+            "[[channel]]\n{}home = {}\npoll = {{ every = \"1m\"{quick} }}\n\
              rate = {{ per_second = {per_second}, burst = {burst} }}\n",
             shop_config(&shop.0, ENDPOINT),
             n % 3 + 1

@@ -261,6 +261,11 @@ fn a_shop_s_own_statuses_end_its_orders() {
     // Such an order has no date of completion, and must not come back from the trash.
     ends(&[&order(1, "shipped"), &order(2, "trash")], &[("MUG", (-3, 0))]);
     ends(&[&order(0, "processing"), &order(2, "trash")], &[]);
+    // Neither do units that were refunded without a restock.
+    ends(
+        &[&order(0, "processing"), &order(1, "refunded"), &order(2, "trash")],
+        &[("MUG", (-3, 0))],
+    );
 }
 
 // Shopify describes the line of a deleted product like a custom line.

@@ -49,7 +49,7 @@ pub(super) struct OrderFilterArgs {
     /// Orders with a line of this SKU, or of a kit that contains it.
     #[arg(long)]
     sku: Option<String>,
-    /// Orders with this status: open, shipped, cancelled, written-off, closed, history, same-sale, or all.
+    /// Orders with this status: open, unpaid, shipped, cancelled, written-off, closed, history, same-sale, or all.
     #[arg(long)]
     status: Option<String>,
     /// Orders that were placed at least this long ago, such as 14d.

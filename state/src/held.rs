@@ -60,7 +60,7 @@ impl State {
         // The channel's clock may be behind. A hold that ends too early sells its units twice.
         let since = version.saturating_add(limits::CLOCKS_APART_MS).min(now);
         let until = since + unpaid.for_ms.min(limits::RESERVATION_TTL_MAX_MS);
-        let is_outdated = self.data.orders.get(&key).is_some_and(|of| of.get().whole > version)
+        let is_outdated = self.data.orders.get(&key).is_some_and(|of| of.get().version() > version)
             || self.data.held.get(&key).is_some_and(|hold| hold.version > version);
         if is_outdated || until <= now {
             return Ok(());

@@ -29,7 +29,7 @@ pub struct OrderSummary {
     pub channel: String,
     /// The channel's number. If a later order has that number, a `~` and a suffix follow it.
     pub order: String,
-    /// `open`, `shipped`, `cancelled`, `written_off` (ended without a restock), `closed` (by a person), `history`
+    /// `open`, `unpaid`, `shipped`, `cancelled`, `written_off` (ended without a restock), `closed` (by a person), `history`
     /// (imported after it had ended), or `same_sale` (another order books its units).
     pub status: String,
     /// When it was placed. If its channel does not say, when it was first changed.

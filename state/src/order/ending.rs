@@ -113,8 +113,11 @@ impl Closing {
             CloseAs::Shipped => units.fulfilled += open,
             CloseAs::Counted | CloseAs::Booked => {
                 units.fulfilled += open;
-                let gone = BookedUnitsByKind { fulfilled: self.units, ..Default::default() };
-                return units.since(gone);
+                // Units that a movement has freed may never have left, so a cancellation brings none of them back.
+                let is_booked = self.outcome == CloseAs::Booked;
+                let fulfilled =
+                    if is_booked { self.units.min(units.fulfilled) } else { self.units };
+                return units.since(BookedUnitsByKind { fulfilled, ..Default::default() });
             }
         }
         units

@@ -167,6 +167,9 @@ pub struct OrderLine {
     /// The status in the newest image.
     #[serde(with = "formats::since_3")]
     pub status: OrderStatus,
+    /// The version and the units of the newest image in which the order was not [discarded](OrderStatus::Discarded).
+    #[serde(with = "formats::since_3")]
+    pub undiscarded: (u64, i64),
     /// Set once the channel has taken units out of the order without a restock.
     #[serde(with = "formats::since_3")]
     pub write_off: Option<WriteOff>,
@@ -250,6 +253,9 @@ impl Order {
         for image in lines {
             if let Some(line) = self.lines.get_mut(&image.id) {
                 line.merge_status(version, status);
+                if traits.status != OrderStatus::Discarded {
+                    line.undiscarded = line.undiscarded.max((version, image.quantity));
+                }
             }
         }
         let is_history =
@@ -387,9 +393,15 @@ impl OrderLine {
 
     fn comes_to_now(&self, whole: u64) -> (BookedUnitsByKind, i64) {
         let sold = if self.version < whole { 0 } else { self.quantity };
-        let sold =
-            if self.status == OrderStatus::Discarded { sold.max(self.fulfilled) } else { sold };
         let remaining = self.write_off.and_then(|known| known.remaining);
+        let sold = if self.status == OrderStatus::Discarded {
+            // Units that were shipped, written off or closed do not come back from the trash.
+            let written_off = remaining.map(|_| self.undiscarded.1);
+            let closed = self.part.iter().flat_map(|part| &part.closings).map(|of| of.ordered);
+            closed.chain(written_off).fold(sold.max(self.fulfilled), i64::max)
+        } else {
+            sold
+        };
         self.comes_to(sold, (self.fulfilled, self.returned), remaining, |_| true)
     }
 

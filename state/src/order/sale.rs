@@ -11,7 +11,7 @@ use core::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
 
-use super::{BookedUnitsByKind, Closing, Order, OrderLine, OrderPlace};
+use super::{BookedUnitsByKind, CloseAs, Closing, Order, OrderLine, OrderPlace};
 
 /// Set on a line for which the ledger books other units than its channel reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -106,6 +106,7 @@ impl Order {
 
 /// Sets the parts of all lines of one sale's orders.
 pub(crate) fn divide(orders: &mut [(OrderPlace, Order)]) {
+    pass_on_closings(orders);
     let mut by_sku: BTreeMap<String, Vec<SaleLine<'_>>> = BTreeMap::new();
     for ((channel, _), order) in orders {
         for (id, line) in &mut order.lines {
@@ -128,6 +129,25 @@ pub(crate) fn divide(orders: &mut [(OrderPlace, Order)]) {
         }
     }
     by_sku.into_values().for_each(divide_sku);
+}
+
+/// Gives lines that are new in a sale the decisions that its units have left the stock on hand already. Otherwise such a
+/// line would take them a second time.
+fn pass_on_closings(orders: &mut [(OrderPlace, Order)]) {
+    let mut gone: BTreeMap<String, Closing> = BTreeMap::new();
+    for line in orders.iter().flat_map(|(_, order)| order.lines.values()) {
+        let mut closings = line.part.iter().flat_map(|part| &part.closings);
+        let closing = closings.find(|of| matches!(of.outcome, CloseAs::Counted | CloseAs::Booked));
+        gone.extend(line.sku.clone().zip(closing.copied()));
+    }
+    for (_, order) in orders {
+        for line in order.lines.values_mut().filter(|line| line.part.is_none()) {
+            let Some(closing) = line.sku.as_ref().and_then(|sku| gone.get(sku)) else { continue };
+            let sold = line.implied(order.whole).sold;
+            let (units, ordered) = (closing.units.min(sold), closing.ordered.min(sold));
+            line.part_mut().closings.push(Closing { units, ordered, ..*closing });
+        }
+    }
 }
 
 fn divide_sku(mut lines: Vec<SaleLine<'_>>) {
