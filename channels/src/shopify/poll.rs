@@ -138,7 +138,7 @@ impl NestedList {
 
 /// A page of orders, oldest change first, with the variables `query` (`updated_at:>='2026-11-20T15:00:00Z'`),
 /// `first` (at most [`ORDERS_MAX`]) and `after` (`null`, or [`RecordsPage::next`] of the page before). Costs at most
-/// 959 points.
+/// 970 points.
 pub const ORDERS_QUERY: &str = concat!(
     "query Orders($query: String!, $first: Int!, $after: String) { ",
     "orders(first: $first, after: $after, sortKey: UPDATED_AT, query: $query) { nodes { ",

@@ -77,7 +77,10 @@ impl State {
         };
         orders.push((place.clone(), order));
         orders.sort_by(|(one, _), (other, _)| one.cmp(other));
-        sale::divide(&mut orders);
+        let channels = &self.data.channels;
+        let has_places =
+            |name: &str| channels.get(name).is_some_and(|of| !of.places.known.is_empty());
+        sale::divide(&mut orders, has_places);
         let mut outcome = Ok(());
         for (of, mut order) in orders {
             // The orders of a sale are forgotten together.

@@ -58,6 +58,8 @@ impl SaleUnits {
 struct SaleLine<'a> {
     channel: &'a str,
     is_copy: bool,
+    /// True if it is a copy whose location is known. A channel with several places names that only later.
+    is_placed_copy: bool,
     /// True if some of its units are at another location than the line.
     is_spread: bool,
     /// The units that its channel reports, with the decisions of persons.
@@ -104,8 +106,8 @@ impl Order {
     }
 }
 
-/// Sets the parts of all lines of one sale's orders.
-pub(crate) fn divide(orders: &mut [(OrderPlace, Order)]) {
+/// Sets the parts of all lines of one sale's orders. `has_places` tells channels with several places.
+pub(crate) fn divide(orders: &mut [(OrderPlace, Order)], has_places: impl Fn(&str) -> bool) {
     pass_on_closings(orders);
     let mut by_sku: BTreeMap<String, Vec<SaleLine<'_>>> = BTreeMap::new();
     for ((channel, _), order) in orders {
@@ -118,9 +120,12 @@ pub(crate) fn divide(orders: &mut [(OrderPlace, Order)]) {
                 continue;
             };
             let spread = order.places.get(id);
+            let is_placed =
+                !has_places(channel) || spread.is_some_and(|at| !at.assigned.is_empty());
             by_sku.entry(sku).or_default().push(SaleLine {
                 channel,
                 is_copy: order.is_copy,
+                is_placed_copy: order.is_copy && is_placed,
                 is_spread: spread.is_some_and(|at| !at.wanted(line, own).is_empty()),
                 own: SaleUnits::of(own),
                 written_off: line.written_off(order.whole).min(own.fulfilled),
@@ -169,7 +174,7 @@ fn divide_sku(mut lines: Vec<SaleLine<'_>>) {
     if locations.len() > 1 || lines.iter().any(|line| line.is_spread) {
         // The channel that ships knows where the units are. Orders are copied to where they are packed.
         let shipped = |line: &SaleLine<'_>| by_channel.get(line.channel).map(|of| of.shipped);
-        lines.sort_by_key(|line| Reverse((shipped(line), line.is_copy)));
+        lines.sort_by_key(|line| Reverse((shipped(line), line.is_placed_copy, !line.is_copy)));
     } else {
         // The line that has booked the units keeps them, which saves movements.
         lines.sort_by_key(|of| (Reverse(SaleUnits::of(of.line.moved).wanted), of.is_copy));

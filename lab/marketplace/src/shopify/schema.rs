@@ -221,6 +221,8 @@ pub(super) fn cost(kind: FieldType, field: &Field) -> u64 {
     match kind {
         FieldType::Scalar | FieldType::PageInfo => 0,
         FieldType::Object(_) => below(kind, field).saturating_add(1),
+        // A list that cannot be cut costs as one object.
+        FieldType::List(_) if list_cost(field) == 0 => below(kind, field).saturating_add(1),
         FieldType::List(_) => size(field)
             .saturating_mul(below(kind, field).saturating_add(1))
             .saturating_add(list_cost(field)),
