@@ -60,5 +60,7 @@ pub(crate) fn walmart(input: &[u8]) {
 }
 
 pub(crate) fn woocommerce(input: &[u8]) {
-    twice(input, |headers, body| woocommerce::parse(headers, body, &woocommerce::OrderSettings::default()));
+    twice(input, |headers, body| {
+        woocommerce::parse(headers, body, &woocommerce::OrderSettings::default())
+    });
 }

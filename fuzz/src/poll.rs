@@ -72,8 +72,10 @@ pub(crate) fn walmart(input: &[u8]) {
 }
 
 pub(crate) fn woocommerce(input: &[u8]) {
-    let page = |body: &[u8]| woocommerce::poll::orders(body, &woocommerce::OrderSettings::default());
-    let order = |body: &[u8]| woocommerce::poll::order(body, &woocommerce::OrderSettings::default());
+    let page =
+        |body: &[u8]| woocommerce::poll::orders(body, &woocommerce::OrderSettings::default());
+    let order =
+        |body: &[u8]| woocommerce::poll::order(body, &woocommerce::OrderSettings::default());
     orders(input, page, order, ("", ""));
 }
 

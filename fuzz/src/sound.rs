@@ -147,10 +147,7 @@ fn fact(fact: &Fact) {
         }
         // Lines that cannot be read, beside the others.
         Fact::Dead { reason, .. } => assert!(reason.starts_with("odd_line: "), "{reason}"),
-        Fact::Fetched { .. }
-        | Fact::Polled { .. }
-        | Fact::Looked { .. }
-        | Fact::Escrow(_) => {
+        Fact::Fetched { .. } | Fact::Polled { .. } | Fact::Looked { .. } | Fact::Escrow(_) => {
             panic!("a parser says no such thing: {fact:?}")
         }
     }

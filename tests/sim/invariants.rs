@@ -15,7 +15,7 @@ fn count(said: &str, name: &str) -> u64 {
 fn every_invariant_holds_while_everything_fails() {
     let (mut faults, mut under_leases, mut stood_in, mut heaps) = (0, 0, 0, 0);
     let (mut feeds, mut ahead, mut late) = (0, 0, 0);
-    for seed in [2, 3] {
+    for seed in [4, 6] {
         let (kept, said) = sim(&format!("--seed {seed} --hours 2 --events 250"));
         assert!(kept, "{said}");
         assert!(count(&said, "sale") > 40 && count(&said, "raise taken") > 20, "{said}");

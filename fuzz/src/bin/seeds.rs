@@ -337,7 +337,13 @@ fn facts(target: &str, input: &[u8]) -> Option<Vec<Fact>> {
         "parse_ebay" => sent.parsed(channels::ebay::parse),
         "parse_shopify" => sent.parsed(channels::shopify::parse),
         "parse_walmart" => sent.parsed(channels::walmart::parse),
-        "parse_woocommerce" => sent.parsed(|headers, body| channels::woocommerce::parse(headers, body, &channels::woocommerce::OrderSettings::default())),
+        "parse_woocommerce" => sent.parsed(|headers, body| {
+            channels::woocommerce::parse(
+                headers,
+                body,
+                &channels::woocommerce::OrderSettings::default(),
+            )
+        }),
         _ => return None,
     };
     match parsed.understood {
