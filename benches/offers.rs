@@ -35,7 +35,7 @@ const LOOK: Duration = Duration::from_millis(100);
 const OPENING: Duration = Duration::from_secs(90);
 const SEED: u64 = 1;
 
-/// What makes a row hard.
+/// The adverse condition of a row.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Hardship {
     None,

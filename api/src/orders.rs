@@ -255,7 +255,7 @@ pub(super) async fn list(
 
 /// Closes an order: its open units are shipped or freed. The other orders of the same sale are closed with it.
 ///
-/// What the channel reports later replaces this decision, so that no unit moves twice.
+/// A later report of the channel replaces this decision, so that no unit moves twice.
 #[utoipa::path(post, path = "/v1/orders/{channel}/{order}/close", operation_id = "close_order",
     tag = "deliveries", request_body = OrderClosing,
     params(("channel" = String, Path), ("order" = String, Path),

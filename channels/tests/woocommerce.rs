@@ -77,6 +77,13 @@ fn an_unpaid_checkout_holds_its_units() {
     assert_eq!([held("pending", "store-api"), held("pending", "checkout")], [Some(3); 2]);
     assert_eq!([held("pending", "admin"), held("failed", "checkout")], [None; 2]);
     assert_eq!(held("processing", "checkout"), None, "it is sold");
+    // A bundle's line stands beside those of its parts, and only they have stock.
+    let bundle = order_with(|order| {
+        order["status"] = "pending".into();
+        order["line_items"] =
+            json!([{ "id": 1, "product_id": 9, "quantity": 1, "bundled_items": [2] }]);
+    });
+    assert!(!facts(said("order.updated", &bundle)).iter().any(|of| matches!(of, Fact::Held(_))));
 }
 
 // An unintended change of a parser would move other stock than before.

@@ -40,7 +40,7 @@ pub struct OrderSummary {
     pub skus: Vec<String>,
     /// The orders of other channels that report the same sale.
     pub same_sale: Vec<OrderName>,
-    /// What is unusual about it, and what a person can do.
+    /// A warning about the order, with its cure.
     pub note: Option<String>,
 }
 
@@ -61,7 +61,7 @@ impl fmt::Display for OrderName {
 #[derive(Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OrderClosing {
-    /// What became of its open units. `shipped`: they leave the stock on hand now. `cancelled`: they can be sold again.
+    /// The outcome of its open units. `shipped`: they leave the stock on hand now. `cancelled`: they can be sold again.
     /// `counted`: they have left, and a count has taken them off already. `booked`: a movement has freed them already.
     #[serde(rename = "as")]
     pub outcome: String,

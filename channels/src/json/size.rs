@@ -4,7 +4,7 @@
 /// with 100 lines each has about 600,000.
 pub const VALUES_MAX: usize = 1_000_000;
 
-/// What an object counts. Its first node takes as much memory as five other values, however few members it has.
+/// The number of values that an object counts as. Its first node takes as much memory as five other values, however few members it has.
 const OBJECT_VALUES: usize = 5;
 
 /// Counts the values of a document in one pass, without parsing it. The count of a text that is no JSON is at least

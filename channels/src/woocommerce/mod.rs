@@ -5,7 +5,6 @@ mod order;
 pub mod poll;
 mod product;
 mod settings;
-mod unpaid;
 
 use http::HeaderMap;
 use serde::Deserialize;

@@ -6,7 +6,8 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use state::command::Fact;
-use state::limits::LATE_MS;
+use state::held::{UnpaidLine, UnpaidOrder};
+use state::limits::{HOUR_MS, LATE_MS};
 use state::order::{
     History, LineImage, OrderStatus, OrderTraits, OriginalNumber, RemainingUnits, Removal,
     RemovalLine,
@@ -34,6 +35,9 @@ const SOURCES: [&str; 10] = [
     "remote",
     "source",
 ];
+
+/// The default of the shop's setting "Hold stock".
+const HOLD_MS: u64 = HOUR_MS;
 
 /// The fields without a default are required, so that a product under an order's topic is not taken for an order.
 #[derive(Deserialize)]
@@ -104,7 +108,7 @@ pub(super) fn understand(value: &Value, settings: &OrderSettings) -> Result<Unde
     let ended =
         (!ended.is_empty()).then(|| Fact::Remaining { order: id.clone(), version, lines: ended });
     let image = Fact::Image { order: id, version, whole: is_whole, lines, traits: traits.boxed() };
-    let held = super::unpaid::held(value, version, settings);
+    let held = order.held(value, version, settings);
     Ok(Understood::Facts(
         iter::once(image).chain(left).chain(ended).chain(held).chain(odd).collect(),
     ))
@@ -189,6 +193,24 @@ impl Order {
             read.lines.extend(image);
         }
         read
+    }
+
+    /// The units that the checkout reserves for a `pending` order, without lowering `stock_quantity`. An order that is
+    /// typed into the admin or made by API reserves nothing. Source: `ReserveStock.php` of the plugin.
+    fn held(&self, order: &Value, version: u64, settings: &OrderSettings) -> Option<Fact> {
+        let via = order.get("created_via").and_then(Value::as_str);
+        if self.status != "pending" || matches!(via, Some("admin" | "rest-api")) {
+            return None;
+        }
+        // The order holds the units that it will take once it is paid.
+        let paid = self.lines(order, "processing").lines.into_iter();
+        let lines = paid
+            .filter(|line| line.quantity > 0)
+            .map(|LineImage { listing, sku, quantity, .. }| UnpaidLine { listing, sku, quantity });
+        let for_ms = settings.hold_ms.unwrap_or(HOLD_MS);
+        let unpaid =
+            UnpaidOrder { order: self.id.to_string(), version, for_ms, lines: lines.collect() };
+        (!unpaid.lines.is_empty()).then_some(Fact::Held(unpaid))
     }
 
     /// When the units left, for a completed order that took none of the shop's stock, as an import leaves it. An old

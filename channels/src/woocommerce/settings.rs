@@ -1,4 +1,4 @@
-//! What a shop's own statuses and metadata mean.
+//! The meaning of a shop's own statuses and metadata.
 
 /// Statuses of widely used plugins in which the units have left, besides `completed`.
 const SHIPPED: [&str; 2] = ["shipped", "delivered"];

@@ -268,7 +268,7 @@ pub struct CloseOrder {
     pub channel: String,
     /// The channel's id of the order.
     pub order: String,
-    /// What became of its open units.
+    /// The outcome of its open units.
     pub outcome: CloseAs,
 }
 
