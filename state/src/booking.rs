@@ -189,9 +189,11 @@ impl State {
     pub(crate) fn note_sold_elsewhere(&mut self, booking: &Booking<'_>) {
         let Some(channel) = booking.channel else { return };
         let moved = self.moved_by(channel, booking);
-        let is_wary = self.uses(Feature::Offers);
         for (place, units) in &moved {
-            self.change_listing(place, |listing| listing.was_not_sold(*units, is_wary));
+            let known = self.data.channels.get(channel).zip(self.data.listing_at(place));
+            let Some((known, listing)) = known else { continue };
+            let (terms, now) = (self.reading_terms(known, &listing), self.data.now);
+            self.change_listing(place, |listing| listing.was_not_sold(*units, terms, now));
         }
         self.note_pace(booking, &moved, u64::saturating_sub);
     }

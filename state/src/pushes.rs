@@ -162,6 +162,7 @@ impl State {
             if doubts_lowering {
                 listing.unexplained.doubt_lowering(push.from - push.quantity, stamp.now);
             }
+            listing.note_replaced(push, terms, stamp.now);
             listing.confirm(push, stamp);
             push.stale
         };
@@ -216,7 +217,8 @@ impl State {
         self.note_settled(work, &place, confirmed);
     }
 
-    fn reading_terms(&self, channel: &Channel, listing: &Listing) -> ReadingTerms {
+    /// How a reading of this listing is judged.
+    pub(crate) fn reading_terms(&self, channel: &Channel, listing: &Listing) -> ReadingTerms {
         ReadingTerms {
             patience: channel.patience_ms(),
             is_first: self.data.is_outdated(listing),

@@ -7,13 +7,8 @@ use crate::sim;
 // own targets, neither would be noticed.
 #[test]
 fn shops_show_what_there_is() {
-    // `shared` at 8 sales a second with faults is left out: it has the known miss of docs/develop/testing.md.
-    for rows in ["--sales 1", "--sales 8 --modes split", "--sales 8 --modes shared --troubles calm"]
-    {
-        let (is_reached, said) =
-            sim(&format!("--offers --seed 1 --minutes 3 --no-yardstick {rows}"));
-        assert!(is_reached, "{said}");
-    }
+    let (is_reached, said) = sim("--offers --seed 1 --minutes 3 --no-yardstick");
+    assert!(is_reached, "{said}");
 }
 
 // A wrong offer that cannot be reproduced cannot be fixed.

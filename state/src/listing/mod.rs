@@ -15,6 +15,7 @@
 //! 5. **Unexplained units end.** Once the channel has listed all orders from before the reading, the units that no
 //!    order explains are a [drift](crate::drift).
 //! 6. **A restock must not hide a sale.** If a reading lacks restocked units, they are missing until the next poll.
+//!    Nor must an order that moves to another place: the units that it explained are missing again.
 //! 7. **A refusal concerns one number.** A listing whose push failed is tried again when its target has changed much,
 //!    when the channel tells anything about it, soon if it shows too much, and once a day.
 //!
@@ -23,6 +24,7 @@
 //! | `key` | tells several listings of a SKU on one channel apart |
 //! | `reading` | applies readings, and the sales that explain them |
 //! | `unexplained` | differences that no order has explained yet |
+//! | `unseen` | takes back sales that were made at another place |
 //! | `refused` | decides when a listing whose push failed is tried again |
 //! | `writer` | recognises a second program that overwrites a listing |
 //! | `stale` | changes that a channel does not show yet |
@@ -34,6 +36,7 @@ mod reading;
 mod refused;
 mod stale;
 mod unexplained;
+mod unseen;
 mod writer;
 
 use alloc::string::String;
@@ -51,6 +54,7 @@ pub use reading::Open;
 pub(crate) use reading::ReadingTerms;
 pub use stale::{Class, Stale};
 pub use unexplained::{Difference, Suspect, Unexplained};
+pub use unseen::UnseenSales;
 pub use writer::Overwrite;
 
 /// One listing of a SKU on a channel.
@@ -116,10 +120,9 @@ pub struct Listing {
     /// The last quantity that a reading found and no order explained.
     #[serde(with = "formats::since_3")]
     pub overwrite: Option<Overwrite>,
-    /// Units among the open restocks that only take back a sale, which was made at another place. No reading needs to
-    /// show them. At most `open.restocked`.
+    /// Sold units that are no longer open, and that no reading found gone.
     #[serde(with = "formats::since_3")]
-    pub taken_back: i64,
+    pub unseen: UnseenSales,
 }
 
 /// A push that was committed and has no outcome yet.
@@ -300,7 +303,6 @@ impl Listing {
     pub(crate) fn confirm(&mut self, push: InFlight, stamp: Stamp) {
         self.shown = Some(push.quantity);
         self.open = self.since_request;
-        self.taken_back = self.taken_back.min(self.open.restocked);
         self.must_read = !self.open.is_empty();
         self.end_unanswered(stamp.now);
         if push.fed {

@@ -22,7 +22,7 @@ impl Open {
         self.sold == 0 && self.restocked == 0
     }
 
-    fn add(&mut self, units: i64) {
+    pub(super) fn add(&mut self, units: i64) {
         if units < 0 {
             self.sold = (self.sold - units).min(limits::LEVEL_MAX);
         } else {
@@ -79,17 +79,6 @@ impl Listing {
         explained
     }
 
-    /// Takes back units that were recorded as sold here, and were sold elsewhere. If the listing was read or pushed since,
-    /// its open sales are those of other orders. So they stay, and a reading may find these units gone or not.
-    /// If `is_wary`, they are told apart from restocks, which may hide a sale.
-    pub(crate) fn was_not_sold(&mut self, units: i64, is_wary: bool) {
-        if is_wary {
-            self.taken_back = (self.taken_back + units.min(self.open.sold)).min(limits::LEVEL_MAX);
-        }
-        self.open.add(units.min(self.open.sold));
-        self.since_request.add(units.min(self.since_request.sold));
-    }
-
     /// Records a reading of `quantity` that was requested at log index `intent`.
     pub(crate) fn observe(
         &mut self,
@@ -111,6 +100,7 @@ impl Listing {
             (self.shown, self.unanswered, self.late, self.overwrite) = (None, None, None, None);
             self.unexplained = Unexplained::default();
         }
+        let (was_open, mut seen) = (self.open.sold, 0);
         if let Some(shown) = self.shown {
             // A lost push may have been applied, or may still be applied.
             let push = self.unanswered.unwrap_or(Unanswered {
@@ -123,6 +113,7 @@ impl Listing {
             let lost = (top - push.least).max(0);
             self.unexplained.doubt(lost.min(top - quantity), now);
             let least = top - self.open.sold - lost;
+            seen = (top - lost - quantity).clamp(0, was_open);
             let most = (shown + self.open.restocked).max(push.most);
             let found = quantity - quantity.clamp(least, most);
             if let Some((_, pushed)) = self.confirmed.filter(|_| found > 0) {
@@ -149,7 +140,7 @@ impl Listing {
             }
             if terms.is_wary {
                 // Restocks that arrived after the request may have happened after the reading.
-                let restocked = self.open.restocked - since.restocked - self.taken_back;
+                let restocked = self.open.restocked - since.restocked;
                 self.unexplained.miss_restock(restocked - (quantity - least).max(0), now);
             }
             self.open = Open {
@@ -159,9 +150,11 @@ impl Listing {
         } else {
             self.open = since;
         }
+        if terms.is_wary {
+            self.unseen.close(was_open - seen, self.open.sold, now);
+        }
         self.shown = Some(quantity);
         self.observed = Some((quantity, now));
-        self.taken_back = self.taken_back.min(self.open.restocked);
         self.must_read = !self.open.is_empty();
         self.end_unanswered(now);
         if let Some(push) = &mut self.unanswered {
