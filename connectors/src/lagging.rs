@@ -1,21 +1,27 @@
 //! Corrects readings that lag behind a setting.
 //!
-//! Walmart confirms a quantity at once, and Amazon in the report of a feed, but their readings may keep the old quantity
-//! for a minute or two. If such a reading were believed after a receipt, the new units would count as sold, and would
-//! come off every channel. So for a while, a reading of exactly a quantity that this node replaced stands for the
-//! newest setting. Any other reading is believed: it shows a sale, or an edit by hand.
+//! The readings of Walmart and Amazon may keep an old quantity for a minute or two. If such a reading were believed after a
+//! receipt, the new units would count as sold, and would come off every channel. The old quantity is not known exactly,
+//! because customers may have changed it right before the setting. So a reading is old if it is above the newest setting, or
+//! nearer to a lower quantity that this node replaced. From then on the offer lags: all its readings stand for the newest
+//! setting, until one has caught up. Any other reading is believed: it shows a sale, or an edit by hand.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use state::limits::UNEXPLAINED_KEEP_MS;
 use tokio::time::Instant;
 
-use crate::outcome::OfferAddress;
+use crate::outcome::{OfferAddress, QuantityRow};
 
 /// How long readings may lag, unless `api.applied_within` says it. A seller at Walmart measured about a minute, and
 /// once more than 90 seconds.
 pub const LAG: Duration = Duration::from_secs(180);
+/// How long a channel may take to apply a quantity that it accepted. A push that is not shown by then never will be.
+pub const LANDS_WITHIN: Duration = Duration::from_millis(UNEXPLAINED_KEEP_MS);
+/// The largest raise that a few sales can undo while readings may lag.
+const SMALL_RAISE_MAX: i64 = 5;
 
 /// The stock of an offer, as a reading has it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -36,7 +42,7 @@ impl ReadStock {
     }
 }
 
-/// The settings that readings may still lack. It holds those of two lags at most, which the channel's rate bounds.
+/// The settings that readings may still lack. They expire, so the channel's rate bounds their number.
 pub struct RecentSettings {
     lag: Duration,
     inner: Mutex<RecentSettingsInner>,
@@ -53,7 +59,11 @@ struct RecentSettingsInner {
 struct RecentSetting {
     /// The quantity that the channel was told last.
     told: i64,
-    /// The stock that each setting replaced, with the time of the setting.
+    /// A later quantity that the channel accepted, and that only a reading will confirm.
+    accepted: Option<i64>,
+    /// True once a reading was old.
+    lags: bool,
+    /// The stock that each setting replaced, and until when a reading may have it.
     replaced: Vec<(ReadStock, Instant)>,
 }
 
@@ -71,51 +81,100 @@ impl RecentSettings {
 
     /// Records that the channel confirmed `told` for an offer that had the stock `before`.
     pub fn record(&self, place: &OfferAddress, before: ReadStock, told: i64) {
-        let mut inner = self.inner();
-        if inner.swept.elapsed() >= self.lag {
-            inner.swept = Instant::now();
-            inner.offers.retain(|_, setting| setting.expire(self.lag));
-        }
+        let mut inner = self.swept();
         let setting = inner.offers.entry(key(place)).or_default();
-        setting.told = told;
-        if before.told != told {
-            setting.replaced.push((before, Instant::now()));
+        (setting.told, setting.accepted) = (told, None);
+        if before.told != told || setting.lags {
+            setting.replaced.push((before, Instant::now() + self.lag));
         }
     }
 
-    /// Records that an offer gets a quantity that only a reading will confirm, so that such a reading is believed.
-    pub(crate) fn expect(&self, place: &OfferAddress, shown: i64) {
-        if let Some(setting) = self.inner().offers.get_mut(&key(place)) {
-            setting.replaced.retain(|(old, _)| old.shown != shown);
+    /// Records that a row counts as applied, although readings lag behind it.
+    pub fn presume(&self, row: &QuantityRow) {
+        // If the channel is slow to apply a large raise, the old quantity would take many units off every channel.
+        let lag = if row.quantity - row.from > SMALL_RAISE_MAX { LANDS_WITHIN } else { LAG };
+        let mut inner = self.swept();
+        let setting = inner.offers.entry(key(&row.place)).or_default();
+        (setting.told, setting.accepted, setting.lags) = (row.quantity, None, true);
+        setting.replaced.push((ReadStock::plain(row.from), Instant::now() + lag));
+    }
+
+    /// The record, from which old settings are removed now and then.
+    fn swept(&self) -> MutexGuard<'_, RecentSettingsInner> {
+        let mut inner = self.inner();
+        if inner.swept.elapsed() >= LAG {
+            inner.swept = Instant::now();
+            inner.offers.retain(|_, setting| setting.expire());
         }
+        inner
+    }
+
+    /// Records that an offer gets a quantity that only a reading will confirm, so that such a reading is believed.
+    pub fn expect(&self, row: &QuantityRow) {
+        if let Some(setting) = self.inner().offers.get_mut(&key(&row.place)) {
+            setting.accepted = Some(row.quantity);
+            if setting.lags {
+                setting.replaced.push((ReadStock::plain(row.from), Instant::now() + LAG));
+            }
+        }
+    }
+
+    /// Returns true if the readings of an offer stand for its newest setting, and tell nothing.
+    #[must_use]
+    pub fn lags(&self, place: &OfferAddress) -> bool {
+        self.inner().offers.get(&key(place)).is_some_and(|setting| setting.lags)
+    }
+
+    /// Returns true if a few sales would take an offer back to a replaced quantity, and so look like a lag. A reading
+    /// right after the setting ends that doubt, unless it does lag.
+    pub(crate) fn may_hide_sales(&self, place: &OfferAddress) -> bool {
+        self.inner().offers.get_mut(&key(place)).is_some_and(|setting| {
+            let told = setting.told;
+            setting.expire()
+                && setting.had(|old| (1..=SMALL_RAISE_MAX).contains(&(told - old.told)))
+        })
     }
 
     /// The stock that a reading stands for.
     pub fn correct(&self, place: &OfferAddress, read: ReadStock) -> ReadStock {
         let (mut inner, key) = (self.inner(), key(place));
         let Some(setting) = inner.offers.get_mut(&key) else { return read };
-        setting.expire(self.lag);
-        let told = setting.told;
-        let had = |is: &dyn Fn(&ReadStock) -> bool| setting.replaced.iter().any(|(old, _)| is(old));
-        if read.told == told {
-            // The readings have caught up, unless the same quantity was also set earlier.
-            if !had(&|old| old.told == told) {
-                inner.offers.remove(&key);
-            }
-        } else if had(&|old| old.told == read.told || old.shown == read.shown) {
+        if setting.expire() && !setting.has_caught_up(read) && setting.may_be_old(read) {
+            // A reading below an accepted lowering shows that too, with sales. Whatever follows, the offer is no higher.
+            let is_shown = |low: &i64| read.told < *low && !setting.had(|old| old.told <= *low);
+            let told = setting.accepted.filter(is_shown).unwrap_or(setting.told);
+            (setting.told, setting.lags) = (told, true);
             return ReadStock { shown: told.saturating_sub(read.reserved).max(0), told, ..read };
-        } else {
-            inner.offers.remove(&key);
         }
+        inner.offers.remove(&key);
         read
     }
 }
 
 impl RecentSetting {
     /// Removes the quantities that no reading can have any more. Returns true if some are left.
-    fn expire(&mut self, lag: Duration) -> bool {
-        self.replaced.retain(|(_, at)| at.elapsed() < lag);
+    fn expire(&mut self) -> bool {
+        self.replaced.retain(|(_, until)| Instant::now() < *until);
         !self.replaced.is_empty()
+    }
+
+    fn had(&self, is_meant: impl Fn(&ReadStock) -> bool) -> bool {
+        self.replaced.iter().any(|(old, _)| is_meant(old))
+    }
+
+    /// Returns true if a reading has the newest quantity, and the offer did not have the same one earlier.
+    fn has_caught_up(&self, read: ReadStock) -> bool {
+        let is_newest = read.told == self.told || Some(read.told) == self.accepted;
+        is_newest && !self.had(|old| old.told == read.told)
+    }
+
+    /// Returns true if the offer lags, or a replaced quantity explains a reading better than sales do.
+    fn may_be_old(&self, read: ReadStock) -> bool {
+        let sold = self.told.saturating_sub(read.told);
+        let is_nearer =
+            |old: &ReadStock| old.told < self.told && read.told.saturating_sub(old.told) < sold;
+        let is_same = |old: &ReadStock| old.told == read.told || old.shown == read.shown;
+        self.lags || sold < 0 || self.had(|old| is_same(old) || is_nearer(old))
     }
 }
 
@@ -145,10 +204,30 @@ mod tests {
         assert_eq!([100, 0, 100].map(after(100, &[0, 100])), [100; 3]);
     }
 
+    // Customers bought or cancelled right before a setting, so the old quantity is none that the node knows. If it were
+    // believed, the raise would count as sold, and the lowering as undone.
+    #[test]
+    fn old_quantities_need_not_be_exact() {
+        assert_eq!([4, 6, 5].map(after(5, &[100])), [100; 3]);
+        assert_eq!([9, 11].map(after(10, &[7])), [7; 2]);
+        assert_eq!([10, 6].map(after(10, &[9, 7])), [7; 2]);
+    }
+
+    // If every reading above the presumed quantity were old, a raise that follows it would never be confirmed.
+    #[test]
+    fn an_accepted_quantity_is_believed() {
+        let recent = RecentSettings::new(LAG);
+        let row = |from, quantity| QuantityRow { place: OfferAddress::default(), quantity, from };
+        recent.presume(&row(10, 8));
+        recent.expect(&row(8, 20));
+        let read = |read| recent.correct(&OfferAddress::default(), ReadStock::plain(read)).shown;
+        assert_eq!([10, 20, 19].map(read), [8, 20, 19]);
+    }
+
     // An edit by hand must be found, also one back to the old quantity.
     #[tokio::test(start_paused = true)]
     async fn other_readings_are_believed() {
-        assert_eq!([7, 5].map(after(5, &[100])), [7, 5]);
+        assert_eq!([97, 5].map(after(5, &[100])), [97, 5]);
         assert_eq!([100, 5].map(after(5, &[100])), [100, 5]);
         let read = after(5, &[100]);
         tokio::time::advance(LAG).await;

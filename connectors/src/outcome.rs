@@ -27,6 +27,15 @@ pub trait QuantityApi: Send + Sync + 'static {
         None
     }
 
+    /// Notes that a row counts as applied, although readings lag behind an [accepted](RowOutcome::Accepted) one. They must
+    /// stand for its quantity until they have caught up.
+    fn presume(&self, _row: &QuantityRow) {}
+
+    /// Returns true if the readings of a listing lag, and stand for its last setting.
+    fn lags(&self, _place: &OfferAddress) -> bool {
+        false
+    }
+
     /// Like [`read`](Self::read), with the reason for each listing that has no quantity. A client that knows the reasons
     /// saves the calls that would find such a listing by halving.
     fn read_each(

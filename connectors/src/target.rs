@@ -113,6 +113,20 @@ impl QuantityApi for PushTarget {
         }
     }
 
+    fn presume(&self, row: &QuantityRow) {
+        if let Self::Amazon(client) = self {
+            client.presume(row);
+        }
+    }
+
+    fn lags(&self, place: &OfferAddress) -> bool {
+        match self {
+            Self::Amazon(client) => client.lags(place),
+            Self::Walmart(client) => client.lags(place),
+            _ => false,
+        }
+    }
+
     async fn read_each(
         &self,
         places: &[OfferAddress],

@@ -515,7 +515,8 @@ impl State {
             };
             let is_right = current == desired || is_new && desired.is_some_and(stays);
             let is_retried = is_new && desired.is_some_and(|target| listing.is_worth_a_try(target));
-            let differs = listing.must_read || !is_right;
+            let must_set = listing.must_set && listing.in_flight.is_none() && !shadow;
+            let differs = listing.must_read || must_set || !is_right;
             let wanted = pushes && (is_retried || listing.fault.is_none() && differs);
             let stale = wanted.then(|| listing.stale.map_or(cause, |stale| stale.and(cause)));
             if stale != listing.stale {

@@ -117,6 +117,12 @@ impl State {
         policy_of(&self.data.policies, sku).is_some_and(|policy| policy.mode == Mode::Split)
     }
 
+    /// Returns true if a SKU or one of its components is split, so that a raise may wait for a lowering of its listings.
+    #[must_use]
+    pub fn takes_split_stock(&self, sku: &str) -> bool {
+        self.is_split(sku) || self.data.kits.parts(sku).iter().any(|(part, _)| self.is_split(part))
+    }
+
     /// Applies the outcomes of an intent's pushes and readings, once.
     pub(crate) fn settle(
         &mut self,
@@ -210,6 +216,10 @@ impl State {
             (Settled::SetAside(units), _) => {
                 let units = units.clamp(0, limits::QUANTITY_MAX);
                 self.change_held(work, &place, |listing| listing.set_aside = units);
+                None
+            }
+            (Settled::Lagged, _) => {
+                self.change_listing(&place, |listing| listing.must_set = true);
                 None
             }
             _ => None,

@@ -72,7 +72,7 @@ macro_rules! scripts {
 }
 
 scripts! {
-    a_copy_of_an_order a_count_at_the_channel a_kit_and_its_parts a_lost_webhook a_refused_number a_restock_that_hides_a_sale a_restore a_sale_between_reading_and_setting a_second_writer an_answer_that_is_lost an_edit_by_hand an_opening_count an_order_older_than_its_stock an_order_that_is_not_paid_yet an_order_that_moves_and_hides_a_sale cancellations counts dead_letters drifts escrow escrow_and_shares feeds fulfilment held_units kits listings_taken_out mapping movements_told notices observations orders_closed_by_hand orders_in_any_order orders_move_with_a_mapping origins owners paused places pre_orders pushing raises readings_told_again receipt_transfer_incoming reloads removed_channels requests reservations several_listings shares shipped_from_another_place six_sales_after_a_receipt sold_before_it_was_connected two_channels_sell_the_last_unit two_orders_at_two_places
+    a_copy_of_an_order a_count_at_the_channel a_kit_and_its_parts a_lost_webhook a_reading_that_lags a_refused_number a_restock_that_hides_a_sale a_restore a_sale_between_reading_and_setting a_second_writer an_answer_that_is_lost an_edit_by_hand an_opening_count an_order_older_than_its_stock an_order_that_is_not_paid_yet an_order_that_moves_and_hides_a_sale cancellations counts dead_letters drifts escrow escrow_and_shares feeds fulfilment held_units kits listings_taken_out mapping movements_told notices observations orders_closed_by_hand orders_in_any_order orders_move_with_a_mapping origins owners paused places pre_orders pushing raises readings_told_again receipt_transfer_incoming reloads removed_channels requests reservations several_listings shares shipped_from_another_place six_sales_after_a_receipt sold_before_it_was_connected two_channels_sell_the_last_unit two_orders_at_two_places
 }
 
 #[test]
@@ -244,7 +244,7 @@ impl Player {
                 Command::Intend { channel: channel.into(), epoch, lane, skus }
             }
             [
-                "confirm" | "follow" | "observe" | "refuse" | "fail" | "aside",
+                "confirm" | "follow" | "observe" | "refuse" | "fail" | "aside" | "lagged",
                 channel,
                 sku,
                 ref rest @ ..,
@@ -354,6 +354,7 @@ impl Player {
             "confirm" => Settled::Confirmed,
             "observe" => Settled::Observed(rest[0].parse().unwrap()),
             "refuse" => Settled::Refused,
+            "lagged" => Settled::Lagged,
             "aside" => Settled::SetAside(rest[0].parse().unwrap()),
             "follow" => {
                 let [read, quantity] = [0, 1].map(|n| rest[n].parse().unwrap());

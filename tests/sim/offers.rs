@@ -7,8 +7,11 @@ use crate::sim;
 // own targets, neither would be noticed.
 #[test]
 fn shops_show_what_there_is() {
-    let (is_reached, said) = sim("--offers --seed 1 --minutes 3 --no-yardstick");
-    assert!(is_reached, "{said}");
+    for rows in ["--sales 1,8", "--sales 2 --troubles scarce+lag"] {
+        let (is_reached, said) =
+            sim(&format!("--offers --seed 1 --minutes 3 --no-yardstick {rows}"));
+        assert!(is_reached, "{said}");
+    }
 }
 
 // A wrong offer that cannot be reproduced cannot be fixed.

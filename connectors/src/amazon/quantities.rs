@@ -68,7 +68,7 @@ pub struct AmazonClient {
     pub(super) feeds: FeedPatience,
     /// The pause between patches, by the rate that Amazon last stated for this account.
     patch_gap: Mutex<Duration>,
-    /// The quantities that reports of feeds confirmed.
+    /// The quantities that reports of feeds confirmed, and accepted ones that count as applied.
     pub(super) recent: RecentSettings,
 }
 
@@ -182,7 +182,7 @@ impl AmazonClient {
             let call = ApiCall::patch(ITEMS).segment(&self.seller_id).segment(&row.place.listing);
             call.query("marketplaceIds", self.marketplace(&row.place)).json(&body)
         };
-        self.recent.expect(&row.place, row.quantity);
+        self.recent.expect(row);
         let answer = self.account.change(call).await?;
         if let Some(gap) = stated_gap(&answer) {
             *self.patch_gap.lock().unwrap_or_else(PoisonError::into_inner) = gap;
@@ -367,6 +367,14 @@ impl QuantityApi for AmazonClient {
         let shown: Result<_, _> = shown.collect();
         let value = shown.map_err(|why: &str| PushError::Suspect(why.into()))?;
         Ok(TimedAnswer { value, wait: gap() })
+    }
+
+    fn presume(&self, row: &QuantityRow) {
+        self.recent.presume(row);
+    }
+
+    fn lags(&self, place: &OfferAddress) -> bool {
+        self.recent.lags(place)
     }
 
     async fn feed(

@@ -116,6 +116,13 @@ impl WalmartClient {
         let set_stock: SetStock = read(&taken(answer)?)?;
         if set_stock.quantity.amount == amount {
             self.recent.record(place, before, amount);
+            // With `adds_reserved`, readings have the quantity that Walmart was told, which no sale changes.
+            if !self.adds_reserved
+                && self.recent.may_hide_sales(place)
+                && let Err(error) = self.before(place).await
+            {
+                tracing::debug!(%error, "the reading after a raise failed");
+            }
             Ok((RowOutcome::Confirmed.instead_of(row, &sent), wait))
         } else {
             Ok((RowOutcome::Unknown, wait))
@@ -221,6 +228,10 @@ impl QuantityApi for WalmartClient {
             });
         }
         Ok(answered)
+    }
+
+    fn lags(&self, place: &OfferAddress) -> bool {
+        self.recent.lags(place)
     }
 
     async fn feed(

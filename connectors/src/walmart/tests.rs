@@ -408,6 +408,27 @@ async fn a_reading_that_lags_is_not_believed() {
     assert_eq!(client.read(&[sold.place]).await.unwrap().value, [Some(99)]);
 }
 
+/// A sale takes the quantity back to the one before a raise. If that were put down to a lag, the sale would be hidden, and
+/// the next push would put its unit on sale again.
+#[tokio::test]
+async fn a_sale_after_a_small_raise_is_not_taken_for_a_lag() {
+    use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
+    static SHOWN: AtomicI64 = AtomicI64::new(17);
+    let fake = walmart(|what, asked| {
+        if what == "PUT /v3/inventory" {
+            SHOWN.store(asked.json()["quantity"]["amount"].as_i64().unwrap(), Relaxed);
+        }
+        reply_with(200, format!(r#"{{"quantity":{{"amount":{}}}}}"#, SHOWN.load(Relaxed)))
+    })
+    .await;
+    let mut client = client(&fake).lagging(crate::lagging::LAG);
+    client.adds_reserved = false;
+    let raise = [row("TEE M", 18)];
+    assert_eq!(client.set(&raise, "").await.unwrap().value, [RowOutcome::Confirmed]);
+    SHOWN.store(17, Relaxed);
+    assert_eq!(client.read(&raise.map(|row| row.place)).await.unwrap().value, [Some(17)]);
+}
+
 /// Orders of a third party's ship node are not counted, so each push there would put sold units on sale again.
 #[tokio::test]
 async fn a_ship_node_of_a_third_party_gets_no_quantity() {

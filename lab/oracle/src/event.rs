@@ -117,6 +117,16 @@ pub enum StockEvent {
         /// Its new quantity, held units included.
         quantity: Units,
     },
+    /// A push lowered an offer, and the hub cannot know it yet: the marketplace answers before it applies a push, and its
+    /// readings lag. To the hub these units may still be on sale, so in `split` no other offer may have them.
+    Unconfirmed {
+        /// The channel.
+        channel: String,
+        /// The units that the push took off sale.
+        units: Units,
+        /// The time until a reading can prove it.
+        for_ms: Millis,
+    },
     /// A person changed an offer at the marketplace. There is no webhook about it.
     Edited {
         /// The channel.
@@ -171,6 +181,7 @@ impl StockEvent {
             | Self::Copied { channel, .. }
             | Self::Unplaced { channel, .. }
             | Self::Set { channel, .. }
+            | Self::Unconfirmed { channel, .. }
             | Self::Edited { channel, .. }
             | Self::Overwritten { channel, .. }
             | Self::Noticed { channel }

@@ -73,6 +73,8 @@ pub enum Excuse {
     WebhookLost,
     /// A webhook of the SKU is late.
     WebhookLate,
+    /// No reading can show yet that an offer of the SKU was lowered.
+    Unconfirmed,
 }
 
 /// The results of one kind of channel, or of all.

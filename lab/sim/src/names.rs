@@ -81,6 +81,7 @@ pub(super) fn of_parts(command: &Command, reply: &Reply) -> Vec<&'static str> {
                 Settled::Refused => "feed row not taken",
                 Settled::Failed(_) => "feed row failed",
                 Settled::SetAside(_) => "units set aside",
+                Settled::Lagged => "lagging reading",
             });
             names.collect()
         }
@@ -93,6 +94,7 @@ pub(super) fn of_parts(command: &Command, reply: &Reply) -> Vec<&'static str> {
                 Settled::Refused => "settled refused",
                 Settled::Failed(_) => "settled failed",
                 Settled::SetAside(_) => "units set aside",
+                Settled::Lagged => "lagging reading",
             });
             names.collect()
         }

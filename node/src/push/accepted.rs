@@ -1,14 +1,19 @@
 //! Pushes that a channel accepted but does not show yet. The node reads them and does not send them again, because each
 //! repetition would overwrite sales made since. A sale of the same listing waits a while for such a push. Pushed at once, it
 //! would find another quantity than it expects as soon as the channel shows the accepted one.
+//!
+//! On a channel whose readings lag, every sale would wait in vain. There a push that a newer change waits for is presumed
+//! to be applied, and the client corrects the readings that lack it. The newest push still needs a reading. So does a lowering
+//! of split stock: a reading that lags looks like a push that was not applied, and other channels would get units that are
+//! still on sale.
 
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
 use state::State;
 use state::command::{Outcome, Settled};
-use state::limits::UNEXPLAINED_KEEP_MS;
-use state::listing::{Class, Listing};
+use state::listing::{Class, Listing, sku_of};
+use state::versions::Feature;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
@@ -17,6 +22,7 @@ use super::rate_limit::Urgency;
 use super::send::ListingTask;
 use crate::replica::agreed::ClusterView;
 use config::ApiConfig;
+use connectors::lagging::{LAG, LANDS_WITHIN};
 use connectors::{QuantityApi, QuantityRow};
 
 /// The first reading comes soon, and each further one later.
@@ -26,8 +32,16 @@ const LOOK_MAX: Duration = Duration::from_secs(60);
 const SALE_WAITS_MIN: Duration = Duration::from_secs(1);
 /// If a sale was not reported by then, it was also cancelled, and will never be reported.
 const HEARD_WITHIN: Duration = Duration::from_secs(30);
-/// A push that is not shown by then never will be.
-const LANDS_WITHIN: Duration = Duration::from_millis(UNEXPLAINED_KEEP_MS);
+/// The longest pause between readings of a lowering whose units other channels wait for, while readings usually catch up.
+const LOOK_FOR_ROOM: Duration = Duration::from_secs(3);
+
+/// The longest time for which readings have lately lacked an accepted push.
+#[derive(Clone, Copy)]
+pub(super) struct ReadingLag {
+    longest: Duration,
+    /// When a reading last lacked a push.
+    found_at: Instant,
+}
 
 /// A push that the channel accepted.
 pub(super) struct AcceptedPush {
@@ -45,6 +59,10 @@ pub(super) struct AcceptedPush {
     is_awaited: bool,
     /// True if the pushed quantity differs from the intended one, because units were sold in between.
     follows: bool,
+    /// True if it lowers split stock, so that other channels may wait for its units.
+    makes_room: bool,
+    /// True if it counts as applied at the next reading, whatever that shows.
+    is_presumed: bool,
 }
 
 impl AcceptedPush {
@@ -83,11 +101,13 @@ impl AcceptedPush {
     fn is_overtaken_by(&self, shown: i64) -> bool {
         shown != self.without && self.since.elapsed() > HEARD_WITHIN
     }
-}
 
-/// Returns true if a sale waits to be pushed.
-fn is_sold(listing: &Listing) -> bool {
-    listing.stale.is_some_and(|stale| stale.class == Class::Sale)
+    /// The pause until the next reading.
+    fn pause(&self) -> Duration {
+        let age = self.since.elapsed();
+        let most = if self.makes_room && age < LAG { LOOK_FOR_ROOM } else { LOOK_MAX };
+        if self.is_awaited { LOOK_MIN } else { (age / 2).clamp(LOOK_MIN, most) }
+    }
 }
 
 impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
@@ -104,9 +124,50 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
             .max(SALE_WAITS_MIN)
     }
 
+    /// How long the channel's readings lag at least; `None` if they have not lagged lately.
+    fn lag(&self) -> Option<Duration> {
+        let lag = *self.lag.lock().unwrap_or_else(PoisonError::into_inner);
+        lag.filter(|lag| lag.found_at.elapsed() < LANDS_WITHIN).map(|lag| lag.longest)
+    }
+
+    /// Notes a reading that has the quantity from before a push, although a sale would not wait for it any longer.
+    fn note_lag(&self, one: &AcceptedPush, shown: i64) {
+        let age = one.since.elapsed();
+        let is_old = shown == one.row.from && one.moved == 0 && !self.client.lags(&one.row.place);
+        if is_old
+            && age >= self.sale_waits()
+            && self.cluster.look(|state| state.uses(Feature::Offers))
+        {
+            let longest = age.max(self.lag().unwrap_or_default());
+            let lag = ReadingLag { longest, found_at: Instant::now() };
+            *self.lag.lock().unwrap_or_else(PoisonError::into_inner) = Some(lag);
+        }
+    }
+
+    /// Returns true if a sale waits for the end of a push. A lowering that readings lag behind may last minutes, so it
+    /// ends for any new target, and for nothing else.
+    fn is_awaited(&self, state: &State, one: &AcceptedPush, listing: &Listing) -> bool {
+        let Some(stale) = listing.stale else { return false };
+        if one.makes_room && self.lag().is_some() {
+            let allocation = state.data().allocation(&self.channel.name, &one.row.place.sku);
+            return allocation.is_some_and(|of| of.desired != one.row.quantity);
+        }
+        stale.class == Class::Sale
+    }
+
+    /// Returns true if a change of the listing need not wait until a reading shows this push.
+    fn may_presume(&self, one: &AcceptedPush, listing: &Listing) -> bool {
+        self.lag().is_some()
+            && listing.stale.is_some()
+            && !one.makes_room
+            && one.since.elapsed() >= LOOK_MIN
+    }
+
     /// Records a push that the channel accepted.
     pub(super) fn accept(&self, row: QuantityRow, revision: u64, follows: bool) {
         let since = Instant::now();
+        let makes_room = row.quantity < row.from
+            && self.cluster.look(|state| state.takes_split_stock(sku_of(&row.place.sku)));
         self.accepted().push(AcceptedPush {
             without: row.from,
             row,
@@ -116,6 +177,8 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
             moved: 0,
             is_awaited: false,
             follows,
+            makes_room,
+            is_presumed: false,
         });
     }
 
@@ -142,9 +205,9 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
         self.accepted().iter().any(|one| {
             let listing = state.data().listing(&self.channel.name, &one.row.place.sku);
             let listing = listing.filter(|listing| one.is_in_flight(listing));
-            listing.is_some_and(|listing| is_sold(&listing))
-                && one.since.elapsed() >= self.sale_waits()
-                && !self.again.rests(&one.row.place.sku)
+            listing.filter(|listing| self.is_awaited(state, one, listing)).is_some_and(|listing| {
+                one.since.elapsed() >= self.sale_waits() || self.may_presume(one, &listing)
+            }) && !self.again.rests(&one.row.place.sku)
         })
     }
 
@@ -182,30 +245,58 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
         for (mut one, is_last) in looked_for {
             let of =
                 read.iter().find(|of| of.revision == one.revision && of.sku == one.row.place.sku);
-            let became = match of.map(|of| of.result.clone()) {
-                Some(Settled::Observed(shown)) if one.is_seen_in(shown) => Some(one.taken()),
-                Some(Settled::Observed(shown)) if one.explains(shown) => {
-                    outcomes.push(ListingTask::of(&one.row, one.revision).became(one.taken()));
-                    // The push is over, so this counts as a reading without a push.
-                    outcomes.push(ListingTask::of(&one.row, 0).became(Settled::Observed(shown)));
-                    continue;
-                }
-                Some(Settled::Observed(shown))
-                    if !(is_last || one.is_hidden_in(shown) || one.is_overtaken_by(shown)) =>
-                {
-                    None
-                }
-                result => result,
+            let results = match of.map(|of| of.result.clone()) {
+                Some(Settled::Observed(shown)) => self.judge(&one, shown, is_last),
+                result => result.map(|result| (result, None)),
             };
-            if let Some(result) = became {
+            if let Some((result, reading)) = results {
                 outcomes.push(ListingTask::of(&one.row, one.revision).became(result));
+                // The push is over, so this counts as a reading without a push.
+                outcomes.extend(reading.map(|read| ListingTask::of(&one.row, 0).became(read)));
             } else {
-                let pause = if one.is_awaited { LOOK_MIN } else { (now - one.since) / 2 };
-                one.next = now + pause.clamp(LOOK_MIN, LOOK_MAX);
+                one.next = now + one.pause();
                 self.accepted().push(one);
             }
         }
         outcomes
+    }
+
+    /// The result of a push by a reading, and that reading if it tells more. `None` if the push has not ended.
+    fn judge(
+        &self,
+        one: &AcceptedPush,
+        shown: i64,
+        is_last: bool,
+    ) -> Option<(Settled, Option<Settled>)> {
+        self.note_lag(one, shown);
+        // So early, even a reading that fits the push may be an old one.
+        let is_early = self.lag().is_some_and(|lag| one.since.elapsed() < lag);
+        let is_seen = one.is_seen_in(shown);
+        if one.is_presumed || is_seen || one.explains(shown) {
+            let is_presumed = is_early || one.is_presumed && shown != one.row.quantity;
+            if is_presumed {
+                self.client.presume(&one.row);
+            }
+            if is_early && shown == one.row.quantity {
+                self.doubt_readings(one, shown);
+            }
+            let tells_more = !(is_presumed || is_seen);
+            return Some((one.taken(), tells_more.then_some(Settled::Observed(shown))));
+        }
+        if !(is_last || one.is_hidden_in(shown) || one.is_overtaken_by(shown)) {
+            return None;
+        }
+        if self.lag().is_some() {
+            // The push is given up. Later readings may still show it, or the sales that followed it.
+            self.doubt_readings(one, shown);
+        }
+        Some((Settled::Observed(shown), None))
+    }
+
+    /// Lets the readings of a listing stand for `shown` for a while. Not even a reading of that quantity ends this.
+    fn doubt_readings(&self, one: &AcceptedPush, shown: i64) {
+        let place = one.row.place.clone();
+        self.client.presume(&QuantityRow { place, quantity: shown, from: shown });
     }
 
     /// Takes as many accepted pushes as one call can read. The flag is true for the last reading of a push.
@@ -225,14 +316,15 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
                 // The last reading before the push may already include sales that were reported after the intent.
                 one.without = listing.least().unwrap_or(one.row.from).min(one.row.from);
                 one.moved = listing.since_request.sold + listing.since_request.restocked;
-                one.is_awaited = is_sold(&listing);
+                one.is_awaited = self.is_awaited(state, &one, &listing);
+                one.is_presumed = self.may_presume(&one, &listing);
                 known.push(one);
             }
             // Listings with a sale go first: other channels may still offer units that are gone.
             known.sort_by_key(|one| !one.is_awaited);
             for one in known {
                 let waits = if one.is_awaited { self.sale_waits() } else { LANDS_WITHIN };
-                let is_last = now >= one.since + waits.min(LANDS_WITHIN);
+                let is_last = one.is_presumed || now >= one.since + waits.min(LANDS_WITHIN);
                 let is_due = (is_last || now >= one.next) && !self.again.rests(&one.row.place.sku);
                 if is_due && found.len() < most {
                     found.push((one, is_last));

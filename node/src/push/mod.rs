@@ -58,7 +58,7 @@ use tokio_util::sync::CancellationToken;
 use crate::metrics::NodeMetrics;
 use crate::planted::{self, Bug};
 use crate::replica::agreed::ClusterView;
-use accepted::AcceptedPush;
+use accepted::{AcceptedPush, ReadingLag};
 use config::ChannelConfig;
 use connectors::{OfferAddress, QuantityApi, QuantityRow, RowOutcome};
 use lease::{ChannelLease, OwnerStatus};
@@ -91,6 +91,8 @@ pub struct Pusher<Q, A> {
     tiers: Tiers,
     again: RetrySchedule,
     accepted: Mutex<Vec<AcceptedPush>>,
+    /// The lag of the channel's readings, if they have lacked an accepted push for longer than a sale waits.
+    lag: Mutex<Option<ReadingLag>>,
     /// True if this node has reported that the channel rests because of refused credentials.
     rests: AtomicBool,
     /// No feeds are sent before this time. Set when the channel limits feeds, or refused a whole feed without naming
@@ -132,6 +134,7 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
             tiers: Tiers::default(),
             again: RetrySchedule::default(),
             accepted: Mutex::default(),
+            lag: Mutex::default(),
             rests: AtomicBool::new(false),
             feeds_from: Mutex::new(Instant::now()),
             sales_in_a_row: AtomicUsize::new(0),
@@ -321,8 +324,9 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
         if outcomes.is_empty() {
             return Ok(());
         }
-        let set_aside: Vec<Outcome> = outcomes.iter().filter_map(|of| self.set_aside(of)).collect();
-        outcomes.extend(set_aside);
+        let remarks = outcomes.iter().flat_map(|of| [self.set_aside(of), self.lagged(of)]);
+        let remarks: Vec<Outcome> = remarks.flatten().collect();
+        outcomes.extend(remarks);
         let (channel, epoch, calls) =
             (self.channel.name.clone(), own.epoch, self.pace.take_calls());
         let command = Command::Settle { channel, epoch, lane, intent, calls, outcomes };
@@ -353,6 +357,19 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
             state.uses(Feature::Offers) && listing.is_some_and(|of| of.set_aside != units)
         });
         differs.then(|| task.became(Settled::SetAside(units)))
+    }
+
+    /// The remark that a reading lags, if it was to tell what became of open units or of a push.
+    fn lagged(&self, outcome: &Outcome) -> Option<Outcome> {
+        let Settled::Observed(_) = outcome.result else { return None };
+        let task = self.ask(&outcome.sku, 0);
+        let is_lagged = self.client.lags(&task.place)
+            && self.cluster.look(|state| {
+                let listing = state.data().listing(&self.channel.name, &outcome.sku);
+                state.uses(Feature::Offers)
+                    && listing.is_some_and(|of| of.in_flight.is_some() || !of.open.is_empty())
+            });
+        is_lagged.then(|| task.became(Settled::Lagged))
     }
 
     fn is_paused(&self) -> bool {

@@ -578,4 +578,7 @@ pub enum Settled {
     /// So many of the units that the listing shows are set aside at the channel, which does not sell them.
     #[serde(rename = "since 3: SetAside")]
     SetAside(i64),
+    /// The reading beside this outcome lags, so it does not tell what became of open units or of a push.
+    #[serde(rename = "since 3: Lagged")]
+    Lagged,
 }

@@ -18,6 +18,8 @@
 //!    Nor must an order that moves to another place: the units that it explained are missing again.
 //! 7. **A refusal concerns one number.** A listing whose push failed is tried again when its target has changed much,
 //!    when the channel tells anything about it, soon if it shows too much, and once a day.
+//! 8. **A reading that lags is no evidence.** It cannot tell what became of open units or of a push, so the target is
+//!    pushed even if it equals `shown`.
 //!
 //! | module | holds |
 //! | --- | --- |
@@ -123,6 +125,9 @@ pub struct Listing {
     /// Sold units that are no longer open, and that no reading found gone.
     #[serde(with = "formats::since_3")]
     pub unseen: UnseenSales,
+    /// True if `shown` is uncertain and readings lag, so that only a push can make it certain.
+    #[serde(with = "formats::since_3")]
+    pub must_set: bool,
 }
 
 /// A push that was committed and has no outcome yet.
@@ -301,7 +306,7 @@ impl Listing {
 
     /// Records that the channel applied the push and shows its quantity.
     pub(crate) fn confirm(&mut self, push: InFlight, stamp: Stamp) {
-        self.shown = Some(push.quantity);
+        (self.shown, self.must_set) = (Some(push.quantity), false);
         self.open = self.since_request;
         self.must_read = !self.open.is_empty();
         self.end_unanswered(stamp.now);

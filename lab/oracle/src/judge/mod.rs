@@ -185,7 +185,9 @@ impl Judge {
                     offer.free = quantity - offer.held;
                 });
             }
-            StockEvent::Noticed { .. } | StockEvent::Unplaced { .. } => {}
+            StockEvent::Noticed { .. }
+            | StockEvent::Unplaced { .. }
+            | StockEvent::Unconfirmed { .. } => {}
             StockEvent::Refused { channel } => {
                 self.with_offer(item, channel, |offer| {
                     offer.is_refused = true;

@@ -396,3 +396,17 @@ fn a_second_writer_excuses_other_channels_for_a_minute() {
         missed(8 * MINUTE)
     );
 }
+
+// A hub cannot tell a lagging reading from a lowering that was not applied. It may keep just those units back, and only
+// until a reading can show the lowering.
+#[test]
+fn an_unconfirmed_lowering_excuses_its_units_for_a_while() {
+    let missed = |units: Units, at: Millis| {
+        let policy = SharingPolicy::Split { low_share_ppm: LOW };
+        let mut run = Run::new(policy, 10, &[("a", 1, 7), ("b", 1, 3)]);
+        run.take(0, &StockEvent::Unconfirmed { channel: "a".into(), units, for_ms: MINUTE });
+        run.is_set(0, "a", 5).missed_with_faults(at)
+    };
+    assert_eq!(missed(2, MINUTE), "");
+    assert!(missed(1, MINUTE).contains("fill") && missed(2, 2 * MINUTE).contains("fill"));
+}

@@ -83,6 +83,10 @@ impl Judge {
                 };
                 vec![untold(Excuse::WebhookLost, Leeway::of_change(units), Reach::All, until)]
             }
+            StockEvent::Unconfirmed { units, for_ms, .. } if self.policy.is_split() => {
+                let leeway = Leeway { fewer: units, more: 0 };
+                vec![untold(Excuse::Unconfirmed, leeway, Reach::All, at + for_ms + SALE_MS)]
+            }
             // The time window of a change covers a prompt webhook.
             StockEvent::Sold { webhook: Webhook::Prompt, .. }
             | StockEvent::Held { webhook: Webhook::Prompt, .. }
@@ -91,6 +95,7 @@ impl Judge {
             | StockEvent::Received { .. }
             | StockEvent::Adjusted { .. }
             | StockEvent::Set { .. }
+            | StockEvent::Unconfirmed { .. }
             | StockEvent::Noticed { .. }
             | StockEvent::Refused { .. }
             | StockEvent::Unanswered { .. }

@@ -44,17 +44,20 @@ pub(crate) struct StorefrontApi {
     sim: Sim,
     shop: usize,
     compared: Arc<Compared>,
-    /// The correction that the product's client of Walmart makes, in runs whose readings lag.
+    /// The correction that the product's clients of Amazon and Walmart make. Walmart's is used only in runs whose readings
+    /// lag: the real one tells sales and settings apart, and this one cannot.
     recent: Option<Arc<RecentSettings>>,
 }
 
 impl StorefrontApi {
     pub(crate) fn new(sim: &Sim, shop: usize) -> Self {
-        let is_walmart = KINDS.get(shop).is_some_and(|kind| kind.shop == ShopKind::Walmart);
-        let is_corrected = is_walmart
-            && sim.first_version() > FIRST
-            && sim.with(|world| world.fronts().troubles.has(Trouble::Lag));
-        let recent = is_corrected.then(|| Arc::new(RecentSettings::new(LAG)));
+        let is_corrected = match KINDS.get(shop).map(|kind| kind.shop) {
+            Some(ShopKind::Amazon) => true,
+            Some(ShopKind::Walmart) => sim.with(|world| world.fronts().troubles.has(Trouble::Lag)),
+            _ => false,
+        };
+        let recent = (is_corrected && sim.first_version() > FIRST)
+            .then(|| Arc::new(RecentSettings::new(LAG)));
         Self { sim: sim.clone(), shop, compared: Arc::default(), recent }
     }
 
@@ -199,7 +202,11 @@ impl ReadFirst for StorefrontApi {
         let outcomes = self.set_plainly(quantities.collect()).await?;
         if let Some(recent) = &self.recent {
             for row in rows {
-                recent.record(&row.place, ReadStock::plain(row.from), row.quantity);
+                if self.manner() == SettingManner::AppliesLater {
+                    recent.expect(row);
+                } else {
+                    recent.record(&row.place, ReadStock::plain(row.from), row.quantity);
+                }
             }
         }
         Ok(TimedAnswer::now(outcomes))
@@ -235,6 +242,16 @@ impl QuantityApi for StorefrontApi {
         places: &[OfferAddress],
     ) -> Result<TimedAnswer<Vec<Option<i64>>>, PushError> {
         compared::read(self, places).await
+    }
+
+    fn lags(&self, place: &OfferAddress) -> bool {
+        self.recent.as_ref().is_some_and(|recent| recent.lags(place))
+    }
+
+    fn presume(&self, row: &QuantityRow) {
+        if let Some(recent) = &self.recent {
+            recent.presume(row);
+        }
     }
 }
 

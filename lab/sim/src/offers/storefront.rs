@@ -1,10 +1,10 @@
 //! The marketplaces of a run for the judge, which gets all their events.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use marketplace::{
-    ComparedRow, OrderBook, OriginalOrder, SaleWay, ShopItem, ShopKind, ShopOptions,
+    ComparedRow, OrderBook, OriginalOrder, SaleWay, SettingManner, ShopItem, ShopKind, ShopOptions,
 };
 use oracle::{JudgedItem, StockEvent, Webhook};
 
@@ -22,7 +22,9 @@ const COUNTER_ONE_IN: usize = 4;
 /// Time until a new order appears in lists. `WooCommerce` has one database, and lists it at once.
 const LISTED_AFTER_MS: i64 = 2_000;
 /// How long readings lack a setting, where they lag.
-const READING_LAG: Duration = Duration::from_secs(60);
+const READING_LAG_MS: u64 = 60_000;
+/// The longest lag that a hub must expect.
+const READING_LAG_MS_MAX: u64 = 180_000;
 /// The largest raise that eBay takes from a seller at the selling limit.
 const RAISE_MAX: i64 = 3;
 
@@ -66,6 +68,15 @@ pub(super) struct Storefront {
     offers: Vec<String>,
     /// The offers that another program has set, and that nobody has read since.
     overwritten: BTreeSet<String>,
+    /// The recent settings of each offer, if nothing but a lagging reading confirms them.
+    unconfirmed: Option<BTreeMap<String, Vec<LaggedSetting>>>,
+}
+
+/// A setting that readings show only after a while.
+struct LaggedSetting {
+    at: u64,
+    before: i64,
+    quantity: i64,
 }
 
 impl Storefront {
@@ -79,10 +90,29 @@ impl Storefront {
         let items = items.map(|(sku, listing)| ShopItem { sku, listing, units: 0 }).collect();
         let lags =
             troubles.has(Trouble::Lag) && matches!(kind.shop, ShopKind::Walmart | ShopKind::Amazon);
-        let reading_lag = if lags { READING_LAG } else { Duration::ZERO };
+        let reading_lag = Duration::from_millis(if lags { READING_LAG_MS } else { 0 });
         let options = ShopOptions { items, reading_lag, ..ShopOptions::new(kind.name, kind.shop) };
         let book = OrderBook::new(&options);
-        Self { kind, book, clock_ahead: 0, down_until: 0, offers, overwritten: BTreeSet::new() }
+        let answers_first = kind.shop.setting_manner() == SettingManner::AppliesLater;
+        let (overwritten, unconfirmed) =
+            (BTreeSet::new(), (lags && answers_first).then(BTreeMap::new));
+        Self { kind, book, clock_ahead: 0, down_until: 0, offers, overwritten, unconfirmed }
+    }
+
+    /// Notes a setting that is about to be applied. Returns the units that it takes off sale as far as a hub can know,
+    /// and the time until a reading can prove that. `None` if the hub needs no such proof.
+    fn note_lowering(&mut self, offer: &str, quantity: i64, now: u64) -> Option<(i64, u64)> {
+        let before = self.shows(offer)?;
+        let recent = self.unconfirmed.as_mut()?.entry(offer.into()).or_default();
+        recent.retain(|old| now < old.at + READING_LAG_MS_MAX);
+        // A setting that no reading has shown may still be applied over the sales since.
+        let unread = recent.last().filter(|old| now < old.at + READING_LAG_MS);
+        let units = unread.map_or(before, |old| old.quantity.max(before)) - quantity;
+        // A reading of a quantity that the offer had before may be an old one.
+        let is_ambiguous = recent.iter().any(|old| old.before == quantity);
+        recent.push(LaggedSetting { at: now, before, quantity });
+        (units > 0)
+            .then_some((units, if is_ambiguous { READING_LAG_MS_MAX } else { READING_LAG_MS }))
     }
 
     /// The time that its clock shows.
@@ -310,6 +340,10 @@ impl Storefronts {
 
     /// A client of the API sets a quantity.
     pub(super) fn set(&mut self, now: u64, shop: usize, offer: &str, quantity: i64) {
+        if let Some((units, for_ms)) = self.shop(shop).note_lowering(offer, quantity, now) {
+            let event = |channel| StockEvent::Unconfirmed { channel, units, for_ms };
+            self.judge_offer(now, shop, offer, event);
+        }
         if self.shop(shop).show(offer, quantity, now) {
             self.was_set(now, shop, offer, quantity);
         }

@@ -118,6 +118,30 @@ async fn a_sale_of_what_was_accepted_is_looked_for_first() {
     assert!(asked.elapsed() < Duration::from_secs(5), "it took {:?}", asked.elapsed());
 }
 
+// Where readings lag, each sale would wait in vain for a reading of the push before it, and miss its window. A lowering of
+// split stock must not count without a reading, or its units would be on sale twice.
+#[tokio::test(start_paused = true)]
+async fn a_sale_does_not_wait_for_a_reading_that_lags() {
+    for mode in [state::allocation::Mode::Shared, state::allocation::Mode::Split] {
+        let node = world(Definition { compares: false, ..definition() }, 1, 1);
+        let policy = state::policy::Policy { sku: "*".into(), mode, ..Default::default() };
+        node.apply(Command::PutPolicies { policies: vec![policy], replaces: None });
+        node.apply(Command::UseVersion(state::versions::KNOWN));
+        let shop = Shop::with(10, 0);
+        start(&node, 1, &shop);
+        node.moved(MovementKind::Receipt, 0..1, 9);
+        at_rest(&node).await;
+        shop.0.forgets.store(true, Ordering::Relaxed);
+        node.moved(MovementKind::Sale, 0..1, 1);
+        sleep(Duration::from_secs(10)).await;
+        node.moved(MovementKind::Sale, 0..1, 1);
+        sleep(Duration::from_secs(1)).await;
+        let exposure = if mode == state::allocation::Mode::Split { 9 } else { 8 };
+        assert!(sent_at(&shop, 0, 7).is_some(), "{mode:?}");
+        assert_eq!(node.listing(0).exposure(), Some(exposure), "{mode:?}");
+    }
+}
+
 // A push that is accepted and lost would never be repeated. Constant readings of it would take the calls of others, and
 // a node whose channel is paused meanwhile would do nothing else.
 #[tokio::test(start_paused = true)]
