@@ -94,7 +94,7 @@ pub struct Expected {
     pub committed: i64,
     /// Units that were shipped, sent back and put on the shelf.
     pub returned: i64,
-    /// Shipped units.
+    /// Units that were shipped or written off.
     pub fulfilled: i64,
 }
 

@@ -16,6 +16,8 @@ pub struct Totals {
     pub returned: i64,
     /// Of these, shipped units.
     pub fulfilled: i64,
+    /// Of these, units that were refunded without a restock before they were shipped, and never will be.
+    pub written_off: i64,
     /// Units from suppliers.
     pub received: i64,
     /// Scrapped units, as a negative number.
@@ -29,19 +31,19 @@ impl Totals {
         self.sold - self.cancelled - self.returned
     }
 
-    /// Units that customers still wait for: sold, not cancelled and not shipped.
+    /// Units that customers still wait for: sold, and neither cancelled, shipped nor written off.
     #[must_use]
     pub const fn open(&self) -> i64 {
-        self.sold - self.cancelled - self.fulfilled
+        self.sold - self.cancelled - self.fulfilled - self.written_off
     }
 
-    /// The same in the terms of a ledger.
+    /// The same in the terms of a ledger, from which units that are written off leave like shipped ones.
     #[must_use]
     pub const fn expected(&self) -> Expected {
         Expected {
             committed: self.sold - self.cancelled,
             returned: self.returned,
-            fulfilled: self.fulfilled,
+            fulfilled: self.fulfilled + self.written_off,
         }
     }
 
@@ -56,5 +58,6 @@ impl Totals {
         self.cancelled += line.cancelled;
         self.returned += line.returned;
         self.fulfilled += line.fulfilled;
+        self.written_off += line.lost;
     }
 }

@@ -51,9 +51,10 @@ pub(crate) async fn open(options: ShopOptions) -> SimulatedShop {
     SimulatedShop::start(ShopOptions { warehouse, ..options }).await.unwrap()
 }
 
-/// What a ledger must hold of each SKU once it heard of everything.
+/// What a ledger must hold of each SKU once it heard of everything. The ledger of these tests writes nothing off.
 pub(crate) fn books(store: &SimulatedShop) -> BTreeMap<String, Expected> {
-    store.expected().into_iter().map(|(sku, totals)| (sku, totals.expected())).collect()
+    let books = |totals| marketplace::Totals { written_off: 0, ..totals }.expected();
+    store.expected().into_iter().map(|(sku, totals)| (sku, books(totals))).collect()
 }
 
 /// Where calls go to.
