@@ -188,12 +188,7 @@ impl State {
                 self.change_listing(&place, |listing| {
                     listing.observe(quantity, intent, terms, stamp);
                     listing.feed_was_read(revision, stamp.now);
-                    if let Some(known) = uncounted
-                        && let Some(shown) = listing.shown.filter(|n| *n > 0 && *n != known)
-                    {
-                        listing.uncounted = true;
-                        listing.unexplained.find(shown - known, stamp.now, terms.patience);
-                    }
+                    listing.note_uncounted(uncounted, terms, stamp.now);
                 });
                 push.filter(|of| of.quantity == quantity).map(|of| of.stale)
             }

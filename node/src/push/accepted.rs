@@ -44,6 +44,7 @@ pub(super) struct ReadingLag {
 }
 
 /// A push that the channel accepted.
+#[expect(clippy::struct_excessive_bools, reason = "each is a question of its own")]
 pub(super) struct AcceptedPush {
     row: QuantityRow,
     revision: u64,
@@ -147,12 +148,12 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
     /// Returns true if a sale waits for the end of a push. A lowering that readings lag behind may last minutes, so it
     /// ends for any new target, and for nothing else.
     fn is_awaited(&self, state: &State, one: &AcceptedPush, listing: &Listing) -> bool {
-        let Some(stale) = listing.stale else { return false };
+        let Some(change) = listing.stale else { return false };
         if one.makes_room && self.lag().is_some() {
             let allocation = state.data().allocation(&self.channel.name, &one.row.place.sku);
             return allocation.is_some_and(|of| of.desired != one.row.quantity);
         }
-        stale.class == Class::Sale
+        change.class == Class::Sale
     }
 
     /// Returns true if a change of the listing need not wait until a reading shows this push.

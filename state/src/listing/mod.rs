@@ -61,6 +61,7 @@ pub use writer::Overwrite;
 
 /// One listing of a SKU on a channel.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a question of its own")]
 pub struct Listing {
     /// The ids by which the channel knows the listing.
     pub spec: ListingSpec,

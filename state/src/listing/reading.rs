@@ -160,10 +160,18 @@ impl Listing {
         if let Some(push) = &mut self.unanswered {
             push.is_read = true;
         }
-        if push.is_some_and(|push| push.quantity == quantity && push.quantity > push.from) {
-            // The raise was applied, and cannot be applied again. A lowering is not certain, because it can look like a
-            // sale.
-            self.unanswered = None;
+        // A raise that was applied cannot be applied again. A lowering is not certain, because it can look like a sale.
+        let is_raised = push.is_some_and(|push| push.quantity == quantity && quantity > push.from);
+        self.unanswered.take_if(|_| is_raised);
+    }
+
+    /// Stops pushes if the first reading shows other stock than the units that the ledger has without a count.
+    pub(crate) fn note_uncounted(&mut self, known: Option<i64>, terms: ReadingTerms, now: Millis) {
+        if let Some(known) = known
+            && let Some(shown) = self.shown.filter(|n| *n > 0 && *n != known)
+        {
+            self.uncounted = true;
+            self.unexplained.find(shown - known, now, terms.patience);
         }
     }
 
