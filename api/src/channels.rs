@@ -8,7 +8,7 @@ use state::limits::{DAY_MS, DEDUP_WINDOW_MAX_MS, MINUTE_MS, NAME_LEN_MAX};
 use state::{Command, Data};
 
 use super::extract::{Json, Path, Query, RequestBody};
-use super::{AdminApi, Problem, places};
+use super::{AdminApi, Problem, erp, places};
 use base::clock::rfc3339;
 use config::{CHANNEL_NAME_RULE, ChannelKind, is_channel_name};
 use model::channels::{CallRate, ChannelDetails, Defined, PauseReason, Polls, Windows};
@@ -23,8 +23,11 @@ const SETTINGS_MAX: usize = 16;
 const PUSHED_MASTER: &str = "pushing changes the books of an ERP: what the ledger has on hand is booked there as inventory \
     adjustments, such as shipments and receipts that the ERP does not know of";
 /// The hint for an ERP that gets no pushes.
-const UNPUSHED_MASTER: &str = "an ERP is the master of its stock: it is only listened to, until its definition says \
-    `\"pushes\": true`";
+const UNPUSHED_MASTER: &str = "an ERP is the master of its stock: it is only listened to, and its stock is compared \
+    with the ledger's, until `stockraft channel pushes` switches pushes on";
+/// The hint for an ERP that gets deliveries.
+const DELIVERING_MASTER: &str = "the orders of the other channels become deliveries there, and its stock is compared with \
+    the ledger's";
 
 /// The hint for a `generic` channel without an adapter.
 const NO_ADAPTER: &str = "a generic channel has no API without an adapter: name its URL as api.base_url in the config file of each \
@@ -203,13 +206,15 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
             webhook_delay_ms: pace.webhooks.delay_ms,
             unreadable_webhooks: pace.webhooks.unreadable,
         }),
-        notes: meaning(&channel.definition)
+        erp: erp::details(state, channel),
+        notes: meaning(channel)
             .or_else(|| {
                 admin.config.channel(name).and_then(|known| unused(known, &channel.definition))
             })
             .into_iter()
             .chain(channel.places.unknown.iter().map(|place| unplaced(name, place)))
             .chain(warnings(state.data(), name, channel))
+            .chain(erp::waiting(state, channel))
             .chain(admin.measures.notes.of(name))
             .collect(),
     })
@@ -251,8 +256,9 @@ fn unplaced(channel: &str, place: &str) -> String {
 }
 
 /// The hint about a definition whose effect is not obvious.
-fn meaning(definition: &Definition) -> Option<String> {
-    let advice = if definition.pushes { PUSHED_MASTER } else { UNPUSHED_MASTER };
+fn meaning(Channel { definition, erp, .. }: &Channel) -> Option<String> {
+    let unpushed = if erp.delivers { DELIVERING_MASTER } else { UNPUSHED_MASTER };
+    let advice = if definition.pushes { PUSHED_MASTER } else { unpushed };
     ChannelKind::named(&definition.kind)?.is_master().then(|| advice.into())
 }
 

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use state::Command;
 use state::command::RequestedChange;
+use state::listing::ListingKey;
 use state::versions::Feature;
+use state::{Command, Id};
 use utoipa_axum::router::OpenApiRouter;
 
 use super::extract::{Json, Path, Query};
 use super::route::routes;
-use super::view;
-use super::{AdminApi, Problem};
+use super::{AdminApi, Problem, erp, view};
 use base::clock::rfc3339;
 use model::channels::{Decided, DriftDetails};
 use model::page::{ListPage, Paging};
@@ -34,7 +34,9 @@ fn number(id: &str) -> Result<u64, Problem> {
     id.parse().map_err(|_| Problem::missing(format!("there is no drift {id:?}")))
 }
 
-/// Drifts without a decision, oldest first. The channel already got the ledger's quantity again.
+/// Drifts without a decision, oldest first.
+///
+/// A shop already got the ledger's quantity again. An ERP keeps its own.
 #[utoipa::path(get, path = "/v1/drifts", operation_id = "list_drifts",
     tag = "channels", params(Paging), responses((status = 200, body = ListPage<DriftDetails>)))]
 pub(super) async fn list(
@@ -61,6 +63,11 @@ pub(super) async fn list(
                 .map(|known| known.spec.id),
             units: drift.units,
             since: rfc3339(drift.since),
+            location: key.location().map(Into::into),
+            cause: key.location().and_then(|location| {
+                let level = frozen.data.level(sku, location)?;
+                Some(erp::cause(level, level.compared_with(key.channel())?))
+            }),
         });
         Ok(ListPage { items: items.collect(), next })
     });
@@ -68,20 +75,15 @@ pub(super) async fn list(
 }
 
 /// Reads the listing of a drift again, so that the state can refuse a number that the channel no longer shows.
-async fn read_again(admin: &AdminApi, number: u64) -> Result<(), Problem> {
-    admin.barrier().await?;
-    let found = {
-        let replica = admin.read();
-        let (state, data) = (replica.state(), replica.state().data());
-        let mut drifts = data.drifts.known().entries().iter();
-        let place = drifts.find(|(_, drift)| drift.number == number).map(|(place, _)| place);
-        place.and_then(|(key, sku)| {
-            let is_read = data.channels.get(key.channel())?.definition.pushes;
-            let named = (key.channel().to_string(), key.name(sku).to_string());
-            (is_read && state.uses(Feature::Offers)).then_some(named)
-        })
+async fn read_again(admin: &AdminApi, key: &ListingKey, sku: &Id) -> Result<(), Problem> {
+    let (channel, name) = (key.channel().to_string(), key.name(sku).to_string());
+    let is_read = |state: &state::State| {
+        let known = state.data().channels.get(&channel);
+        known.is_some_and(|known| known.definition.pushes) && state.uses(Feature::Offers)
     };
-    let Some((channel, name)) = found else { return Ok(()) };
+    if !is_read(admin.read().state()) {
+        return Ok(());
+    }
     let mut changed = admin.read().watch();
     let listing = || admin.read().state().data().listing(&channel, &name);
     let known_at = listing().map(|listing| listing.known_at());
@@ -114,7 +116,8 @@ async fn decide(
 
 /// Accepts a drift: the channel was right, and the ledger's stock at its location is adjusted by the drift's units.
 ///
-/// The listing is read again first. If it shows yet another difference, nothing is booked.
+/// The listing is read again first. If it shows yet another difference, nothing is booked. The stock of an ERP is polled
+/// again, and the ledger takes the quantity that it has then.
 #[utoipa::path(post, path = "/v1/drifts/{id}/accept", operation_id = "accept_drift",
     tag = "channels", params(("id" = String, Path),
         ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
@@ -126,7 +129,19 @@ pub(super) async fn accept(
     Path(id): Path<String>,
     headers: HeaderMap,
 ) -> Result<Json<Decided>, Problem> {
-    read_again(&admin, number(&id)?).await?;
+    let number = number(&id)?;
+    admin.barrier().await?;
+    let place = {
+        let replica = admin.read();
+        let mut drifts = replica.state().data().drifts.known().entries().iter();
+        drifts.find(|(_, drift)| drift.number == number).map(|(place, _)| place.clone())
+    };
+    let Some((key, sku)) = place else { return decide(&admin, &headers, id, true).await };
+    if let Some(location) = key.location() {
+        let decided = decide(&admin, &headers, id, true).await?;
+        return erp::taken(&admin, key.channel(), &sku, location).await.map(|()| decided);
+    }
+    read_again(&admin, &key, &sku).await?;
     decide(&admin, &headers, id, true).await
 }
 

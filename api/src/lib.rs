@@ -23,6 +23,7 @@ mod deliveries;
 mod delivery_status;
 mod describe;
 mod drifts;
+mod erp;
 mod explain;
 pub mod export;
 mod extract;

@@ -104,7 +104,7 @@ impl OrderSearch {
     fn new(filters: OrderFilters) -> Result<Self, Problem> {
         let statuses = Status::NAMES.map(|(name, status)| (name, Some(status)));
         let statuses = [&statuses[..], &[("all", None)]].concat();
-        let usual = if filters.number.is_some() { "all" } else { "open" };
+        let usual = if filters.number.is_some() || filters.waiting { "all" } else { "open" };
         let status = named("status", filters.status.as_deref().unwrap_or(usual), &statuses)?;
         Ok(Self { filters, status, now: now_ms() })
     }
@@ -120,6 +120,9 @@ impl OrderSearch {
             let own = places.map(|place| rank_of(&place)).filter(|rank| Some(*rank) > after);
             let all: BTreeSet<u64> = own.chain(indexed(OrderSet::Naming(number))).collect();
             return Some(all.into_iter().take(INDEXED_MAX).collect());
+        }
+        if self.filters.waiting {
+            return Some(indexed(OrderSet::DeliveryWaits).collect());
         }
         let set = sku.as_deref().map_or(OrderSet::Open, OrderSet::OpenOf);
         (self.status == Some(Status::Open)).then(|| indexed(set).collect())
@@ -138,8 +141,8 @@ impl OrderSearch {
         let order = order.get();
         let age_s = self.now.saturating_sub(order.placed_at()) / 1_000;
         let has_number = |number: &String| {
-            let mut named = order.originals.iter().map(|of| &of.number).chain(&order.former_number);
-            place.1 == *number || named.any(|known| known == number)
+            let named = order.originals.iter().map(|of| &of.number).chain(&order.former_number);
+            place.1 == *number || named.chain(&order.name).any(|known| known == number)
         };
         let status = Status::of(data, place, &order);
         let is_match = number.as_ref().is_none_or(has_number)
@@ -149,6 +152,7 @@ impl OrderSearch {
                     .values()
                     .any(|line| each(line, sku) > 0 || line.sku.as_ref() == Some(sku))
             })
+            && (!self.filters.waiting || waits(&order).is_some())
             && older_than_s.is_none_or(|least| age_s >= least)
             && newer_than_s.is_none_or(|most| age_s <= most)
             && self.status.is_none_or(|wanted| wanted == status);
@@ -182,6 +186,12 @@ fn each(line: &OrderLine, sku: &str) -> i64 {
     line.parts.iter().find(|(part, _)| part == sku).map_or(0, |(_, units)| *units)
 }
 
+/// Why the delivery of an order waits for a person.
+fn waits(order: &Order) -> Option<String> {
+    let delivery = order.delivery.as_ref()?;
+    Some(format!("the delivery {} waits: {}", delivery.name, delivery.waits.as_ref()?))
+}
+
 fn summary((channel, id): &OrderPlace, order: &Order, status: Status) -> OrderSummary {
     let skus: BTreeSet<&String> =
         order.lines.values().filter_map(|line| line.sku.as_ref()).collect();
@@ -202,6 +212,9 @@ fn summary((channel, id): &OrderPlace, order: &Order, status: Status) -> OrderSu
         Status::History => {
             Some("its units had left before it was entered: if they left since, adjust the stock")
         }
+        Status::SameSale if order.is_marked() && !order.is_copy => {
+            Some("it is marked as a copy, and names no known order: its units do not count")
+        }
         _ => None,
     };
     OrderSummary {
@@ -212,7 +225,7 @@ fn summary((channel, id): &OrderPlace, order: &Order, status: Status) -> OrderSu
         open: order.open(),
         skus: skus.into_iter().cloned().collect(),
         same_sale: order.same_sale.iter().map(name).collect(),
-        note: note.map(Into::into),
+        note: waits(order).or(note.map(Into::into)),
     }
 }
 

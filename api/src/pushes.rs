@@ -9,12 +9,12 @@ use state::listing::sku_of;
 use state::{Command, Id, Millis};
 use utoipa_axum::router::OpenApiRouter;
 
-use super::channels;
 use super::extract::{Json, Path, Query, RequestBody};
 use super::route::routes;
 use super::{AdminApi, Problem};
+use super::{channels, erp};
 use base::clock::rfc3339;
-use model::channels::{ChannelDetails, PauseRequestBody, PushRequest, RefusedListing};
+use model::channels::{ChannelDetails, PauseRequestBody, PushRequest, PushSwitch, RefusedListing};
 use model::page::{ListPage, Paging};
 
 /// The operations that read.
@@ -23,6 +23,7 @@ pub(super) fn questions() -> OpenApiRouter<AdminApi> {
         .routes(routes!(channels::list))
         .routes(routes!(channels::get))
         .routes(routes!(failures))
+        .routes(routes!(erp::differences))
 }
 
 /// The operations that change something.
@@ -35,6 +36,8 @@ pub(super) fn operations() -> OpenApiRouter<AdminApi> {
         .routes(routes!(shadow))
         .routes(routes!(push))
         .routes(routes!(reconcile))
+        .routes(routes!(switch))
+        .routes(routes!(erp::count))
 }
 
 fn known(admin: &AdminApi, name: &str) -> Result<(), Problem> {
@@ -44,7 +47,8 @@ fn known(admin: &AdminApi, name: &str) -> Result<(), Problem> {
     Err(Problem::missing(format!("there is no channel {name:?}")))
 }
 
-fn shown(admin: &AdminApi, name: &str) -> Result<Json<ChannelDetails>, Problem> {
+/// A channel as the answer to an operation on it.
+pub(super) fn shown(admin: &AdminApi, name: &str) -> Result<Json<ChannelDetails>, Problem> {
     let channel = channels::view(admin, &admin.read(), name);
     channel.map(Json).ok_or_else(|| Problem::missing(format!("there is no channel {name:?}")))
 }
@@ -93,7 +97,8 @@ pub(super) async fn live(
     State(admin): State<AdminApi>,
     Path(name): Path<String>,
 ) -> Result<Json<ChannelDetails>, Problem> {
-    set_shadow(&admin, name, false).await
+    redefine(&admin, &name, |definition| definition.shadow = false).await?;
+    shown(&admin, &name)
 }
 
 /// Puts a channel into shadow mode: it is read and polled, and nothing is sent to it.
@@ -104,25 +109,61 @@ pub(super) async fn shadow(
     State(admin): State<AdminApi>,
     Path(name): Path<String>,
 ) -> Result<Json<ChannelDetails>, Problem> {
-    set_shadow(&admin, name, true).await
+    redefine(&admin, &name, |definition| definition.shadow = true).await?;
+    shown(&admin, &name)
 }
 
-async fn set_shadow(
-    admin: &AdminApi,
-    name: String,
-    shadow: bool,
+/// Switches the pushes to a channel on or off.
+///
+/// In an ERP, quantities that differ from the ledger's stay as they are until their drifts are decided on, unless
+/// `overwrite` is set. `…/differences` lists them.
+#[utoipa::path(put, path = "/v1/channels/{channel}/pushes", operation_id = "switch_pushes",
+    tag = "channels", params(("channel" = String, Path)), request_body = PushSwitch,
+    responses((status = 200, body = ChannelDetails), (status = 404, body = Problem), (status = 409, body = Problem),
+        (status = 422, body = Problem)))]
+pub(super) async fn switch(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    Json(PushSwitch { pushes, overwrite }): Json<PushSwitch>,
 ) -> Result<Json<ChannelDetails>, Problem> {
+    known(&admin, &name)?;
+    if pushes && admin.config.channel(&name).is_none_or(|channel| channel.api.is_none()) {
+        return Err(Problem::unprocessable(
+            "no_api",
+            "the config file of this node names no api for it",
+        ));
+    }
+    let switch = |definition: &mut Definition| {
+        let kind = config::ChannelKind::named(&definition.kind);
+        (definition.pushes, definition.compares) =
+            (pushes, kind.is_some_and(|of| of.compares(pushes)));
+    };
+    redefine(&admin, &name, switch).await?;
+    if pushes && overwrite {
+        admin.change(&Command::Overrule { channel: name.clone() }).await?;
+    }
+    shown(&admin, &name)
+}
+
+/// Changes a part of a channel's definition.
+async fn redefine(
+    admin: &AdminApi,
+    name: &str,
+    change: impl FnOnce(&mut Definition),
+) -> Result<(), Problem> {
     admin.barrier().await?;
-    let channel = admin.read().state().data().channels.get(&name).cloned();
-    let channel =
+    let channel = admin.read().state().data().channels.get(name).cloned();
+    let mut channel =
         channel.ok_or_else(|| Problem::missing(format!("there is no channel {name:?}")))?;
     if channel.leaving.is_some() {
         // A new definition would take the removal back.
         return Err(Problem::conflict("leaving", format!("{name:?} is being removed")));
     }
-    let definition = Definition { shadow, ..channel.definition };
-    admin.change(&Command::PutChannel { name: name.clone(), definition }).await?;
-    shown(admin, &name)
+    change(&mut channel.definition);
+    admin
+        .change(&Command::PutChannel { name: name.into(), definition: channel.definition })
+        .await?;
+    Ok(())
 }
 
 /// Reads what the channel shows, and pushes wrong quantities again.

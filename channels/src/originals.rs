@@ -52,13 +52,20 @@ impl Originals {
         }
     }
 
+    /// Adds the numbers in a reference that a person or a connector wrote: `SHOP-1001`, `Shopify #1001`. A word counts
+    /// as it is, and without the letters before its first digit.
+    pub(crate) fn add_reference(&mut self, field: &str, text: &str) {
+        let source = format!("{field} {text}");
+        for word in text.split([' ', ',', ';', ':', '(', ')']).filter(|_| !is_related(text)) {
+            self.add_text(&source, word.trim_start_matches(|c: char| !c.is_ascii_digit()));
+            self.add_text(&source, word);
+        }
+    }
+
     fn add_text(&mut self, source: &str, text: &str) {
-        let number = text.trim().trim_start_matches("gid://shopify/Order/").trim_start_matches('#');
-        let is_number = number.len() <= LEN_MAX
-            && number.bytes().all(|byte| byte.is_ascii_graphic())
-            && number.bytes().any(|byte| byte.is_ascii_digit());
+        let Some(number) = number(text) else { return };
         let is_new = self.0.iter().all(|known| known.number != number);
-        if is_number && is_new && self.0.len() < ORIGINAL_NUMBERS_MAX {
+        if is_new && self.0.len() < ORIGINAL_NUMBERS_MAX {
             let source = source.chars().filter(char::is_ascii).take(LEN_MAX).collect::<String>();
             self.0.push(OriginalNumber {
                 number: number.into(),
@@ -66,6 +73,20 @@ impl Originals {
             });
         }
     }
+}
+
+/// A text as the number of an order, without the `#` before it; `None` if it is none.
+fn number(text: &str) -> Option<&str> {
+    let number = text.trim().trim_start_matches("gid://shopify/Order/").trim_start_matches('#');
+    let is_number = number.len() <= LEN_MAX
+        && number.bytes().all(|byte| byte.is_ascii_graphic())
+        && number.bytes().any(|byte| byte.is_ascii_digit());
+    is_number.then_some(number)
+}
+
+/// The number that a shop shows for an order, if that is not its id.
+pub(crate) fn order_name(shown: &Value, id: &str) -> Option<String> {
+    number(shown.as_str()?).filter(|name| *name != id).map(Into::into)
 }
 
 /// The hash of a value that tells two orders with one number apart; 0 for an empty one.

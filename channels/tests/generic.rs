@@ -130,6 +130,7 @@ fn movements_and_listings() {
         to_location: Some("berlin".into()),
         reference: Some("T1".into()),
         own_order: false,
+        is_count: false,
         version: THREE,
     };
     assert_eq!(fact("stock.moved", &data), Ok(Fact::Moved(expected)));

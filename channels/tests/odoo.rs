@@ -7,6 +7,7 @@ use channels::signature::{Scheme, SignatureVerdict};
 use channels::{Parsed, Understood};
 use serde_json::{Value, json};
 use state::command::{Fact, StockMove};
+use state::erp::ErpFact;
 use state::ledger::MovementKind;
 
 /// 2026-11-20 15:00:00 UTC.
@@ -56,7 +57,7 @@ fn is_dead(understood: &Understood) -> bool {
 // The webhook and the poll of one move must give the same movement, or stock would move twice.
 #[test]
 fn a_move_is_the_same_by_webhook_and_by_poll() {
-    let pushed = parse(sample!("webhook_stock.move"));
+    let pushed = parse(&changed(sample!("webhook_stock.move"), "sale_line_id", json!(false)));
     assert_eq!((pushed.topic.as_str(), pushed.id.as_ref()), ("stock.move", None));
     let pushed = moved(&pushed.understood);
     let expected = StockMove {
@@ -68,18 +69,21 @@ fn a_move_is_the_same_by_webhook_and_by_poll() {
         location: Some("main".into()),
         to_location: None,
         reference: None,
-        own_order: true,
+        own_order: false,
         version: THREE,
+        is_count: false,
     };
     assert_eq!(pushed, expected);
 
-    let body = sample!("json2_stock.move_search_read_response");
-    let page = poll::moves(body.as_bytes(), b"[]", &settings()).unwrap();
+    let mut body: Value =
+        serde_json::from_str(sample!("json2_stock.move_search_read_response")).unwrap();
+    body[0]["sale_line_id"] = json!(false);
+    let page = poll::moves(body.to_string().as_bytes(), b"[]", &settings()).unwrap();
     assert_eq!(page.newest_ms, Some(THREE));
     let Understood::Facts(facts) = &page.records[0].understood else { panic!("no facts") };
     let listed = Fact::Listed { listing: "33".into(), sku: "TEE-M".into(), version: THREE };
     let polled = StockMove { reference: Some("S00057".into()), ..expected };
-    assert_eq!(facts, &[listed, Fact::Moved(polled)]);
+    assert_eq!([facts.first(), facts.last()], [Some(&listed), Some(&Fact::Moved(polled))]);
 }
 
 // With a wrong kind, a customer's return would be booked as a receipt, or scrapped goods would not be booked.
@@ -139,7 +143,7 @@ fn a_move_counts_in_the_unit_of_its_product() {
     assert_eq!(moved(&with(1.0, 3.0, 36.0)).quantity, 12, "less than was asked for");
     assert_eq!(moved(&with(0.5, 1.0, 12.0)).quantity, 6);
     assert!(is_dead(&with(1.0, 12.0, 1.0)), "a twelfth of what is kept in dozens");
-    assert!(matches!(with(7.0, 5.0, 5.0), Understood::Ignored(_)), "its sale must be read with it");
+    assert_eq!(moved(&with(7.0, 5.0, 5.0)).quantity, 7, "more than was asked for");
 }
 
 // A picker may add "1 pack of six" to a delivery. This move has no demand in any unit. If it counted as one piece,
@@ -150,6 +154,7 @@ fn what_nobody_planned_counts_as_its_lines_say() {
     for (field, units) in [("quantity", 1.0), ("product_uom_qty", 0.0), ("product_qty", 0.0)] {
         record[field] = json!(units);
     }
+    record["sale_line_id"] = json!(false);
     assert!(matches!(parse(&record.to_string()).understood, Understood::Ignored(_)));
     // If the database is not polled, the move would be lost, so it becomes a dead letter.
     let webhooks_alone = MoveSettings { polled: false, ..settings() };
@@ -176,8 +181,9 @@ fn what_no_order_asked_for_is_sold_and_shipped() {
     assert_eq!((sold.kind, shipped.kind), (MovementKind::Sale, MovementKind::Fulfilment));
     assert_eq!((sold.quantity, shipped.quantity), (2, 2));
     assert_ne!(sold.id, shipped.id);
+    // Without an API, the order of a shipment is never known.
     let of_order = parse(sample!("webhook_stock.move")).understood;
-    assert!(matches!(of_order, Understood::Facts(facts) if facts.len() == 1));
+    assert!(matches!(of_order, Understood::Facts(facts) if facts.len() == 2));
 }
 
 // A field that the webhook does not contain must not be guessed. The poll of the same move would then be taken for a
@@ -192,24 +198,44 @@ fn a_field_that_a_rule_does_not_send_is_named() {
     }
 }
 
-// The shop reports its own shipments and returns. If a return counted twice, its units would be on sale twice.
+// The shop reports its own shipments and returns. If a return counted twice, its units would be on sale twice. Only the
+// order of a move says whether it is a shop's.
 #[test]
-fn a_webhook_does_not_say_whose_sale_it_is() {
+fn a_move_of_an_order_is_booked_with_its_order() {
     let shipped = sample!("webhook_stock.move");
     let returned =
         changed(&changed(shipped, "location_id", json!(5)), "location_dest_id", json!(8));
-    for body in [shipped, &returned] {
-        assert!(matches!(parse_with(body, &shared()).understood, Understood::Ignored(_)));
-        let counter = parse_with(&changed(body, "sale_line_id", json!(false)), &shared());
-        assert!(matches!(counter.understood, Understood::Facts(_)));
+    let packed = changed(shipped, "location_dest_id", json!(14));
+    let put_back =
+        changed(&changed(&returned, "location_id", json!(14)), "origin_returned_move_id", json!(1));
+    let by_hand = changed(shipped, "sale_line_id", json!(false));
+    let delivered = changed(&by_hand, "origin", json!("stockraft/shop/1001"));
+    let passed_on = changed(shipped, "location_dest_id", json!(20));
+    let reload =
+        Understood::Facts(vec![Fact::Reload { order: "stock.move/4455".into(), version: 0 }]);
+    let of_orders = [shipped, &returned, &packed, &put_back, &delivered].map(|body| (body, true));
+    for (body, is_of_order) in
+        of_orders.into_iter().chain([(&*by_hand, false), (&passed_on, false)])
+    {
+        assert_eq!(parse_with(body, &shared()).understood == reload, is_of_order, "{body}");
+        let page = poll::moves(format!("[{body}]").as_bytes(), b"[]", &shared()).unwrap();
+        assert_eq!(page.records.is_empty(), is_of_order, "{body}");
     }
-    let packed = parse_with(&changed(shipped, "location_dest_id", json!(14)), &shared());
-    assert!(matches!(packed.understood, Understood::Ignored(_)));
-    let passed_on = parse_with(&changed(shipped, "location_dest_id", json!(20)), &shared());
-    assert!(matches!(passed_on.understood, Understood::Facts(_)));
-    let polled = json!([serde_json::from_str::<Value>(shipped).unwrap()]).to_string();
-    let page = poll::moves(polled.as_bytes(), b"[]", &shared()).unwrap();
-    assert!(matches!(page.records[0].understood, Understood::Facts(_)), "the others were left out");
+}
+
+// Odoo records only the difference that a count found, and the ledger may have had another quantity before.
+#[test]
+fn a_count_is_told_as_one_even_if_it_found_no_difference() {
+    for units in [3.0, 0.0] {
+        let mut count: Value = serde_json::from_str(sample!("webhook_stock.move")).unwrap();
+        for field in ["quantity", "product_uom_qty", "product_qty"] {
+            count[field] = json!(units);
+        }
+        (count["sale_line_id"], count["location_dest_id"]) = (json!(false), json!(14));
+        count["is_inventory"] = json!(true);
+        let page = poll::moves(json!([count]).to_string().as_bytes(), b"[]", &settings()).unwrap();
+        assert!(moved(&page.records[0].understood).is_count, "{units}");
+    }
 }
 
 #[test]
@@ -257,7 +283,22 @@ fn quants_of_one_place_are_added_up() {
         quant(5, 100.0, 0.0, "2026-11-20 16:00:00"),
         { "id": 2 },
     ]);
-    let page = poll::quants(body.to_string().as_bytes(), &settings()).unwrap();
+    let product = |id: u64, is_storable: bool, active: bool| json!({ "id": id, "default_code": format!("P{id}"), "is_storable": is_storable, "active": active });
+    let products = [
+        product(33, true, true),
+        product(34, true, true),
+        product(35, false, true),
+        product(36, true, false),
+    ];
+    let products = json!(products).to_string();
+    let mut page =
+        poll::stock(products.as_bytes(), body.to_string().as_bytes(), &settings()).unwrap();
+    // Stock that is gone has no quant. A service has no stock, and half a shirt cannot be compared.
+    let Understood::Facts(facts) = page.records.pop().unwrap().understood else { panic!("none") };
+    let [Fact::Erp(ErpFact::OnHand { rows, .. })] = &facts[..] else { panic!("{facts:?}") };
+    let rows: Vec<_> =
+        rows.iter().map(|row| (row.listing.as_str(), row.location.as_str(), row.units)).collect();
+    assert_eq!(rows, [("33", "main", 23), ("34", "berlin", 0), ("34", "main", 0)]);
     assert_eq!(page.newest_ms, Some(THREE + 3_600_000));
     let (shown, dead): (Vec<_>, Vec<_>) =
         page.records.into_iter().map(|record| record.understood).partition(|said| !is_dead(said));
@@ -290,7 +331,7 @@ fn what_lies_within_a_location_belongs_to_it() {
             "quantity": quantity, "reserved_quantity": 0.0, "write_date": "2026-11-20 15:00:00" })
     };
     let body = json!([quant(8, 1.0), quant(18, 2.0), quant(21, 4.0), quant(30, 8.0)]);
-    let page = poll::quants(body.to_string().as_bytes(), &shelves).unwrap();
+    let page = poll::stock(b"[]", body.to_string().as_bytes(), &shelves).unwrap();
     let Understood::Facts(said) = &page.records[0].understood else { panic!("{page:?}") };
     assert!(matches!(said[..], [Fact::Shown { quantity: 7, .. }]), "{said:?}");
     // A shelf that was added since may lie anywhere: the poll that asks for it tells.

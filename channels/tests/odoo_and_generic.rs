@@ -39,9 +39,12 @@ fn samples_mean_what_they_meant() {
     for file in WEBHOOKS {
         golden("odoo", file, &format!("{:#?}", of_odoo(&sample("odoo", file))));
     }
-    let moves = odoo::poll::moves(&sample("odoo", MOVES), b"[]", &settings()).unwrap();
+    // The move of a sale is told with its sale.
+    let mut moves = sample_json("odoo", MOVES);
+    moves[0]["sale_line_id"] = json!(false);
+    let moves = odoo::poll::moves(moves.to_string().as_bytes(), b"[]", &settings()).unwrap();
     golden("odoo", MOVES, &shown(&moves));
-    let quants = odoo::poll::quants(&sample("odoo", QUANTS), &settings()).unwrap();
+    let quants = odoo::poll::stock(b"[]", &sample("odoo", QUANTS), &settings()).unwrap();
     golden("odoo", QUANTS, &shown(&quants));
     let parsed = [&WEBHOOKS[..], &[MOVES, QUANTS]].concat();
     crate::payloads::assert_all_named("odoo", &parsed, &NOT_PARSED);
@@ -104,7 +107,10 @@ proptest! {
         let answer = json!([record(&|id, name| json!([id, name]))]);
         let pushed = of_odoo(webhook.to_string().as_bytes()).understood;
         let polled = odoo::poll::moves(answer.to_string().as_bytes(), b"[]", &settings()).unwrap();
-        let polled = polled.records[0].understood.clone();
+        let Some(polled) = polled.records.first().map(|record| record.understood.clone()) else {
+            prop_assert!(sale != false && matches!(pushed, Understood::Facts(_)));
+            return Ok(());
+        };
         if let Understood::Facts(pushed) = pushed {
             let mut polled = facts(polled);
             let learned = Fact::Listed {
@@ -127,11 +133,9 @@ proptest! {
             of_odoo(bytes);
             of_generic(bytes);
             let _ = odoo::poll::moves(bytes, bytes, &settings());
-            let _ = odoo::poll::quants(bytes, &settings());
-            let (orders, lines, products, units, moves, picked) =
-                (bytes, bytes, bytes, bytes, bytes, bytes);
-            let lists = odoo::sales::SaleLists { orders, lines, products, units, moves, picked };
-            let _ = odoo::sales::read(&lists, &settings(), |_| 0);
+            let _ = odoo::poll::stock(bytes, bytes, &settings());
+            let lists = odoo::sales::SaleLists { orders: bytes, lines: bytes, moves: bytes, picked: bytes };
+            let _ = odoo::sales::read(&lists, &settings(), 0);
         };
         read_all(odoo.to_string().as_bytes());
         read_all(generic.to_string().as_bytes());

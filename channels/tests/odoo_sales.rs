@@ -2,13 +2,14 @@
 //! to it before.
 
 use crate::database::{settings, shared};
+use crate::payloads::facts;
 use channels::Understood;
 use channels::odoo::MoveSettings;
-use channels::odoo::sales::{SaleLists, read};
-use channels::poll::PolledRecord;
+use channels::odoo::sales::{Sale, SaleLists, read};
 use serde_json::{Value, json};
 use state::command::Fact;
-use state::order::LineImage;
+use state::erp::{ErpFact, ErpImage, ErpOrigin};
+use state::order::{LineImage, OrderTraits};
 
 /// 2026-11-20 15:00:00 UTC.
 const THREE: u64 = 1_795_186_800_000;
@@ -26,133 +27,122 @@ fn sample() -> Value {
     serde_json::from_str::<Value>(body).unwrap()[0].take()
 }
 
-/// Parses a sale. Its products are a tee that is counted by the piece, a rope that is counted by the dozen, and a
-/// delivery charge.
+/// Parses a sale.
 fn read_with(
     order: &Value,
-    (lines, moves): (&Value, &Value),
-    (settings, since): (&MoveSettings, u64),
-) -> Result<PolledRecord, String> {
-    let products = json!([
-        { "id": 33, "type": "consu", "uom_id": [1, "Units"] },
-        { "id": 34, "type": "consu", "uom_id": [2, "Dozens"] },
-        { "id": 35, "type": "service", "uom_id": [3, "Hours"] },
-    ]);
-    let units = json!([
-        { "id": 1, "factor": 1.0 }, { "id": 2, "factor": 12.0 }, { "id": 6, "factor": 6.0 },
-    ]);
+    lines: &Value,
+    moves: &[Value],
+    settings: &MoveSettings,
+) -> Result<Sale, String> {
+    let numbered = (1..).zip(moves).map(|(id, one)| with(one.clone(), "id", json!(id)));
     let lists = SaleLists {
         orders: json!([order]).to_string(),
         lines: lines.to_string(),
-        products: products.to_string(),
-        units: units.to_string(),
-        moves: moves.to_string(),
+        moves: json!(numbered.collect::<Vec<_>>()).to_string(),
         picked: "[]".into(),
     };
-    read(&lists, settings, |_| since).unwrap().pop().unwrap()
+    read(&lists, settings, THREE).unwrap().pop().unwrap()
 }
 
-fn sale(order: &Value, lines: &Value) -> Understood {
-    read_with(order, (lines, &json!([])), (&settings(), 0)).unwrap().understood
+/// A line of tees.
+fn line(quantity: f64) -> Value {
+    json!({ "id": 81, "product_id": [33, "[TEE-M] Tee"], "product_uom_qty": quantity, "order_id": [57, "S00057"] })
 }
 
-fn line(id: u64, product: u64, unit: u64, quantity: f64) -> Value {
-    json!({ "id": id, "product_id": [product, "[TEE-M] Tee"], "product_uom_id": [unit, "Unit"],
-        "product_uom_qty": quantity, "order_id": [57, "S00057"] })
+/// The image of a sale.
+struct Image {
+    version: u64,
+    lines: Vec<LineImage>,
+    traits: OrderTraits,
+    erp: ErpImage,
 }
 
-#[test]
-fn an_order_is_a_whole_image_of_its_products() {
-    let mut order = sample();
-    let lines = json!([
-        line(81, 33, 1, 2.0),
-        { "id": 82, "product_id": false, "product_uom_qty": 0.0, "order_id": [57, "S00057"] },
-    ]);
-    // An order that was confirmed and cancelled within one second is cancelled, whichever image arrives last.
-    let image = |quantity, within_second| {
-        let (id, listing) = ("81".to_string(), Some("33".to_string()));
-        let lines = vec![LineImage { id, listing, quantity, ..LineImage::default() }];
-        let version = THREE + within_second;
-        let fact = Fact::Image { order: "57".into(), version, whole: true, lines, traits: None };
-        Understood::Facts(vec![fact])
+/// The image of an order with one line, in which some fields are changed.
+fn image(fields: &Value, moves: &[Value], settings: &MoveSettings) -> Image {
+    let mut order = with(sample(), "order_line", json!([81]));
+    order.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+    let sale = read_with(&order, &json!([line(5.0)]), moves, settings).unwrap();
+    let (version, lines, traits) = match facts(sale.order.understood).remove(0) {
+        Fact::Image { version, lines, traits: Some(traits), .. }
+        | Fact::Erp(ErpFact::Copy { version, lines, traits, .. }) => (version, lines, *traits),
+        other => panic!("{other:?}"),
     };
-    assert_eq!(sale(&order, &lines), image(2, 1));
-    // An order without one of its lines would free the units of that line.
-    let none = json!([]);
-    let record = |order: &Value, lines: &Value| read_with(order, (lines, &none), (&settings(), 0));
-    assert!(record(&order, &json!([lines[0]])).is_err());
-    order["state"] = json!("cancel");
-    assert_eq!(sale(&order, &lines), image(0, 2));
-    order["state"] = json!("draft");
-    assert!(matches!(sale(&order, &lines), Understood::Ignored(_)));
-    order["state"] = json!("sale");
-    order["id"] = json!(58);
-    assert!(record(&order, &lines).is_err(), "lines of another order");
+    Image { version, lines, erp: traits.erp.clone().unwrap(), traits }
+}
+
+// An order without one of its lines would free the units of that line.
+#[test]
+fn an_order_is_read_with_all_its_lines_or_not_at_all() {
+    let note = json!({ "id": 82, "product_id": false, "product_uom_qty": 0.0, "order_id": [57, "S00057"] });
+    let (lines, moves) = (json!([line(2.0), note]), [step("assigned", (STOCK, CUSTOMER), 2)]);
+    let said = |order: &Value, lines: &Value, moves| read_with(order, lines, moves, &settings());
+    let image = facts(said(&sample(), &lines, &moves).unwrap().order.understood);
+    let [Fact::Image { whole: true, lines: read, .. }] = &image[..] else { panic!("{image:?}") };
+    let (listing, sku) = (Some("33".into()), Some("TEE-M".into()));
+    assert_eq!(
+        read,
+        &[LineImage { id: "81".into(), listing, sku, quantity: 2, ..LineImage::default() }]
+    );
+    assert!(said(&sample(), &json!([lines[0]]), &moves).is_err());
+    assert!(
+        said(&with(sample(), "id", json!(58)), &lines, &moves).is_err(),
+        "lines of another order"
+    );
+    let quotation = said(&with(sample(), "state", json!("draft")), &lines, &[]).unwrap();
+    assert!(matches!(quotation.order.understood, Understood::Ignored(_)));
 }
 
 #[test]
 fn answers_that_are_no_lists_of_sales_are_errors() {
     let lists = |orders: &str| {
-        let [lines, products, units, moves, picked] = [const { "[]" }; 5].map(String::from);
-        SaleLists { orders: orders.into(), lines, products, units, moves, picked }
+        let [lines, moves, picked] = [const { "[]" }; 3].map(String::from);
+        SaleLists { orders: orders.into(), lines, moves, picked }
     };
-    let count = |orders| read(&lists(orders), &settings(), |_| 0).map(|record| record.len());
+    let count = |orders| read(&lists(orders), &settings(), 0).map(|record| record.len());
     assert_eq!(count("[]"), Ok(0));
     assert_eq!(count(r#"[{"id":1},{"id":2}]"#), Ok(2));
     assert!(count(r#"[{"id":1},{"id":1}]"#).is_err());
     assert!(count(include_str!("samples/odoo/json2_error_401.json")).is_err());
 }
 
-// Some connectors write the shop's order number into the field for the customer's own reference. If a normal order
-// were ignored because of that field, it would commit nothing, and its units would be sold again.
+// If a normal order were taken for a copy, it would commit nothing, and its units would be sold again. A sales team is
+// a record with a name, and no text.
 #[test]
 fn only_marked_orders_are_of_other_channels() {
-    let mut order = sample();
-    order["order_line"] = json!([81]);
-    let (lines, none) = (json!([line(81, 33, 1, 2.0)]), json!([]));
-    let mut is_ignored = |reference: Value, amazon: Value| {
-        order["client_order_ref"] = reference;
-        order["amazon_order_ref"] = amazon;
-        assert!(matches!(sale(&order, &lines), Understood::Facts(_)), "nothing is mirrored there");
-        let said = read_with(&order, (&lines, &none), (&shared(), 0)).unwrap().understood;
-        matches!(said, Understood::Ignored(_))
+    let mut settings = shared();
+    settings.mirrored.insert("team_id".into(), "Shopify".into());
+    settings.returns.insert("amazon_order_ref".into());
+    let origin = |field: &str, value: Value| {
+        image(&json!({ field: value }), &[], &settings).erp.order.origin
     };
-    assert!(is_ignored(json!("SHOP-1001"), json!(false)));
-    assert!(is_ignored(json!("PO 4711"), json!("902-1")));
+    assert_eq!(origin("client_order_ref", json!("SHOP-1001")), ErpOrigin::Marked);
+    assert_eq!(origin("team_id", json!([4, "Shopify EU"])), ErpOrigin::Marked);
+    assert_eq!(origin("amazon_order_ref", json!("902-1")), ErpOrigin::MarkedWithReturns);
     for reference in [json!("PO 4711"), json!("shop-1"), json!(""), json!(false)] {
-        assert!(!is_ignored(reference.clone(), json!(false)), "{reference}");
+        assert_eq!(origin("client_order_ref", reference), ErpOrigin::Unmarked);
     }
-    assert!(!is_ignored(json!(false), json!("")));
+    assert_eq!(origin("team_id", json!([1, "Sales"])), ErpOrigin::Unmarked);
+    assert_eq!(origin("amazon_order_ref", json!("")), ErpOrigin::Unmarked);
 }
 
-/// The number of units that a line of product 33 holds, in an order of this state.
-fn held(state: &str, line: &Value, moves: &[Value], since: u64) -> Result<Option<i64>, String> {
-    let order = json!({ "id": 57, "state": state, "order_line": [81],
-        "write_date": "2026-11-20 15:00:00" });
-    let record = read_with(&order, (&json!([line]), &json!(moves)), (&settings(), since)).unwrap();
-    match record.understood {
-        Understood::Facts(facts) => match &facts[..] {
-            [Fact::Image { lines, .. }] => Ok(lines.first().map(|line| line.quantity)),
-            other => panic!("{other:?}"),
-        },
-        Understood::Dead(why) => Err(why),
-        other => panic!("{other:?}"),
-    }
-}
-
-// "1 pack of six" must commit six units, because six are shipped. Otherwise five would stay on sale.
+// Each connector writes the number in a way of its own. A copy whose number is not found counts twice.
 #[test]
-fn a_line_counts_in_the_unit_of_its_product() {
-    let of = |product, unit, quantity| held("sale", &line(81, product, unit, quantity), &[], 0);
-    assert_eq!(of(33, 1, 2.0), Ok(Some(2)));
-    assert_eq!(of(33, 6, 3.0), Ok(Some(18)));
-    assert_eq!(of(33, 2, 0.5), Ok(Some(6)));
-    assert_eq!(of(34, 2, 2.0), Ok(Some(2)));
-    assert_eq!(of(34, 6, 4.0), Ok(Some(2)));
-    assert!(of(34, 1, 2.0).unwrap_err().contains("never divided"));
-    assert!(of(33, 9, 1.0).is_err(), "a unit that was not told");
-    assert!(of(99, 1, 1.0).is_err(), "a product that was not told");
-    assert_eq!(of(35, 3, 1.5), Ok(None), "an hour and a half lies on no shelf");
+fn the_number_of_the_original_is_found_in_references() {
+    for (field, text, number) in [
+        ("client_order_ref", "4555003", Some("4555003")),
+        ("client_order_ref", "SHOP-1001", Some("1001")),
+        ("client_order_ref", "AMZ-114-0000000-7696012", Some("114-0000000-7696012")),
+        ("origin", "Shopify #EU1001", Some("EU1001")),
+        ("name", "#1001", Some("1001")),
+        ("name", "S00057", None),
+        ("client_order_ref", "Replacement for #1001", None),
+    ] {
+        let fields = with(json!({ "client_order_ref": false }), field, json!(text));
+        let Image { traits, erp, .. } = image(&fields, &[], &settings());
+        let found = traits.originals.iter().any(|of| Some(of.number.as_str()) == number);
+        assert!(found || number.is_none() && traits.originals.is_empty(), "{text}: {traits:?}");
+        assert_eq!(erp.order.ordered.len(), usize::from(found), "{text}");
+    }
 }
 
 /// A move of the line's product towards the customer.
@@ -170,41 +160,44 @@ fn with(mut one: Value, field: &str, value: Value) -> Value {
     one
 }
 
-/// The number of units that a line holds if `ordered` units were ordered.
-fn of(state: &str, ordered: f64, moves: &[Value]) -> i64 {
-    let numbered = (1..).zip(moves).map(|(id, one)| with(one.clone(), "id", json!(id)));
-    let moves: Vec<Value> = numbered.collect();
-    held(state, &line(81, 33, 1, ordered), &moves, 0).unwrap().unwrap()
+/// The number of units that a line holds in an order of this state.
+fn of(state: &str, moves: &[Value]) -> i64 {
+    image(&json!({ "state": state }), moves, &settings())
+        .lines
+        .iter()
+        .map(|line| line.quantity)
+        .sum()
 }
 
-// Each shipment is reported separately and frees the units that it took. If the sale held fewer units than were
-// shipped, some would be freed twice and sold again. If it held more than are ever shipped, those could never be
-// sold.
+// If the sale held fewer units than were shipped, the others would count as returned. If it held more than are ever
+// shipped, those could never be sold.
 #[test]
 fn a_line_holds_what_left_and_what_is_still_to_leave() {
     let out = |state, units| step(state, (STOCK, CUSTOMER), units);
-    assert_eq!(of("sale", 5.0, &[out("assigned", 5)]), 5);
+    assert_eq!(of("sale", &[out("assigned", 5)]), 5);
     let partly = [out("done", 3), out("waiting", 2)];
-    assert_eq!(of("sale", 5.0, &partly), 5);
+    assert_eq!(of("sale", &partly), 5);
     let rest_cancelled = [out("done", 3), out("cancel", 2)];
-    assert_eq!(of("cancel", 5.0, &rest_cancelled), 3);
-    assert_eq!(of("sale", 5.0, &rest_cancelled), 3, "no backorder");
-    assert_eq!(of("draft", 5.0, &rest_cancelled), 3, "cancelled, and a quotation again");
-    assert_eq!(of("sale", 5.0, &[out("done", 7)]), 7, "more than was ordered");
-    assert_eq!(of("sale", 0.0, &[out("done", 2)]), 2, "what a picker added");
+    assert_eq!(of("cancel", &rest_cancelled), 3);
+    assert_eq!(of("sale", &rest_cancelled), 3, "no backorder");
+    assert_eq!(of("draft", &rest_cancelled), 3, "cancelled, and a quotation again");
+    assert_eq!(of("sale", &[out("done", 7)]), 7, "more than was ordered");
+    let dozens = with(out("assigned", 2), "product_qty", json!(24.0));
+    assert_eq!(of("sale", &[dozens]), 24, "in the product's own unit");
     let back = step("done", (CUSTOMER, STOCK), 1);
     let exchanged = [out("done", 5), back, out("assigned", 1)];
-    assert_eq!(of("sale", 5.0, &exchanged), 6, "another in place of one that came back");
-    assert_eq!(of("sale", 5.0, &[out("cancel", 5)]), 0);
+    assert_eq!(of("sale", &exchanged), 6, "another in place of one that came back");
+    assert_eq!(of("sale", &[out("cancel", 5)]), 0);
 }
 
 // Goods that a supplier or another warehouse ships leave no shelf of the ledger. If they were held here, they could
 // never be sold.
 #[test]
 fn what_leaves_no_shelf_of_the_ledger_is_not_held() {
+    assert_eq!(of("sale", &[]), 0, "the supplier has no order yet");
     for from in [SUPPLIER, ELSEWHERE] {
         for state in ["assigned", "done"] {
-            assert_eq!(of("sale", 5.0, &[step(state, (from, CUSTOMER), 5)]), 0, "{from} {state}");
+            assert_eq!(of("sale", &[step(state, (from, CUSTOMER), 5)]), 0, "{from} {state}");
         }
     }
 }
@@ -216,74 +209,58 @@ fn several_steps_take_a_unit_once() {
     let ship = |from, state| step(state, (from, CUSTOMER), 5);
     let pick = |to, state| step(state, (STOCK, to), 5);
     // Both steps are planned at once, or the second only when the first is done.
-    assert_eq!(of("sale", 5.0, &[leads(pick(OUTPUT, "assigned")), ship(OUTPUT, "waiting")]), 5);
-    assert_eq!(of("sale", 5.0, &[pick(OUTPUT, "assigned")]), 5);
-    assert_eq!(of("sale", 5.0, &[leads(pick(OUTPUT, "done")), ship(OUTPUT, "assigned")]), 5);
-    assert_eq!(of("sale", 5.0, &[leads(pick(OUTPUT, "done")), ship(OUTPUT, "done")]), 5);
+    assert_eq!(of("sale", &[leads(pick(OUTPUT, "assigned")), ship(OUTPUT, "waiting")]), 5);
+    assert_eq!(of("sale", &[pick(OUTPUT, "assigned")]), 5);
+    assert_eq!(of("sale", &[leads(pick(OUTPUT, "done")), ship(OUTPUT, "assigned")]), 5);
+    assert_eq!(of("sale", &[leads(pick(OUTPUT, "done")), ship(OUTPUT, "done")]), 5);
     // If the second shelf lies outside of the ledger, the goods have left once they are there, so the first step
     // ships them.
-    assert_eq!(
-        of("sale", 5.0, &[leads(pick(ELSEWHERE, "assigned")), ship(ELSEWHERE, "waiting")]),
-        5
-    );
+    assert_eq!(of("sale", &[leads(pick(ELSEWHERE, "assigned")), ship(ELSEWHERE, "waiting")]), 5);
     for last in ["assigned", "done"] {
-        assert_eq!(of("sale", 5.0, &[leads(pick(ELSEWHERE, "done")), ship(ELSEWHERE, last)]), 5);
+        assert_eq!(of("sale", &[leads(pick(ELSEWHERE, "done")), ship(ELSEWHERE, last)]), 5);
     }
     // A move of returned goods back to the shelf does not lead to a customer.
     let put =
         with(step("assigned", (OUTPUT, STOCK), 1), "location_final_id", json!([STOCK, "Stock"]));
-    assert_eq!(of("sale", 5.0, &[ship(STOCK, "done"), put]), 5);
+    assert_eq!(of("sale", &[ship(STOCK, "done"), put]), 5);
 }
 
-// The quantities on hand do not include goods that were shipped before the channel was connected. The sale changes
-// again when it is invoiced, and would then hold those units for ever.
+// A kit has no stock. If it were committed as itself, its components would stay on sale. Half a metre of string must
+// not keep the others on sale either.
 #[test]
-fn what_was_shipped_before_is_not_held() {
-    let out = |state, units| step(state, (STOCK, CUSTOMER), units);
-    let moves = [out("done", 3), with(out("assigned", 2), "id", json!(2))];
-    let since = |since| held("sale", &line(81, 33, 1, 5.0), &moves, since);
-    assert_eq!(since(THREE), Ok(Some(5)));
-    assert_eq!(since(THREE + HOUR), Ok(Some(2)));
-}
-
-// The moves of a kit are those of its parts, and do not tell how many kits have left. Half a metre of string must not
-// make a whole order unreadable, or its units would be on sale again.
-#[test]
-fn a_kit_is_held_whole() {
-    let part = |state| {
-        let one = with(step(state, (STOCK, CUSTOMER), 4), "product_id", json!([77, "Part"]));
-        let moved = if state == "done" { 0.5 } else { 0.0 };
-        with(with(one, "product_qty", json!(0.5)), "quantity", json!(moved))
+fn a_kit_is_held_as_its_components() {
+    let part = |product: u64, units: f64| {
+        let one =
+            with(step("assigned", (STOCK, CUSTOMER), 0), "product_id", json!([product, "Part"]));
+        with(one, "product_qty", json!(units))
     };
-    assert_eq!(of("sale", 2.0, &[part("assigned")]), 2);
-    assert_eq!(of("sale", 2.0, &[part("done")]), 2);
-    assert_eq!(of("sale", 2.0, &[part("cancel")]), 0);
-    assert_eq!(of("cancel", 2.0, &[part("cancel")]), 0);
-    assert_eq!(held("sale", &line(81, 33, 1, 2.0), &[part("done")], THREE + HOUR), Ok(Some(0)));
+    let lines =
+        image(&json!({}), &[part(76, 2.0), part(77, 4.0), part(78, 0.5)], &settings()).lines;
+    let lines: Vec<_> = lines.iter().map(|line| (line.id.as_str(), line.quantity)).collect();
+    assert_eq!(lines, [("81/76", 2), ("81/77", 4)]);
 }
 
-// Closing a delivery does not change the order's own time. With that time as version, the new image would be as old
-// as the one before, and the larger of the two would count.
+// A sale of another warehouse must not lower this one's shops, and a return may arrive at a third place.
+#[test]
+fn shipments_and_returns_have_their_own_locations() {
+    let moves = [step("done", (20, CUSTOMER), 3), step("done", (CUSTOMER, STOCK), 1)];
+    let erp = image(&json!({}), &moves, &settings()).erp;
+    let moves: Vec<_> =
+        erp.moves.iter().map(|one| (one.is_return, one.quantity, one.location.as_str())).collect();
+    assert_eq!(moves, [(false, 3, "berlin"), (true, 1, "main")]);
+    assert_eq!((erp.locations[0].location.as_str(), erp.order.has_shipped), ("berlin", true));
+}
+
+// Closing a delivery does not change the order's own time, and Odoo's times are whole seconds. With the same version,
+// the image with more units would count.
 #[test]
 fn an_image_is_as_new_as_its_deliveries() {
-    let mut order = sample();
-    order["order_line"] = json!([81]);
-    let lines = json!([line(81, 33, 1, 2.0)]);
     let version = |state: &str, written: &str| {
-        let one = step("cancel", (STOCK, CUSTOMER), 2);
-        let moves = json!([with(one, "write_date", json!(written))]);
-        let order = with(order.clone(), "state", json!(state));
-        match read_with(&order, (&lines, &moves), (&settings(), 0)).unwrap().understood {
-            Understood::Facts(facts) => match &facts[..] {
-                [Fact::Image { version, .. }] => *version,
-                other => panic!("{other:?}"),
-            },
-            other => panic!("{other:?}"),
-        }
+        let one = with(step(state, (STOCK, CUSTOMER), 2), "write_date", json!(written));
+        image(&json!({}), &[one], &settings()).version
     };
-    assert_eq!(version("sale", "2026-11-20 14:00:00"), THREE + 1);
-    assert_eq!(version("sale", "2026-11-20 15:00:00"), THREE + 1);
-    assert_eq!(version("sale", "2026-11-20 16:00:00"), THREE + HOUR);
-    // This image was read while the order was confirmed again. The next one has a newer version.
-    assert_eq!(version("cancel", "2026-11-20 16:00:00"), THREE + HOUR);
+    let confirmed = version("assigned", "2026-11-20 14:00:00");
+    let cancelled = version("cancel", "2026-11-20 15:00:00");
+    assert!(THREE < confirmed && confirmed < cancelled && cancelled < THREE + 1_000);
+    assert!(version("assigned", "2026-11-20 16:00:00") > THREE + HOUR);
 }

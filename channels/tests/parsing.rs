@@ -14,6 +14,7 @@ mod generic;
 mod json;
 mod odoo;
 mod odoo_and_generic;
+mod odoo_kits;
 mod odoo_sales;
 mod odoo_versions;
 mod order_ends;

@@ -255,13 +255,11 @@ impl ChannelConfig {
             Odoo if self.odoo.is_none() => {
                 faults.push("needs odoo.locations: which of its locations are the ledger's".into());
             }
-            Odoo if self.odoo.as_ref().is_some_and(|odoo| !odoo.mirrored.is_empty())
-                && (self.api.is_none() || self.poll.every().0 == 0) =>
-            {
-                faults.push(
-                    "odoo.mirrored needs api and polls: no webhook says whose sale a move is of"
-                        .into(),
-                );
+            Odoo => {
+                let is_polled = self.api.is_some() && self.poll.every().0 > 0;
+                let odoo = self.odoo.iter();
+                faults
+                    .extend(odoo.flat_map(|odoo| odoo.faults(is_polled, self.push == Some(true))));
             }
             _ => {}
         }
@@ -335,7 +333,9 @@ pub(super) fn check(
                 let polled = channel.api.is_some() && channel.poll.every().0 > 0;
                 // Only versions before 19 need the login.
                 let early = channel.api.as_ref().is_some_and(|api| api.login.is_some());
-                channel.meaning.odoo = channels::odoo::MoveSettings { polled, early, ..settings };
+                let fetches = channel.api.is_some();
+                channel.meaning.odoo =
+                    channels::odoo::MoveSettings { fetches, polled, early, ..settings };
             }
             Some(Err(why)) => at_channel(why),
             None => {}

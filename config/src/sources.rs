@@ -62,6 +62,9 @@ pub struct OdooConfig {
     /// The fields in `mirrored` whose channels do not report returns. Odoo's returns count for them.
     #[serde(default)]
     pub returns: BTreeSet<String>,
+    /// True to make a delivery in Odoo of each order of the other channels.
+    #[serde(default)]
+    pub deliveries: bool,
 }
 
 /// How often a channel's API is asked for changes, so that orders whose webhook was lost are found.
@@ -146,6 +149,29 @@ impl Sqs {
 }
 
 impl OdooConfig {
+    /// The settings that do not fit the rest of the channel.
+    pub(crate) fn faults(&self, is_polled: bool, is_pushed: bool) -> Vec<String> {
+        let faults = [
+            (
+                !self.mirrored.is_empty() && !is_polled,
+                "odoo.mirrored needs api and polls: no webhook says whose sale a move is of",
+            ),
+            (
+                self.deliveries && !is_polled,
+                "odoo.deliveries needs api and polls: only they tell what the warehouse does with a delivery",
+            ),
+            (
+                self.deliveries && self.customers.is_empty(),
+                "odoo.deliveries needs odoo.customers: the location that deliveries go to",
+            ),
+            (
+                self.deliveries && is_pushed,
+                "odoo.deliveries and push would both take a shipment off Odoo's stock: leave push out",
+            ),
+        ];
+        faults.into_iter().filter(|(is_fault, _)| *is_fault).map(|(_, why)| why.into()).collect()
+    }
+
     /// The settings of the parser, without those that come from the channel's `api` and `poll`.
     pub fn settings(&self) -> Result<channels::odoo::MoveSettings, String> {
         let id = |text: &String| {
@@ -170,6 +196,7 @@ impl OdooConfig {
             customers,
             mirrored,
             returns,
+            deliveries: self.deliveries,
             ..known
         })
     }

@@ -28,7 +28,7 @@ impl ChannelSource {
             Self::Shopify(orders) => orders.places().await,
             Self::Walmart(orders) => orders.places().await,
             Self::Amazon(orders) => orders.places().await,
-            Self::Odoo(odoo, ..) => odoo.places().await,
+            Self::Odoo(erp) => erp.odoo.places().await,
             Self::WooCommerce(..) | Self::Ebay(_) | Self::Generic(_) => {
                 Err(ApiError::Refused("channels of this kind have one place".into()))
             }

@@ -47,6 +47,8 @@ pub(crate) fn odoo_settings() -> odoo::MoveSettings {
         locations: locations.map(|(id, name)| (id, name.to_string())).into(),
         customers: [5].into(),
         mirrored: [("client_order_ref".to_string(), "SHOP-".to_string())].into(),
+        polled: true,
+        fetches: true,
         ..odoo::MoveSettings::default()
     }
 }

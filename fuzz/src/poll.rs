@@ -86,25 +86,38 @@ pub(crate) fn shopify(input: &[u8]) {
     twice(&body, shopify::poll::order, sound::order);
 }
 
-/// Parses the input as a list of moves, as a list of quants, and as the lists of sales, separated by empty lines.
+/// Parses the input as four lists, separated by empty lines: as those of moves, of stock, of sales, of deliveries and of
+/// kits.
 pub(crate) fn odoo(input: &[u8]) {
     let settings = odoo_settings();
     let body = stretched(input);
-    twice(&body, |body| odoo::poll::quants(body, &settings), sound::page);
     let mut rest = &body[..];
-    let mut list = || {
+    let [first, second, third, fourth] = [(); 4].map(|()| {
         let at = rest.windows(2).position(|pair| pair == b"\n\n").unwrap_or(rest.len());
         let (list, after) = rest.split_at(at);
         rest = after.get(2..).unwrap_or_default();
         if list.is_empty() { &b"[]"[..] } else { list }
-    };
-    let (orders, lines, products) = (list(), list(), list());
-    let (units, moves, picked) = (list(), list(), list());
-    twice(&body, |_| odoo::poll::moves(orders, lines, &settings), sound::page);
-    let lists = odoo::sales::SaleLists { orders, lines, products, units, moves, picked };
+    });
+    let page = |records| Ok(RecordsPage { records, ..RecordsPage::default() });
+    twice(&body, |_| odoo::poll::moves(first, second, &settings), sound::page);
+    twice(&body, |_| odoo::poll::stock(second, first, &settings), sound::page);
+    let lists =
+        odoo::sales::SaleLists { orders: first, lines: second, moves: third, picked: fourth };
     let sales = |_: &[u8]| {
-        let read = odoo::sales::read(&lists, &settings, |_| 0)?;
-        Ok(RecordsPage { records: read.into_iter().flatten().collect(), ..RecordsPage::default() })
+        let sales = odoo::sales::read(&lists, &settings, 0)?.into_iter().flatten();
+        page(sales.flat_map(|sale| sale.moves.into_iter().chain([sale.order])).collect())
     };
     twice(&body, sales, sound::page);
+    let lists = odoo::deliveries::DeliveryLists { moves: first, transfers: second, picked: third };
+    let deliveries = |_: &[u8]| {
+        let read = odoo::deliveries::read(&["stockraft/shop/1".into()], &lists, &settings)?;
+        page(read.into_iter().map(|delivery| delivery.record).collect())
+    };
+    twice(&body, deliveries, sound::page);
+    let lists =
+        odoo::kits::KitLists { bills: first, lines: second, products: third, values: fourth };
+    for parts in odoo::kits::read(&lists).into_iter().flatten().flat_map(|kit| kit.parts) {
+        assert!(parts.len() <= state::limits::KIT_COMPONENTS_MAX, "{parts:?}");
+        assert!(parts.values().all(|units| *units > 0), "{parts:?}");
+    }
 }

@@ -6,6 +6,7 @@ use channels::poll::{PolledRecord, RecordsPage};
 use channels::{Parsed, Understood};
 use state::channel::Definition;
 use state::command::{Command, Delivery, Fact, Segment, StockMove};
+use state::erp::ErpFact;
 use state::ledger;
 use state::limits::{NAME_LEN_MAX, ORDER_LINES_MAX, QUANTITY_MAX};
 use state::order::{LineImage, RemovalLine};
@@ -98,7 +99,7 @@ fn units(units: i64) {
 
 fn fact(fact: &Fact) {
     match fact {
-        Fact::Image { order, lines, .. } => {
+        Fact::Image { order, lines, .. } | Fact::Erp(ErpFact::Copy { order, lines, .. }) => {
             name(order);
             assert!(lines.len() <= ORDER_LINES_MAX);
             lines.iter().for_each(line);
@@ -118,6 +119,11 @@ fn fact(fact: &Fact) {
             units(quantity.saturating_abs());
         }
         Fact::Moved(stock) => moved(stock),
+        Fact::Erp(ErpFact::OnHand { rows, .. }) => rows.iter().for_each(|row| {
+            name(&row.listing);
+            optional_names([&row.sku]);
+            units(row.units.saturating_abs());
+        }),
         Fact::Reload { order, .. } | Fact::Unplaced { order } => name(order),
         Fact::Assigned { order, units: assigned, .. } => {
             name(order);
@@ -147,7 +153,11 @@ fn fact(fact: &Fact) {
         }
         // Lines that cannot be read, beside the others.
         Fact::Dead { reason, .. } => assert!(reason.starts_with("odd_line: "), "{reason}"),
-        Fact::Fetched { .. } | Fact::Polled { .. } | Fact::Looked { .. } | Fact::Escrow(_) => {
+        Fact::Fetched { .. }
+        | Fact::Polled { .. }
+        | Fact::Looked { .. }
+        | Fact::Escrow(_)
+        | Fact::Erp(_) => {
             panic!("a parser says no such thing: {fact:?}")
         }
     }
@@ -170,7 +180,8 @@ fn moved(stock: &StockMove) {
     name(&stock.id);
     optional_names([&stock.listing, &stock.sku, &stock.location]);
     optional_names([&stock.to_location, &stock.reference]);
-    assert!(ledger::is_quantity(stock.kind, stock.quantity), "{stock:?}");
+    let is_confirming_count = stock.is_count && stock.quantity == 0;
+    assert!(is_confirming_count || ledger::is_quantity(stock.kind, stock.quantity), "{stock:?}");
 }
 
 /// Asserts that the state accepts these facts, and that they move nothing when they arrive again.
@@ -189,8 +200,10 @@ fn booked(facts: &[Fact]) {
 }
 
 fn one_channel() -> State {
-    let definition = Definition::new("generic", "main");
+    // An ERP may report facts of every kind.
+    let definition = Definition::new("odoo", "main");
     let mut state = State::default();
+    apply(&mut state, 0, Command::UseVersion(state::versions::KNOWN));
     apply(&mut state, 1, Command::PutChannel { name: "shop".into(), definition });
     state
 }

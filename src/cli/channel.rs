@@ -11,10 +11,10 @@ use state::limits::{ALSO_LEN_MAX, NAME_LEN_MAX};
 use super::ask::{ask, ask_all};
 use super::output::{Rows, cell, headings, progress, show, table};
 use super::rows::{FileRow, FileRows, RowError};
-use super::{CommandError, NodeAddress};
+use super::{CommandError, NodeAddress, erp};
 use client::{Answer, ApiCall};
 use model::channels::{
-    ChannelDetails, ChannelPlaces, PauseRequestBody, PlacesQuery, Polls, PushRequest,
+    ChannelDetails, ChannelPlaces, PauseRequestBody, PlacesQuery, Polls, PushRequest, PushSwitch,
     RefusedListing,
 };
 use model::mapping::{ListedName, ListingRow, Listings, ListingsQuery, SavedListings, SkuListing};
@@ -94,6 +94,37 @@ pub(super) enum ChannelCommand {
     #[command(after_help = "Example:\n  stockraft channel reconcile shopify-eu")]
     Reconcile {
         /// The channel.
+        channel: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Switches the pushes to a channel on or off. For an ERP it first lists the quantities that they would overwrite.
+    #[command(after_help = "Example:\n  stockraft channel pushes odoo on\n  \
+        stockraft channel pushes odoo on --overwrite")]
+    Pushes {
+        /// The channel.
+        channel: String,
+        /// Whether quantities are pushed.
+        #[arg(value_parser = ["on", "off"])]
+        switch: String,
+        /// Overwrites the quantities in an ERP that differ from the ledger's.
+        #[arg(long)]
+        overwrite: bool,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Lists the stock on hand that differs between an ERP and the ledger, with the likely causes.
+    #[command(after_help = "Example:\n  stockraft channel compare odoo")]
+    Compare {
+        /// The ERP.
+        channel: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Takes the quantities of an ERP as the opening count of all SKUs that the ledger never counted.
+    #[command(after_help = "Example:\n  stockraft channel count odoo")]
+    Count {
+        /// The ERP.
         channel: String,
         #[command(flatten)]
         target: NodeAddress,
@@ -178,6 +209,14 @@ pub(super) async fn run(command: ChannelCommand) -> Result<(), CommandError> {
         ChannelCommand::Reconcile { channel, target } => {
             operate(&target, operation(&channel, "reconcile")).await?;
         }
+        ChannelCommand::Pushes { channel, switch, overwrite, target } => {
+            let switch = PushSwitch { pushes: switch == "on", overwrite };
+            erp::check_overwritten(&target, &channel, &switch).await?;
+            let call = ApiCall::put(&["v1", "channels", &channel, "pushes"]).body(&switch);
+            operate(&target, call).await?;
+        }
+        ChannelCommand::Compare { channel, target } => erp::compare(&target, &channel).await?,
+        ChannelCommand::Count { channel, target } => erp::count(&target, &channel).await?,
         ChannelCommand::Place { channel, place, location, close: _, target } => {
             let request = ChannelPlaces { places: [(place, location)].into(), listed: None };
             let call = ApiCall::put(&["v1", "channels", &channel, "places"]).body(&request);
@@ -266,6 +305,10 @@ fn status_rows(ChannelStatus { channel, failures }: &ChannelStatus) -> Rows {
         )]);
     }
     rows.extend(channel.polls.iter().flat_map(poll_lines).map(|line| vec![line]));
+    if let Some(erp) = channel.erp.as_ref().filter(|erp| erp.deliveries) {
+        let (due, waiting) = (erp.deliveries_due, erp.deliveries_waiting);
+        rows.push(vec![format!("deliveries: {due} due, {waiting} wait for a person")]);
+    }
     if let Some(paused) = &channel.paused {
         rows.push(vec![format!("paused: {}", cell(&paused.why))]);
     }

@@ -39,7 +39,10 @@ pub(super) async fn run(command: DriftCommand) -> Result<(), CommandError> {
         DriftCommand::List { target } => {
             let drifts = ask_all::<DriftDetails>(&target, ApiCall::get(&["v1", "drifts"])).await?;
             show(&target, &drifts, |drifts| {
-                table!(&drifts.items, [id, channel, sku, units, since])
+                if drifts.items.iter().all(|drift| drift.cause.is_none()) {
+                    return table!(&drifts.items, [id, channel, sku, units, since]);
+                }
+                table!(&drifts.items, [id, channel, sku, units, since, location, cause])
             });
             return Ok(());
         }

@@ -9,6 +9,7 @@ mod cert;
 mod channel;
 mod cluster_command;
 mod drift;
+mod erp;
 mod export;
 mod import;
 mod logging;

@@ -52,6 +52,9 @@ pub(super) struct OrderFilterArgs {
     /// Orders with this status: open, unpaid, shipped, cancelled, written-off, closed, history, same-sale, or all.
     #[arg(long)]
     status: Option<String>,
+    /// Orders whose delivery in Odoo waits for a person, with any status.
+    #[arg(long)]
+    waiting: bool,
     /// Orders that were placed at least this long ago, such as 14d.
     #[arg(long)]
     older_than: Option<humantime::Duration>,
@@ -75,13 +78,23 @@ pub(super) async fn run(command: OrderCommand) -> Result<(), CommandError> {
 }
 
 async fn list(asked: OrderFilterArgs) -> Result<(), CommandError> {
-    let OrderFilterArgs { channel, number, sku, status, older_than, newer_than, limit, target } =
-        asked;
+    let OrderFilterArgs {
+        channel,
+        number,
+        sku,
+        status,
+        waiting,
+        older_than,
+        newer_than,
+        limit,
+        target,
+    } = asked;
     let filters = OrderFilters {
         channel,
         number,
         sku,
         status: status.map(|status| status.replace('-', "_")),
+        waiting,
         older_than_s: older_than.map(|age| age.as_secs()),
         newer_than_s: newer_than.map(|age| age.as_secs()),
     };

@@ -21,8 +21,9 @@ use base::clock;
 use base::task;
 use config::{ChannelConfig, Config, Millis};
 use connectors::PushTarget;
+use connectors::odoo::CountedSince;
 use connectors::shopify::orders::HasPlaces;
-use connectors::source::{self, ChannelSource, Since};
+use connectors::source::{self, ChannelSource};
 use node::escrow::{self, Escrow};
 use node::inbox::accept::Intake;
 use node::inbox::delivery::{WebhookAction, deliver};
@@ -256,10 +257,10 @@ impl Sources<'_> {
 }
 
 impl Sources<'_> {
-    /// Returns a function that says since when the ledger counts an order of a channel, by this node's replica.
-    fn since(&self, channel: &str) -> Since {
+    /// Returns a function that says since when the ledger counts the movements of a channel, by this node's replica.
+    fn since(&self, channel: &str) -> CountedSince {
         let (member, channel) = (self.member.clone(), channel.to_string());
-        Arc::new(move |order| member.look(|state| source::since(state, &channel, order)))
+        Arc::new(move || member.look(|state| source::since(state, &channel)))
     }
 
     /// Returns a function that says whether a channel has several places, by this node's replica.

@@ -47,6 +47,8 @@ pub enum RaiseLimit {
     Uncounted,
     /// A backup was restored, and some channel has not listed the orders since. No raise is allowed.
     Restored,
+    /// An ERP had another quantity before it was pushed to. The listing keeps it until a person decides.
+    Disputed,
 }
 
 /// A listing that sells from the stock of a SKU, and how much it may still sell.
@@ -150,7 +152,9 @@ impl Data {
         parts.iter().map(|(part, each)| units_of(part).div_euclid(*each)).min().unwrap_or(0)
     }
 
-    fn level(&self, sku: &str, location: &str) -> Option<&Level> {
+    /// The level of a SKU at a location.
+    #[must_use]
+    pub fn level(&self, sku: &str, location: &str) -> Option<&Level> {
         self.stock.get(sku)?.levels.get(location)
     }
 
@@ -204,9 +208,11 @@ impl Data {
             self.share_of((key, sku), listing, exposures)?
         };
         let wanted = allocation.wanted;
-        if listing.uncounted {
+        let is_disputed =
+            known.definition.is_told() && self.is_disputed(key.channel(), sku, location);
+        if listing.uncounted || is_disputed {
             let shown = listing.shown.unwrap_or(0).max(0);
-            let room = RaiseLimit::Uncounted;
+            let room = if listing.uncounted { RaiseLimit::Uncounted } else { RaiseLimit::Disputed };
             return Some(Allocation { desired: shown, wanted: shown, room, ..allocation });
         }
         // Units of open orders may be off sale already. To show them again is a raise.

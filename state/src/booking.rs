@@ -98,6 +98,13 @@ impl State {
             let stock_mut = Arc::make_mut(&mut stock);
             let origin = self.booker(work, booking);
             let movement = booking.write(work.stamp, stock_mut, (sku, quantity), origin)?;
+            let compared = stock_mut.levels.entry(booking.location.into()).compared.as_mut();
+            if let Some((compared, sign)) = compared.zip(booking.kind.on_hand_sign())
+                && booking.channel != Some(&compared.channel)
+                && !work.is_sale_in_erp
+            {
+                compared.note_other(booking.occurred.unwrap_or(work.stamp.now), sign * quantity);
+            }
             booked.push((stock, movement));
         }
         self.note_share(work, booking);
@@ -112,6 +119,37 @@ impl State {
             work.effects.movements.push(movement);
         }
         Ok(())
+    }
+
+    /// Books the sale that a SKU lacks where more was shipped or cancelled than was committed. Otherwise units that are
+    /// gone would be available.
+    pub(crate) fn cover_committed(&mut self, work: &mut Work, sku: &str) {
+        let Some(stock) = self.data.stock.get(sku).filter(|_| self.uses(Feature::Erp)) else {
+            return;
+        };
+        let short = stock.levels.iter().filter(|(_, level)| level.committed < 0);
+        for (location, quantity) in
+            short.map(|(at, of)| (at.clone(), -of.committed)).collect::<Vec<_>>()
+        {
+            let booking = Booking {
+                kind: MovementKind::Sale,
+                sku,
+                parts: &[],
+                quantity,
+                location: &location,
+                to_location: None,
+                channel: None,
+                is_reported: false,
+                listing: None,
+                cause: "unknown sale",
+                reference: None,
+                reason: Some("more was shipped or cancelled than was committed"),
+                occurred: None,
+                since: work.stamp.now,
+            };
+            // The level moves towards 0, so it stays within its bounds.
+            let _ = self.book(work, &booking);
+        }
     }
 
     fn booker(&self, work: &Work, booking: &Booking<'_>) -> Option<Booker> {
@@ -145,11 +183,7 @@ impl State {
     /// Notes stock that came, left or was counted, whoever reported it. A channel that shows the stock on hand may have
     /// changed its quantity already, may do so later, or may need a push. Only a reading can tell.
     pub(crate) fn note_on_hand(&mut self, booking: &Booking<'_>) {
-        let sign = match booking.kind {
-            MovementKind::Fulfilment | MovementKind::Transfer => -1,
-            MovementKind::Return | MovementKind::Receipt | MovementKind::Adjustment => 1,
-            _ => return,
-        };
+        let Some(sign) = booking.kind.on_hand_sign() else { return };
         for (sku, units) in booking.moves() {
             for place in self.listed_at(sku, booking.location) {
                 if self.data.shows_on_hand(place.0.channel()) {

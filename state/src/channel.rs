@@ -5,6 +5,7 @@ use alloc::string::String;
 
 use serde::{Deserialize, Serialize};
 
+use crate::erp::ErpChannel;
 use crate::limits::{self, DAY_MS};
 use crate::listing::Listing;
 use crate::origin::Lane;
@@ -186,6 +187,9 @@ pub struct Channel {
     /// Signs of another program that writes its quantities.
     #[serde(with = "formats::since_3")]
     pub second_writer: SecondWriter,
+    /// The state that only an ERP has.
+    #[serde(with = "formats::since_3")]
+    pub erp: ErpChannel,
 }
 
 /// The places from which a channel sells, such as a warehouse and a shop. In the ledger they are locations.
@@ -254,6 +258,7 @@ impl Channel {
             pushed: None,
             places: Places { known: BTreeMap::new(), unknown: BTreeSet::new() },
             second_writer: SecondWriter::default(),
+            erp: ErpChannel::default(),
         }
     }
 

@@ -67,7 +67,8 @@ impl Drifts {
         self.put(place, units, since);
     }
 
-    fn put(&mut self, place: &Place, units: i64, since: Millis) {
+    /// Sets the drift of a listing.
+    pub(crate) fn put(&mut self, place: &Place, units: i64, since: Millis) {
         self.known.remove(place);
         if units != 0 {
             self.last += 1;
@@ -255,7 +256,13 @@ impl State {
                 "there is no such drift: it was decided on, or has changed since; list them again";
             return Reply::Rejected(why.into());
         };
-        if accept && let Err(why) = self.follow(work, &place, drift) {
+        if let Some(location) = place.0.location() {
+            if accept {
+                self.note_count(place.0.channel(), &place.1, location, work.stamp.now);
+            } else {
+                self.end_dispute(work, &place.1, location);
+            }
+        } else if accept && let Err(why) = self.follow(work, &place, drift) {
             return Reply::Rejected(why);
         }
         self.data.drifts.known.remove(&place);

@@ -1,9 +1,11 @@
 //! Levels and movements: the quantities at each location, and every change of them.
 
+use alloc::boxed::Box;
 use alloc::string::String;
 
 use serde::{Deserialize, Serialize};
 
+use crate::erp::Comparison;
 use crate::limits::{INCOMING_REFERENCES_MAX, LEVEL_MAX};
 use crate::listing::{Class, Listing, ListingKey};
 use crate::{Id, Millis, Packed, SmallMap, limits::QUANTITY_MAX};
@@ -57,6 +59,9 @@ pub struct Level {
     /// True if a person ever stated the quantity on hand: by an adjustment, by a count, or by accepting what a channel
     /// showed. Receipts and orders do not state it.
     pub is_counted: bool,
+    /// Set once an ERP has reported its own quantity.
+    #[serde(with = "formats::since_3")]
+    pub compared: Option<Box<Comparison>>,
 }
 
 impl Level {
@@ -152,10 +157,16 @@ impl MovementKind {
     /// Returns true if it changes the quantity on hand.
     #[must_use]
     pub const fn changes_on_hand(self) -> bool {
-        matches!(
-            self,
-            Self::Fulfilment | Self::Return | Self::Receipt | Self::Transfer | Self::Adjustment
-        )
+        self.on_hand_sign().is_some()
+    }
+
+    /// The factor of its quantity in the units on hand; `None` if it leaves them as they are.
+    pub(crate) const fn on_hand_sign(self) -> Option<i64> {
+        match self {
+            Self::Fulfilment | Self::Transfer => Some(-1),
+            Self::Return | Self::Receipt | Self::Adjustment => Some(1),
+            _ => None,
+        }
     }
 
     /// How urgently the channels must show it.

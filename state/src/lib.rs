@@ -29,6 +29,7 @@
 //! | `ledger`, `booking`, `kits`, `mapping` | levels and movements; components and listings of SKUs |
 //! | `listing`, `pushes`, `owners`, `drift` | quantities on channels, and the nodes that push them |
 //! | `held`, `writers`, `restore` | units that channels hold, second programs that write, old beliefs after a restore |
+//! | `erp` | the stock, the orders and the deliveries of an ERP |
 //! | `allocation`, `policy`, `shares`, `velocity` | how much each channel may show |
 //! | `channel`, `setup`, `leaving` | channels: their definition, changes and removal |
 //! | `queue`, `notices` | topics for external workers, notices for people |
@@ -51,6 +52,7 @@ pub mod data;
 pub mod dedup;
 pub mod drift;
 mod dues;
+pub mod erp;
 pub mod escrow;
 mod facts;
 pub mod few;

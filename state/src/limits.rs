@@ -195,6 +195,12 @@ pub const SALE_ORDERS_MAX: usize = 8;
 /// Characters from which the number of an order is taken to be unique among all channels. Those of Amazon, eBay,
 /// Walmart and Shopify have 13 or more.
 pub const DISTINCT_NUMBER_LEN: usize = 10;
+/// Time between an order and its copy in an ERP, if only the number and the goods say that it is one.
+pub const COPIED_WITHIN_MS: Millis = 3 * DAY_MS;
+/// Time after a count in an ERP during which polls follow one another, until two find the same difference.
+pub const COUNT_POLLS_MS: Millis = 5 * MINUTE_MS;
+/// Movements of one level that an ERP did not report, and whose times are kept. Older ones are added up.
+pub const OTHER_MOVEMENTS_MAX: usize = 8;
 /// An order that is entered this long after its units left is history, even if its channel was known by then.
 pub const HISTORY_AFTER_MS: Millis = 30 * DAY_MS;
 /// Process starts of one node whose sequences are remembered.

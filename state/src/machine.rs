@@ -81,6 +81,8 @@ pub(crate) struct Work {
     pub(crate) former_order: Option<(String, Id)>,
     /// Set while a person closes an order.
     pub(crate) closing: Option<CloseAs>,
+    /// True while the orders of a sale are booked of which an ERP has one.
+    pub(crate) is_sale_in_erp: bool,
 }
 
 impl Work {
@@ -178,10 +180,11 @@ impl State {
     }
 
     /// Returns true if the end of a poll matters: the channel has listings with unexplained units or a lost push, or a
-    /// restore waits for its orders.
+    /// restore or an opening count waits for it.
     #[must_use]
     pub fn has_doubts(&self, channel: &str) -> bool {
-        self.dues.wakes.count(channel) > 0 || self.restored_at(channel).is_some()
+        let is_opening = self.data.channels.get(channel).is_some_and(|of| of.erp.opening.is_some());
+        self.dues.wakes.count(channel) > 0 || self.restored_at(channel).is_some() || is_opening
     }
 
     /// The time of the restore that waits for a channel's orders.
@@ -199,7 +202,7 @@ impl State {
     }
 
     /// When to poll a channel's orders because of unexplained units: soon after they were found, and again when the
-    /// channel has surely listed all earlier orders. `asked` is the time of the last poll.
+    /// channel has surely listed all earlier orders. A count in an ERP needs polls too. `asked` is the time of the last poll.
     #[must_use]
     pub fn asks_at(&self, channel: &str, asked: Millis) -> Option<Millis> {
         let known = self.data.channels.get(channel)?;
@@ -211,7 +214,8 @@ impl State {
             let first = if suspect == Suspect::Hidden { most } else { limits::ASKED_AFTER_MS };
             [since + first, since + listed]
         });
-        times.chain(self.restored_at(channel)).filter(|time| asked < *time).min()
+        let times = times.chain(self.restored_at(channel)).chain([known.erp.poll_at]);
+        times.filter(|time| asked < *time).min()
     }
 
     /// Since when units are missing on a channel, by the listings whose wait ends first.
@@ -305,6 +309,7 @@ impl State {
             placed: BTreeSet::new(),
             former_order: None,
             closing: None,
+            is_sale_in_erp: false,
         };
         self.expire(&mut work);
         let reply = self.carry_out(&mut work, command);
@@ -365,6 +370,12 @@ impl State {
             Command::UseVersion(version) => self.use_version(version),
             Command::PutPlaces { channel, places } => self.put_places(work, &channel, places),
             Command::Read { channel, listing } => self.read_now(work, &channel, &listing),
+            Command::TakeOpening { channel } => {
+                self.change_erp(now, &channel, |erp| erp.opening = Some(now))
+            }
+            Command::Overrule { channel } => {
+                self.change_erp(now, &channel, |erp| erp.overruled = now)
+            }
         }
     }
 
@@ -377,6 +388,9 @@ impl State {
     /// Updates what depends on the changed SKUs: shares, stale listings and notices.
     fn settle_what_follows(&mut self, work: &mut Work) {
         self.work_off_named(work);
+        for sku in work.touched.keys().cloned().collect::<Vec<_>>() {
+            self.cover_committed(work, &sku);
+        }
         self.touch_related(work);
         let touched = core::mem::take(&mut work.touched);
         for sku in touched.keys() {

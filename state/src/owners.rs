@@ -281,6 +281,9 @@ impl State {
         let through = began.saturating_sub(self.lists_within_ms(known));
         let asked_by = began.saturating_sub(known.lists_most_within_ms());
         self.stop_awaiting(work, |restored, name| name == channel && restored.at <= began);
+        if let Some(known) = self.data.channels.get_mut(channel) {
+            known.erp.opening.take_if(|asked| *asked <= began);
+        }
         let waiting = self.wakes().of(channel).take(limits::LOOKED_AT_ONCE_MAX);
         let waiting: Vec<Place> = waiting.map(|(_, name)| place_of(channel, name)).collect();
         if self.uses(Feature::Offers) {

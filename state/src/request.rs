@@ -213,6 +213,7 @@ impl State {
         }
         level.is_counted |= level.on_hand >= 0;
         self.note_counted(work, sku, location);
+        self.end_dispute(work, sku, location);
     }
 
     /// Checks the rules that hold for requests and not for facts.

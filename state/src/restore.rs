@@ -44,9 +44,9 @@ impl Data {
         self.versions.switch(Feature::Offers.since());
         let mut awaited = BTreeSet::new();
         for (name, channel) in &mut self.channels {
-            let definition = &mut channel.definition;
-            definition.shadow |=
-                definition.pushes && plan.shadow.as_ref().is_none_or(|all| all.contains(name));
+            let (definition, delivers) = (&mut channel.definition, channel.erp.delivers);
+            definition.shadow |= (definition.pushes || delivers)
+                && plan.shadow.as_ref().is_none_or(|all| all.contains(name));
             if definition.fetches && plan.polled.contains(name) {
                 awaited.insert(name.clone());
             }

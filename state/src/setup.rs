@@ -58,6 +58,10 @@ impl State {
         if known.is_some_and(|known| known.definition.location != definition.location) {
             return Reply::Rejected("the location of a channel cannot be changed".into());
         }
+        if known.is_some_and(|known| known.erp.delivers) && definition.is_told() {
+            let why = "pushes would take each shipment off a second time: set odoo.deliveries to false first";
+            return Reply::Rejected(why.into());
+        }
         if let Some(why) = self.stay(work, &name) {
             return Reply::Rejected(why.into());
         }

@@ -42,13 +42,15 @@ pub enum Feature {
     Offers,
     /// Every order ends, and an order is more than its number: it may be a copy, history, or a number used again.
     Orders,
+    /// An ERP runs the warehouse: its stock is compared, its counts set the ledger, and committed units are never below 0.
+    Erp,
 }
 
 impl Feature {
     /// The first version that has the rule. It never changes once it is released.
     pub(crate) const fn since(self) -> u32 {
         match self {
-            Self::Bookers | Self::Offers | Self::Orders => 2,
+            Self::Bookers | Self::Offers | Self::Orders | Self::Erp => 2,
         }
     }
 }

@@ -253,6 +253,7 @@ fn what_waits_for_a_mapping_stays_listed_however_often_it_is_tried() {
         to_location: None,
         reference: None,
         own_order: false,
+        is_count: false,
         version: START,
     });
     // The first two are sent before the channel is known: they wait only once they are tried again.

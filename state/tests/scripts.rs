@@ -24,6 +24,9 @@
 //! * `each 10 COMMAND` does a command for the numbers 1 to 10 in place of `#`, and tells the last outcome;
 //! * `version 1` begins with the rules of release 0.2, and `version 2` leaves them; `close CHANNEL ORDER shipped`; in a delivery, `copy 7 v1 of=NUMBER
 //!   L1=MUG*2` is an order that names the number of another;
+//! * of an ERP, in a delivery: `sale` (see `common/erp.rs`), `on-hand v1s MUG*20` for a poll that began then, and
+//!   `delivers`. `opening CHANNEL` and `overrule CHANNEL` decide on all its stock; `delivered ERP CHANNEL ORDER` reports a
+//!   delivery as done, and `deliveries` lists those that are due;
 //! * `reserve`, `sell`, `release`, `extend`; `escrow`, `grant`, `destroyed`, and `at HOLDER` with its report;
 //! * queries: `show`, `drifts`, `reloads`, `cursor`, `due`, `idle`, `judge`.
 
@@ -72,7 +75,7 @@ macro_rules! scripts {
 }
 
 scripts! {
-    a_copy_of_an_order a_count_at_the_channel a_kit_and_its_parts a_lost_webhook a_reading_that_lags a_refused_number a_restock_that_hides_a_sale a_restore a_sale_between_reading_and_setting a_second_writer an_answer_that_is_lost an_edit_by_hand an_opening_count an_order_older_than_its_stock an_order_that_is_not_paid_yet an_order_that_moves_and_hides_a_sale cancellations counts dead_letters drifts escrow escrow_and_shares feeds fulfilment held_units kits listings_taken_out mapping movements_told notices observations orders_closed_by_hand orders_in_any_order orders_move_with_a_mapping origins owners paused places pre_orders pushing raises readings_told_again receipt_transfer_incoming reloads removed_channels requests reservations several_listings shares shipped_from_another_place six_sales_after_a_receipt sold_before_it_was_connected two_channels_sell_the_last_unit two_orders_at_two_places
+    a_copy_in_an_erp a_copy_of_an_order a_count_at_the_channel a_kit_and_its_parts a_lost_webhook a_reading_that_lags a_refused_number a_restock_that_hides_a_sale a_restore a_sale_between_reading_and_setting a_second_writer an_answer_that_is_lost an_edit_by_hand an_erp_is_compared an_erp_of_release_0_2 an_opening_count an_order_older_than_its_stock an_order_that_is_not_paid_yet an_order_that_moves_and_hides_a_sale cancellations counts dead_letters deliveries drifts escrow escrow_and_shares feeds fulfilment held_units kits listings_taken_out mapping movements_told notices observations orders_closed_by_hand orders_in_any_order orders_move_with_a_mapping origins owners paused places pre_orders pushing raises readings_told_again receipt_transfer_incoming reloads removed_channels requests reservations several_listings shares shipped_from_another_place six_sales_after_a_receipt sold_before_it_was_connected two_channels_sell_the_last_unit two_orders_at_two_places
 }
 
 #[test]
@@ -153,6 +156,8 @@ fn of_drifts(words: &[&str]) -> Command {
         ["reconcile", channel, unknown_for] => {
             Command::Reconcile { channel: channel.into(), unknown_for: duration(unknown_for) }
         }
+        ["opening", channel] => Command::TakeOpening { channel: channel.into() },
+        ["overrule", channel] => Command::Overrule { channel: channel.into() },
         ["decide", drift, how] => Command::Decide { drift: number(drift), accept: how == "accept" },
         _ => panic!("{words:?}"),
     }
@@ -211,11 +216,16 @@ impl Player {
             ["renew" | "give-back" | "pause" | "resume" | "push", ref rest @ ..] => {
                 self.operate(words[0], rest)
             }
-            ["looked", channel, ago] => self.looked(channel, duration(ago)),
+            ["looked", channel, ago] => {
+                self.report(channel, Fact::Looked { began: self.node.now - duration(ago) })
+            }
+            ["delivered", erp, channel, order] => {
+                self.report(erp, common::erp::delivered(self.node.state.data(), channel, order))
+            }
             ["restore", ref polled @ ..] => self.restore(polled),
             ["version", version] => self.switch(version.parse().unwrap()),
             ["close", channel, order, outcome] => close(channel, order, outcome),
-            ["reconcile" | "decide", ..] => of_drifts(&words),
+            ["reconcile" | "decide" | "opening" | "overrule", ..] => of_drifts(&words),
             ["map", sku, ref listings @ ..] => mapping(sku, listings),
             ["locations", ref names @ ..] => {
                 Command::PutLocations(names.iter().map(ToString::to_string).collect())
@@ -306,9 +316,8 @@ impl Player {
         letters.map(|(place, letter)| (*place, letter.reason.clone())).collect()
     }
 
-    /// Reports that all orders have arrived that a channel listed this long ago.
-    fn looked(&self, channel: &str, ago: Millis) -> Command {
-        let fact = Fact::Looked { began: self.node.now - ago };
+    /// A fact that the node which polls a channel reports.
+    fn report(&self, channel: &str, fact: Fact) -> Command {
         let origin = Origin { node: 9, incarnation: 1 };
         let sequence = self.node.state.data().origins.last(origin, Lane::Urgent) + 1;
         let id = format!("looked {}", self.node.index);
@@ -469,6 +478,7 @@ impl Player {
             ["sync", sku] => Some(self.sync_all(sku)),
             ["sync", channel, sku, units] => Some(self.sync(channel, sku, units)),
             ["drifts"] => Some(drifts(self.node.state.data())),
+            ["deliveries"] => Some(common::erp::deliveries(self.node.state.data())),
             ["reloads"] => Some(self.reloads()),
             ["cursor", channel] => Some(self.cursor(channel)),
             ["due", ref nodes @ ..] => Some(self.due_to(nodes)),

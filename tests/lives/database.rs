@@ -1,17 +1,20 @@
 //! The records that an Odoo database has for an order at one moment.
 
-use std::collections::BTreeSet;
-
 use channels::odoo;
 use channels::poll::PolledRecord;
 use serde_json::{Value, json};
 
-use crate::kinds::{Webhook, bare, each, naive, records, variant};
+use crate::kinds::{Webhook, bare, each, naive, variant};
 use crate::life::{Fate, Line, Order, Parcel, START_MS};
 
 pub(crate) fn settings() -> odoo::MoveSettings {
     let locations = [(8, "main".into())].into();
-    odoo::MoveSettings { locations, customers: [5].into(), ..odoo::MoveSettings::default() }
+    odoo::MoveSettings {
+        locations,
+        customers: [5].into(),
+        fetches: true,
+        ..odoo::MoveSettings::default()
+    }
 }
 
 /// The moves that shipped units or brought them back, newest last. `product` returns how a product is written.
@@ -65,24 +68,18 @@ pub(crate) fn polled(order: &Order, since: u64) -> Vec<PolledRecord> {
         "order_line": ids, "write_date": naive(changed, " ") }]);
     let lines = each(order, |line| {
         json!({ "id": line.id, "order_id": [order.id, "S"], "product_id": [variant(line.item), "x"],
-            "product_uom_id": [1, "Units"],
             "product_uom_qty": line.ordered - if order.void { 0 } else { line.cancelled } })
     });
-    let items: BTreeSet<usize> = order.lines.iter().map(|line| line.item).collect();
-    let product = |item| json!({ "id": variant(item), "uom_id": [1, "Units"] });
-    let products: Vec<Value> = items.into_iter().map(product).collect();
     let done = moves(order, |line| json!([variant(line.item), format!("[{0}] {0}", line.sku())]));
     let all: Vec<Value> = done.iter().cloned().chain(open_moves(order)).collect();
     let lists = odoo::sales::SaleLists {
         orders: sale.to_string(),
         lines: json!(lines).to_string(),
-        products: json!(products).to_string(),
-        units: "[]".into(),
         moves: json!(all).to_string(),
         picked: "[]".into(),
     };
-    let sales = odoo::sales::read(&lists, &settings(), |_| since).unwrap();
-    let done = json!(done).to_string();
-    let done = records(odoo::poll::moves(done.as_bytes(), b"[]", &settings()));
-    sales.into_iter().map(Result::unwrap).chain(done).collect()
+    let sales =
+        odoo::sales::read(&lists, &settings(), since.saturating_sub(state::limits::LATE_MS));
+    let sale = sales.unwrap().pop().unwrap().unwrap();
+    [sale.order].into_iter().chain(sale.moves).collect()
 }

@@ -18,6 +18,7 @@ use testkit::{Cluster, Node, until_true};
 use tokio::net::TcpListener;
 
 use crate::mugs::receive;
+use crate::orders::run;
 
 const STATUS: &str = "/v1/channels/erp";
 
@@ -26,15 +27,33 @@ async fn notes(node: &Node) -> String {
     node.get(STATUS).await["notes"].to_string()
 }
 
-/// Calls a method of Odoo's quants.
-async fn quants(sender: &SimulatedShop, method: &str, arguments: &Value) {
-    let key = format!("Bearer {}", sender.options().api_secret);
-    let path = format!("/json/2/stock.quant/{method}");
+/// Calls a method of Odoo, and returns its answer.
+pub(crate) async fn call(
+    odoo: &SimulatedShop,
+    model: &str,
+    method: &str,
+    arguments: &Value,
+) -> Value {
+    let key = format!("Bearer {}", odoo.options().api_secret);
+    let path = format!("/json/2/{model}/{method}");
     let headers = [("authorization", key.as_str())];
     let body = arguments.to_string().into();
-    let answer =
-        Http::new().request(sender.address(), "POST", &path, &headers, body).await.unwrap();
+    let answer = Http::new().request(odoo.address(), "POST", &path, &headers, body).await.unwrap();
     assert_eq!(answer.status, 200, "{}", answer.text());
+    serde_json::from_str(&answer.text()).unwrap()
+}
+
+/// Calls a method of Odoo's quants.
+async fn quants(sender: &SimulatedShop, method: &str, arguments: &Value) {
+    call(sender, "stock.quant", method, arguments).await;
+}
+
+/// Counts the mugs in Odoo, as a person does.
+async fn count(sender: &SimulatedShop, units: f64) {
+    let count = json!({ "product_id": 93, "location_id": odoo::STOCK, "inventory_quantity": units, "user_id": 8 });
+    let context = json!({ "inventory_mode": true });
+    quants(sender, "create", &json!({ "vals_list": [count], "context": context })).await;
+    quants(sender, "action_apply_inventory", &json!({ "ids": [900], "context": context })).await;
 }
 
 /// Books a movement of mugs.
@@ -149,11 +168,7 @@ async fn a_count_in_an_erp_is_booked_once() {
     })
     .await;
 
-    let count = json!({ "product_id": 93, "location_id": odoo::STOCK, "inventory_quantity": 17.0, "user_id": 8 });
-    let context = json!({ "inventory_mode": true });
-    quants(&sender, "create", &json!({ "vals_list": [count], "context": context })).await;
-    let ids = json!({ "ids": [900], "context": context });
-    quants(&sender, "action_apply_inventory", &ids).await;
+    count(&sender, 17.0).await;
     until_true("the count is booked", async || level("on_hand").await == Some(17)).await;
     assert_eq!(level("available").await, Some(14));
 
@@ -165,6 +180,38 @@ async fn a_count_in_an_erp_is_booked_once() {
     assert_eq!((level("on_hand").await, sender.available("MUG")), (Some(14), Some(13)));
     let told: Vec<i64> = sender.pushes().into_iter().map(|push| push.to).collect();
     assert_eq!(told, [17, 14], "the person's count, and the shipment");
+    cluster.nodes[0].stop().await;
+    sender.shutdown().await;
+}
+
+// Odoo does not know of the shipments of shops. If its count were booked as the difference to its own quantity, they
+// would come off twice. And pushes that are switched on must not overwrite its stock unasked.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_erp_that_is_listened_to_is_compared_and_its_counts_set_the_ledger() {
+    let (sender, mut cluster) = connected(20, false).await;
+    let node = &cluster.nodes[0];
+    let on_hand = async || node.get("/v1/stock/MUG").await["on_hand"].as_i64();
+    let channel = async |words: &[&str]| run(node, &[&["channel"], words].concat()).await;
+    channel(&["count", "erp"]).await.unwrap();
+    assert_eq!(on_hand().await, Some(20));
+
+    book(node, "sold", "sale", 5).await;
+    book(node, "shipped", "fulfilment", 5).await;
+    assert!(
+        channel(&["compare", "erp"])
+            .await
+            .unwrap()
+            .contains("5 units were shipped by other channels")
+    );
+    count(&sender, 14.0).await;
+    until_true("the count is taken", async || on_hand().await == Some(14)).await;
+
+    receive(node, "more", 2).await;
+    let listed = channel(&["pushes", "erp", "on"]).await.unwrap_err();
+    assert!(listed.contains("MUG") && listed.contains("16"), "{listed}");
+    assert_eq!(node.get(STATUS).await["pushes"], false);
+    channel(&["pushes", "erp", "on", "--overwrite"]).await.unwrap();
+    until_true("it is overwritten", async || sender.available("MUG") == Some(16)).await;
     cluster.nodes[0].stop().await;
     sender.shutdown().await;
 }

@@ -15,6 +15,7 @@ mod clients;
 mod config;
 mod cut_off;
 mod damage;
+mod deliveries;
 mod demo;
 mod dialects;
 mod drifts;

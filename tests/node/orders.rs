@@ -10,7 +10,7 @@ use testkit::{CHANNEL, Cluster, Node, READER, TOKEN, senders, stockraft, until_t
 use crate::mugs;
 
 /// Runs a command, and returns all that it prints: as the error if it fails.
-async fn run(node: &Node, arguments: &[&str]) -> Result<String, String> {
+pub(crate) async fn run(node: &Node, arguments: &[&str]) -> Result<String, String> {
     let url = format!("http://{}", node.admin().0);
     let mut command = stockraft();
     command.args(arguments).args(["--node", &url, "--token", TOKEN]);

@@ -196,9 +196,9 @@ async fn an_odoo_ships_from_two_locations() {
     let listed = market.channel(&["places", "shop", "--from-channel"]).unwrap();
     assert!(listed.contains("Outlet 20") && listed.contains("place-20"), "{listed}");
     market.list_and_count(&["MUG"]).await;
-    // A sale is committed at the channel's own location. What leaves is taken off the location that it leaves.
+    // A sale is committed at the location that ships it.
     let order = market.sell(&["MUG@20"]);
-    market.has([[5, 4], [3, 3]]).await;
+    market.has([[5, 5], [3, 2]]).await;
     market.shop.ship(order).unwrap();
     market.has([[5, 5], [2, 2]]).await;
     let order = market.sell(&["MUG"]);

@@ -65,6 +65,12 @@ impl Seller {
         &self.cluster.nodes[0]
     }
 
+    /// Kills the node, and starts it again.
+    pub(crate) async fn kill(&mut self) {
+        self.cluster.nodes[0].kill();
+        self.cluster.nodes[0].start().await;
+    }
+
     pub(crate) async fn post(&self, path: &str, body: &Value) {
         let answer = self.node().post(path, body).await;
         assert!((200..300).contains(&answer.status), "{path}: {}", answer.text());

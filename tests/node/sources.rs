@@ -189,31 +189,28 @@ async fn odoo_tells_of_every_sale() {
     sender.shutdown().await;
 }
 
-// If a connector copied a shop's order to Odoo, the shop itself reports the order and its shipment. If Odoo reported
-// them too, both would count twice.
+// Odoo leaves records with an empty field out of a negated search. So with a mark for copies, its own sales without a
+// customer's reference were never found, and their units stayed on sale.
 #[tokio::test]
-async fn odoo_tells_nothing_of_other_channels_orders() {
+async fn odoo_tells_its_own_sales_beside_marked_copies() {
     let item = ShopItem { sku: "MUG".into(), listing: 93, units: 10 };
     let options = ShopOptions { items: vec![item], ..ShopOptions::new("a", ShopKind::Odoo) };
     let sender = SimulatedShop::start(options).await.unwrap();
     let order = sender.sell(&[("MUG", 4)]).unwrap();
-    sender.ship(order).unwrap();
-    sender.shift(MoveKind::Receipt, "MUG", 2).unwrap();
-    for (begins, told) in [("SHOP-", 3), ("S", 1)] {
+    for (mark, is_own) in [("client_order_ref = \"SHOP-\"", true), ("name = \"S\"", false)] {
         let of = sender.options();
         let source = source(&format!(
             "kind = \"odoo\"\nsecrets = [\"{}\"]\napi = {{ base_url = \"{}\", token = \"{}\" }}\n\
-             odoo = {{ locations = {{ 5 = \"main\" }}, customers = [2], mirrored = {{ name = \"{begins}\" }} }}\n",
+             odoo = {{ locations = {{ 5 = \"main\" }}, customers = [2], mirrored = {{ {mark} }} }}\n",
             of.secret,
             sender.url(),
             of.api_secret
         ));
-        let since = clock::now_ms() - HOUR_MS;
-        let moves = source.changes(since, None).await.unwrap();
-        let sales = source.changes(since, Some("sales:")).await.unwrap();
-        assert_eq!(moves.records.len() + sales.records.len(), told, "{begins}");
-        let fetched = source.order(&order.to_string()).await.unwrap().unwrap().understood;
-        assert_eq!(matches!(fetched, Understood::Ignored(_)), told == 1, "{fetched:?}");
+        let sales = source.changes(clock::now_ms() - HOUR_MS, Some("sales:")).await.unwrap();
+        let fetched = source.order(&order.to_string()).await.unwrap().unwrap();
+        assert_eq!(sales.records, std::slice::from_ref(&fetched), "{mark}");
+        let Understood::Facts(facts) = fetched.understood else { panic!("{fetched:?}") };
+        assert_eq!(matches!(facts[..], [Fact::Image { .. }]), is_own, "{facts:?}");
     }
     sender.shutdown().await;
 }

@@ -55,8 +55,24 @@ pub struct ChannelDetails {
     pub classes: BTreeMap<String, Windows>,
     /// How late its webhooks are, and how often it is polled. Null if this node does not poll it.
     pub polls: Option<Polls>,
+    /// Set for an ERP.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub erp: Option<ErpDetails>,
     /// Hints for operators: what a push does in this channel, and why it does not work, as far as this node knows.
     pub notes: Vec<String>,
+}
+
+/// The work of an ERP.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct ErpDetails {
+    /// True if the orders of other channels become deliveries there.
+    pub deliveries: bool,
+    /// Orders whose delivery is still to be made or changed, counted up to 10,000.
+    pub deliveries_due: usize,
+    /// Orders whose delivery waits for a person, counted up to 10,000.
+    pub deliveries_waiting: usize,
+    /// True until a poll has read all quantities for the opening count.
+    pub opening: bool,
 }
 
 /// How often a channel is polled, and why.
@@ -210,6 +226,40 @@ pub struct DriftDetails {
     pub units: i64,
     /// When a reading found the difference.
     pub since: String,
+    /// The ledger's location, if it is a difference from the stock on hand in an ERP. Nothing overwrites that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub location: Option<String>,
+    /// The likely cause of such a difference, with its cure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+}
+
+/// Stock on hand of which an ERP has another quantity than the ledger, or whose count in the ERP is not taken yet.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct StockDifference {
+    pub sku: String,
+    pub location: String,
+    /// Units on hand in the ledger.
+    pub ledger: i64,
+    /// Units on hand in the ERP, at the last poll.
+    pub erp: i64,
+    /// Since when polls find this difference.
+    pub since: String,
+    /// `counting`: the ledger takes the ERP's quantity within some polls. `undecided`: no push overwrites it.
+    /// `overruled`: the ledger's quantity counts, and is pushed if pushes are on.
+    pub status: String,
+    /// The likely cause, with its cure.
+    pub cause: String,
+}
+
+/// Whether quantities are pushed to a channel.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PushSwitch {
+    pub pushes: bool,
+    /// Also overwrites the quantities in an ERP that differ from the ledger's.
+    #[serde(default)]
+    pub overwrite: bool,
 }
 
 /// A decision.

@@ -11,12 +11,15 @@ use utoipa::{IntoParams, ToSchema};
 pub struct OrderFilters {
     /// Orders of this channel.
     pub channel: Option<String>,
-    /// Orders that have this number, had it, or name it as that of their original.
+    /// Orders that have this number, show it to customers, had it, or name it as that of their original.
     pub number: Option<String>,
     /// Orders with a line of this SKU, or of a kit that contains it.
     pub sku: Option<String>,
     /// Orders with this status, or `all`. If not given: `all` with a number, and `open` without one.
     pub status: Option<String>,
+    /// Only orders whose delivery in an ERP waits for a person. They may have any status.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub waiting: bool,
     /// Orders that were placed at least so many seconds ago.
     pub older_than_s: Option<u64>,
     /// Orders that were placed at most so many seconds ago.

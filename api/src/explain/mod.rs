@@ -89,6 +89,7 @@ fn of(
     let desired = about.allocation.desired;
     let at = |(quantity, time): (i64, u64)| At { quantity, time: rfc3339(time) };
     let (lag_ms, lag_measured) = lag_of(data, channel);
+    let compared = data.level(sku, location).and_then(|level| level.compared_with(channel));
     Ok(Explained {
         steps: about.steps(&others),
         not_raised: about.not_raised(&others),
@@ -101,7 +102,7 @@ fn of(
         sent: listing.in_flight.map(|push| push.quantity).or(listing.confirmed.map(|c| c.0)),
         confirmed: listing.confirmed.map(at),
         observed: listing.observed.map(at),
-        told: listing.reported.map(at),
+        told: listing.reported.or(compared.map(|of| (of.on_hand, of.since))).map(at),
         exposure: data.exposure(channel, &listing),
         stale_since: listing.stale.map(|stale| rfc3339(stale.since)),
         deadline: listing.stale.map(|stale| rfc3339(stale.deadline)),
@@ -248,6 +249,7 @@ impl ExplainPath<'_> {
                 (Some(room), "what its components' own listings leave of them to kits")
             }
             RaiseLimit::Uncounted => (None, "the ledger never counted it, so it is left alone"),
+            RaiseLimit::Disputed => (None, "it differed before pushes began, so it is left alone"),
             RaiseLimit::Restored => (None, "no raise until the orders since the backup are in"),
         };
         step("room", room, why.into());

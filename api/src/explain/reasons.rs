@@ -60,6 +60,13 @@ impl ExplainPath<'_> {
                  level, book an adjustment, or accept the channel's quantity (stockraft drift list)"
             ));
         }
+        if allocation.room == RaiseLimit::Disputed {
+            return Some(format!(
+                "it had another quantity than the ledger before pushes began, and keeps it: decide on its drift \
+                 (stockraft drift list), or see `stockraft channel compare {}`",
+                self.channel
+            ));
+        }
         if allocation.wanted <= shown {
             let why = self.missing(others).or_else(|| self.held(others));
             return why.filter(|_| allocation.available_to_sell > shown);

@@ -164,6 +164,7 @@ impl Envelope {
             to_location: named("to_location", data.to_location.as_ref())?,
             reference: reference.map(|text| json::name("reference", text)).transpose()?,
             own_order: false,
+            is_count: false,
             version,
         }))
     }

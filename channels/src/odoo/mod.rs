@@ -1,5 +1,15 @@
 //! Parses Odoo's webhooks, and converts stock moves to movements of the ledger.
+//!
+//! | module | parses |
+//! | --- | --- |
+//! | `poll` | moves without an order, and stock |
+//! | `sales`, `deliveries`, `order` | Odoo's sales, the deliveries of other channels' orders, and what both share |
+//! | `kits` | bills of materials |
+//! | `tree` | the locations within others |
 
+pub mod deliveries;
+pub mod kits;
+mod order;
 pub mod poll;
 pub mod sales;
 mod tree;
@@ -9,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use http::HeaderMap;
 use serde_json::Value;
 use state::command::{Fact, StockMove};
+use state::erp::OrderDelivery;
 use state::ledger::MovementKind;
 
 use crate::json::{self, Scalar, shortened};
@@ -20,8 +31,12 @@ pub use tree::LocationTree;
 /// context, and then the `reference` of the moves that it makes.
 pub const OWN_ADJUSTMENT: &str = "stockraft";
 
+/// The id of a move begins with this. A request to fetch such an id means the order of that move.
+pub const MOVE_ID: &str = "stock.move/";
+
 /// The settings of an Odoo database that are needed to understand its moves.
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a question of its own")]
 pub struct MoveSettings {
     /// The ledger's location by the id of a `stock.location`. It includes the sublocations that are not named themselves.
     /// All other locations are outside.
@@ -35,6 +50,10 @@ pub struct MoveSettings {
     pub mirrored: BTreeMap<String, String>,
     /// The fields of `mirrored` whose channels do not report returns.
     pub returns: BTreeSet<String>,
+    /// True if the orders of other channels become deliveries.
+    pub deliveries: bool,
+    /// True if the database has an API from which orders can be fetched.
+    pub fetches: bool,
     /// True if the database is polled. Facts that webhooks report only in part are then left to the polls.
     pub polled: bool,
     /// True if webhooks are sent before the database commits the change, as in Odoo 17 and 18.
@@ -68,9 +87,9 @@ pub fn parse(_headers: &HeaderMap, body: Verified<'_>, settings: &MoveSettings) 
     let understood = match model {
         "" => Err("_model is missing".into()),
         "sale.order" => reload(&record),
-        "stock.move" if may_be_mirrored(&record, settings) => Ok(Understood::Ignored(
-            "whether another channel brought the sale, only polling tells".into(),
-        )),
+        "stock.move" if settings.deliveries && record.get("origin").is_none() => {
+            Ok(Understood::Ignored("without its origin, only polling tells whose it is".into()))
+        }
         "stock.move" if settings.polled && names_new_location(&record, settings) => {
             Ok(Understood::Ignored(
                 "whether the location is one of the ledger's is not known yet: polling tells"
@@ -82,7 +101,11 @@ pub fn parse(_headers: &HeaderMap, body: Verified<'_>, settings: &MoveSettings) 
             "this version tells of a move before it is final, and polling tells it after that"
                 .into(),
         )),
-        "stock.move" if is_unplanned(&record) || is_more(&record) => {
+        "stock.move" if settings.fetches && is_told_by_order(&record, settings) => {
+            let order = id(&record).map(|id| format!("{MOVE_ID}{id}"));
+            order.map(|order| Understood::Facts(vec![Fact::Reload { order, version: 0 }]))
+        }
+        "stock.move" if is_unplanned(&record) => {
             let why = "only a poll has the units and the sale of a move that was not planned";
             if settings.polled {
                 Ok(Understood::Ignored(why.into()))
@@ -106,16 +129,16 @@ fn reload(record: &Value) -> Result<Understood, String> {
     Ok(Understood::Facts(vec![Fact::Reload { order, version: 0 }]))
 }
 
-/// Returns true if the sale's own channel may report this move too. A webhook names the line of the sale, but not
-/// where the sale came from. Polls leave out such moves.
-fn may_be_mirrored(record: &Value, settings: &MoveSettings) -> bool {
-    let is_outside = |field| {
-        let place = many2one(record, field).ok().flatten();
-        place.is_some_and(|place| settings.location(place).is_none())
-    };
-    !settings.mirrored.is_empty()
-        && record.get("sale_line_id") != Some(&Value::Bool(false))
-        && (is_outside("location_id") || is_outside("location_dest_id"))
+/// Returns true if a move is a shipment or a return of a sale or a delivery. It is booked with its order, which alone
+/// says whether another channel reports it too.
+fn is_told_by_order(record: &Value, settings: &MoveSettings) -> bool {
+    let is_delivery = text(record, "origin").and_then(OrderDelivery::order_of).is_some();
+    (is_delivery || present(record, "sale_line_id").is_some())
+        && text(record, "state") == Some("done")
+        && matches!(
+            way(record, settings),
+            Ok(Ok((MovementKind::Fulfilment | MovementKind::Return, ..)))
+        )
 }
 
 /// Returns true if a move starts or ends at a location whose position in the tree was not read yet.
@@ -175,15 +198,6 @@ pub fn is_unplanned(record: &Value) -> bool {
     is_none("product_qty") && is_none("product_uom_qty")
 }
 
-/// Returns true if more units were delivered than planned. The sale holds these units only once it is read again, and
-/// until then the available quantity would be too high.
-fn is_more(record: &Value) -> bool {
-    let number = |field| record.get(field).and_then(Value::as_f64);
-    let more = number("quantity").zip(number("product_uom_qty"));
-    more.is_some_and(|(moved, demand)| moved > demand)
-        && record.get("sale_line_id") != Some(&Value::Bool(false))
-}
-
 /// Parses a `stock.move` from a webhook or an API answer.
 fn moved(record: &Value, settings: &MoveSettings, picked: &Picked) -> Result<OdooMove, String> {
     if required(text(record, "state"), "state")? != "done" {
@@ -203,13 +217,16 @@ fn moved(record: &Value, settings: &MoveSettings, picked: &Picked) -> Result<Odo
     };
     let units = moved_units(record, picked)?;
     let version = done_ms(record)?;
-    if units == 0 {
+    let is_count = settings.polled
+        && record.get("is_inventory") == Some(&Value::Bool(true))
+        && matches!(kind, MovementKind::Receipt | MovementKind::Adjustment);
+    if units == 0 && !is_count {
         return Ok(OdooMove::Nothing("a move of no units"));
     }
     let quantity = if kind == MovementKind::Adjustment { -units } else { units };
     let reference = text(record, "origin").map(|origin| json::name("origin", origin));
     let moved = StockMove {
-        id: format!("stock.move/{id}"),
+        id: format!("{MOVE_ID}{id}"),
         kind,
         listing: Some(product.to_string()),
         sku: None,
@@ -217,12 +234,14 @@ fn moved(record: &Value, settings: &MoveSettings, picked: &Picked) -> Result<Odo
         location: Some(location.clone()),
         to_location: to_location.cloned(),
         reference: reference.transpose()?,
-        own_order: kind == MovementKind::Fulfilment && is_ordered(record)?,
+        // Without an API, nothing tells of the sale before its shipment.
+        own_order: kind == MovementKind::Fulfilment && is_ordered(record)? && settings.fetches,
         version,
+        is_count,
     };
     if kind == MovementKind::Fulfilment && !moved.own_order {
         let sold = StockMove {
-            id: format!("{}/sold", moved.id),
+            id: StockMove::sale_id(&moved.id),
             kind: MovementKind::Sale,
             ..moved.clone()
         };
@@ -260,7 +279,7 @@ fn way<'a>(
             return Ok(Err("it moves within one location of the ledger"));
         }
         (Some(source), Some(destination)) => (MovementKind::Transfer, source, Some(destination)),
-        (None, Some(destination)) if settings.customers.contains(&from) => {
+        (None, Some(destination)) if settings.customers.contains(&from) || is_put_back(record) => {
             (MovementKind::Return, destination, None)
         }
         (None, Some(destination)) => (MovementKind::Receipt, destination, None),
@@ -270,6 +289,11 @@ fn way<'a>(
         }
         (Some(source), None) => (MovementKind::Adjustment, source, None),
     }))
+}
+
+/// Returns true if a move takes back goods that had left for a sale.
+fn is_put_back(record: &Value) -> bool {
+    ["sale_line_id", "origin_returned_move_id"].iter().all(|field| present(record, field).is_some())
 }
 
 /// The time at which a move was completed.
@@ -315,6 +339,18 @@ fn converted(quantity: f64, units: f64, others: f64) -> Result<i64, String> {
     let each = if (units - others).abs() < f64::EPSILON { 1.0 } else { units / others };
     let whole = Scalar::Text(format!("{:.6}", quantity * each)).whole();
     whole.map_err(|why| format!("{why}: keep the product in a unit that is never divided"))
+}
+
+/// The internal reference of a record's product. Its display name begins with it: `[TEE-M] Tee`.
+fn code(record: &Value) -> Result<Option<String>, String> {
+    let name = present(record, "product_id").and_then(|product| product.get(1)?.as_str());
+    let code = name.and_then(|name| name.strip_prefix('[')?.split_once(']'));
+    json::sku(code.map(|(code, _)| code))
+}
+
+/// Returns true if Odoo keeps the stock of a `product.product`. Until Odoo 17 such goods have the type `product`.
+fn is_storable(product: &Value) -> bool {
+    present(product, "is_storable").is_some() || text(product, "type") == Some("product")
 }
 
 /// Returns a field if it has a value. Odoo writes an empty field as `false`.

@@ -1,36 +1,48 @@
 //! Parses answers of Odoo's API: the lists of records that `search_read` returns.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use state::command::{Fact, StockMove};
+use state::erp::{ErpFact, OnHand};
 
-use super::{MoveSettings, Picked, many2one, moved, picked, present, required, text, when, whole};
+use super::{
+    MoveSettings, Picked, code, id, is_storable, is_told_by_order, many2one, moved, picked,
+    required, text, when, whole,
+};
 use crate::json;
 use crate::poll::{PolledRecord, RecordsPage};
 use crate::{Understood, time};
 
 /// Parses a page of `stock.move` with the fields `id`, `product_id`, `quantity` (`quantity_done` until Odoo 16),
 /// `product_uom_qty`, `product_qty`, `state`, `location_id`, `location_dest_id`, `sale_line_id`, `origin`,
-/// `reference`, `is_inventory`, `date` and `write_date`. The caller must leave out moves of sales that another
-/// channel reports. `lines` are the `stock.move.line`s of unplanned moves, with the fields `move_id` and
+/// `reference`, `is_inventory`, `origin_returned_move_id`, `date` and `write_date`. Shipments and returns of orders
+/// are left out. `lines` are the `stock.move.line`s of unplanned moves, with the fields `move_id` and
 /// `quantity_product_uom`.
 pub fn moves(body: &[u8], lines: &[u8], settings: &MoveSettings) -> Result<RecordsPage, String> {
     let records: Vec<Value> = json::read(body)?;
     let picked = picked(lines)?;
-    let polled = records.iter().map(|record| {
-        let outcome = movement(record, settings, &picked);
-        polled("poll/stock.move", record, outcome)
-    });
+    let own = records.iter().filter(|record| !is_told_by_order(record, settings));
+    let polled = own.map(|record| polled_move(record, settings, &picked));
     Ok(RecordsPage { records: polled.collect(), next: None, newest_ms: newest_ms(&records) })
 }
 
-/// Parses all `stock.quant`s of some products, with the fields `product_id`, `location_id`, `quantity` and
-/// `write_date`.
+/// Parses one `stock.move`.
+pub(super) fn polled_move(
+    record: &Value,
+    settings: &MoveSettings,
+    picked: &Picked,
+) -> PolledRecord {
+    polled("poll/stock.move", record, movement(record, settings, picked))
+}
+
+/// Parses some `product.product`s, with the fields `default_code`, `active` and `is_storable` (`type` until Odoo 17),
+/// and all their `stock.quant`s, with `product_id`, `location_id`, `quantity` and `write_date`. The last record has the
+/// units on hand of all these products.
 ///
 /// A product has a quant for each lot, package and shelf. Their sum is the quantity on hand, reserved or not. So an
 /// answer must hold all quants of a product.
-pub fn quants(body: &[u8], settings: &MoveSettings) -> Result<RecordsPage, String> {
+pub fn stock(products: &[u8], body: &[u8], settings: &MoveSettings) -> Result<RecordsPage, String> {
     const TOPIC: &str = "poll/stock.quant";
     let records: Vec<Value> = json::read(body)?;
     let mut page = RecordsPage { newest_ms: newest_ms(&records), ..RecordsPage::default() };
@@ -42,10 +54,25 @@ pub fn quants(body: &[u8], settings: &MoveSettings) -> Result<RecordsPage, Strin
             Err(why) => page.records.push(polled(TOPIC, record, Err(why))),
         }
     }
-    for ((product, location), quants) in pairs {
-        let outcome = shown(product, location, &quants);
+    for ((product, location), quants) in &pairs {
+        let outcome = shown(*product, location, quants);
         page.records.push(polled(TOPIC, &json!(quants), outcome));
     }
+    let locations: BTreeSet<&String> = settings.locations.values().collect();
+    let mut rows = Vec::new();
+    for product in json::read::<Vec<Value>>(products)?.iter().filter(|one| is_storable(one)) {
+        let (id, sku) = (id(product)?, json::sku(text(product, "default_code")).ok().flatten());
+        let is_archived = product.get("active") == Some(&Value::Bool(false));
+        for location in &locations {
+            let quants = pairs.get(&(id, location.as_str())).map(Vec::as_slice);
+            // An archived product may have passed its code on to another.
+            let units = sum(quants.unwrap_or_default()).ok().filter(|n| *n != 0 || !is_archived);
+            let (listing, sku, location) = (id.to_string(), sku.clone(), (*location).clone());
+            rows.extend(units.map(|units| OnHand { listing, sku, location, units }));
+        }
+    }
+    let understood = Understood::Facts(vec![Fact::Erp(ErpFact::OnHand { began: 0, rows })]);
+    page.records.push(PolledRecord { topic: TOPIC, raw: products.to_vec(), understood });
     Ok(page)
 }
 
@@ -81,13 +108,6 @@ fn movement(
     Ok(understood)
 }
 
-/// The product's internal reference. Its display name begins with it: `[TEE-M] Tee`.
-fn code(record: &Value) -> Result<Option<String>, String> {
-    let name = present(record, "product_id").and_then(|product| product.get(1)?.as_str());
-    let code = name.and_then(|name| name.strip_prefix('[')?.split_once(']'));
-    json::sku(code.map(|(code, _)| code))
-}
-
 /// The product and the ledger's location of a quant, or `None` if the quant lies outside of the ledger.
 fn place<'a>(record: &Value, settings: &'a MoveSettings) -> Result<Option<(u64, &'a str)>, String> {
     let location = required(many2one(record, "location_id")?, "location_id")?;
@@ -95,17 +115,23 @@ fn place<'a>(record: &Value, settings: &'a MoveSettings) -> Result<Option<(u64, 
     Ok(settings.location(location).map(|location| (product, location.as_str())))
 }
 
-/// Adds up the quants of a product at one location. A quant is negative if more was shipped than was known to be
-/// there.
-fn shown(product: u64, location: &str, quants: &[&Value]) -> Result<Understood, String> {
+/// Adds up quants. A quant is negative if more was shipped than was known to be there.
+fn sum(quants: &[&Value]) -> Result<i64, String> {
     let mut quantity: i64 = 0;
-    let mut version = 0;
     for quant in quants {
         let sum = quantity.checked_add(whole(quant, "quantity")?);
         quantity = sum.ok_or("a sum of quantities is out of range")?;
+    }
+    json::quantity(quantity.saturating_abs()).map(|_| quantity)
+}
+
+/// The quantity of a product at one location.
+fn shown(product: u64, location: &str, quants: &[&Value]) -> Result<Understood, String> {
+    let quantity = sum(quants)?;
+    let mut version = 0;
+    for quant in quants {
         version = version.max(required(when(quant, "write_date")?, "write_date")?);
     }
-    json::quantity(quantity.saturating_abs())?;
     Ok(Understood::Facts(vec![Fact::Shown {
         listing: product.to_string(),
         sku: None,

@@ -1,46 +1,36 @@
 //! Parses sales from several lists of records that Odoo's API returns. Odoo renamed some fields, so each record is
 //! read by the names that it has.
 //!
-//! A sale holds the units that still have to leave the ledger's locations for it, and also those that have left
-//! already. Each shipment is reported separately, and frees the units that it takes. So it does not matter which of
-//! the two arrives first.
+//! Webhooks and polls both lead here, so this is the one place that says whether a sale is a copy.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use state::command::Fact;
-use state::ledger::MovementKind;
-use state::limits::LATE_MS;
-use state::order::LineImage;
+use state::erp::ErpOrigin;
+use state::order::{LineImage, OrderTraits, OriginalNumber};
 
-use super::poll::newest_ms;
+use super::order::{OrderImage, all, grouped};
+use super::poll::polled_move;
 use super::{
-    MoveSettings, Picked, converted, done_ms, done_units, id, many2one, moved_units, number,
-    picked, present, renamed, required, text, way, when, whole,
+    MoveSettings, Picked, code, done_ms, id, is_told_by_order, many2one, picked, present, required,
+    text, when, whole,
 };
 use crate::Understood;
-use crate::json::{self, shortened};
+use crate::json::shortened;
+use crate::originals::Originals;
 use crate::poll::PolledRecord;
-use crate::stage::Stage;
 
-/// Types of products that are stored on a shelf. Until Odoo 17, goods whose stock is counted have the type `product`.
-const GOODS: [&str; 2] = ["consu", "product"];
-/// The field with the final destination of a move, first since Odoo 20 and then since Odoo 18.
-const ENDS: [&str; 2] = ["forecasted_location_id", "location_final_id"];
+/// The fields in which a connector writes the number of the original, besides those that the config names.
+pub const REFERENCES: [&str; 2] = ["client_order_ref", "origin"];
 
 /// The lists that describe some sales. Request them one after the other, beginning with the sales.
 #[derive(Clone, Debug, Default)]
 pub struct SaleLists<T> {
-    /// `sale.order`: `id`, `state`, `order_line`, `write_date`, and the fields in [`MoveSettings::mirrored`].
+    /// `sale.order`: `id`, `name`, `state`, `order_line`, `date_order`, `write_date`, the [`REFERENCES`], and the fields
+    /// in [`MoveSettings::mirrored`].
     pub orders: T,
-    /// The `sale.order.line`s of the sales: `id`, `order_id`, `product_id`, `product_uom_id` (`product_uom` until
-    /// Odoo 18), `product_uom_qty`.
+    /// The `sale.order.line`s of the sales: `id`, `order_id`, `product_id`, `product_uom_qty`.
     pub lines: T,
-    /// The `product.product`s of the lines: `id`, `type`, `uom_id`.
-    pub products: T,
-    /// The `uom.uom`s of lines and products: `id`, `factor` (`factor_inv` until Odoo 18). The list may be empty if
-    /// all of them use the same unit.
-    pub units: T,
     /// All `stock.move`s of the lines, in any state, with the fields that [`super::poll::moves`] reads,
     /// `location_final_id` (since Odoo 18; `forecasted_location_id` since 20) and `move_dest_ids`.
     pub moves: T,
@@ -48,57 +38,75 @@ pub struct SaleLists<T> {
     pub picked: T,
 }
 
-/// Parses sales and returns them in the order of the list. For an order's id, `since` returns the time from which the
-/// ledger counts shipments of that order.
+/// A parsed sale.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Sale {
+    /// The sale with its shipments and returns.
+    pub order: PolledRecord,
+    /// Its newer shipments and returns once more, unless it is marked as a copy. Each publishes a message, and is
+    /// booked if the sale cannot be.
+    pub moves: Vec<PolledRecord>,
+}
+
+/// Parses sales and returns them in the order of the list. Moves that were done before `newer_ms` are left out of
+/// [`Sale::moves`].
 ///
 /// If a line that a sale names is not in the list of lines, the result is an error. A sale without that line would
 /// free its units.
 pub fn read<T: AsRef<[u8]>>(
     lists: &SaleLists<T>,
     settings: &MoveSettings,
-    since: impl Fn(&str) -> u64,
-) -> Result<Vec<Result<PolledRecord, String>>, String> {
+    newer_ms: u64,
+) -> Result<Vec<Result<Sale, String>>, String> {
     let orders = all(lists.orders.as_ref())?;
     let records = SaleRecords {
         settings,
         lines: grouped(lists.lines.as_ref(), "order_id")?,
-        products: by_id(lists.products.as_ref())?,
-        units: by_id(lists.units.as_ref())?,
         moves: grouped(lists.moves.as_ref(), "sale_line_id")?,
         picked: picked(lists.picked.as_ref())?,
     };
-    Ok(orders.iter().map(|order| records.sale(order, &since)).collect())
+    Ok(orders.iter().map(|order| records.sale(order, newer_ms)).collect())
 }
 
-/// Reads the records of a list. A record that is listed twice is an error.
-fn all(body: &[u8]) -> Result<Vec<Value>, String> {
-    let records: Vec<Value> = json::read(body)?;
-    let mut known = BTreeSet::new();
-    let twice = records.iter().filter_map(|one| id(one).ok()).find(|id| !known.insert(*id));
-    twice.map_or(Ok(records), |id| Err(format!("record {id} was told twice")))
-}
-
-/// Groups records by the id of another record in `field`.
-fn grouped(body: &[u8], field: &str) -> Result<BTreeMap<u64, Vec<Value>>, String> {
-    let mut groups: BTreeMap<u64, Vec<Value>> = BTreeMap::new();
-    for record in all(body)? {
-        if let Some(other) = many2one(&record, field)? {
-            groups.entry(other).or_default().push(record);
-        }
-    }
-    Ok(groups)
-}
-
-fn by_id(body: &[u8]) -> Result<BTreeMap<u64, Value>, String> {
-    all(body)?.into_iter().map(|record| Ok((id(&record)?, record))).collect()
-}
-
-/// Returns true if an order was copied to Odoo from another channel, which reports it too.
-fn is_mirrored(order: &Value, settings: &MoveSettings) -> bool {
-    settings.mirrored.iter().any(|(field, start)| match present(order, field) {
-        Some(Value::String(text)) => !text.is_empty() && text.starts_with(start),
+/// The text of a field. That of a field which names another record, such as a sales team, is that record's name.
+fn shown(order: &Value, field: &str) -> Option<String> {
+    match present(order, field)? {
+        Value::String(text) => Some(text.clone()).filter(|text| !text.is_empty()),
+        Value::Array(named) => named.last().map(|last| last.as_str().unwrap_or_default().into()),
         // Numbers that were never set are 0.
-        value => start.is_empty() && value.is_some_and(|value| value.as_u64() != Some(0)),
+        other => (other.as_u64() != Some(0)).then(|| other.to_string()),
+    }
+}
+
+/// Says by its marks whether a connector copied an order from another channel.
+fn origin(order: &Value, settings: &MoveSettings) -> ErpOrigin {
+    let marks = settings.mirrored.iter();
+    let marks =
+        marks.filter(|(field, start)| shown(order, field).is_some_and(|of| of.starts_with(*start)));
+    match marks.map(|(field, _)| settings.returns.contains(field)).min() {
+        None => ErpOrigin::Unmarked,
+        Some(false) => ErpOrigin::Marked,
+        Some(true) => ErpOrigin::MarkedWithReturns,
+    }
+}
+
+/// The numbers that an order may have on another channel. Its own name is one only if it is written like Shopify's.
+fn originals(order: &Value, settings: &MoveSettings) -> Vec<OriginalNumber> {
+    let name = text(order, "name").is_some_and(|name| name.contains('#')).then_some("name");
+    let mut found = Originals::default();
+    for field in settings.mirrored.keys().map(String::as_str).chain(REFERENCES).chain(name) {
+        found.add_reference(field, &shown(order, field).unwrap_or_default());
+    }
+    found.0
+}
+
+/// A line as it was ordered; `None` for a section, a note, or a part of a unit.
+fn ordered(line: &Value) -> Option<LineImage> {
+    Some(LineImage {
+        listing: Some(many2one(line, "product_id").ok()??.to_string()),
+        sku: code(line).ok()?,
+        quantity: whole(line, "product_uom_qty").ok().filter(|units| *units >= 0)?,
+        ..LineImage::default()
     })
 }
 
@@ -107,15 +115,13 @@ struct SaleRecords<'a> {
     settings: &'a MoveSettings,
     /// Lines by the id of their order.
     lines: BTreeMap<u64, Vec<Value>>,
-    products: BTreeMap<u64, Value>,
-    units: BTreeMap<u64, Value>,
     /// Moves by the id of their order line.
     moves: BTreeMap<u64, Vec<Value>>,
     picked: Picked,
 }
 
 impl SaleRecords<'_> {
-    fn sale(&self, order: &Value, since: &impl Fn(&str) -> u64) -> Result<PolledRecord, String> {
+    fn sale(&self, order: &Value, newer_ms: u64) -> Result<Sale, String> {
         let lines = id(order).ok().and_then(|id| self.lines.get(&id));
         let lines = lines.map(Vec::as_slice).unwrap_or_default();
         for named in order.get("order_line").and_then(Value::as_array).into_iter().flatten() {
@@ -124,12 +130,17 @@ impl SaleRecords<'_> {
             }
         }
         let moves: Vec<&Value> = lines.iter().flat_map(|line| self.moves_of(line)).collect();
-        let outcome = if is_mirrored(order, self.settings) {
-            Ok(Understood::Ignored("another channel's order".into()))
-        } else {
-            self.image(order, (lines, &moves), since)
-        };
-        Ok(PolledRecord::order(&json!({ "order": order, "lines": lines, "moves": moves }), outcome))
+        let raw = json!({ "order": order, "lines": lines, "moves": moves });
+        let is_own = origin(order, self.settings) == ErpOrigin::Unmarked;
+        let newer = moves.iter().filter(|one| {
+            is_own
+                && is_told_by_order(one, self.settings)
+                && done_ms(one).is_ok_and(|at| at >= newer_ms)
+        });
+        Ok(Sale {
+            order: PolledRecord::order(&raw, self.image(order, lines, &moves)),
+            moves: newer.map(|one| polled_move(one, self.settings, &self.picked)).collect(),
+        })
     }
 
     fn moves_of(&self, line: &Value) -> &[Value] {
@@ -137,128 +148,42 @@ impl SaleRecords<'_> {
         moves.map(Vec::as_slice).unwrap_or_default()
     }
 
-    /// The whole image of an order that was created in Odoo.
     fn image(
         &self,
         order: &Value,
-        (lines, moves): (&[Value], &[&Value]),
-        since: &impl Fn(&str) -> u64,
+        lines: &[Value],
+        moves: &[&Value],
     ) -> Result<Understood, String> {
-        let id = id(order)?.to_string();
-        let stage = match required(text(order, "state"), "state")? {
-            "sale" | "done" => Stage::Holds,
-            "cancel" => Stage::After,
-            // A quotation that was once confirmed and then cancelled has moves, and may still hold units.
+        match required(text(order, "state"), "state")? {
+            // A quotation that was once confirmed and then cancelled has moves, and may have shipped units.
             "draft" | "sent" if moves.is_empty() => {
                 return Ok(Understood::Ignored("a quotation holds no stock".into()));
             }
-            "draft" | "sent" => Stage::Before,
+            "draft" | "sent" | "sale" | "done" | "cancel" => {}
             other => return Err(format!("the state {:?} is unknown", shortened(other))),
-        };
-        let changed = required(when(order, "write_date")?, "write_date")?;
-        // A delivery may change without its order.
-        let version = match newest_ms(moves.iter().copied()) {
-            Some(newest) if newest > changed => newest,
-            _ => stage.within_second(changed),
-        };
-        json::check_lines(lines.len())?;
-        let since = since(&id);
-        let lines = lines.iter().filter_map(|line| self.line(line, (stage, since)).transpose());
-        let lines = lines.collect::<Result<_, _>>()?;
-        Ok(Understood::Facts(vec![Fact::Image {
-            order: id,
-            version,
-            whole: true,
-            lines,
-            traits: None,
-        }]))
-    }
-
-    /// Parses a line. Returns `None` if the line has no goods: a section or a note has no product, and a delivery
-    /// charge is a service.
-    fn line(&self, line: &Value, at: (Stage, u64)) -> Result<Option<LineImage>, String> {
-        let Some(product) = many2one(line, "product_id")? else { return Ok(None) };
-        let goods = required(self.products.get(&product), "the line's product")?;
-        if text(goods, "type").is_some_and(|kind| !GOODS.contains(&kind)) {
-            return Ok(None);
         }
-        Ok(Some(LineImage {
-            id: id(line)?.to_string(),
-            listing: Some(product.to_string()),
-            quantity: json::quantity(self.held(line, (product, goods), at)?)?,
-            ..LineImage::default()
-        }))
-    }
-
-    /// The number of units that a line holds, including those that have left for it.
-    fn held(
-        &self,
-        line: &Value,
-        (product, goods): (u64, &Value),
-        (stage, since): (Stage, u64),
-    ) -> Result<i64, String> {
-        let moves = self.moves_of(line);
-        if moves.is_empty() {
-            // The delivery is not planned yet.
-            return if stage == Stage::Holds { self.ordered(line, goods) } else { Ok(0) };
-        }
-        let is_kit = !moves.iter().any(|one| many2one(one, "product_id") == Ok(Some(product)));
-        let mut units: i64 = 0;
-        for one in moves {
-            let took = if self.has_left(one, since) {
-                // A move that cannot be counted becomes a dead letter of its own and ships nothing.
-                if is_kit { 1 } else { moved_units(one, &self.picked).unwrap_or(0) }
-            } else if stage == Stage::Holds && self.is_to_leave(one)? {
-                if is_kit { 1 } else { whole(one, "product_qty")?.max(0) }
-            } else {
-                0
+        let mut image = OrderImage::new(self.settings, &self.picked);
+        for line in lines {
+            let (id, own) = (id(line)?, many2one(line, "product_id")?);
+            let id_of = |product| {
+                if own == Some(product) { id.to_string() } else { format!("{id}/{product}") }
             };
-            units = units.saturating_add(took);
+            image.add(self.moves_of(line), id_of)?;
         }
-        // The moves of a kit are those of its parts, which may be half a metre of something. They do not tell how
-        // many kits have left, so all ordered kits are held.
-        if is_kit && units > 0 { self.ordered(line, goods) } else { Ok(units) }
-    }
-
-    /// Returns true if a move has taken units out of the ledger's locations for its order, and the ledger counts that
-    /// shipment.
-    fn has_left(&self, one: &Value, since: u64) -> bool {
-        text(one, "state") == Some("done")
-            && done_units(one).is_ok_and(|units| units > 0.0)
-            && matches!(way(one, self.settings), Ok(Ok((MovementKind::Fulfilment, ..))))
-            && done_ms(one).is_ok_and(|done| done.saturating_add(LATE_MS) >= since)
-    }
-
-    /// Returns true if a move still has to take units out of the ledger's locations. Of several steps only one does.
-    /// The last step may not be planned until the step before it is done.
-    fn is_to_leave(&self, one: &Value) -> Result<bool, String> {
-        if matches!(text(one, "state"), Some("done" | "cancel")) {
-            return Ok(false);
-        }
-        let is_own = |field| -> Result<Option<bool>, String> {
-            let place = many2one(one, field)?;
-            Ok(place.map(|place| self.settings.location(place).is_some()))
+        let is_delivered = |one: &&Value| {
+            let to = many2one(one, "location_dest_id").ok().flatten();
+            text(one, "state") == Some("done")
+                && to.is_some_and(|to| self.settings.customers.contains(&to))
         };
-        let is_last = one.get("move_dest_ids").and_then(Value::as_array).is_none_or(Vec::is_empty);
-        let leaves = is_own("location_id")? == Some(true)
-            && (is_own("location_dest_id")? != Some(true)
-                || is_last && is_own(renamed(one, &ENDS))? == Some(false));
-        Ok(leaves && number(one, "product_qty")? > 0.0)
-    }
-
-    /// The number of units that a line asks for, in the product's unit of measure. One pack of twelve is twelve.
-    fn ordered(&self, line: &Value, goods: &Value) -> Result<i64, String> {
-        let unit = renamed(line, &["product_uom_id", "product_uom"]);
-        let own = required(many2one(line, unit)?, unit)?;
-        let kept = required(many2one(goods, "uom_id")?, "uom_id")?;
-        if own == kept {
-            return whole(line, "product_uom_qty");
+        let originals = originals(order, self.settings);
+        image.erp.order.origin = origin(order, self.settings);
+        image.erp.order.has_shipped = !image.erp.moves.is_empty() || moves.iter().any(is_delivered);
+        if !originals.is_empty() {
+            image.erp.order.ordered = lines.iter().filter_map(ordered).collect();
         }
-        // Until Odoo 18 the `factor` of a dozen is a twelfth, and `factor_inv` is its inverse.
-        let factor = |unit| {
-            let unit = required(self.units.get(&unit), "the unit")?;
-            number(unit, renamed(unit, &["factor_inv", "factor"]))
-        };
-        converted(number(line, "product_uom_qty")?, factor(own)?, factor(kept)?)
+        let placed = when(order, "date_order")?.unwrap_or(0);
+        let changed = required(when(order, "write_date")?, "write_date")?;
+        let traits = OrderTraits { placed, originals, ..OrderTraits::default() };
+        image.finish(id(order)?.to_string(), changed, traits)
     }
 }

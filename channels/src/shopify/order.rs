@@ -128,7 +128,9 @@ impl Order {
         let whole = lines.len() == self.lines.len();
         let order = self.id.to_string();
         let (placed, originals) = (self.marks.placed(), self.marks.originals());
-        let traits = OrderTraits { placed, history, originals, ..OrderTraits::default() }.boxed();
+        let name = crate::originals::order_name(&self.marks.name, &order);
+        let traits =
+            OrderTraits { placed, history, originals, name, ..OrderTraits::default() }.boxed();
         let is_tracked = |id: &u64| lines.iter().any(|line| line.id == id.to_string());
         let assigned = self.assigned.iter().filter(|of| is_tracked(&of.line));
         let assigned = assigned.map(|of| {

@@ -17,7 +17,7 @@ use super::OrderSettings;
 use super::bundle::is_bundle_line;
 use crate::json::{self, Measure, Scalar};
 use crate::lines::OddLines;
-use crate::originals::{Originals, order_key};
+use crate::originals::{Originals, order_key, order_name};
 use crate::stage::Stage;
 use crate::{Understood, time};
 
@@ -43,6 +43,9 @@ const HOLD_MS: u64 = HOUR_MS;
 #[derive(Deserialize)]
 struct Order {
     id: u64,
+    /// The number that the shop shows. Only a plugin makes it differ from the id.
+    #[serde(default)]
+    number: Value,
     status: String,
     date_modified_gmt: String,
     /// The time at which the order was last completed, whatever happened to it since.
@@ -102,6 +105,8 @@ pub(super) fn understand(value: &Value, settings: &OrderSettings) -> Result<Unde
         },
         history: order.history(version).filter(|_| status == "completed" && !is_reduced),
         originals: order.originals(settings),
+        name: order_name(&order.number, &order.id.to_string()),
+        erp: None,
     };
     let id = order.id.to_string();
     let (left, odd) = (order.left(version, &lines), odd.fact(&id)?);

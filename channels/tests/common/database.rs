@@ -27,5 +27,5 @@ pub fn tree(within: &[(u64, u64)]) -> LocationTree {
 pub fn shared() -> MoveSettings {
     let marks = [("client_order_ref", "SHOP-"), ("amazon_order_ref", "")];
     let mirrored = marks.map(|(field, start)| (field.to_string(), start.to_string())).into();
-    MoveSettings { mirrored, ..settings() }
+    MoveSettings { mirrored, fetches: true, ..settings() }
 }

@@ -127,7 +127,9 @@ fn names(known: &Known, found: &[Location]) -> String {
 fn fault(known: &Known, found: &[Location]) -> Option<String> {
     let by_id: BTreeMap<u64, &Location> = found.iter().map(|one| (one.id, one)).collect();
     let misfit = |key: &str, id: u64, usages: &[&str]| match by_id.get(&id) {
-        None => Some(format!("{key}: this Odoo has no location {id}")),
+        None => Some(format!(
+            "{key}: this Odoo has no location {id}, or it is of a company that the key's user is not allowed into"
+        )),
         Some(one) if !usages.contains(&one.usage.as_str()) => {
             let wanted = usages.first().copied().unwrap_or_default();
             Some(format!(

@@ -3,18 +3,26 @@
 //! | modules | job |
 //! | --- | --- |
 //! | `client`, `version` | calls to a database, and the differences between versions of Odoo |
-//! | `orders` | reads sales, moves and stock |
+//! | `records` | reads the lists of sales, deliveries, moves, stock and kits |
+//! | `erp` | makes polls of these lists |
+//! | `deliveries` | makes and changes the deliveries of other channels' orders |
 //! | `quantities`, `quants` | set quantities by inventory adjustments |
 //! | `locations`, `places` | check the locations that the config names; list those of an Odoo |
 
 mod client;
+mod deliveries;
+mod erp;
 mod locations;
-mod orders;
 mod places;
 pub mod quantities;
 mod quants;
+mod records;
+#[cfg(test)]
+mod tests;
 mod version;
 
 use client::{NO_API, is_missing};
 pub use client::{Odoo, OdooSettings};
-use orders::{id, named};
+pub use deliveries::{Delivered, DeliveryPlan};
+pub use erp::{CountedSince, Erp};
+use records::{id, named};

@@ -55,14 +55,24 @@ impl Version {
         }
     }
 
-    /// The field of a `sale.order.line` with its unit of measure.
-    pub(super) fn sale_unit(self) -> &'static str {
-        if self < Self::JSON2 { "product_uom" } else { "product_uom_id" }
+    /// The field of a product that says whether its stock is kept.
+    pub(super) fn storable(self) -> &'static str {
+        if self < Self(18, 0) { "type" } else { "is_storable" }
     }
 
-    /// The field of a `uom.uom` that is 12 for a dozen.
-    pub(super) fn unit_factor(self) -> &'static str {
-        if self < Self::JSON2 { "factor_inv" } else { "factor" }
+    /// The field of a `stock.picking` with its moves.
+    pub(super) fn transfer_moves(self) -> &'static str {
+        if self < Self(16, 0) { "move_lines" } else { "move_ids" }
+    }
+
+    /// Returns true if a `stock.move` needs a `name`. Later versions have none.
+    pub(super) fn names_moves(self) -> bool {
+        self < Self::JSON2
+    }
+
+    /// Returns true if a transfer ships only the moves that are `picked`. Before Odoo 17 it ships their done units.
+    pub(super) fn picks(self) -> bool {
+        self >= Self(17, 0)
     }
 
     /// Returns true if every user who may adjust stock may apply a count. Until Odoo 17 that needs an administrator of

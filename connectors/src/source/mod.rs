@@ -1,18 +1,16 @@
 //! A channel's API as a source of orders: one order by its id, or all changes since a time.
 
 use std::future::ready;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use channels::poll::{PolledRecord, RecordsPage};
-use channels::{amazon, ebay, odoo, shopify, time, walmart, woocommerce};
-use serde_json::Value;
+use channels::{amazon, ebay, shopify, walmart, woocommerce};
 use state::limits::ORDER_KEEP_MS;
 use state::{Millis, State};
 
 use super::api::{ApiError, check_page};
 use super::ebay::Ebay;
-use super::odoo::Odoo;
+use super::odoo::{CountedSince, Erp, Odoo};
 use super::shopify::orders::HasPlaces;
 use config::{ChannelConfig, ChannelKind};
 
@@ -72,10 +70,12 @@ pub trait OrderSource: Send + Sync + 'static {
     fn locations(&self) -> Option<String> {
         None
     }
-}
 
-/// Returns the time since which the ledger counts movements: for an order, by the channel's id, or in general.
-pub type Since = Arc<dyn Fn(Option<&str>) -> Millis + Send + Sync>;
+    /// The channel as an ERP, if it is one.
+    fn erp(&self) -> Option<&Erp> {
+        None
+    }
+}
 
 /// Parses an order.
 type Read = fn(&[u8]) -> Result<PolledRecord, String>;
@@ -92,8 +92,8 @@ pub enum ChannelSource {
     Ebay(Box<Ebay>),
     /// A seller on Walmart's marketplace.
     Walmart(Box<super::walmart::orders::WalmartOrders>),
-    /// An Odoo database, its settings, and since when the ledger counts. Its sales do not say when they were shipped.
-    Odoo(Odoo, odoo::MoveSettings, Since),
+    /// An Odoo database.
+    Odoo(Box<Erp>),
     /// Any other shop, by an adapter.
     Generic(Box<super::generic::AdapterOrders>),
 }
@@ -129,8 +129,8 @@ impl ChannelSource {
             }
             ChannelKind::Odoo => {
                 let known = channel.meaning.odoo.clone();
-                let since: Since = Arc::new(|_| 0);
-                Odoo::new(odoo::OdooSettings::of(api)?).map(|odoo| Self::Odoo(odoo, known, since))
+                let odoo = Odoo::new(odoo::OdooSettings::of(api)?);
+                odoo.map(|odoo| Self::Odoo(Erp::new(odoo, known).into()))
             }
             ChannelKind::Generic => {
                 return generic::AdapterOrders::new(channel).map(Box::new).map(Self::Generic);
@@ -141,9 +141,11 @@ impl ChannelSource {
 
     /// Sets since when the ledger counts what a channel reports, if the kind needs it.
     #[must_use]
-    pub fn counting(self, since: Since) -> Self {
-        let Self::Odoo(odoo, known, _) = self else { return self };
-        Self::Odoo(odoo, known, since)
+    pub fn counting(mut self, since: CountedSince) -> Self {
+        if let Self::Odoo(erp) = &mut self {
+            erp.counted_since = since;
+        }
+        self
     }
 
     /// Sets how the client learns whether the channel has several places. Only Shopify's client needs it.
@@ -168,10 +170,7 @@ impl OrderSource for ChannelSource {
             Self::Amazon(orders) => (orders.order(id).await?, amazon::poll::order),
             Self::Ebay(orders) => (orders.order(id).await?, ebay::poll::order),
             Self::Walmart(orders) => (orders.order(id).await?, walmart::poll::order),
-            Self::Odoo(odoo, known, since) => {
-                odoo.check_locations(known).await?;
-                return sale(odoo, (known, since), id).await;
-            }
+            Self::Odoo(erp) => return erp.order(id).await,
             Self::Generic(_) => {
                 let why = "an adapter tells whole orders, and cannot be asked for one";
                 return Err(ApiError::Refused(why.into()));
@@ -210,9 +209,7 @@ impl OrderSource for ChannelSource {
                 };
                 Ok(RecordsPage { next: listed.next, ..within(page, super::walmart::orders::PAGE)? })
             }
-            Self::Odoo(odoo, known, since) => {
-                return changes(odoo, (known, since), since_ms, page).await;
-            }
+            Self::Odoo(erp) => return erp.changes(since_ms, page).await,
             Self::Generic(orders) => return orders.changes(since_ms, page).await,
         };
         read.map_err(ApiError::Unreadable)
@@ -250,17 +247,22 @@ impl OrderSource for ChannelSource {
 
     async fn prepare(&self) -> Result<(), ApiError> {
         match self {
-            Self::Odoo(odoo, known, _) => odoo.read_locations(known).await,
+            Self::Odoo(erp) => erp.prepare().await,
             _ => Ok(()),
         }
     }
 
     fn locations(&self) -> Option<String> {
         match self {
-            Self::Odoo(odoo, ..) => odoo.locations(),
+            Self::Odoo(erp) => erp.locations(),
             Self::Shopify(orders) => orders.unplaced(),
             _ => None,
         }
+    }
+
+    fn erp(&self) -> Option<&Erp> {
+        let Self::Odoo(erp) = self else { return None };
+        Some(erp)
     }
 }
 
@@ -271,112 +273,12 @@ fn within(page: Result<RecordsPage, String>, asked: usize) -> Result<RecordsPage
     Ok(page)
 }
 
-/// Since when the ledger counts an order's movements. For a new order: since when it would.
+/// The time since which the ledger counts the movements of a channel.
 #[must_use]
-pub fn since(state: &State, channel: &str, order: Option<&str>) -> Millis {
+pub fn since(state: &State, channel: &str) -> Millis {
     let data = state.data();
-    let order = order.and_then(|order| data.orders.get(&(channel.into(), order.into())));
-    if let Some(order) = order {
-        return order.get().since;
-    }
     let since = data.channels.get(channel).map_or(0, |known| known.since);
     since.max(data.now.saturating_sub(ORDER_KEEP_MS))
-}
-
-type Known<'a> = (&'a odoo::MoveSettings, &'a Since);
-
-async fn sale(odoo: &Odoo, known: Known<'_>, id: &str) -> Result<Option<PolledRecord>, ApiError> {
-    let order = odoo.sale(known.0, id).await?;
-    read(odoo, known, order).await?.pop().transpose().map_err(ApiError::Unreadable)
-}
-
-async fn read(
-    odoo: &Odoo,
-    (known, since): Known<'_>,
-    orders: Bytes,
-) -> Result<Vec<Result<PolledRecord, String>>, ApiError> {
-    let lists = odoo.lists(orders).await?;
-    let since = |order: &str| since(Some(order));
-    odoo::sales::read(&lists, known, since).map_err(ApiError::Unreadable)
-}
-
-/// One page of Odoo's changes: first finished moves, then sales, then the stock of each product. `page` names the part,
-/// and the record before the page.
-async fn changes(
-    odoo: &Odoo,
-    of: Known<'_>,
-    since_ms: u64,
-    page: Option<&str>,
-) -> Result<RecordsPage, ApiError> {
-    let (known, since) = of;
-    let (what, after) = page.and_then(|page| page.split_once(':')).unwrap_or(("moves", ""));
-    let after = Some(after).filter(|after| !after.is_empty());
-    let (read, next, then) = match what {
-        "moves" => {
-            // New locations can be created at any time.
-            if after.is_none() {
-                odoo.read_locations(known).await?;
-            }
-            let listed = odoo.moves(known, (since_ms, since(None)), after).await?;
-            let picked = odoo.picked(&listed.body).await?;
-            (odoo::poll::moves(&listed.body, &picked, known), listed.next, Some("sales:"))
-        }
-        "sales" => {
-            let listed = odoo.sales(known, since_ms, after).await?;
-            (Ok(sales(odoo, of, listed.body).await?), listed.next, Some("quants:"))
-        }
-        "quants" => {
-            let listed = odoo.quants(after).await?;
-            (odoo::poll::quants(&listed.body, known), listed.next, None)
-        }
-        _ => return Err(ApiError::Refused("no such page".into())),
-    };
-    let next = next.map(|after| format!("{what}:{after}")).or(then.map(Into::into));
-    Ok(RecordsPage { next, ..read.map_err(ApiError::Unreadable)? })
-}
-
-/// Reads the sales of a list. A sale that cannot be read even alone becomes a dead letter, and does not block the
-/// others.
-async fn sales(odoo: &Odoo, of: Known<'_>, listed: Bytes) -> Result<RecordsPage, ApiError> {
-    let orders: Vec<Value> =
-        serde_json::from_slice(&listed).map_err(|error| ApiError::Unreadable(error.to_string()))?;
-    let (mut all, mut parts, mut unread) = (Vec::new(), vec![orders.as_slice()], 0);
-    while let Some(part) = parts.pop() {
-        match read(odoo, of, Value::from(part).to_string().into()).await {
-            // A sale that is too large may make the whole list fail, or take too long, and so may one that changes
-            // meanwhile.
-            Err(ApiError::Unreadable(_) | ApiError::Unreachable(_)) if part.len() > 1 => {
-                let (first, rest) = part.split_at(part.len() / 2);
-                parts.extend([rest, first]);
-            }
-            Err(ApiError::Unreadable(why)) => {
-                unread += 1;
-                if unread == orders.len() && unread > 1 {
-                    // No single sale is at fault for that.
-                    return Err(ApiError::Unreadable(why));
-                }
-                all.push(Err(why));
-            }
-            record => all.extend(record?),
-        }
-    }
-    let mut page = RecordsPage::default();
-    for (order, record) in orders.iter().zip(all) {
-        let record = if let Ok(record) = record {
-            Some(record)
-        } else {
-            // The sale's lines may have changed after it was read.
-            let id = order.get("id").map(ToString::to_string).unwrap_or_default();
-            match sale(odoo, of, &id).await {
-                Err(ApiError::Unreadable(why)) => Some(PolledRecord::order(order, Err(why))),
-                record => record?,
-            }
-        };
-        page.records.extend(record);
-        let changed = order.get("write_date").and_then(Value::as_str);
-        page.newest_ms = page.newest_ms.max(changed.and_then(|at| time::utc(at).ok()));
-    }
-    Ok(page)
 }
 
 #[cfg(test)]

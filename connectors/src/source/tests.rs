@@ -1,10 +1,7 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-use serde_json::json;
-use state::Stamp;
-use state::channel::Definition;
-use state::command::{Command, Delivery, Fact, Segment};
-use state::origin::{Lane, Origin};
+use channels::{odoo, time};
+use serde_json::{Value, json};
 
 use super::*;
 use crate::odoo as odoo_api;
@@ -25,11 +22,8 @@ fn odoo(fake: &Fake) -> ChannelSource {
     let settings = odoo_api::OdooSettings { base_url, key, database: None, login: None };
     let api = Odoo::of_version(settings, 19);
     let locations = [(8, "main".to_string())].into();
-    ChannelSource::Odoo(
-        api,
-        odoo::MoveSettings { locations, ..odoo::MoveSettings::default() },
-        Arc::new(|_| 0),
-    )
+    let known = odoo::MoveSettings { locations, ..odoo::MoveSettings::default() };
+    ChannelSource::Odoo(Erp::new(api, known).into())
 }
 
 /// If an existing order counted as unknown, it would be lost, and so would one that the store refuses to return.
@@ -67,7 +61,7 @@ async fn database() -> Fake {
                 json!(all.iter().filter(wanted).collect::<Vec<_>>())
             }
             "/json/2/sale.order.line/search_read" => json!([lines]),
-            "/json/2/stock.move/search_read" if domain[0][0] == "sale_line_id" => json!([]),
+            "/json/2/stock.move/search_read" if domain[0][0] != "state" => json!([]),
             "/json/2/stock.move/search_read" => json!([{ "id": 4, "product_id": [3, "[A] A"],
                 "quantity": 1.0, "product_uom_qty": 1.0, "product_qty": 1.0, "state": "done",
                 "sale_line_id": false, "location_id": [4, "V"],
@@ -86,7 +80,7 @@ async fn database() -> Fake {
     .await
 }
 
-/// If one of the three kinds of records is left out, its changes are never made good. One sale that cannot be read must
+/// If one of the kinds of records is left out, its changes are never made good. One sale that cannot be read must
 /// not block all later ones.
 #[tokio::test]
 async fn a_poll_of_odoo_tells_moves_sales_and_stock() {
@@ -94,7 +88,7 @@ async fn a_poll_of_odoo_tells_moves_sales_and_stock() {
     let source = odoo(&fake);
     let (mut topics, mut dead, mut page) = (Vec::new(), 0, None);
     let mut newest = None;
-    for _ in 0..3 {
+    for _ in 0..4 {
         let read = source.changes(1_000, page.as_deref()).await.unwrap();
         for record in read.records {
             dead += usize::from(matches!(record.understood, channels::Understood::Dead(_)));
@@ -104,7 +98,10 @@ async fn a_poll_of_odoo_tells_moves_sales_and_stock() {
         page = read.next;
     }
     assert_eq!(page, None);
-    assert_eq!(topics, ["poll/stock.move", "poll/order", "poll/order", "poll/stock.quant"]);
+    assert_eq!(
+        topics,
+        ["poll/stock.move", "poll/order", "poll/order", "poll/stock.quant", "poll/stock.quant"]
+    );
     assert_eq!((dead, newest), (1, time::utc("2026-11-20 10:00:05").ok()));
     assert!(matches!(source.changes(0, Some("others:")).await, Err(ApiError::Refused(_))));
     assert_eq!(source.order("9").await, Ok(None), "gone, and not without lines");
@@ -154,47 +151,6 @@ async fn an_outage_is_no_fault_of_each_sale() {
         .await;
         assert!(odoo(&fake).changes(1_000, Some("sales:")).await.is_err(), "{status}");
     }
-}
-
-/// For a known order, shipments count since the order was first known, because its sale holds those units. For any
-/// other order, forgotten or shipped before its channel was connected, none count.
-#[test]
-fn what_was_shipped_counts_since_its_order_is_known() {
-    let mut state = State::default();
-    let mut index = 0;
-    let mut apply = |state: &mut State, now: Millis, command: Command| {
-        index += 1;
-        state.apply(Stamp { index, now }, command);
-    };
-    let (connected, day) = (ORDER_KEEP_MS, ORDER_KEEP_MS / 180);
-    let name = "odoo".to_string();
-    let definition = Definition::new("odoo", "main");
-    apply(&mut state, connected, Command::PutChannel { name, definition });
-    let image = Fact::Image {
-        order: "7".into(),
-        version: connected,
-        whole: true,
-        lines: Vec::new(),
-        traits: None,
-    };
-    let delivery = Delivery {
-        channel: "odoo".into(),
-        id: "1".into(),
-        facts: vec![image],
-        ..Delivery::default()
-    };
-    let segment = Segment {
-        origin: Origin { node: 1, incarnation: 1 },
-        lane: Lane::Urgent,
-        sequence: 1,
-        durable_ms: 0,
-        deliveries: vec![delivery],
-    };
-    apply(&mut state, connected + day, Command::Segment(segment));
-    assert_eq!(since(&state, "odoo", None), connected);
-    apply(&mut state, connected + ORDER_KEEP_MS + day / 2, Command::Tick);
-    assert_eq!(since(&state, "odoo", Some("7")), connected);
-    assert_eq!(since(&state, "odoo", Some("8")), connected + day / 2);
 }
 
 /// Each record of a page is stored and committed, so a shop must not decide how many there are.

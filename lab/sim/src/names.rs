@@ -25,6 +25,8 @@ pub(super) const fn of_command(command: &Command) -> &'static str {
         Command::Queue(_) => "command queue",
         Command::Rebalance(_) => "command rebalance",
         Command::Read { .. } => "command read",
+        Command::TakeOpening { .. } => "command take opening",
+        Command::Overrule { .. } => "command overrule",
         Command::RemoveChannel { .. } => "command remove channel",
         Command::Measured(_) => "command measured",
         Command::Lagged { .. } => "command lagged",

@@ -3,6 +3,7 @@
 use channels::{Parsed, Understood};
 use sha2::{Digest, Sha256};
 use state::command::{Delivery, Fact};
+use state::erp::ErpFact;
 
 use crate::inbox::writer::size;
 use crate::queue::route::Router;
@@ -95,7 +96,9 @@ fn is_undated(facts: &[Fact]) -> bool {
 /// Returns true if the fact has a line without a SKU, and so may have to wait for a mapping.
 fn may_wait(fact: &Fact) -> bool {
     match fact {
-        Fact::Image { lines, .. } => lines.iter().any(|line| line.sku.is_none()),
+        Fact::Image { lines, .. } | Fact::Erp(ErpFact::Copy { lines, .. }) => {
+            lines.iter().any(|line| line.sku.is_none())
+        }
         Fact::Moved(moved) => moved.sku.is_none(),
         _ => false,
     }

@@ -6,6 +6,8 @@ use std::time::Duration;
 use cluster::codec;
 use cluster::durable::{self, WriteBatch};
 use state::command::{Delivery, Fact};
+use state::erp::ErpFact;
+use state::order::{LineImage, OrderTraits};
 use state::origin::Lane;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -135,13 +137,8 @@ pub(crate) fn size(delivery: &Delivery) -> usize {
     let fact = |fact: &Fact| -> usize {
         match fact {
             Fact::Dead { reason, body } => reason.len() + body.len(),
-            Fact::Image { lines, traits, .. } => {
-                let lines =
-                    lines.iter().map(|line| line.id.len() + text(&line.listing) + text(&line.sku));
-                let originals = traits.iter().flat_map(|traits| &traits.originals);
-                let originals = originals.map(|of| of.number.len() + of.source.len());
-                lines.chain(originals).map(|bytes| bytes + LINE_BYTES).sum()
-            }
+            Fact::Image { lines, traits, .. } => image_size(lines, traits.as_deref()),
+            Fact::Erp(fact) => erp_size(fact),
             Fact::Remaining { lines, .. } => {
                 lines.iter().map(|of| of.line.len() + LINE_BYTES).sum()
             }
@@ -182,6 +179,40 @@ pub(crate) fn size(delivery: &Delivery) -> usize {
         topic.len() + text(&message.key) + message.body.len() + MESSAGE_BYTES
     });
     DELIVERY_BYTES + delivery.raw.len() + facts + publish.sum::<usize>()
+}
+
+fn text(text: Option<&String>) -> usize {
+    text.map_or(0, String::len)
+}
+
+fn image_size(lines: &[LineImage], traits: Option<&OrderTraits>) -> usize {
+    let erp = traits.and_then(|traits| traits.erp.as_ref());
+    let lines = lines.iter().chain(erp.into_iter().flat_map(|erp| &erp.order.ordered));
+    let lines = lines.map(|of| of.id.len() + text(of.listing.as_ref()) + text(of.sku.as_ref()));
+    let originals = traits.into_iter().flat_map(|traits| &traits.originals);
+    let originals = originals.map(|of| of.number.len() + of.source.len());
+    let places = erp.into_iter().flat_map(|erp| {
+        let moves = erp.moves.iter().map(|of| of.id.len() + of.line.len() + of.location.len());
+        moves.chain(erp.locations.iter().map(|of| of.line.len() + of.location.len()))
+    });
+    lines.chain(originals).chain(places).map(|bytes| bytes + LINE_BYTES).sum()
+}
+
+fn erp_size(fact: &ErpFact) -> usize {
+    match fact {
+        ErpFact::Copy { lines, traits, .. } => image_size(lines, Some(traits)),
+        ErpFact::OnHand { rows, .. } => {
+            let rows =
+                rows.iter().map(|of| of.listing.len() + text(of.sku.as_ref()) + of.location.len());
+            rows.map(|bytes| bytes + LINE_BYTES).sum()
+        }
+        ErpFact::Delivers(_) => LINE_BYTES,
+        ErpFact::Delivered(report) => {
+            let lines = report.due.iter().chain(&report.sent);
+            let lines = lines.map(|of| of.sku.len() + of.location.len() + LINE_BYTES);
+            text(report.waits.as_ref()) + LINE_BYTES + lines.sum::<usize>()
+        }
+    }
 }
 
 fn write_once<S: RecordStore>(

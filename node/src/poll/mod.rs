@@ -16,9 +16,12 @@
 //! | `deleted` | finds orders that were deleted without a webhook |
 //! | `shipped` | finds listings that put shipped units back on sale |
 //! | `silenced` | finds webhooks that the channel has switched off |
+//! | `erp`, `deliveries` | report the stock and the kits of an ERP; make its deliveries |
 //! | `fault` | says what to do about a failing API |
 
 mod deleted;
+mod deliveries;
+mod erp;
 mod fault;
 mod full;
 mod pages;
@@ -63,6 +66,8 @@ const LOOK: Duration = Duration::from_millis(250);
 const IDLE: Duration = Duration::from_secs(5);
 /// How long a node that does not poll goes by what it knows of a channel at the least.
 const PREPARED: Duration = Duration::from_secs(60);
+/// How long a command of the poller may take.
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Orders fetched in one go.
 const ORDERS_MAX: usize = 32;
 /// Pause before an order is fetched again, after a success or a failure. Each failure doubles it.
@@ -95,6 +100,8 @@ struct Tried {
     failures: u32,
     /// Failures that the channel meant as final. An outage is no refusal.
     refusals: u32,
+    /// The request for which it was fetched last.
+    fetched: Option<u64>,
 }
 
 /// Why the poll goes on later.
@@ -114,12 +121,12 @@ pub async fn run<S: RecordStore>(
     poller: Poller<impl OrderSource, impl ClusterView, S>,
     stop: CancellationToken,
 ) {
-    let asked = poller.ask();
+    let asked = futures::future::join(poller.ask(), Box::pin(poller.deliver()));
     tokio::pin!(asked);
     tokio::select! {
         biased;
         () = stop.cancelled() => {}
-        () = &mut asked => {}
+        _ = &mut asked => {}
     }
     poller.measures.poll_pace(&poller.channel.name, None);
 }
@@ -195,6 +202,7 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
             quick.follow(round, (self.clock)());
             self.note_pages(None);
             done = self.find_deleted(walk).await;
+            Box::pin(self.follow_kits()).await;
         }
         if let Err(why) = &done {
             self.failed(why, "a poll broke off, and is tried again later");
@@ -253,9 +261,9 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
         let due: Vec<_> =
             waiting.into_iter().filter(|(order, _)| due(order)).take(ORDERS_MAX).collect();
         for (order, asked) in due {
-            let first = Tried { next: now, failures: 0, refusals: 0 };
+            let first = Tried { next: now, failures: 0, refusals: 0, fetched: None };
             let known = tried.entry(order.clone()).or_insert(first);
-            let outcome = self.fetch_one(&order, asked, known.refusals).await;
+            let outcome = self.fetch_one(&order, asked, known).await;
             let patience = PATIENCE * 2_u32.saturating_pow(known.failures.min(8));
             known.next = Instant::now() + patience.min(PATIENCE_MAX);
             let Err(why) = outcome else { continue };
@@ -279,8 +287,8 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
         })
     }
 
-    async fn fetch_one(&self, order: &str, asked: u64, refusals: u32) -> Result<(), PollPause> {
-        let is_given_up = refusals + 1 >= REFUSALS_MAX;
+    async fn fetch_one(&self, order: &str, asked: u64, tried: &mut Tried) -> Result<(), PollPause> {
+        let is_given_up = tried.refusals + 1 >= REFUSALS_MAX;
         let given_up = |why: &str| missing(format!("order {order:?} cannot be fetched: {why}"));
         let record = match self.source.order(order).await {
             Ok(Some(record)) => record,
@@ -294,6 +302,10 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
         };
         self.keep_record(record).await?;
         self.measures.fetched.get_or_create(&metrics::of(&self.channel.name)).inc();
+        // A webhook that is sent before its change is committed may have the former order fetched.
+        if tried.fetched.replace(asked) != Some(asked) && self.channel.meaning.odoo.early {
+            return Ok(());
+        }
         let fetched = Fact::Fetched { order: order.into(), asked };
         self.note(format!("fetched:{order}@{asked}"), fetched).await?;
         Ok(())
@@ -341,12 +353,14 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
         round: &mut PollRound,
         page: Result<RecordsPage, ApiError>,
     ) -> Result<bool, PollPause> {
-        let page = page?;
+        let mut page = page?;
         let (content, shipped) = (pages::content(&page), self.shipped(&page.records));
+        let on_hand = erp::take_on_hand(&mut page.records);
         self.note_new_sales(&page.records);
         // All at once: one by one, each would wait for the disk, or for the other regions.
         try_join_all(page.records.into_iter().map(|record| self.keep_record(record))).await?;
         self.tell_again(shipped).await?;
+        self.tell_on_hand(on_hand, round).await?;
         if let Some(next) = &page.next {
             round.pages.count(content, next).map_err(PollPause::Endless)?;
         }
@@ -428,8 +442,12 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
 
     /// Stores a marker for the state, behind the data that it is about.
     async fn note(&self, id: String, fact: Fact) -> Result<(), AcceptError> {
-        let parsed =
-            Parsed { id: Some(id), ..Parsed::new("poll/note", Understood::Facts(vec![fact])) };
+        self.note_all(id, vec![fact]).await
+    }
+
+    /// Stores several such facts, which are applied together.
+    async fn note_all(&self, id: String, facts: Vec<Fact>) -> Result<(), AcceptError> {
+        let parsed = Parsed { id: Some(id), ..Parsed::new("poll/note", Understood::Facts(facts)) };
         // A marker is internal and publishes no message.
         let router = Router::default();
         match deliver(&router, &self.channel.name, parsed, &[], (self.clock)()) {

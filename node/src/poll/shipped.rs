@@ -5,7 +5,6 @@
 //! Source: "Calculating inventory" of Walmart's Marketplace Learn.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use channels::Understood;
 use channels::poll::PolledRecord;
@@ -15,7 +14,7 @@ use state::command::Fact;
 use state::limits::MINUTE_MS;
 use state::listing::Listing;
 
-use super::{PollPause, Poller};
+use super::{PROPOSE_TIMEOUT, PollPause, Poller};
 use crate::inbox::RecordStore;
 use crate::inbox::accept::AcceptError;
 use crate::replica::agreed::ClusterView;
@@ -23,7 +22,6 @@ use connectors::OrderSource;
 
 /// A reading so soon after a shipment may not show it yet.
 const SHOWN_WITHIN_MS: u64 = MINUTE_MS;
-const PROPOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
     /// The SKUs that a page reports as shipped, and when, if their listings need a new push.

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::allocation::Policy;
 use crate::channel::Definition;
+use crate::erp::ErpFact;
 use crate::escrow::events::QuotaEvent;
 use crate::escrow::{QuotaGrant, Size};
 use crate::held::UnpaidOrder;
@@ -233,6 +234,18 @@ pub enum Command {
         channel: String,
         /// The listing's [name](crate::listing::ListingKey::name).
         listing: String,
+    },
+    /// Takes the quantities of an ERP as the count of all stock that the ledger never counted.
+    #[serde(rename = "since 3: TakeOpening")]
+    TakeOpening {
+        /// The ERP.
+        channel: String,
+    },
+    /// Lets pushes overwrite the quantities of an ERP that differ from the ledger's now.
+    #[serde(rename = "since 3: Overrule")]
+    Overrule {
+        /// The ERP.
+        channel: String,
     },
 }
 
@@ -496,6 +509,9 @@ pub enum Fact {
         /// The lines.
         lines: Vec<RemainingUnits>,
     },
+    /// An event that only an ERP reports.
+    #[serde(rename = "since 3: Erp")]
+    Erp(ErpFact),
 }
 
 /// Units of a line that are shipped from one place.

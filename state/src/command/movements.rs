@@ -32,6 +32,18 @@ pub struct StockMove {
     pub own_order: bool,
     /// When, by the channel's clock.
     pub version: u64,
+    /// True if a count in an ERP that is polled found this difference, which may be 0. The ledger then
+    /// [takes the ERP's quantity](crate::erp::Comparison) in its place.
+    #[serde(with = "formats::since_3")]
+    pub is_count: bool,
+}
+
+impl StockMove {
+    /// The id of the sale that is booked with a shipment whose units no order has committed.
+    #[must_use]
+    pub fn sale_id(shipment: &str) -> String {
+        alloc::format!("{shipment}/sold")
+    }
 }
 
 /// Movements that were requested together.

@@ -4,11 +4,12 @@
 //! | module | applies |
 //! | --- | --- |
 //! | `orders`, `settling` | facts about orders, and the movements that follow |
-//! | `numbers` | numbers that are given out again, and copies of orders |
+//! | `numbers`, `copies` | numbers that are given out again, and copies of orders |
 //! | `endings` | units that will never be shipped, and orders that a person closes |
 //! | `places`, `renaming` | units of orders that move to another location, or to another SKU |
 //! | `moved` | stock that moved outside of any order |
 
+mod copies;
 mod endings;
 mod moved;
 mod numbers;
@@ -23,6 +24,7 @@ use alloc::vec::Vec;
 use crate::command::{Delivery, Fact, Letter, ListingSpec, Segment};
 use crate::data::{DeadLetter, Reload};
 use crate::dedup::{KeyMeaning, Seen};
+use crate::erp::ErpFact;
 use crate::listing::ListingKey;
 use crate::machine::{Stamp, State, Work};
 use crate::names::Waiter;
@@ -203,7 +205,34 @@ impl State {
             }
             Fact::Unplaced { order } => self.unplaced(work, cause, order),
             Fact::Held(unpaid) => Ok(self.hold_unpaid(work, cause.channel, unpaid)?),
+            Fact::Erp(fact) => self.erp_fact(work, cause, fact),
         }
+    }
+
+    fn erp_fact(
+        &mut self,
+        work: &mut Work,
+        cause: Cause<'_>,
+        fact: &ErpFact,
+    ) -> Result<(), NotApplied> {
+        let known = self.data.channels.get_mut(cause.channel);
+        let known = known.filter(|known| known.definition.shows_on_hand());
+        let known = known.ok_or("the channel is no ERP")?;
+        match fact {
+            ErpFact::Copy { order, version, whole, lines, traits } => {
+                return self.image(work, cause, (order, *version, *whole), lines, Some(traits));
+            }
+            ErpFact::OnHand { began, rows } => {
+                for row in rows {
+                    self.compare(work, cause.channel, row, *began);
+                }
+            }
+            ErpFact::Delivers(delivers) => {
+                known.erp.delivers = *delivers && !known.definition.is_told();
+            }
+            ErpFact::Delivered(report) => self.note_delivered(report),
+        }
+        Ok(())
     }
 
     /// Notes that an order changed and must be fetched.

@@ -7,6 +7,7 @@ use crate::ledger::{BookingRefusal, MovementKind, is_quantity};
 use crate::limits;
 use crate::machine::{State, Work};
 use crate::names::Waiter;
+use crate::versions::Feature;
 
 impl State {
     /// Books a movement once, by its own id.
@@ -17,14 +18,14 @@ impl State {
         moved: &StockMove,
     ) -> Result<(), NotApplied> {
         let now = work.stamp.now;
-        if !is_quantity(moved.kind, moved.quantity) {
+        let is_confirming_count = moved.is_count && moved.quantity == 0;
+        if !is_quantity(moved.kind, moved.quantity) && !is_confirming_count {
             return Err("a movement's quantity is out of range".into());
         }
         if moved.kind == MovementKind::Transfer && moved.to_location.is_none() {
             return Err("a transfer names no location to go to".into());
         }
-        let place = (cause.channel.into(), moved.id.as_str().into());
-        match self.data.stock_moves.get(&place) {
+        match self.told(cause.channel, &moved.id) {
             Some(true) => return Ok(()),
             Some(false) => return Err(NotApplied::Waits),
             None => {}
@@ -68,6 +69,14 @@ impl State {
                 "pending: no SKU is mapped to {listing:?}"
             )));
         };
+        // A shipment that comes before its order must not take the units that other orders have committed.
+        let sale = StockMove::sale_id(&moved.id);
+        if moved.own_order && self.uses(Feature::Erp) && self.told(cause.channel, &sale).is_none() {
+            let shipped = StockMove { own_order: false, ..moved.clone() };
+            let sold = StockMove { id: sale, kind: MovementKind::Sale, ..shipped.clone() };
+            self.book_moved(work, cause, &sold)?;
+            return self.book_moved(work, cause, &shipped);
+        }
         let channel = self.data.channels.get(cause.channel);
         let own = channel.map(|channel| channel.definition.location.clone()).unwrap_or_default();
         let parts = self.data.kits.recipe(&sku);
@@ -87,6 +96,15 @@ impl State {
             occurred: Some(moved.version),
             since: cause.received,
         };
+        let is_comparable = |id| self.data.is_comparable(cause.channel, id, &sku);
+        let is_counted = moved.is_count && listing.is_some_and(is_comparable);
+        if is_counted {
+            self.note_count(cause.channel, &sku, booking.location, moved.version);
+        }
+        if is_counted || moved.quantity == 0 {
+            self.note_told(work, cause.channel, &moved.id, true);
+            return Ok(());
+        }
         let booked = if moved.own_order && booking.location != own {
             self.ship_by_way_of(work, &booking, &own)
         } else {
@@ -125,7 +143,13 @@ impl State {
         self.book(work, &shipped)
     }
 
-    fn note_told(&mut self, work: &Work, channel: &str, id: &str, is_booked: bool) {
+    /// Returns true if a movement is booked, false if it waits for a mapping, and `None` if it is not known.
+    pub(crate) fn told(&self, channel: &str, id: &str) -> Option<bool> {
+        self.data.stock_moves.get(&(channel.into(), id.into())).copied()
+    }
+
+    /// Remembers the id of a movement that is booked, or that waits for a mapping.
+    pub(crate) fn note_told(&mut self, work: &Work, channel: &str, id: &str, is_booked: bool) {
         let place = (channel.into(), id.into());
         if let Some(known) = self.data.stock_moves.get_mut(&place) {
             *known = is_booked;

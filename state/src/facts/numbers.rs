@@ -1,13 +1,10 @@
-//! An order is more than its number: a restored shop gives numbers out again, and a copy names the number of its
-//! original.
+//! An order is more than its number: a restored shop gives numbers out again.
 
 use alloc::string::{String, ToString};
-use alloc::vec::Vec;
 
-use crate::limits::{ORIGINAL_NUMBERS_MAX, SALE_ORDERS_MAX};
+use crate::Packed;
 use crate::machine::{State, Work};
 use crate::order::{LineImage, Order, OrderPlace, OrderSet, OrderTraits};
-use crate::{Id, Packed};
 
 /// The order that an image is about.
 pub(super) struct Identified {
@@ -111,83 +108,6 @@ impl State {
              is booked. The earlier one still holds {units} units, and the shop no longer knows it. Say what became of \
              them: stockraft order close {channel} {id} --as shipped|cancelled"
         ))
-    }
-
-    /// Joins an order with its original, and with its copies if it is new. The order itself is stored by the caller.
-    pub(super) fn join_sale(
-        &mut self,
-        (place, order): (&OrderPlace, &mut Order),
-        traits: &OrderTraits,
-        is_new: bool,
-    ) {
-        for named in &traits.originals {
-            if order.originals.len() < ORIGINAL_NUMBERS_MAX && !order.originals.contains(named) {
-                order.originals.push(named.clone());
-            }
-        }
-        if !order.is_copy
-            && let Some(original) = self.original_of(place, order)
-            && self.join((place, order), &original)
-        {
-            order.is_copy = true;
-        }
-        let Some(kind) = self.selling_kind(&place.0).filter(|_| is_new).map(String::from) else {
-            return;
-        };
-        let naming = self.orders_in(OrderSet::Naming(&place.1)).take(SALE_ORDERS_MAX * 4);
-        let naming: Vec<OrderPlace> = naming.map(|(other, _)| other.clone()).collect();
-        for other in naming.into_iter().filter(|other| other.0 != place.0) {
-            let is_copy = self.order(&other).is_some_and(|copy| {
-                let mut named = copy.originals.iter();
-                !copy.is_copy
-                    && named.any(|of| of.number == place.1 && of.may_be_of(&place.0, &kind))
-            });
-            if is_copy
-                && self.join((place, order), &other)
-                && let Some(copy) = self.order(&other)
-            {
-                self.put_order(other, &Order { is_copy: true, ..copy });
-            }
-        }
-    }
-
-    /// The kind of a channel whose orders ship their own lines. An ERP reports shipments apart from its orders.
-    fn selling_kind(&self, channel: &str) -> Option<&str> {
-        let definition = &self.data.channels.get(channel)?.definition;
-        (!definition.shows_on_hand()).then_some(definition.kind.as_str())
-    }
-
-    /// The order of another channel whose number an order names.
-    fn original_of(&self, place: &OrderPlace, order: &Order) -> Option<OrderPlace> {
-        order.originals.iter().find_map(|named| {
-            let others = self.data.channels.keys().filter(|channel| **channel != place.0);
-            let mut found = others.filter_map(|channel| {
-                let is_named = named.may_be_of(channel, self.selling_kind(channel)?);
-                is_named.then(|| (Id::from(channel.as_str()), Id::from(named.number.as_str())))
-            });
-            found.find(|other| self.data.orders.get(other).is_some())
-        })
-    }
-
-    /// Makes one sale of those of two orders. Returns false if they are one already, or if it would be too large.
-    fn join(&mut self, (place, order): (&OrderPlace, &mut Order), other: &OrderPlace) -> bool {
-        let Some(known) = self.order(other).filter(|_| !order.same_sale.contains(other)) else {
-            return false;
-        };
-        let mut all =
-            [&order.same_sale[..], &known.same_sale, &[place.clone(), other.clone()]].concat();
-        all.sort();
-        all.dedup();
-        if all.len() > SALE_ORDERS_MAX {
-            return false;
-        }
-        let others = |of: &OrderPlace| all.iter().filter(|other| *other != of).cloned().collect();
-        for member in all.iter().filter(|member| *member != place) {
-            let Some(known) = self.order(member) else { continue };
-            self.put_order(member.clone(), &Order { same_sale: others(member), ..known });
-        }
-        order.same_sale = others(place);
-        true
     }
 
     /// The orders that the index lists in a set. Rarely one of them belongs to another set with the same hash.

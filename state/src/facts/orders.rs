@@ -45,6 +45,7 @@ impl State {
         let mut known = self.open_order(work, &place, version, &named)?;
         let version = version.max(1);
         let (is_before, is_new) = (known.is_before(version), known.version() == 0);
+        let is_newest = version >= known.version();
         for image in lines {
             let Some(line) = known.lines.get_mut(&image.id) else { continue };
             line.merge(version, image);
@@ -52,13 +53,16 @@ impl State {
         if let Some(traits) = traits {
             known.former_number = (place.1 != order).then(|| order.into());
             known.merge_traits(version, traits, lines, is_new, work.stamp.now);
-            self.join_sale((&place, &mut known), traits, is_new);
+            if let Some(erp) = &traits.erp {
+                self.merge_erp(work, cause.channel, &mut known, erp, is_newest);
+            }
+            self.join_sale((&place, &mut known), &traits.originals, is_new);
         }
         if is_before {
             known.was_so_before(version, whole, lines);
         }
         let mut changed: BTreeSet<String> = lines.iter().map(|line| line.id.clone()).collect();
-        if whole && (is_before || version > known.whole) {
+        if whole && (is_before || version > known.whole) || known.erp.is_some() {
             // Lines that the image does not name were taken out.
             changed.extend(known.lines.keys().cloned());
         }
@@ -219,6 +223,10 @@ impl State {
         let (received, letter) = (work.stamp.now, next_letter(work));
         let cause = Cause { channel, delivery: &delivery, received, letter };
         named.extend(self.move_to_mapped(work, cause, (&place, &mut known), listing));
+        if known.erp.is_some() {
+            // Its goods may show now whose copy it is.
+            self.join_sale((&place, &mut known), &[], false);
+        }
         // If a level is at its bounds, the next fact about the order lists it again.
         let _ = self.settle_order(work, cause, (place, known), &named, None);
     }

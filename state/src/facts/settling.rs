@@ -73,7 +73,12 @@ impl State {
         let Some(mut orders) = others.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())
         else {
             order.keep_parts();
-            return self.settle_lines(work, cause, (place, order), lines, happened);
+            let mut alone = [(place, order)];
+            if alone[0].1.same_sale.is_empty() {
+                self.plan_delivery(&mut alone);
+            }
+            let [order] = alone;
+            return self.settle_lines(work, cause, order, lines, happened);
         };
         orders.push((place.clone(), order));
         orders.sort_by(|(one, _), (other, _)| one.cmp(other));
@@ -81,6 +86,8 @@ impl State {
         let has_places =
             |name: &str| channels.get(name).is_some_and(|of| !of.places.known.is_empty());
         sale::divide(&mut orders, has_places);
+        self.plan_delivery(&mut orders);
+        work.is_sale_in_erp = orders.iter().any(|(_, order)| order.erp.is_some());
         let mut outcome = Ok(());
         for (of, mut order) in orders {
             // The orders of a sale are forgotten together.
@@ -97,6 +104,7 @@ impl State {
                 outcome = settled;
             }
         }
+        work.is_sale_in_erp = false;
         outcome
     }
 
@@ -204,11 +212,11 @@ impl State {
     }
 
     /// A stored order.
-    pub(super) fn order(&self, place: &OrderPlace) -> Option<Order> {
+    pub(crate) fn order(&self, place: &OrderPlace) -> Option<Order> {
         self.data.orders.get(place).map(Packed::get)
     }
 
-    pub(super) fn put_order(&mut self, place: OrderPlace, order: &Order) {
+    pub(crate) fn put_order(&mut self, place: OrderPlace, order: &Order) {
         let packed = Packed::new(order);
         let orders = &mut self.data.orders;
         if let Some(known) = orders.get_mut(&place) {

@@ -32,6 +32,17 @@ impl ListingKey {
         Self(join(&channel.into(), &alloc::format!("{slot}")))
     }
 
+    /// The key under which the drift of an ERP's stock at a location is listed. No listing has it.
+    pub(crate) fn of_location(channel: &str, location: &str) -> Self {
+        Self(join(&channel.into(), &alloc::format!("@{}", location.replace(MARK, " "))))
+    }
+
+    /// The location of an ERP's stock, if it is the key of such a drift.
+    #[must_use]
+    pub fn location(&self) -> Option<&str> {
+        split(&self.0).1.strip_prefix('@')
+    }
+
     /// Splits the [name](Self::name) that a channel uses for a listing into key and SKU.
     #[must_use]
     pub fn parse<'a>(channel: &str, name: &'a str) -> (Self, &'a str) {

@@ -19,8 +19,12 @@ pub enum OrderSet<'a> {
     OpenOf(&'a str),
     /// Orders with an open line that names its item by this id of its channel.
     OpenListed(&'a str),
-    /// Orders that have had this number, or that name it as their original's.
+    /// Orders that have had this number, that people know by it, or that name it as their original's.
     Naming(&'a str),
+    /// Orders whose delivery in an ERP is due.
+    Undelivered,
+    /// Orders whose delivery waits for a person.
+    DeliveryWaits,
 }
 
 impl OrderSet<'_> {
@@ -30,6 +34,8 @@ impl OrderSet<'_> {
             Self::OpenOf(sku) => (1, sku),
             Self::OpenListed(id) => (2, id),
             Self::Naming(number) => (3, number),
+            Self::Undelivered => (4, ""),
+            Self::DeliveryWaits => (5, ""),
         })
     }
 }
@@ -77,7 +83,12 @@ impl OrderIndex {
 /// The hashes of the sets to which an order belongs.
 fn sets(order: &Order) -> BTreeSet<u64> {
     let numbers = order.originals.iter().map(|of| &of.number).chain(&order.former_number);
+    let numbers = numbers.chain(&order.name);
     let mut sets: BTreeSet<u64> = numbers.map(|number| OrderSet::Naming(number).hash()).collect();
+    if let Some(delivery) = &order.delivery {
+        sets.extend(delivery.is_due().then(|| OrderSet::Undelivered.hash()));
+        sets.extend(delivery.waits.as_ref().map(|_| OrderSet::DeliveryWaits.hash()));
+    }
     for line in order.lines.values().filter(|line| line.open(order.whole) > 0) {
         let skus = line.sku.iter().chain(line.parts.iter().map(|(part, _)| part));
         let ids = line.listing.iter().chain(&line.own_sku).map(|id| OrderSet::OpenListed(id));

@@ -27,6 +27,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use crate::erp::{ErpOrder, OrderDelivery};
 use crate::kits::{Kits, Parts};
 use crate::ledger::MovementKind;
 use crate::limits::LATE_MS;
@@ -128,6 +129,15 @@ pub struct Order {
     /// The other orders that report the same sale: its original, and copies.
     #[serde(with = "formats::since_3")]
     pub same_sale: Vec<OrderPlace>,
+    /// The number that people know it by, if that is not its id.
+    #[serde(with = "formats::since_3")]
+    pub name: Option<String>,
+    /// Set if it is an order of an ERP.
+    #[serde(with = "formats::since_3")]
+    pub erp: Option<Box<ErpOrder>>,
+    /// Its delivery in an ERP.
+    #[serde(with = "formats::since_3")]
+    pub delivery: Option<Box<OrderDelivery>>,
 }
 
 /// One line, merged.
@@ -248,6 +258,7 @@ impl Order {
         let placed = if traits.placed == 0 { version } else { traits.placed };
         self.placed = if self.placed == 0 { placed } else { self.placed.min(placed) };
         self.key = traits.key.filter(|key| *key != 0).unwrap_or(self.key);
+        self.name = self.name.take().or_else(|| traits.name.clone());
         // A shop that deletes its imported orders gets nothing back.
         let status = if self.is_history { OrderStatus::Discarded } else { traits.status };
         for image in lines {

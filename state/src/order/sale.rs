@@ -3,6 +3,9 @@
 //! Each channel's orders are added up by SKU. The sale has the most units that any channel calls ordered, shipped and
 //! returned. These units are divided among the lines, and each line books its part. So they count once, leave with the
 //! first shipment, and stay committed until every channel has cancelled them.
+//!
+//! An ERP knows what has really left. Once it has shipped for the sale and has nothing left to ship of a SKU, its units
+//! are those of the sale, also if they are fewer.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -12,6 +15,8 @@ use core::cmp::Reverse;
 use serde::{Deserialize, Serialize};
 
 use super::{BookedUnitsByKind, CloseAs, Closing, Order, OrderLine, OrderPlace};
+use crate::erp::ErpOrigin;
+use crate::kits::Parts;
 
 /// Set on a line for which the ledger books other units than its channel reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,6 +53,10 @@ impl SaleUnits {
         }
     }
 
+    const fn all(units: i64) -> Self {
+        Self { wanted: units, shipped: units, returned: units }
+    }
+
     const fn movements(self) -> BookedUnitsByKind {
         let Self { wanted, shipped, returned } = self;
         BookedUnitsByKind { sold: wanted, cancelled: 0, fulfilled: shipped, returned }
@@ -66,7 +75,29 @@ struct SaleLine<'a> {
     own: SaleUnits,
     /// The units of `own` that its channel wrote off.
     written_off: i64,
+    /// Set if the line is an ERP's: true if the warehouse is done with it.
+    is_final: Option<bool>,
     line: &'a mut OrderLine,
+}
+
+/// The units that an ERP reports of a SKU.
+#[derive(Clone, Copy)]
+struct ErpUnits {
+    units: SaleUnits,
+    is_final: bool,
+}
+
+impl ErpUnits {
+    /// Adds up an ERP's lines; `None` if there are none.
+    fn of(lines: &[SaleLine<'_>]) -> Option<Self> {
+        let of = |line: &SaleLine<'_>| Some(Self { units: line.own, is_final: line.is_final? });
+        lines.iter().filter_map(of).reduce(|one, other| one.with(other, i64::saturating_add))
+    }
+
+    fn with(self, other: Self, combine: fn(i64, i64) -> i64) -> Self {
+        let units = self.units.with(other.units, combine);
+        Self { units, is_final: self.is_final && other.is_final }
+    }
 }
 
 impl OrderLine {
@@ -91,11 +122,20 @@ impl Order {
     /// their parts for good, so the parts of this order do not grow.
     pub(crate) fn keep_parts(&mut self) {
         let (whole, is_alone) = (self.whole, self.same_sale.is_empty());
-        for line in self.lines.values_mut().filter(|line| line.part.is_some()) {
+        let origin = self.erp.as_ref().map(|erp| erp.origin).unwrap_or_default();
+        let is_marked = origin != ErpOrigin::Unmarked;
+        for line in self.lines.values_mut().filter(|line| line.part.is_some() || is_marked) {
             let own = line.decided(whole);
             let part = line.part_mut();
             if is_alone {
-                part.due = own;
+                let none = BookedUnitsByKind::default();
+                part.due = match origin {
+                    ErpOrigin::Unmarked => own,
+                    ErpOrigin::Marked | ErpOrigin::Delivery => none,
+                    ErpOrigin::MarkedWithReturns => {
+                        BookedUnitsByKind { returned: own.returned, ..none }
+                    }
+                };
                 continue;
             }
             let before = SaleUnits::of(part.due);
@@ -129,11 +169,62 @@ pub(crate) fn divide(orders: &mut [(OrderPlace, Order)], has_places: impl Fn(&st
                 is_spread: spread.is_some_and(|at| !at.wanted(line, own).is_empty()),
                 own: SaleUnits::of(own),
                 written_off: line.written_off(order.whole).min(own.fulfilled),
+                is_final: order.erp.as_ref().map(|erp| erp.has_shipped && own.net().0 <= 0),
                 line,
             });
         }
     }
-    by_sku.into_values().for_each(divide_sku);
+    let kit_of = |lines: &[SaleLine<'_>]| {
+        let kit = lines.iter().find(|of| !of.line.parts.is_empty())?;
+        Some((kit.line.sku.clone()?, kit.line.parts.clone()))
+    };
+    for (kit, parts) in by_sku.values().filter_map(|lines| kit_of(lines)).collect::<Vec<_>>() {
+        let lines = by_sku.remove(&kit).unwrap_or_default();
+        let in_erp = ErpUnits::of(&lines).or_else(|| take_kits(&mut by_sku, &parts, most(&lines)));
+        divide_sku(lines, in_erp);
+    }
+    for lines in by_sku.into_values() {
+        let in_erp = ErpUnits::of(&lines);
+        divide_sku(lines, in_erp);
+    }
+}
+
+/// An ERP reports a kit as its components. Takes whole kits, up to the wanted ones, off its lines, and returns them.
+fn take_kits(
+    by_sku: &mut BTreeMap<String, Vec<SaleLine<'_>>>,
+    parts: &Parts,
+    wanted: SaleUnits,
+) -> Option<ErpUnits> {
+    let mut kits = ErpUnits { units: SaleUnits::all(wanted.wanted), is_final: true };
+    for (part, each) in parts {
+        let of_part = ErpUnits::of(by_sku.get(part)?)?;
+        let units = of_part.units.with(SaleUnits::all((*each).max(1)), i64::div_euclid);
+        kits = kits.with(ErpUnits { units, ..of_part }, i64::min);
+    }
+    for (part, each) in parts {
+        let mut rest = kits.units.with(SaleUnits::all(*each), i64::saturating_mul);
+        for line in by_sku.get_mut(part)?.iter_mut().filter(|line| line.is_final.is_some()) {
+            let taken = line.own.with(rest, i64::min);
+            line.own = line.own.with(taken, i64::saturating_sub);
+            rest = rest.with(taken, i64::saturating_sub);
+        }
+    }
+    Some(kits)
+}
+
+/// The units of each channel.
+fn by_channel<'a>(lines: &[SaleLine<'a>]) -> BTreeMap<&'a str, SaleUnits> {
+    let mut by_channel: BTreeMap<&str, SaleUnits> = BTreeMap::new();
+    for line in lines {
+        let sum = by_channel.entry(line.channel).or_default();
+        *sum = sum.with(line.own, i64::saturating_add);
+    }
+    by_channel
+}
+
+/// The most units that any channel reports.
+fn most(lines: &[SaleLine<'_>]) -> SaleUnits {
+    by_channel(lines).into_values().fold(SaleUnits::default(), |most, of| most.with(of, i64::max))
 }
 
 /// Gives lines that are new in a sale the decisions that its units have left the stock on hand already. Otherwise such a
@@ -155,7 +246,7 @@ fn pass_on_closings(orders: &mut [(OrderPlace, Order)]) {
     }
 }
 
-fn divide_sku(mut lines: Vec<SaleLine<'_>>) {
+fn divide_sku(mut lines: Vec<SaleLine<'_>>, in_erp: Option<ErpUnits>) {
     // Apps cancel a copy without a restock when its original is cancelled. The original says what became of the units.
     if lines.iter().any(|line| !line.is_copy) {
         for copy in lines.iter_mut().filter(|line| line.is_copy) {
@@ -163,27 +254,42 @@ fn divide_sku(mut lines: Vec<SaleLine<'_>>) {
             copy.own.shipped -= copy.written_off;
         }
     }
-    let mut by_channel: BTreeMap<&str, SaleUnits> = BTreeMap::new();
-    for line in &lines {
-        let sum = by_channel.entry(line.channel).or_default();
-        *sum = sum.with(line.own, i64::saturating_add);
-    }
-    let mut rest =
-        by_channel.values().fold(SaleUnits::default(), |most, of| most.with(*of, i64::max));
+    let (by_channel, most) = (by_channel(&lines), most(&lines));
+    let mut rest = match in_erp {
+        Some(ErpUnits { units, is_final: true }) => {
+            SaleUnits { returned: units.returned.max(most.returned.min(units.shipped)), ..units }
+        }
+        Some(ErpUnits { units, is_final: false }) => most.with(units, i64::max),
+        None => most,
+    };
+    // Lines of a kit book the returns that the ERP reports of its components.
+    let mut unclaimed = (rest.returned - most.returned).max(0);
     let locations: BTreeSet<&String> = lines.iter().map(|of| &of.line.location).collect();
-    if locations.len() > 1 || lines.iter().any(|line| line.is_spread) {
+    let is_apart = locations.len() > 1 || lines.iter().any(|line| line.is_spread);
+    if is_apart {
         // The channel that ships knows where the units are. Orders are copied to where they are packed.
         let shipped = |line: &SaleLine<'_>| by_channel.get(line.channel).map(|of| of.shipped);
-        lines.sort_by_key(|line| Reverse((shipped(line), line.is_placed_copy, !line.is_copy)));
+        lines.sort_by_key(|line| {
+            let is_final = line.is_final == Some(true);
+            Reverse((is_final, shipped(line), line.is_placed_copy, !line.is_copy))
+        });
     } else {
         // The line that has booked the units keeps them, which saves movements.
         lines.sort_by_key(|of| (Reverse(SaleUnits::of(of.line.moved).wanted), of.is_copy));
     }
-    for SaleLine { own, line, .. } in lines {
+    // So does the line that has booked a return.
+    let keep = |of: &mut SaleLine<'_>| {
+        let booked = if is_apart { 0 } else { of.line.part_mut().due.returned };
+        let kept = booked.min(of.own.returned).min(rest.returned);
+        (rest.returned, of.own.returned) = (rest.returned - kept, of.own.returned - kept);
+        kept
+    };
+    let kept: Vec<i64> = lines.iter_mut().map(keep).collect();
+    for (SaleLine { own, line, .. }, kept) in lines.into_iter().zip(kept) {
         let wanted = own.wanted.min(rest.wanted);
-        let returned = own.returned.min(rest.returned);
+        let returned = (own.returned + core::mem::take(&mut unclaimed)).min(rest.returned);
         let part = SaleUnits { wanted, shipped: wanted.min(rest.shipped), returned };
         rest = rest.with(part, i64::saturating_sub);
-        line.part_mut().due = part.movements();
+        line.part_mut().due = SaleUnits { returned: returned + kept, ..part }.movements();
     }
 }

@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::Millis;
+use crate::erp::ErpImage;
 use crate::limits::{DAY_MS, DISTINCT_NUMBER_LEN, HISTORY_AFTER_MS};
 
 /// The traits of an order in one image. The default says nothing.
@@ -23,6 +24,10 @@ pub struct OrderTraits {
     pub history: Option<History>,
     /// Numbers that the order may have on another channel, from which it was copied.
     pub originals: Vec<OriginalNumber>,
+    /// The number that people know it by, if that is not its id.
+    pub name: Option<String>,
+    /// Set by an ERP.
+    pub erp: Option<ErpImage>,
 }
 
 impl OrderTraits {
@@ -78,9 +83,11 @@ impl OriginalNumber {
     /// Returns true if the number may be one of this channel. Every shop has an order 1001, so a short number counts
     /// only if its source names the channel or its kind.
     pub(crate) fn may_be_of(&self, channel: &str, kind: &str) -> bool {
-        let name = channel.to_ascii_lowercase();
-        self.number.len() >= DISTINCT_NUMBER_LEN
-            || self.source.contains(kind)
-            || self.source == name
+        self.number.len() >= DISTINCT_NUMBER_LEN || self.names(channel, kind)
+    }
+
+    /// Returns true if its source names this channel or its kind.
+    pub(crate) fn names(&self, channel: &str, kind: &str) -> bool {
+        self.source.contains(kind) || self.source.eq_ignore_ascii_case(channel)
     }
 }

@@ -130,6 +130,7 @@ fn other(
             to_location: None,
             reference: None,
             own_order: false,
+            is_count: false,
             version,
         }),
     }

@@ -159,7 +159,11 @@ pub fn fact(text: &str) -> Fact {
             reference: option(options, "ref").map(Into::into),
             own_order: options.contains(&"own"),
             version: version(v),
+            is_count: options.contains(&"count"),
         }),
+        ["sale", order, v, ref words @ ..] => super::erp::sale(order, version(v), words),
+        ["on-hand", began, ref rows @ ..] => super::erp::on_hand(version(began), rows),
+        ["delivers"] => Fact::Erp(state::erp::ErpFact::Delivers(true)),
         ["places", ref places @ ..] => {
             let places = places.iter().filter_map(|word| word.split_once('='));
             Fact::Places(places.map(|(id, place)| (id.replace('_', " "), place.into())).collect())

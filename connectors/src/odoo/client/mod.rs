@@ -255,7 +255,7 @@ fn body(answer: &ApiAnswer) -> Value {
 }
 
 /// The exception's name and text in an error.
-fn fault(answer: &ApiAnswer) -> (String, String) {
+pub(super) fn fault(answer: &ApiAnswer) -> (String, String) {
     let said = body(answer);
     let text = |field| said.get(field).and_then(Value::as_str).unwrap_or_default();
     (text("name").into(), quoted(text("message")))

@@ -3,8 +3,6 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 
-use channels::odoo::MoveSettings as Known;
-
 use super::*;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 
@@ -115,7 +113,7 @@ async fn what_keeps_a_database_from_being_asked_is_named() {
         let fake = server(&Arc::new(AtomicU16::new(version))).await;
         let mut odoo = odoo(&fake, login);
         odoo.settings.database = database.map(Into::into);
-        odoo.moves(&Known::default(), (0, 0), None).await.unwrap_err().to_string()
+        odoo.moves(0, 0, None).await.unwrap_err().to_string()
     };
     let missing = of(18, None, None).await;
     assert!(
@@ -130,7 +128,7 @@ async fn what_keeps_a_database_from_being_asked_is_named() {
     );
     assert!(of(14, Some("stock"), Some("shop")).await.contains("Odoo 15 or later is needed"));
     let page = Fake::always(404, PAGE).await;
-    let nothing = odoo(&page, None).moves(&Known::default(), (0, 0), None).await;
+    let nothing = odoo(&page, None).moves(0, 0, None).await;
     assert!(matches!(nothing, Err(ApiError::Unusable(why)) if why.contains("api.base_url")));
 }
 

@@ -10,6 +10,7 @@ use super::{
     domain::{self, compare},
     inventory,
     records::{self, OdooRecord},
+    transfers,
 };
 use crate::{
     clock::Millis,
@@ -62,11 +63,20 @@ pub(super) fn execute(
     if (model, method) == ("res.users", "context_get") {
         return (200, json!({"lang": "en_US", "tz": false, "uid": USER}));
     }
+    if (model, method) == ("product.product", "fields_get") {
+        // The database has no module for kits.
+        return (200, json!({}));
+    }
+    if model == "stock.picking" && transfers::WRITES.contains(&method) {
+        let done = warehouse.transfers.call(book, method, arguments, now);
+        return done.map_or_else(|why| inventory::user_error(&why), |answer| (200, answer));
+    }
     let writes = model == "stock.quant" && inventory::WRITES.contains(&method);
     let Some(mut all) = records::of(book, &warehouse.doubles, model) else {
         let message = format!("the model '{model}' does not exist");
         return error(404, "werkzeug.exceptions.NotFound", &message);
     };
+    all.extend(warehouse.transfers.records(book, model));
     if model == "stock.quant" {
         all = all.into_iter().map(|quant| inventory::typed(warehouse, quant)).collect();
     }

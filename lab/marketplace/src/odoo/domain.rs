@@ -1,4 +1,7 @@
 //! Odoo's search domains: terms in Polish notation. Terms without an operator are joined by "and".
+//!
+//! Odoo turns a domain into SQL, where a comparison with an empty field is neither true nor false, and so is its negation.
+//! Only `=`, `!=`, `in` and `not in` take an empty field for `false`.
 
 use std::cmp::Ordering;
 
@@ -17,23 +20,31 @@ pub(super) fn contains(domain: &[Value], record: &OdooRecord) -> Result<bool, St
     let mut rest = domain.iter();
     let mut all = true;
     while !rest.as_slice().is_empty() {
-        all &= term(&mut rest, record)?;
+        all &= term(&mut rest, record)? == Some(true);
     }
     Ok(all)
 }
 
-fn term(rest: &mut std::slice::Iter<'_, Value>, record: &OdooRecord) -> Result<bool, String> {
+/// The truth of the next term; `None` if it is unknown.
+fn term(
+    rest: &mut std::slice::Iter<'_, Value>,
+    record: &OdooRecord,
+) -> Result<Option<bool>, String> {
     let next = rest.next().ok_or("the domain ends too early")?;
     match (next.as_str(), next.as_array().map(Vec::as_slice)) {
-        (Some("!"), _) => Ok(!term(rest, record)?),
+        (Some("!"), _) => Ok(term(rest, record)?.map(|is| !is)),
         (Some(operator @ ("&" | "|")), _) => {
             let (one, other) = (term(rest, record)?, term(rest, record)?);
-            Ok(if operator == "&" { one && other } else { one || other })
+            let decides = Some(operator == "|");
+            Ok(if [one, other].contains(&decides) { decides } else { one.and(other) })
         }
         (None, Some([field, operator, value])) => {
             let (field, operator) = (text(field)?, text(operator)?);
             let found = record.compared(field).ok_or_else(|| format!("Invalid field '{field}'"))?;
-            leaf(found, operator, value)
+            if *found == false && !["=", "!=", "in", "not in"].contains(&operator) {
+                return Ok(None);
+            }
+            leaf(found, operator, value).map(Some)
         }
         _ => Err(format!("{next} is no term of a domain")),
     }

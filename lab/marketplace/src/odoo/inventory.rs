@@ -80,7 +80,7 @@ pub(super) fn typed(warehouse: &OdooWarehouse, quant: OdooRecord) -> OdooRecord 
     }
 }
 
-fn user_error(message: &str) -> Said {
+pub(super) fn user_error(message: &str) -> Said {
     error(422, "odoo.exceptions.UserError", message)
 }
 
@@ -124,7 +124,7 @@ fn count(warehouse: &mut OdooWarehouse, book: &OrderBook, rows: &[Value]) -> Res
 }
 
 /// Quantities are floats in JSON.
-fn whole(value: &Value) -> Option<i64> {
+pub(super) fn whole(value: &Value) -> Option<i64> {
     let text = format!("{:.0}", value.as_f64()?);
     text.parse().ok()
 }

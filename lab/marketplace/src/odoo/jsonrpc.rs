@@ -30,8 +30,11 @@ const RENAMED: [(&str, &str, u16, &str); 5] = [
     ("uom.uom", "factor", 19, "factor_inv"),
 ];
 /// Fields that a version added.
-const ADDED: [(&str, &str, u16); 2] =
-    [("stock.move", "location_final_id", 18), ("stock.move.line", "quantity_product_uom", 17)];
+const ADDED: [(&str, &str, u16); 3] = [
+    ("stock.move", "location_final_id", 18),
+    ("stock.move.line", "quantity_product_uom", 17),
+    ("product.product", "is_storable", 18),
+];
 
 pub(super) fn answer(
     warehouse: &mut OdooWarehouse,

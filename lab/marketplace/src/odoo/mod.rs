@@ -10,7 +10,7 @@
 //!
 //! Quantities are set by an inventory adjustment: a location is counted, and then the count is applied, unless stock
 //! moved there in between. The adjustment is a stock move and reported like any other. A count that is not applied
-//! stays in the quant with the user who entered it.
+//! stays in the quant with the user who entered it. Deliveries can be made, changed and validated: see `transfers`.
 //!
 //! Source: Odoo's documentation of the external JSON-2 API, its `stock` module, and copies of
 //! `_run_action_webhook`.
@@ -21,6 +21,7 @@ mod doubles;
 mod inventory;
 mod jsonrpc;
 mod records;
+mod transfers;
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -37,6 +38,7 @@ use crate::{
 };
 use doubles::DoubleQuants;
 use records::OdooRecord;
+use transfers::Transfers;
 
 /// The location that receipts come from: `usage` is `supplier`. All ids are those of a new database of Odoo 19.
 pub const SUPPLIERS: u64 = 1;
@@ -77,6 +79,7 @@ pub(crate) struct OdooWarehouse {
     /// Counts that are not applied yet, by item.
     counted: BTreeMap<usize, Counted>,
     doubles: DoubleQuants,
+    transfers: Transfers,
 }
 
 /// A count of the main location that is not applied yet.
@@ -97,6 +100,7 @@ impl OdooWarehouse {
             key: options.api_secret.clone(),
             counted: BTreeMap::new(),
             doubles: DoubleQuants::new(options),
+            transfers: Transfers::default(),
         }
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use jiff::{Timestamp, tz::Offset};
 use serde_json::{Value, json};
 
+use super::transfers::{Transfer, TransferMove};
 use super::{CUSTOMERS, LOCATIONS, LOSS, SCRAP, SHELF, STOCK, SUPPLIERS, doubles::DoubleQuants};
 use crate::{
     clock::Millis,
@@ -17,6 +18,12 @@ use crate::{
 
 /// The unit of measure of all products.
 const UNITS: u64 = 1;
+/// The one warehouse, its company, and its type of operation for deliveries.
+const WAREHOUSE: u64 = 1;
+const COMPANY: u64 = 1;
+const DELIVERIES: u64 = 2;
+/// Products whose SKU begins with this are tracked by lot.
+const TRACKED: &str = "LOT-";
 
 /// One record of a model.
 #[derive(Clone)]
@@ -50,15 +57,13 @@ impl OdooRecord {
         self
     }
 
-    /// Adds the fields of the sale that a move delivers. Domains reach them through the sale's line.
-    fn with_sale(mut self, sale: Option<&ShopOrder>) -> Self {
-        let sale = sale.map(|sale| json!(name(sale))).unwrap_or(json!(false));
-        self.hidden.insert("sale_line_id.order_id.name", sale);
-        self.hidden.insert("sale_line_id.order_id.client_order_ref", json!(false));
-        self
-    }
-
+    /// Adds the destination of a move, and the fields that most moves leave empty.
     fn with_dest(mut self, id: u64) -> Self {
+        for empty in ["sale_line_id", "picking_id", "origin_returned_move_id", "location_final_id"]
+        {
+            self.fields.entry(empty).or_insert(json!(false));
+        }
+        self.fields.insert("move_dest_ids", json!([]));
         self.fields.insert("location_dest_id", many2one(id, &location(id).0));
         self.hidden.insert("location_dest_id.usage", json!(location(id).1));
         self
@@ -97,6 +102,15 @@ pub(super) fn of(book: &OrderBook, doubles: &DoubleQuants, model: &str) -> Optio
         "uom.uom" => {
             vec![OdooRecord::new(UNITS, 0, [("name", json!("Units")), ("factor", float(1))])]
         }
+        "stock.picking" => Vec::new(),
+        "stock.warehouse" => {
+            let fields = [
+                ("lot_stock_id", many2one(STOCK, "WH/Stock")),
+                ("out_type_id", many2one(DELIVERIES, "Delivery Orders")),
+                ("company_id", many2one(COMPANY, "My Company")),
+            ];
+            vec![OdooRecord::new(WAREHOUSE, 0, fields)]
+        }
         "stock.location" => {
             let places = book.places().into_iter().filter_map(|place| place.parse().ok());
             LOCATIONS.into_iter().chain(places).map(place).collect()
@@ -111,6 +125,7 @@ pub(super) fn sale_order(order: &ShopOrder) -> OdooRecord {
         ("name", json!(name(order))),
         ("state", json!(sale_state(order))),
         ("client_order_ref", json!(false)),
+        ("origin", json!(false)),
         ("date_order", json!(time(order.created_ms))),
         ("order_line", json!(lines)),
     ];
@@ -152,9 +167,8 @@ pub(super) fn delivery(order: &ShopOrder, line: &ShopOrderLine) -> OdooRecord {
         ("date", json!(time(order.modified_ms))),
         ("sale_line_id", many2one(line.id, &name(order))),
         ("location_final_id", many2one(CUSTOMERS, &location(CUSTOMERS).0)),
-        ("move_dest_ids", json!([])),
     ];
-    let record = OdooRecord::new(line.id, order.modified_ms, fields).with_sale(Some(order));
+    let record = OdooRecord::new(line.id, order.modified_ms, fields);
     record
         .with_product(line.listing, &line.sku)
         .with_location(lies_at(&line.sku))
@@ -182,12 +196,43 @@ pub(super) fn moved(book: &OrderBook, moved: &Move) -> Option<OdooRecord> {
         ("reference", json!(moved.reference.clone().unwrap_or_else(|| format!("WH/{}", moved.id)))),
         ("is_inventory", json!(is_count)),
         ("date", json!(time(moved.at_ms))),
-        ("sale_line_id", json!(false)),
-        ("location_final_id", json!(false)),
-        ("move_dest_ids", json!([])),
     ];
-    let record = OdooRecord::new(moved.id, moved.at_ms, fields).with_sale(None);
+    let record = OdooRecord::new(moved.id, moved.at_ms, fields);
     Some(record.with_product(item.listing, &item.sku).with_location(from).with_dest(to))
+}
+
+/// A transfer that was made through the API.
+pub(super) fn transfer(id: u64, transfer: &Transfer, state: &str) -> OdooRecord {
+    let fields = [
+        ("name", json!(transfer.name)),
+        ("origin", json!(transfer.origin)),
+        ("state", json!(state)),
+        ("picking_type_id", many2one(DELIVERIES, "Delivery Orders")),
+        ("picking_type_code", json!("outgoing")),
+    ];
+    OdooRecord::new(id, 0, fields)
+}
+
+/// A move of such a transfer.
+pub(super) fn transfer_move(
+    id: u64,
+    one: &TransferMove,
+    of: &Transfer,
+    item: &ShopItem,
+) -> OdooRecord {
+    let fields = [
+        ("product_uom_qty", float(one.demand)),
+        ("product_qty", float(one.demand)),
+        ("quantity", float(one.picked.unwrap_or(one.demand))),
+        ("state", json!(one.state)),
+        ("origin", one.origin.clone()),
+        ("reference", json!(of.name)),
+        ("picking_id", many2one(one.transfer, &of.name)),
+        ("is_inventory", json!(false)),
+        ("date", json!(time(one.changed_ms))),
+    ];
+    let record = OdooRecord::new(id, one.changed_ms, fields).with_product(item.listing, &item.sku);
+    record.with_location(lies_at(&item.sku)).with_dest(CUSTOMERS)
 }
 
 /// The move line: the moved units of a move that is done, or the reserved units of an open one.
@@ -273,7 +318,10 @@ fn product(item: &ShopItem) -> OdooRecord {
     let fields = [
         ("default_code", json!(item.sku)),
         ("display_name", json!(item.sku)),
+        ("active", json!(true)),
         ("type", json!("consu")),
+        ("is_storable", json!(true)),
+        ("tracking", json!(if item.sku.starts_with(TRACKED) { "lot" } else { "none" })),
         ("uom_id", many2one(UNITS, "Units")),
     ];
     OdooRecord::new(item.listing, 0, fields)
@@ -287,6 +335,10 @@ fn place(id: u64) -> OdooRecord {
         ("usage", json!(usage)),
         ("active", json!(true)),
         ("parent_path", json!(path)),
+        (
+            "warehouse_id",
+            if usage == "internal" { many2one(WAREHOUSE, "WH") } else { json!(false) },
+        ),
     ];
     OdooRecord::new(id, 0, fields)
 }

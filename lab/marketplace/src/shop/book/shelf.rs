@@ -135,6 +135,15 @@ impl OrderBook {
         Some((on_hand, extra.allotted + extra.on_sale - item.units - extra.delivered))
     }
 
+    /// Takes units off the shelf that no order of this shop has.
+    pub(crate) fn hand_out(&mut self, index: usize, units: i64, now: Millis) {
+        if let Some((item, extra)) = self.items.get_mut(index).zip(self.extras.get_mut(index)) {
+            item.units -= units;
+            extra.allotted -= units;
+            extra.changed_ms = extra.changed_ms.max(now);
+        }
+    }
+
     /// Sets the counted units at the main location. All that are not reserved are on sale.
     pub(crate) fn count(&mut self, index: usize, on_hand: i64, reference: &str, now: Millis) {
         let Some((before, promised)) = self.shelf(index) else { return };

@@ -1,0 +1,155 @@
+//! Parses the deliveries that were made for orders of other channels.
+//!
+//! Each move of a delivery has the delivery's name as its `origin`. Odoo copies that to backorders and returns, and
+//! keeps it when a person splits or renames the transfer. A move that the warehouse adds has none, and counts by itself.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+use state::erp::{ErpOrigin, OrderDelivery};
+use state::order::{OrderTraits, OriginalNumber};
+
+use super::order::{OrderImage, all, is_to_leave, order_move};
+use super::{MoveSettings, Picked, id, many2one, picked, required, text, whole};
+use crate::json;
+use crate::poll::PolledRecord;
+
+/// The lists that describe some deliveries.
+#[derive(Clone, Debug, Default)]
+pub struct DeliveryLists<T> {
+    /// All `stock.move`s with the names as their `origin`, with the fields of a sale's moves and `picking_id`.
+    pub moves: T,
+    /// The `stock.move.line`s of unplanned moves.
+    pub picked: T,
+    /// The `stock.picking`s of the moves, and those with the names: `name`, `state`, `picking_type_id`,
+    /// `picking_type_code`.
+    pub transfers: T,
+}
+
+/// A `stock.picking`.
+#[derive(Clone, Debug, Deserialize)]
+pub struct Transfer {
+    /// Its id.
+    pub id: u64,
+    /// Its reference.
+    pub name: String,
+    state: String,
+    /// The id and the name of its type of operation.
+    pub picking_type_id: (u64, String),
+    picking_type_code: String,
+}
+
+impl Transfer {
+    /// Returns true if it has still to ship goods.
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        self.picking_type_code == "outgoing" && !matches!(self.state.as_str(), "done" | "cancel")
+    }
+
+    /// Returns true if it has shipped goods.
+    #[must_use]
+    pub fn has_shipped(&self) -> bool {
+        self.picking_type_code == "outgoing" && self.state == "done"
+    }
+}
+
+/// A move that has shipped units of a delivery, or is to ship them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeliveryMove {
+    /// Its id.
+    pub id: u64,
+    /// The id of its transfer.
+    pub transfer: u64,
+    /// The id of its product.
+    pub product: u64,
+    /// The ledger's location.
+    pub location: String,
+    /// The units that have left, or else the demand.
+    pub units: i64,
+    /// True if they have left.
+    pub is_done: bool,
+}
+
+/// A delivery as Odoo has it.
+#[derive(Clone, Debug)]
+pub struct Delivery {
+    /// The delivery as a copy of its order.
+    pub record: PolledRecord,
+    /// True if it has no moves at all: it was never made, or deleted.
+    pub is_missing: bool,
+    /// Its transfers: the first one, backorders and returns.
+    pub transfers: Vec<Transfer>,
+    /// Its shipments, done or not.
+    pub moves: Vec<DeliveryMove>,
+}
+
+/// Parses the deliveries with these names.
+pub fn read<T: AsRef<[u8]>>(
+    names: &[String],
+    lists: &DeliveryLists<T>,
+    settings: &MoveSettings,
+) -> Result<Vec<Delivery>, String> {
+    let mut by_name: BTreeMap<String, Vec<Value>> = BTreeMap::new();
+    for one in all(lists.moves.as_ref())? {
+        by_name.entry(text(&one, "origin").unwrap_or_default().into()).or_default().push(one);
+    }
+    let transfers: Vec<Transfer> = json::read(lists.transfers.as_ref())?;
+    let picked = picked(lists.picked.as_ref())?;
+    let delivery = |name: &String| {
+        let moves = by_name.get(name).map(Vec::as_slice).unwrap_or_default();
+        let is_own = |transfer: &&Transfer| {
+            let is_in = |one| many2one(one, "picking_id") == Ok(Some(transfer.id));
+            transfer.name == *name || moves.iter().any(is_in)
+        };
+        let transfers: Vec<Transfer> = transfers.iter().filter(is_own).cloned().collect();
+        let has_shipped = transfers.iter().any(Transfer::has_shipped);
+        Delivery {
+            record: record(name, moves, has_shipped, settings, &picked),
+            is_missing: moves.is_empty(),
+            transfers,
+            moves: moves.iter().filter_map(|one| shipment(one, settings, &picked)).collect(),
+        }
+    };
+    Ok(names.iter().map(delivery).collect())
+}
+
+fn record(
+    name: &str,
+    moves: &[Value],
+    has_shipped: bool,
+    settings: &MoveSettings,
+    picked: &Picked,
+) -> PolledRecord {
+    let image = || {
+        let (channel, order) = required(OrderDelivery::order_of(name), "the order in its name")?;
+        let mut image = OrderImage::new(settings, picked);
+        image.add(moves, |product| product.to_string())?;
+        (image.erp.order.origin, image.erp.order.has_shipped) = (ErpOrigin::Delivery, has_shipped);
+        let originals = vec![OriginalNumber { number: order.into(), source: channel.into() }];
+        image.finish(
+            json::name("origin", name)?,
+            0,
+            OrderTraits { originals, ..OrderTraits::default() },
+        )
+    };
+    let raw = json!({ "delivery": name, "has_shipped": has_shipped, "moves": moves });
+    PolledRecord::order(&raw, image())
+}
+
+fn shipment(one: &Value, settings: &MoveSettings, picked: &Picked) -> Option<DeliveryMove> {
+    let done = order_move(one, settings, picked).filter(|moved| !moved.is_return);
+    let is_done = done.is_some();
+    let (location, units) = match done {
+        Some(moved) => (moved.location, moved.quantity),
+        None => (is_to_leave(one, settings).ok()??.clone(), whole(one, "product_qty").ok()?),
+    };
+    Some(DeliveryMove {
+        id: id(one).ok()?,
+        transfer: many2one(one, "picking_id").ok()??,
+        product: many2one(one, "product_id").ok()??,
+        location,
+        units,
+        is_done,
+    })
+}

@@ -1,0 +1,165 @@
+//! Parses kits: bills of materials of the type `phantom`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+use state::limits::{KIT_COMPONENTS_MAX, KIT_DEPTH_MAX};
+
+use super::order::{all, grouped};
+use super::{converted, id, is_storable, many2one, number, required, text};
+use crate::json;
+
+/// The field of a bill's line that limits it to some variants.
+pub const LINE_VARIANTS: &str = "bom_product_template_attribute_value_ids";
+/// The field of a product with the values that make it a variant.
+pub const VARIANT: &str = "product_template_attribute_value_ids";
+
+/// The lists that describe all kits.
+#[derive(Clone, Debug, Default)]
+pub struct KitLists<T> {
+    /// `mrp.bom`, in the order in which Odoo chooses among them: `product_tmpl_id`, `product_id`, `product_qty`,
+    /// `product_uom_id`.
+    pub bills: T,
+    /// Their `mrp.bom.line`s: `bom_id`, `product_id`, `product_qty`, `product_uom_id`, [`LINE_VARIANTS`].
+    pub lines: T,
+    /// The `product.product`s of bills and lines: `default_code`, `product_tmpl_id`, `uom_id`, `is_storable` (`type`
+    /// until Odoo 17), [`VARIANT`].
+    pub products: T,
+    /// The `product.template.attribute.value`s that lines name: `attribute_id`.
+    pub values: T,
+}
+
+/// A product of Odoo.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Product {
+    /// Its id.
+    pub listing: String,
+    /// Its internal reference.
+    pub sku: Option<String>,
+}
+
+/// A product that is shipped as others.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Kit {
+    /// The kit.
+    pub product: Product,
+    /// The units of each product in stock that one kit takes, or why the ledger cannot count them.
+    pub parts: Result<BTreeMap<Product, i64>, String>,
+}
+
+/// Parses all kits. Kits within kits are taken apart.
+pub fn read<T: AsRef<[u8]>>(lists: &KitLists<T>) -> Result<Vec<Kit>, String> {
+    let by_id = |body: &T| -> Result<BTreeMap<u64, Value>, String> {
+        all(body.as_ref())?.into_iter().map(|record| Ok((id(&record)?, record))).collect()
+    };
+    let records = KitRecords {
+        bills: grouped(lists.bills.as_ref(), "product_tmpl_id")?,
+        lines: grouped(lists.lines.as_ref(), "bom_id")?,
+        products: by_id(&lists.products)?,
+        values: by_id(&lists.values)?,
+    };
+    let mut known = BTreeMap::new();
+    let kits = records.products.iter().filter(|(_, product)| records.bill_of(product).is_some());
+    let kit = |(id, product): (&u64, &Value)| Kit {
+        product: named(*id, product),
+        parts: records.parts(*id, &mut known, 0),
+    };
+    Ok(kits.map(kit).collect())
+}
+
+fn named(id: u64, product: &Value) -> Product {
+    let sku = json::sku(text(product, "default_code")).ok().flatten();
+    Product { listing: id.to_string(), sku }
+}
+
+fn ids(record: &Value, field: &str) -> BTreeSet<u64> {
+    record
+        .get(field)
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_u64)
+        .collect()
+}
+
+type Parts = Result<BTreeMap<Product, i64>, String>;
+
+struct KitRecords {
+    /// Bills by the id of their product's template.
+    bills: BTreeMap<u64, Vec<Value>>,
+    /// Lines by the id of their bill.
+    lines: BTreeMap<u64, Vec<Value>>,
+    products: BTreeMap<u64, Value>,
+    values: BTreeMap<u64, Value>,
+}
+
+impl KitRecords {
+    /// The first bill of a product, or of all variants of its template.
+    fn bill_of(&self, product: &Value) -> Option<&Value> {
+        let bills = self.bills.get(&many2one(product, "product_tmpl_id").ok()??)?;
+        let own = id(product).ok();
+        bills
+            .iter()
+            .find(|bill| many2one(bill, "product_id").is_ok_and(|of| of.is_none() || of == own))
+    }
+
+    /// Returns true if a line is for a variant: that has one of the line's values of each attribute.
+    fn applies(&self, line: &Value, product: &Value) -> bool {
+        let (wanted, own) = (ids(line, LINE_VARIANTS), ids(product, VARIANT));
+        let attribute = |value| many2one(self.values.get(value)?, "attribute_id").ok()?;
+        let attributes: BTreeSet<Option<u64>> = wanted.iter().map(attribute).collect();
+        wanted.intersection(&own).count() == attributes.len()
+    }
+
+    /// The stock that one unit of a product takes. `known` keeps the results, because kits of kits lead to the same
+    /// product in many ways.
+    fn parts(&self, product: u64, known: &mut BTreeMap<u64, Parts>, depth: usize) -> Parts {
+        if let Some(parts) = known.get(&product) {
+            return parts.clone();
+        }
+        let record = required(self.products.get(&product), "a component")?;
+        let parts = match self.bill_of(record) {
+            None => {
+                Ok(is_storable(record).then(|| (named(product, record), 1)).into_iter().collect())
+            }
+            Some(_) if depth >= KIT_DEPTH_MAX => {
+                Err("kits are nested too deep, or in a circle".into())
+            }
+            Some(bill) => self.add_up(bill, record, known, depth),
+        };
+        known.insert(product, parts.clone());
+        parts
+    }
+
+    fn add_up(
+        &self,
+        bill: &Value,
+        kit: &Value,
+        known: &mut BTreeMap<u64, Parts>,
+        depth: usize,
+    ) -> Parts {
+        let mut sums: BTreeMap<Product, i64> = BTreeMap::new();
+        let lines = self.lines.get(&id(bill)?).into_iter().flatten();
+        for line in lines.filter(|line| self.applies(line, kit)) {
+            let part = required(many2one(line, "product_id")?, "product_id")?;
+            let parts = self.parts(part, known, depth + 1)?;
+            let Some(product) = self.products.get(&part).filter(|_| !parts.is_empty()) else {
+                continue;
+            };
+            for (record, product) in [(bill, kit), (line, product)] {
+                if many2one(record, "product_uom_id")? != many2one(product, "uom_id")? {
+                    return Err("its bill has other units of measure than the products".into());
+                }
+            }
+            let each = converted(number(line, "product_qty")?, 1.0, number(bill, "product_qty")?)?;
+            for (part, units) in parts.into_iter().filter(|_| each > 0) {
+                let sum = sums.entry(part).or_default();
+                *sum = sum.saturating_add(units.saturating_mul(each));
+            }
+            if sums.len() > KIT_COMPONENTS_MAX {
+                return Err(format!("it has more than {KIT_COMPONENTS_MAX} components"));
+            }
+        }
+        Ok(sums)
+    }
+}

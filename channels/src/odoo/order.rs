@@ -1,0 +1,177 @@
+//! Makes the image of an order from its stock moves.
+//!
+//! The moves say what the warehouse does, which may differ from what was ordered: a kit is its components, a pack is its
+//! units, and goods that a supplier ships are nothing. A line holds the units that have left the ledger's locations for
+//! it, and those that still have to.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+use state::command::Fact;
+use state::erp::{ErpFact, ErpImage, ErpOrigin, LineLocation, OrderMove};
+use state::ledger::MovementKind;
+use state::order::{LineImage, OrderTraits};
+
+use super::poll::newest_ms;
+use super::{
+    MOVE_ID, MoveSettings, Picked, code, done_ms, id, many2one, moved_units, renamed, required,
+    text, way, whole,
+};
+use crate::Understood;
+use crate::json;
+use crate::lines::OddLines;
+
+/// The field with the final destination of a move, first since Odoo 20 and then since Odoo 18.
+const ENDS: [&str; 2] = ["forecasted_location_id", "location_final_id"];
+/// Milliseconds by which the first version of a second is later than any that release 0.2 made of it.
+const FIRST_VERSION: u64 = 3;
+
+/// Reads the records of a list. A record that is listed twice is an error.
+pub(super) fn all(body: &[u8]) -> Result<Vec<Value>, String> {
+    let records: Vec<Value> = json::read(body)?;
+    let mut known = BTreeSet::new();
+    let twice = records.iter().filter_map(|one| id(one).ok()).find(|id| !known.insert(*id));
+    twice.map_or(Ok(records), |id| Err(format!("record {id} was told twice")))
+}
+
+/// Groups records by the id of another record in `field`.
+pub(super) fn grouped(body: &[u8], field: &str) -> Result<BTreeMap<u64, Vec<Value>>, String> {
+    let mut groups: BTreeMap<u64, Vec<Value>> = BTreeMap::new();
+    for record in all(body)? {
+        if let Some(other) = many2one(&record, field)? {
+            groups.entry(other).or_default().push(record);
+        }
+    }
+    Ok(groups)
+}
+
+fn has_ended(one: &Value) -> bool {
+    matches!(text(one, "state"), Some("done" | "cancel"))
+}
+
+/// The ledger's location from which a move still has to take units for a customer. Of several steps only one does. The
+/// last step may not be planned until the step before it is done.
+pub(super) fn is_to_leave<'a>(
+    one: &Value,
+    settings: &'a MoveSettings,
+) -> Result<Option<&'a String>, String> {
+    let is_own = |field| -> Result<Option<bool>, String> {
+        Ok(many2one(one, field)?.map(|place| settings.location(place).is_some()))
+    };
+    let is_last = one.get("move_dest_ids").and_then(Value::as_array).is_none_or(Vec::is_empty);
+    let leaves = !has_ended(one)
+        && (is_own("location_dest_id")? != Some(true)
+            || is_last && is_own(renamed(one, &ENDS))? == Some(false));
+    let from = many2one(one, "location_id")?.and_then(|place| settings.location(place));
+    Ok(from.filter(|_| leaves))
+}
+
+/// The shipment or return that a move is, without its line. A move that cannot be counted is none.
+pub(super) fn order_move(
+    one: &Value,
+    settings: &MoveSettings,
+    picked: &Picked,
+) -> Option<OrderMove> {
+    let (kind, location, _) = way(one, settings).ok()?.ok()?;
+    let is_return = kind == MovementKind::Return;
+    let counts =
+        text(one, "state") == Some("done") && (is_return || kind == MovementKind::Fulfilment);
+    Some(OrderMove {
+        id: format!("{MOVE_ID}{}", id(one).ok().filter(|_| counts)?),
+        line: String::new(),
+        is_return,
+        quantity: moved_units(one, picked).ok().filter(|units| *units > 0)?,
+        location: location.clone(),
+        version: done_ms(one).ok()?,
+    })
+}
+
+/// An image that is being made.
+pub(super) struct OrderImage<'a> {
+    settings: &'a MoveSettings,
+    picked: &'a Picked,
+    lines: Vec<LineImage>,
+    odd: OddLines,
+    pub(super) erp: ErpImage,
+    /// The last change of a move, in whole seconds.
+    changed: u64,
+    /// Grows when a move is made or ends. It orders the images of one second.
+    steps: u64,
+}
+
+impl<'a> OrderImage<'a> {
+    pub(super) fn new(settings: &'a MoveSettings, picked: &'a Picked) -> Self {
+        let (lines, odd, erp) = Default::default();
+        Self { settings, picked, lines, odd, erp, changed: 0, steps: 0 }
+    }
+
+    /// Adds a line for each product of some moves. `id_of` returns the id of a product's line.
+    pub(super) fn add(
+        &mut self,
+        moves: &[Value],
+        id_of: impl Fn(u64) -> String,
+    ) -> Result<(), String> {
+        let mut by_product: BTreeMap<u64, Vec<&Value>> = BTreeMap::new();
+        for one in moves {
+            let product = required(many2one(one, "product_id")?, "product_id")?;
+            by_product.entry(product).or_default().push(one);
+            self.steps += 1 + u64::from(has_ended(one));
+        }
+        self.changed = self.changed.max(newest_ms(moves).unwrap_or(0));
+        for (product, moves) in by_product {
+            let id = id_of(product);
+            let line = self.line(&id, product, &moves);
+            self.lines.extend(self.odd.take(&id, line));
+        }
+        Ok(())
+    }
+
+    fn line(&mut self, id: &str, product: u64, moves: &[&Value]) -> Result<LineImage, String> {
+        let mut units: BTreeMap<String, i64> = BTreeMap::new();
+        let mut hold = |location: &String, more: i64| {
+            let sum = units.entry(location.clone()).or_default();
+            *sum = sum.saturating_add(more);
+        };
+        let mut done = Vec::new();
+        for one in moves {
+            if let Some(location) = is_to_leave(one, self.settings)? {
+                hold(location, whole(one, "product_qty")?.max(0));
+            } else if let Some(moved) = order_move(one, self.settings, self.picked) {
+                if !moved.is_return {
+                    hold(&moved.location, moved.quantity);
+                }
+                done.push(OrderMove { line: id.into(), ..moved });
+            }
+        }
+        let quantity = json::quantity(units.values().copied().fold(0, i64::saturating_add))?;
+        let sku = moves.first().map(|one| code(one)).transpose()?.flatten();
+        let main = units.into_iter().max_by_key(|(_, units)| *units);
+        let located = main.map(|(location, _)| LineLocation { line: id.into(), location });
+        self.erp.locations.extend(located);
+        self.erp.moves.extend(done);
+        let listing = Some(product.to_string());
+        Ok(LineImage { id: id.into(), listing, sku, quantity, ..LineImage::default() })
+    }
+
+    /// The facts of the image. `changed` is the last change of the order itself.
+    pub(super) fn finish(
+        self,
+        order: String,
+        changed: u64,
+        traits: OrderTraits,
+    ) -> Result<Understood, String> {
+        json::check_lines(self.lines.len())?;
+        let within_second = (FIRST_VERSION + self.steps).min(999);
+        let version = self.changed.max(changed).saturating_add(within_second);
+        let whole = self.odd.is_empty();
+        let (odd, lines) = (self.odd.fact(&order)?, self.lines);
+        let is_marked = self.erp.order.origin != ErpOrigin::Unmarked;
+        let traits = Box::new(OrderTraits { erp: Some(self.erp), ..traits });
+        let image = if is_marked {
+            Fact::Erp(ErpFact::Copy { order, version, whole, lines, traits })
+        } else {
+            Fact::Image { order, version, whole, lines, traits: Some(traits) }
+        };
+        Ok(Understood::Facts([image].into_iter().chain(odd).collect()))
+    }
+}

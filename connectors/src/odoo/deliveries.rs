@@ -1,0 +1,455 @@
+//! Makes the delivery of another channel's order, and keeps it in step with the order.
+//!
+//! Each run reads the delivery first and then sets quantities, so it can be repeated after any step. The first transfer
+//! has the delivery's name, which Odoo's database lets no second transfer have. So two nodes that create it at once, or a
+//! call whose answer was lost, make only one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::PoisonError;
+
+use channels::odoo::deliveries::{Delivery, DeliveryMove};
+use channels::poll::PolledRecord;
+use hyper::StatusCode;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use state::erp::DeliveryLine;
+
+use super::client::fault;
+use super::{Erp, id};
+use crate::api::ApiError;
+
+const TRANSFER: &str = "stock.picking";
+
+/// The work on the delivery of an order.
+#[derive(Clone, Debug, Default)]
+pub struct DeliveryPlan {
+    /// The name of the delivery.
+    pub name: String,
+    /// The channel and the number of the order, as people read them.
+    pub origin: String,
+    /// The units that it must have.
+    pub due: Vec<DeliveryLine>,
+    /// The units that were carried out before.
+    pub sent: Vec<DeliveryLine>,
+    /// The ids of products by SKU. Other SKUs are looked up by their internal reference.
+    pub products: BTreeMap<String, u64>,
+}
+
+/// The outcome of that work.
+#[derive(Clone, Debug)]
+pub struct Delivered {
+    /// The delivery as Odoo has it now.
+    pub record: PolledRecord,
+    /// The units that are carried out.
+    pub sent: Vec<DeliveryLine>,
+    /// Why the rest waits for a person.
+    pub waits: Option<String>,
+}
+
+/// The warehouse that ships from a location of the ledger.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Warehouse {
+    /// The `stock.location` that deliveries take goods from.
+    stock: u64,
+    /// The `stock.picking.type` of its deliveries.
+    operation: u64,
+    company: u64,
+}
+
+/// A `product.product`.
+#[derive(Clone, Deserialize)]
+struct Product {
+    id: u64,
+    default_code: Value,
+    active: bool,
+    #[serde(rename = "type")]
+    kind: String,
+    tracking: String,
+    uom_id: Value,
+    #[serde(default)]
+    is_kits: bool,
+}
+
+/// Why the work on a delivery ends early.
+enum Stop {
+    /// Only a person can mend it.
+    Waits(String),
+    Failed(ApiError),
+}
+
+impl From<ApiError> for Stop {
+    fn from(error: ApiError) -> Self {
+        Self::Failed(error)
+    }
+}
+
+/// The goods of a delivery that leave one location.
+struct Goods {
+    due: DeliveryLine,
+    product: Product,
+    warehouse: Warehouse,
+    /// The demand that its open moves must have; `None` leaves them as the warehouse has them.
+    demand: Option<i64>,
+    /// True if the order has shipped more since the last run.
+    is_shipped: bool,
+}
+
+impl Goods {
+    fn moves<'a>(&self, delivery: &'a Delivery, is_done: bool) -> Vec<&'a DeliveryMove> {
+        let own = (self.product.id, &self.due.location, is_done);
+        delivery
+            .moves
+            .iter()
+            .filter(|one| (one.product, &one.location, one.is_done) == own)
+            .collect()
+    }
+
+    fn units(&self, delivery: &Delivery, is_done: bool) -> i64 {
+        self.moves(delivery, is_done).iter().map(|one| one.units).fold(0, i64::saturating_add)
+    }
+
+    /// The units that the order has shipped and that are still open in Odoo.
+    fn to_ship(&self, delivery: &Delivery) -> i64 {
+        let lacking = self.due.shipped.saturating_sub(self.units(delivery, true));
+        if self.is_shipped { lacking.min(self.units(delivery, false)).max(0) } else { 0 }
+    }
+}
+
+/// A run of the work on one delivery.
+struct Run<'a> {
+    erp: &'a Erp,
+    plan: &'a DeliveryPlan,
+    delivery: Delivery,
+    /// The lines that are carried out.
+    sent: Vec<DeliveryLine>,
+    /// Why lines wait for a person.
+    waits: Vec<String>,
+}
+
+impl Erp {
+    /// Brings a delivery in step with its order.
+    pub async fn deliver(&self, plan: &DeliveryPlan) -> Result<Delivered, ApiError> {
+        self.odoo.check_locations(&self.known).await?;
+        let delivery = self.delivery(&plan.name).await?;
+        // A delivery that was deleted is made again.
+        let sent = if delivery.is_missing { Vec::new() } else { plan.sent.clone() };
+        let mut run = Run { erp: self, plan, delivery, sent, waits: Vec::new() };
+        match run.carry_out().await {
+            Ok(()) => {}
+            Err(Stop::Waits(why)) => {
+                run.waits.push(why);
+                run.delivery = self.delivery(&plan.name).await?;
+            }
+            Err(Stop::Failed(error)) => return Err(error),
+        }
+        let Run { delivery, sent, waits, .. } = run;
+        Ok(Delivered {
+            record: delivery.record,
+            sent,
+            waits: (!waits.is_empty()).then(|| waits.join("; ")),
+        })
+    }
+
+    async fn delivery(&self, name: &str) -> Result<Delivery, ApiError> {
+        let found = self.deliveries(&[name.into()]).await?.pop();
+        found.ok_or_else(|| ApiError::Unreadable("it has no delivery".into()))
+    }
+
+    async fn list<T: DeserializeOwned>(
+        &self,
+        model: &str,
+        domain: Value,
+        fields: &[&str],
+    ) -> Result<Vec<T>, ApiError> {
+        channels::json::read(&self.odoo.find(model, domain, fields).await?)
+            .map_err(ApiError::Unreadable)
+    }
+
+    /// The products of some lines, by SKU.
+    async fn products(
+        &self,
+        plan: &DeliveryPlan,
+        lines: &[DeliveryLine],
+    ) -> Result<BTreeMap<String, Product>, ApiError> {
+        let (ids, codes): (Vec<&u64>, Vec<&String>) =
+            (plan.products.values().collect(), lines.iter().map(|line| &line.sku).collect());
+        let mut fields = vec!["default_code", "active", "type", "tracking", "uom_id"];
+        fields.extend(self.odoo.has_kits().await?.then_some("is_kits"));
+        let domain = json!(["|", ["id", "in", ids], ["default_code", "in", codes]]);
+        let found: Vec<Product> = self.list("product.product", domain, &fields).await?;
+        let product = |sku: &String| {
+            let is_meant = |product: &&Product| match plan.products.get(sku) {
+                Some(id) => product.id == *id,
+                None => product.active && product.default_code == *sku.as_str(),
+            };
+            Some((sku.clone(), found.iter().filter(is_meant).min_by_key(|one| one.id)?.clone()))
+        };
+        Ok(codes.into_iter().filter_map(product).collect())
+    }
+
+    /// The warehouse of a location of the ledger. Goods are taken from its stock if that is a part of the location.
+    async fn warehouse(&self, location: &str) -> Result<Warehouse, Stop> {
+        let warehouses = || self.warehouses.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = warehouses().get(location) {
+            return Ok(*known);
+        }
+        let named = self.known.locations.iter().filter(|(_, name)| *name == location);
+        let ids: Vec<&u64> = named.map(|(id, _)| id).collect();
+        let places: Vec<Value> =
+            self.list("stock.location", json!([["id", "in", ids]]), &["warehouse_id"]).await?;
+        let number = |record: &Value, field: &str| id(record.get(field)?);
+        let housed =
+            places.iter().filter_map(|one| number(one, "id").zip(number(one, "warehouse_id")));
+        let none = || {
+            Stop::Waits(format!(
+                "the locations of {location:?} are in no warehouse of Odoo that ships"
+            ))
+        };
+        let (place, warehouse) = housed.min().ok_or_else(none)?;
+        let fields = ["lot_stock_id", "out_type_id", "company_id"];
+        let found: Vec<Value> =
+            self.list("stock.warehouse", json!([["id", "=", warehouse]]), &fields).await?;
+        let [stock, operation, company] = fields.map(|field| number(found.first()?, field));
+        let stock = stock.filter(|id| self.known.location(*id).is_some_and(|of| of == location));
+        let (operation, company) = operation.zip(company).ok_or_else(none)?;
+        let warehouse = Warehouse { stock: stock.unwrap_or(place), operation, company };
+        warehouses().insert(location.into(), warehouse);
+        Ok(warehouse)
+    }
+
+    /// Calls a method of transfers.
+    async fn change(&self, method: &str, arguments: &Value) -> Result<(), Stop> {
+        let session = self.odoo.session().await?;
+        let answer = self.odoo.call(session, TRANSFER, method, arguments).await;
+        let answer = answer.map_err(ApiError::from)?;
+        let words = fault(&answer).1;
+        let cure = match answer.status {
+            StatusCode::FORBIDDEN => {
+                " Give the key's user the right Inventory / User, and the warehouse's company"
+            }
+            StatusCode::UNPROCESSABLE_ENTITY if words.contains("email") => {
+                " Give the key's user an e-mail address"
+            }
+            StatusCode::UNPROCESSABLE_ENTITY => "",
+            _ => return Ok(answer.success().map(drop)?),
+        };
+        Err(Stop::Waits(format!("Odoo refuses it: {words}{cure}")))
+    }
+}
+
+impl Run<'_> {
+    async fn carry_out(&mut self) -> Result<(), Stop> {
+        let (mut goods, elsewhere) = self.goods().await?;
+        self.set_demand(&goods).await?;
+        // A type of operation may drop the rest of a transfer instead of making a backorder.
+        for one in &mut goods {
+            let shipped =
+                if one.product.tracking == "none" { one.to_ship(&self.delivery) } else { 0 };
+            let open = one.demand.unwrap_or_else(|| one.units(&self.delivery, false));
+            one.demand = Some(open - shipped);
+        }
+        if self.ship(&goods).await? {
+            self.set_demand(&goods).await?;
+        }
+        let mut sent = elsewhere;
+        for one in goods {
+            let lacking = one.to_ship(&self.delivery);
+            if lacking > 0 {
+                let why = if one.product.tracking == "none" {
+                    "Odoo asks a person before it ships"
+                } else {
+                    "a person must choose the lot or serial number of"
+                };
+                self.waits
+                    .push(format!("{why} {lacking} of {:?}: validate the delivery", one.due.sku));
+            }
+            sent.push(DeliveryLine { shipped: one.due.shipped - lacking, ..one.due });
+        }
+        sent.retain(|line| line.wanted > 0);
+        sent.sort_by(|one, other| (&one.sku, &one.location).cmp(&(&other.sku, &other.location)));
+        self.sent = sent;
+        Ok(())
+    }
+
+    /// The goods of the delivery, and the lines that need none: services, and goods at locations that Odoo lacks.
+    async fn goods(&mut self) -> Result<(Vec<Goods>, Vec<DeliveryLine>), Stop> {
+        let Self { erp, plan, delivery, .. } = self;
+        let gone = self.sent.iter().filter(|line| line.among(&plan.due).is_none());
+        let gone = gone.map(|line| DeliveryLine { wanted: 0, shipped: 0, ..line.clone() });
+        let is_in_odoo =
+            |line: &DeliveryLine| erp.known.locations.values().any(|of| *of == line.location);
+        let (lines, mut others): (Vec<_>, Vec<_>) =
+            plan.due.iter().cloned().chain(gone).partition(is_in_odoo);
+        let products = erp.products(plan, &lines).await?;
+        // Somebody has cancelled all of it. If the order is shipped nevertheless, the books need the shipment.
+        let is_cancelled =
+            delivery.transfers.iter().all(|one| !one.is_open() && !one.has_shipped());
+        let mut goods = Vec::new();
+        for due in lines {
+            let sku = &due.sku;
+            let product = match products.get(sku) {
+                Some(product) if product.kind == "service" => None,
+                Some(product) if !product.is_kits => Some(product.clone()),
+                _ if due.wanted == 0 => None,
+                unfit => {
+                    self.waits.push(if unfit.is_some() {
+                        format!("{sku:?} is a kit in Odoo and none in the ledger: map its components")
+                    } else {
+                        format!("Odoo has no product {sku:?}: create it with this internal reference, or map the SKU")
+                    });
+                    continue;
+                }
+            };
+            let Some(product) = product else {
+                others.push(due);
+                continue;
+            };
+            let (wanted, shipped) =
+                due.among(&self.sent).map_or((0, 0), |of| (of.wanted, of.shipped));
+            let is_shipped = due.shipped > shipped;
+            let is_set = due.wanted != wanted || is_shipped && is_cancelled;
+            let warehouse = erp.warehouse(&due.location).await?;
+            let mut one = Goods { due, product, warehouse, demand: None, is_shipped };
+            one.demand = is_set.then(|| (one.due.wanted - one.units(delivery, true)).max(0));
+            goods.push(one);
+        }
+        Ok((goods, others))
+    }
+
+    /// Sets the demand of the open moves, and has Odoo reserve their units.
+    async fn set_demand(&mut self, goods: &[Goods]) -> Result<(), Stop> {
+        let (erp, delivery) = (self.erp, &self.delivery);
+        let mut demands: BTreeMap<u64, i64> = BTreeMap::new();
+        let mut added: BTreeMap<u64, Vec<Value>> = BTreeMap::new();
+        for (one, demand) in goods.iter().filter_map(|one| Some((one, one.demand?))) {
+            let open = one.moves(delivery, false);
+            if open.is_empty() && demand > 0 {
+                added
+                    .entry(one.warehouse.operation)
+                    .or_default()
+                    .push(self.new_move(one, demand).await?);
+            } else if one.units(delivery, false) != demand {
+                demands.extend(
+                    open.iter()
+                        .map(|one| one.id)
+                        .zip([demand].into_iter().chain(std::iter::repeat(0))),
+                );
+            }
+        }
+        let mut is_changed = !demands.is_empty() || !added.is_empty();
+        for transfer in delivery.transfers.iter().filter(|one| one.is_open()) {
+            let own = || delivery.moves.iter().filter(|one| one.transfer == transfer.id);
+            let set = own().filter_map(|one| {
+                Some(json!([1, one.id, { "product_uom_qty": demands.get(&one.id)? }]))
+            });
+            let mut commands: Vec<Value> = set.collect();
+            let new = added.remove(&transfer.picking_type_id.0).unwrap_or_default();
+            let is_empty =
+                new.is_empty() && own().all(|one| *demands.get(&one.id).unwrap_or(&one.units) == 0);
+            commands.extend(new);
+            if commands.is_empty() {
+                continue;
+            }
+            if is_empty {
+                erp.change("action_cancel", &json!({ "ids": [transfer.id] })).await?;
+            } else {
+                let field = erp.odoo.session().await?.version.transfer_moves();
+                erp.change("write", &json!({ "ids": [transfer.id], "vals": { field: commands } }))
+                    .await?;
+            }
+        }
+        for (known, (operation, moves)) in (delivery.transfers.len()..).zip(added) {
+            if let Some(first) = goods.iter().find(|one| one.warehouse.operation == operation) {
+                self.create(known, first.warehouse, moves).await?;
+            }
+        }
+        if is_changed {
+            self.delivery = erp.delivery(&self.plan.name).await?;
+        }
+        // An earlier run may have ended between the change and the reservation.
+        is_changed |= goods
+            .iter()
+            .any(|one| one.due.among(&self.sent).is_none_or(|of| of.wanted != one.due.wanted));
+        let open = self.delivery.moves.iter().filter(|one| !one.is_done && one.units > 0);
+        let open: BTreeSet<u64> = open.map(|one| one.transfer).collect();
+        if is_changed && !open.is_empty() {
+            erp.change("action_assign", &json!({ "ids": open })).await?;
+            // Odoo merges moves of the same goods when it confirms them.
+            self.delivery = erp.delivery(&self.plan.name).await?;
+        }
+        Ok(())
+    }
+
+    /// The command that adds a move to a transfer.
+    async fn new_move(&self, goods: &Goods, units: i64) -> Result<Value, ApiError> {
+        let Warehouse { stock, operation, company } = goods.warehouse;
+        let mut fields = json!({
+            "origin": self.plan.name, "product_id": goods.product.id, "product_uom_qty": units,
+            "location_id": stock, "location_dest_id": self.erp.known.customers.first(),
+            "picking_type_id": operation, "company_id": company,
+        });
+        if self.erp.odoo.session().await?.version.names_moves()
+            && let Some(fields) = fields.as_object_mut()
+        {
+            fields.insert("name".into(), goods.due.sku.as_str().into());
+            fields.insert("product_uom".into(), id(&goods.product.uom_id).into());
+        }
+        Ok(json!([0, 0, fields]))
+    }
+
+    /// Creates a transfer beside so many `known` ones. Only units that are added after all were shipped or cancelled, and
+    /// those of another warehouse, need a second one.
+    async fn create(
+        &self,
+        known: usize,
+        warehouse: Warehouse,
+        moves: Vec<Value>,
+    ) -> Result<(), Stop> {
+        let DeliveryPlan { name, origin, .. } = self.plan;
+        let name = if known == 0 { name.clone() } else { format!("{name}/{}", known + 1) };
+        let field = self.erp.odoo.session().await?.version.transfer_moves();
+        let transfer = json!({
+            "name": name, "origin": origin, "picking_type_id": warehouse.operation,
+            "location_id": warehouse.stock, "location_dest_id": self.erp.known.customers.first(),
+            field: moves,
+        });
+        self.erp.change("create", &json!({ "vals_list": [transfer] })).await
+    }
+
+    /// Validates the units that the order has shipped. Others go to a backorder. Returns true if there were any.
+    async fn ship(&mut self, goods: &[Goods]) -> Result<bool, Stop> {
+        let (erp, delivery) = (self.erp, &self.delivery);
+        let mut shipped: BTreeMap<u64, i64> = BTreeMap::new();
+        for one in goods.iter().filter(|one| one.product.tracking == "none") {
+            let mut rest = one.to_ship(delivery);
+            for open in one.moves(delivery, false) {
+                let units = open.units.min(rest);
+                rest -= units;
+                shipped.extend((units > 0).then_some((open.id, units)));
+            }
+        }
+        let version = erp.odoo.session().await?.version;
+        let has_shipped = delivery.moves.iter().filter(|one| shipped.contains_key(&one.id));
+        for transfer in has_shipped.map(|one| one.transfer).collect::<BTreeSet<_>>() {
+            let own = delivery.moves.iter().filter(|one| one.transfer == transfer);
+            let commands = own.map(|one| match shipped.get(&one.id) {
+                Some(units) if version.picks() => {
+                    json!([1, one.id, { "quantity": units, "picked": true }])
+                }
+                None if version.picks() => json!([1, one.id, { "picked": false }]),
+                units => json!([1, one.id, { "quantity_done": units.unwrap_or(&0) }]),
+            });
+            let vals = json!({ version.transfer_moves(): commands.collect::<Vec<_>>() });
+            erp.change("write", &json!({ "ids": [transfer], "vals": vals })).await?;
+            let context =
+                json!({ "skip_backorder": true, "skip_immediate": true, "skip_sms": true });
+            erp.change("button_validate", &json!({ "ids": [transfer], "context": context }))
+                .await?;
+        }
+        if !shipped.is_empty() {
+            self.delivery = erp.delivery(&self.plan.name).await?;
+        }
+        Ok(!shipped.is_empty())
+    }
+}

@@ -1,0 +1,221 @@
+//! An Odoo database as the source of a channel's changes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use bytes::Bytes;
+use channels::odoo::deliveries::{self, Delivery};
+use channels::odoo::kits::{self, Kit};
+use channels::odoo::sales::{self, Sale};
+use channels::odoo::{MOVE_ID, MoveSettings, poll};
+use channels::poll::{PolledRecord, RecordsPage};
+use channels::time;
+use serde_json::{Value, json};
+use state::Millis;
+use state::erp::OrderDelivery;
+use state::limits::LATE_MS;
+
+use super::deliveries::Warehouse;
+use super::records::records;
+use super::{Odoo, named};
+use crate::api::ApiError;
+
+/// Returns the time since which the ledger counts the movements of a channel.
+pub type CountedSince = Arc<dyn Fn() -> Millis + Send + Sync>;
+
+/// A database with its settings.
+pub struct Erp {
+    pub(crate) odoo: Odoo,
+    pub(super) known: MoveSettings,
+    pub(crate) counted_since: CountedSince,
+    /// The warehouses that ship from the ledger's locations, once they were needed.
+    pub(super) warehouses: Mutex<BTreeMap<String, Warehouse>>,
+}
+
+impl Erp {
+    /// Creates it without a call.
+    #[must_use]
+    pub fn new(odoo: Odoo, known: MoveSettings) -> Self {
+        Self { odoo, known, counted_since: Arc::new(|| 0), warehouses: Mutex::default() }
+    }
+
+    /// Reads the locations.
+    pub(crate) async fn prepare(&self) -> Result<(), ApiError> {
+        self.odoo.read_locations(&self.known).await
+    }
+
+    /// The names of the configured locations in the database.
+    pub(crate) fn locations(&self) -> Option<String> {
+        self.odoo.locations()
+    }
+
+    /// One sale by its id, or the sale or the delivery of a move.
+    pub(crate) async fn order(&self, id: &str) -> Result<Option<PolledRecord>, ApiError> {
+        self.odoo.check_locations(&self.known).await?;
+        let of_move = id.strip_prefix(MOVE_ID);
+        let number = of_move.unwrap_or(id).parse();
+        let mut id = number.map_err(|_| ApiError::Refused("a sale's id is a number".into()))?;
+        if of_move.is_some() {
+            let moves =
+                self.odoo.by_id("stock.move", &[id].into(), &["origin", "sale_line_id"]).await?;
+            if let Some(delivery) = self.deliveries(&delivery_names(&moves)?).await?.pop() {
+                return Ok(Some(delivery.record));
+            }
+            let lines = named(&moves, "sale_line_id")?;
+            let lines = self.odoo.by_id("sale.order.line", &lines, &["order_id"]).await?;
+            let Some(sale) = named(&lines, "order_id")?.pop_first() else { return Ok(None) };
+            id = sale;
+        }
+        Ok(self.sale(id, Millis::MAX).await?.map(|sale| sale.order))
+    }
+
+    async fn sale(&self, id: u64, newer_ms: u64) -> Result<Option<Sale>, ApiError> {
+        let order = self.odoo.sale(&self.known, id).await?;
+        self.read(order, newer_ms).await?.pop().transpose().map_err(ApiError::Unreadable)
+    }
+
+    async fn read(
+        &self,
+        orders: Bytes,
+        newer_ms: u64,
+    ) -> Result<Vec<Result<Sale, String>>, ApiError> {
+        let lists = self.odoo.sale_lists(orders).await?;
+        sales::read(&lists, &self.known, newer_ms).map_err(ApiError::Unreadable)
+    }
+
+    /// The deliveries with these names.
+    pub(super) async fn deliveries(&self, names: &[String]) -> Result<Vec<Delivery>, ApiError> {
+        if names.is_empty() {
+            return Ok(Vec::new());
+        }
+        let lists = self.odoo.delivery_lists(names).await?;
+        deliveries::read(names, &lists, &self.known).map_err(ApiError::Unreadable)
+    }
+
+    /// Those of these deliveries that Odoo does not have. It tells nobody when one is deleted.
+    pub async fn missing_deliveries(&self, names: &[String]) -> Result<Vec<String>, ApiError> {
+        if names.is_empty() {
+            return Ok(Vec::new());
+        }
+        let moves =
+            self.odoo.find("stock.move", json!([["origin", "in", names]]), &["origin"]).await?;
+        let found = delivery_names(&moves)?;
+        Ok(names.iter().filter(|name| found.binary_search(name).is_err()).cloned().collect())
+    }
+
+    /// All kits.
+    pub async fn kits(&self) -> Result<Vec<Kit>, ApiError> {
+        if !self.odoo.has_kits().await? {
+            return Ok(Vec::new());
+        }
+        kits::read(&self.odoo.kit_lists().await?).map_err(ApiError::Unreadable)
+    }
+
+    /// One page of the changes: finished moves, then sales, then deliveries, and last the stock of each product. `page`
+    /// names the part, and the record before the page.
+    pub(crate) async fn changes(
+        &self,
+        since_ms: u64,
+        page: Option<&str>,
+    ) -> Result<RecordsPage, ApiError> {
+        let Self { odoo, known, .. } = self;
+        let (what, after) = page.and_then(|page| page.split_once(':')).unwrap_or(("moves", ""));
+        let after = Some(after).filter(|after| !after.is_empty());
+        let counted_ms = (self.counted_since)().saturating_sub(LATE_MS);
+        let (read, next, then) = match what {
+            "moves" => {
+                // New locations can be created at any time.
+                if after.is_none() {
+                    self.prepare().await?;
+                }
+                let listed = odoo.moves(since_ms, counted_ms, after).await?;
+                let picked = odoo.picked(&listed.body).await?;
+                (poll::moves(&listed.body, &picked, known), listed.next, Some("sales:"))
+            }
+            "sales" => {
+                let listed = odoo.sales(known, since_ms, after).await?;
+                let page = self.sales(&listed.body, since_ms.max(counted_ms)).await?;
+                (Ok(page), listed.next, Some("deliveries:"))
+            }
+            "deliveries" => {
+                let listed = odoo.delivery_moves(since_ms, after).await?;
+                let changed = self.deliveries(&delivery_names(&listed.body)?).await?;
+                let page = RecordsPage {
+                    records: changed.into_iter().map(|delivery| delivery.record).collect(),
+                    next: None,
+                    newest_ms: newest_ms(&records(&listed.body)?),
+                };
+                (Ok(page), listed.next, Some("quants:"))
+            }
+            "quants" => {
+                let listed = odoo.products(after).await?;
+                let quants = odoo.quants(known, &listed.body).await?;
+                (poll::stock(&listed.body, &quants, known), listed.next, None)
+            }
+            _ => return Err(ApiError::Refused("no such page".into())),
+        };
+        let next = next.map(|after| format!("{what}:{after}")).or(then.map(Into::into));
+        Ok(RecordsPage { next, ..read.map_err(ApiError::Unreadable)? })
+    }
+
+    /// Reads the sales of a list. A sale that cannot be read even alone becomes a dead letter, and does not block the
+    /// others.
+    async fn sales(&self, listed: &[u8], newer_ms: u64) -> Result<RecordsPage, ApiError> {
+        let orders = records(listed)?;
+        let (mut all, mut parts, mut unread) = (Vec::new(), vec![orders.as_slice()], 0);
+        while let Some(part) = parts.pop() {
+            match self.read(Value::from(part).to_string().into(), newer_ms).await {
+                // A sale that is too large may make the whole list fail, or take too long, and so may one that changes
+                // meanwhile.
+                Err(ApiError::Unreadable(_) | ApiError::Unreachable(_)) if part.len() > 1 => {
+                    let (first, rest) = part.split_at(part.len() / 2);
+                    parts.extend([rest, first]);
+                }
+                Err(ApiError::Unreadable(why)) => {
+                    unread += 1;
+                    if unread == orders.len() && unread > 1 {
+                        // No single sale is at fault for that.
+                        return Err(ApiError::Unreadable(why));
+                    }
+                    all.push(Err(why));
+                }
+                sales => all.extend(sales?),
+            }
+        }
+        let mut page = RecordsPage { newest_ms: newest_ms(&orders), ..RecordsPage::default() };
+        for (order, sale) in orders.iter().zip(all) {
+            let sale = match sale {
+                Ok(sale) => Ok(Some(sale)),
+                // The sale's lines may have changed after it was read.
+                Err(_) => {
+                    self.sale(order.get("id").and_then(Value::as_u64).unwrap_or(0), newer_ms).await
+                }
+            };
+            match sale {
+                Ok(Some(Sale { order, moves })) => {
+                    page.records.extend([order].into_iter().chain(moves));
+                }
+                Ok(None) => {}
+                Err(ApiError::Unreadable(why)) => {
+                    page.records.push(PolledRecord::order(order, Err(why)));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(page)
+    }
+}
+
+/// The names of the deliveries to which some moves belong, sorted.
+fn delivery_names(moves: &[u8]) -> Result<Vec<String>, ApiError> {
+    let moves = records(moves)?;
+    let origins = moves.iter().filter_map(|one| one.get("origin")?.as_str());
+    let names: BTreeSet<&str> =
+        origins.filter(|of| OrderDelivery::order_of(of).is_some()).collect();
+    Ok(names.into_iter().map(Into::into).collect())
+}
+
+/// The latest change of some records.
+fn newest_ms(records: &[Value]) -> Option<u64> {
+    records.iter().filter_map(|one| time::utc(one.get("write_date")?.as_str()?).ok()).max()
+}

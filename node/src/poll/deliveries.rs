@@ -1,0 +1,240 @@
+//! Makes the deliveries of other channels' orders in an ERP, and keeps them in step with their orders.
+//!
+//! The state says which deliveries are due. A run that is cut short is repeated, here or on another node, and two
+//! nodes may make the same run: see [`Erp::deliver`].
+//!
+//! An ERP reports neither a deleted delivery nor a product that was missing and is there now. So the node also walks
+//! over the deliveries that wait and over the open orders, a part at a time. The latter walk finds the orders from before
+//! the deliveries were switched on, too.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use channels::Understood;
+use connectors::OrderSource;
+use connectors::odoo::{Delivered, DeliveryPlan, Erp};
+use state::command::Fact;
+use state::erp::{DeliveryReport, ErpFact, OrderDelivery};
+use state::order::{Order, OrderPlace, OrderSet};
+use state::versions::Feature;
+use state::{Data, State};
+use tokio::time::Instant;
+
+use super::{IDLE, LOOK, ORDERS_MAX, PATIENCE, PollPause, Poller};
+use crate::inbox::RecordStore;
+use crate::replica::agreed::ClusterView;
+
+/// Time between two steps of the walks.
+const WALK_EVERY: Duration = Duration::from_secs(15);
+/// Longest pause before a delivery that failed is tried again.
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// Open orders of one step.
+const OPEN_MAX: usize = 500;
+/// Waiting deliveries that one step tries again.
+const WAITING_MAX: usize = 10;
+/// The key of the note in the channel's status.
+const NOTE: &str = "deliveries";
+const PUSHED: &str = "none are made while quantities are pushed, because each shipment would count twice there: \
+    `stockraft channel pushes CHANNEL off`";
+
+/// The progress of the work.
+struct Progress {
+    /// Orders that were worked on lately.
+    tried: BTreeMap<OrderPlace, Attempt>,
+    /// When the walks take their next step, and the ranks after which they go on.
+    walk_at: Instant,
+    open_after: Option<u64>,
+    waiting_after: Option<u64>,
+}
+
+/// When an order may be worked on again, and how often that failed.
+struct Attempt {
+    next: Instant,
+    failures: u32,
+}
+
+/// The next orders of a set after a rank. `after` becomes the rank of the last, or `None` at the end of the set.
+fn step(
+    state: &State,
+    set: OrderSet<'_>,
+    after: &mut Option<u64>,
+    most: usize,
+) -> Vec<(OrderPlace, Order)> {
+    let ranks: Vec<u64> = state.order_index().ranks(set, *after).take(most).collect();
+    *after = ranks.last().copied().filter(|_| ranks.len() == most);
+    let orders = state.data().orders.entries();
+    let found = ranks.into_iter().filter_map(|rank| orders.at_rank(rank));
+    found.map(|(place, order)| (place.clone(), order.get())).collect()
+}
+
+/// The work on an order's delivery, and the version of the ERP's copy that the state has.
+fn plan_of(data: &Data, erp: &str, place: &OrderPlace) -> Option<(DeliveryPlan, Option<u64>)> {
+    let order = data.orders.get(place)?.get();
+    let OrderDelivery { name, due, sent, .. } = *order.delivery?;
+    let (channel, id) = place;
+    let origin = match order.name {
+        Some(number) => format!("{channel} {number} ({id})"),
+        None => format!("{channel} {id}"),
+    };
+    let products = due.iter().chain(&sent).filter_map(|line| {
+        let (_, listing) = data.listed_on(erp, &line.sku).next()?;
+        Some((line.sku.clone(), listing.get().spec.id.parse().ok()?))
+    });
+    let products = products.collect();
+    let copy = data.orders.get(&(erp.into(), name.as_str().into()));
+    Some((
+        DeliveryPlan { name, origin, due, sent, products },
+        copy.map(|copy| copy.get().version()),
+    ))
+}
+
+impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
+    /// Works on the deliveries while this node polls the channel, if that is an ERP.
+    pub(super) async fn deliver(&self) {
+        let Some(erp) = self.source.erp() else { return };
+        let mut changed = self.cluster.watch();
+        let (tried, walk_at) = (BTreeMap::new(), Instant::now());
+        let mut progress = Progress { tried, walk_at, open_after: None, waiting_after: None };
+        loop {
+            changed.borrow_and_update();
+            let (name, notes) = (&self.channel.name, &self.measures.notes);
+            match self.work(erp, &mut progress).await {
+                Ok(true) => continue,
+                Ok(false) => {}
+                Err(why) => {
+                    self.failed(&why, "a delivery is tried again later");
+                    notes.listing(
+                        name,
+                        NOTE,
+                        Some(&format!("they are late, and are tried again: {why}")),
+                    );
+                    tokio::time::sleep(PATIENCE).await;
+                }
+            }
+            tokio::time::sleep(LOOK).await;
+            let wait = if progress.tried.is_empty() { IDLE } else { PATIENCE };
+            // Both a change and the timeout lead to another look.
+            let _ = tokio::time::timeout(wait, changed.changed()).await;
+        }
+    }
+
+    /// Does some of the work. Returns true if more may be due at once.
+    async fn work(&self, erp: &Erp, progress: &mut Progress) -> Result<bool, PollPause> {
+        if !self.delivers().await? {
+            return Ok(false);
+        }
+        let now = Instant::now();
+        let mut due: Vec<OrderPlace> = self.cluster.look(|state| {
+            let tried = &mut progress.tried;
+            tried.retain(|_, tried| {
+                now < tried.next + if tried.failures > 0 { PAUSE_MAX } else { Duration::ZERO }
+            });
+            let due = state.orders_in(OrderSet::Undelivered).map(|(place, _)| place);
+            let due = due.filter(|place| tried.get(*place).is_none_or(|tried| tried.next <= now));
+            due.take(ORDERS_MAX).cloned().collect()
+        });
+        let is_full = due.len() == ORDERS_MAX;
+        if progress.walk_at <= now {
+            progress.walk_at = now + WALK_EVERY;
+            due.extend(self.walk(erp, progress).await?);
+        }
+        for place in due {
+            let outcome = self.deliver_one(erp, &place).await;
+            let tried = progress.tried.entry(place).or_insert(Attempt { next: now, failures: 0 });
+            tried.failures = if outcome.is_ok() { 0 } else { tried.failures + 1 };
+            // After a success, the state has the report within this time.
+            let patience = PATIENCE * 2_u32.saturating_pow(tried.failures.saturating_sub(1).min(8));
+            tried.next = Instant::now() + patience.min(PAUSE_MAX);
+            outcome?;
+            self.measures.notes.listing(&self.channel.name, NOTE, None);
+        }
+        Ok(is_full)
+    }
+
+    /// Tells the state what the config says. Returns true if this node makes deliveries now.
+    async fn delivers(&self) -> Result<bool, PollPause> {
+        let (name, is_wanted) = (&self.channel.name, self.channel.meaning.odoo.deliveries);
+        let known = self.cluster.look(|state| {
+            let known = state.data().channels.get(name).filter(|_| state.uses(Feature::Erp))?;
+            Some((known.erp.delivers, known.definition.is_told(), known.definition.shadow))
+        });
+        let Some((delivers, is_told, is_shadow)) = known.filter(|_| self.is_mine()) else {
+            self.measures.notes.listing(name, NOTE, None);
+            return Ok(false);
+        };
+        let hindrance = match (is_told, is_shadow) {
+            (true, _) => Some(PUSHED.replace("CHANNEL", name)),
+            (_, true) => Some(format!(
+                "they wait while it is in shadow mode: `stockraft channel live {name}`"
+            )),
+            _ => None,
+        };
+        if delivers != (is_wanted && !is_told) {
+            let fact = Fact::Erp(ErpFact::Delivers(!delivers));
+            self.note(format!("delivers@{}", (self.clock)()), fact).await?;
+        }
+        let hindrance = hindrance.filter(|_| is_wanted);
+        if hindrance.is_some() || !delivers {
+            self.measures.notes.listing(name, NOTE, hindrance.as_deref());
+        }
+        Ok(delivers && is_wanted && hindrance.is_none())
+    }
+
+    /// Takes a step of the walks. Returns the orders whose deliveries wait, or are missing.
+    async fn walk(&self, erp: &Erp, progress: &mut Progress) -> Result<Vec<OrderPlace>, PollPause> {
+        let (waiting, mut open) = self.cluster.look(|state| {
+            let waiting =
+                step(state, OrderSet::DeliveryWaits, &mut progress.waiting_after, WAITING_MAX);
+            (waiting, step(state, OrderSet::Open, &mut progress.open_after, OPEN_MAX))
+        });
+        open.retain(|(place, _)| place.0 != self.channel.name);
+        let new =
+            open.iter().filter(|(_, order)| order.delivery.is_none()).map(|((channel, id), _)| {
+                let (channel, order) = (channel.to_string(), id.to_string());
+                Fact::Erp(ErpFact::Delivered(DeliveryReport {
+                    channel,
+                    order,
+                    ..DeliveryReport::default()
+                }))
+            });
+        let new: Vec<Fact> = new.collect();
+        if !new.is_empty() {
+            self.note_all(format!("undelivered@{}", (self.clock)()), new).await?;
+        }
+        // Only a delivery that was made has a copy in the same sale.
+        let made = open.into_iter().filter_map(|(place, order)| {
+            let name = order.delivery?.name;
+            order.same_sale.iter().any(|(_, id)| *id == name).then_some((name, place))
+        });
+        let mut made: BTreeMap<String, OrderPlace> = made.collect();
+        let missing = erp.missing_deliveries(&made.keys().cloned().collect::<Vec<_>>()).await?;
+        let missing = missing.iter().filter_map(|name| made.remove(name));
+        Ok(waiting.into_iter().map(|(place, _)| place).chain(missing).collect())
+    }
+
+    /// Brings one delivery in step with its order, and reports that.
+    async fn deliver_one(&self, erp: &Erp, place: &OrderPlace) -> Result<(), PollPause> {
+        let name = self.channel.name.as_str();
+        let planned = self.cluster.look(|state| plan_of(state.data(), name, place));
+        let Some((plan, known_version)) = planned else { return Ok(()) };
+        let Delivered { record, sent, mut waits } = Box::pin(erp.deliver(&plan)).await?;
+        let mut facts = match record.understood {
+            Understood::Facts(facts) => facts,
+            Understood::Dead(why) => {
+                waits = Some(format!("its delivery in Odoo cannot be read: {why}"));
+                Vec::new()
+            }
+            Understood::Ignored(_) | Understood::Confirm(_) => Vec::new(),
+        };
+        facts.retain_mut(|fact| {
+            let Fact::Erp(ErpFact::Copy { version, lines, .. }) = fact else { return false };
+            // Odoo's times are whole seconds, and a deleted delivery has none.
+            *version = (*version).max(known_version.map_or(0, |known| known + 1));
+            known_version.is_some() || !lines.is_empty()
+        });
+        let (channel, order) = (place.0.to_string(), place.1.to_string());
+        let report = DeliveryReport { channel, order, due: plan.due, sent, waits };
+        facts.push(Fact::Erp(ErpFact::Delivered(report)));
+        Ok(self.note_all(format!("{}@{}", plan.name, (self.clock)()), facts).await?)
+    }
+}

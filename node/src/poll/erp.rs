@@ -1,0 +1,125 @@
+//! Reports the stock and the kits of an ERP. Each poll reads all of them, and only those that differ from the state go to
+//! the log.
+
+use std::collections::BTreeMap;
+
+use channels::Understood;
+use channels::odoo::kits::{Kit, Product};
+use channels::poll::PolledRecord;
+use connectors::OrderSource;
+use state::command::{Fact, SkuSettings};
+use state::erp::{ErpFact, OnHand};
+use state::kits::Parts;
+use state::versions::Feature;
+use state::{Command, Data, Reply};
+
+use super::round::PollRound;
+use super::{PROPOSE_TIMEOUT, Poller};
+use crate::inbox::RecordStore;
+use crate::inbox::accept::AcceptError;
+use crate::replica::agreed::ClusterView;
+
+/// Kits whose faults one note names.
+const NAMED_MAX: usize = 5;
+
+/// Takes the quantities on hand out of the records of a page.
+pub(super) fn take_on_hand(records: &mut Vec<PolledRecord>) -> Vec<OnHand> {
+    let mut all = Vec::new();
+    records.retain_mut(|record| {
+        let Understood::Facts(facts) = &mut record.understood else { return true };
+        let [Fact::Erp(ErpFact::OnHand { rows, .. })] = facts.as_mut_slice() else { return true };
+        all.append(rows);
+        false
+    });
+    all
+}
+
+/// The SKU of a kit that the ledger knows, with the components that it must get, or why it cannot. `None` if it has
+/// them already.
+fn change_of(data: &Data, channel: &str, kit: &Kit) -> Option<(String, Result<Parts, String>)> {
+    let sku_of = |product: &Product| {
+        let sku = data.names.resolve(channel, Some(&product.listing), product.sku.as_deref());
+        sku.filter(|sku| data.stock.get(sku.as_str()).is_some())
+    };
+    let sku = sku_of(&kit.product)?;
+    let parts = kit.parts.clone().and_then(|parts| {
+        let mut sums: BTreeMap<String, i64> = BTreeMap::new();
+        for (part, units) in parts {
+            let name = part.sku.as_ref().unwrap_or(&part.listing);
+            let known =
+                sku_of(&part).ok_or(format!("its component {name:?} is no SKU of the ledger"))?;
+            let sum = sums.entry(known).or_default();
+            *sum = sum.saturating_add(units);
+        }
+        Ok(sums.into_iter().collect::<Parts>())
+    });
+    let is_kit = data.kits.components(&sku).is_some();
+    match &parts {
+        Ok(parts) if parts.is_empty() || *parts == data.kits.parts(&sku) => None,
+        // A person has given it components.
+        Err(_) if is_kit => None,
+        _ => Some((sku, parts)),
+    }
+}
+
+impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
+    /// Stores the quantities that can change a comparison.
+    pub(super) async fn tell_on_hand(
+        &self,
+        mut rows: Vec<OnHand>,
+        round: &PollRound,
+    ) -> Result<(), AcceptError> {
+        let (name, began) = (&self.channel.name, round.agreed);
+        if !rows.is_empty() {
+            self.cluster
+                .look(|state| rows.retain(|row| state.compared_sku(name, row, began).is_some()));
+        }
+        let Some(first) = rows.first() else { return Ok(()) };
+        let id = format!("on-hand:{}@{}", first.listing, (self.clock)());
+        self.note(id, Fact::Erp(ErpFact::OnHand { began, rows })).await
+    }
+
+    /// Gives the SKUs that are kits in the ERP their components, and names those that cannot have them.
+    pub(super) async fn follow_kits(&self) {
+        let is_used = || self.cluster.look(|state| state.uses(Feature::Erp));
+        let Some(erp) = self.source.erp().filter(|_| is_used()) else { return };
+        let name = self.channel.name.as_str();
+        let kits = match erp.kits().await {
+            Ok(kits) => kits,
+            Err(error) => {
+                let why = format!("the bills of materials cannot be read: {error}");
+                return self.measures.notes.listing(name, "kits", Some(&why));
+            }
+        };
+        let mut faults = Vec::new();
+        for kit in &kits {
+            let change = self.cluster.look(|state| change_of(state.data(), name, kit));
+            let Some((sku, parts)) = change else { continue };
+            let done = match parts {
+                Ok(parts) => self.compose(&sku, parts).await,
+                Err(why) => Err(why),
+            };
+            faults.extend(done.err().map(|why| format!("{sku:?}: {why}")));
+        }
+        let count = faults.len();
+        faults.truncate(NAMED_MAX);
+        let note = format!(
+            "{count} are kits in Odoo and not the same in the ledger, so their sales on other channels take the wrong \
+             stock. Mend this, or set their components with PUT /v1/skus/SKU. {}",
+            faults.join("; ")
+        );
+        self.measures.notes.listing(name, "kits", (count > 0).then_some(&note));
+    }
+
+    async fn compose(&self, sku: &str, parts: Parts) -> Result<(), String> {
+        let settings = SkuSettings { components: Some(parts), ..SkuSettings::default() };
+        let command = Command::Map { sku: sku.into(), settings };
+        let agreed = self.cluster.propose(&command, PROPOSE_TIMEOUT).await;
+        let reply = agreed.map_err(|error| error.to_string())?;
+        if let Ok(Reply::Rejected(why)) = cluster::codec::decode(&reply.bytes) {
+            return Err(why);
+        }
+        tracing::info!(channel = self.channel.name, sku, "a kit has the components of its bill");
+        Ok(())
+    }
+}

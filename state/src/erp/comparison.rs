@@ -1,0 +1,301 @@
+//! Compares the stock on hand in an ERP with the ledger's.
+//!
+//! A poll reports the ERP's movements first and its quantities last. A movement in between is in the quantity and not
+//! in the ledger yet. So only a difference that two polls find counts:
+//!
+//! - After a count in the ERP, the ledger takes the ERP's quantity. The count's own movement is only the difference to
+//!   what the ERP had before, and the ledger may have had another quantity.
+//! - Otherwise it is a [drift](crate::drift) once it has lasted so long that no report of a shipment is still to come.
+
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::ErpChannel;
+use crate::booking::Booking;
+use crate::channel::Channel;
+use crate::data::Data;
+use crate::ledger::{Level, MovementKind};
+use crate::limits::{COUNT_POLLS_MS, LEVEL_MAX, LISTED_WITHIN_MS, OTHER_MOVEMENTS_MAX};
+use crate::listing::{ListingKey, Place};
+use crate::machine::{State, Work};
+use crate::notices::NoticeEvent;
+use crate::versions::Feature;
+use crate::{Id, Millis, Reply};
+
+/// The units that an ERP has of a product at a location of the ledger.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OnHand {
+    /// The ERP's id of the product.
+    pub listing: String,
+    /// The product's code in the ERP.
+    pub sku: Option<String>,
+    /// The ledger's location.
+    pub location: String,
+    /// Units, reserved or not.
+    pub units: i64,
+}
+
+/// The comparison of a level with an ERP.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Comparison {
+    /// The ERP.
+    pub channel: Id,
+    /// Its units at the last poll.
+    pub on_hand: i64,
+    /// Those units less the ledger's at that poll.
+    pub units: i64,
+    /// Since when polls find this difference.
+    pub since: Millis,
+    /// When the stock was counted in the ERP, until the ledger has taken the count.
+    pub counted: Option<Millis>,
+    /// True if the difference waits for a person. No push overwrites it meanwhile.
+    pub is_disputed: bool,
+    /// True if the difference was listed as a drift.
+    pub is_listed: bool,
+    /// Movements of others since both last agreed, oldest first.
+    pub others: Vec<OtherMovement>,
+}
+
+/// Units that came or left (below zero) without a report of the ERP.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OtherMovement {
+    /// When.
+    pub at: Millis,
+    /// The units.
+    pub units: i64,
+}
+
+/// The likely cause of a difference.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DifferenceCause {
+    /// The ledger never counted the stock.
+    Uncounted,
+    /// The ledger has movements of so many units that the ERP lacks.
+    OnlyInLedger(i64),
+    /// Nothing else is known.
+    Unknown,
+}
+
+impl Comparison {
+    /// Notes a movement that the ERP did not report.
+    pub(crate) fn note_other(&mut self, at: Millis, units: i64) {
+        self.others.push(OtherMovement { at, units });
+        if self.others.len() > OTHER_MOVEMENTS_MAX {
+            let second = self.others.remove(1);
+            if let Some(first) = self.others.first_mut() {
+                first.units = first.units.saturating_add(second.units);
+            }
+        }
+    }
+
+    fn others_sum(&self) -> i64 {
+        self.others.iter().map(|other| other.units).fold(0, i64::saturating_add)
+    }
+
+    const fn is_overruled(&self, erp: &ErpChannel) -> bool {
+        self.is_disputed && self.since <= erp.overruled
+    }
+
+    /// Returns true if a poll that began at this time and finds the same difference makes it a drift.
+    const fn has_lasted(&self, began: Millis) -> bool {
+        self.is_disputed && !self.is_listed && self.since + LISTED_WITHIN_MS <= began
+    }
+}
+
+impl Level {
+    /// The level's comparison with this channel.
+    #[must_use]
+    pub fn compared_with(&self, channel: &str) -> Option<&Comparison> {
+        self.compared.as_deref().filter(|compared| compared.channel == channel)
+    }
+
+    /// The likely cause of its difference from the ERP.
+    #[must_use]
+    pub fn difference_cause(&self) -> DifferenceCause {
+        match self.compared.as_deref().map_or(0, Comparison::others_sum) {
+            _ if !self.is_counted => DifferenceCause::Uncounted,
+            0 => DifferenceCause::Unknown,
+            units => DifferenceCause::OnlyInLedger(units),
+        }
+    }
+}
+
+impl Data {
+    /// Returns true if a product of an ERP has the whole stock of a SKU. A kit has none, and a SKU that is mapped to
+    /// several products has the stock of all.
+    pub(crate) fn is_comparable(&self, channel: &str, listing: &str, sku: &str) -> bool {
+        self.kits.components(sku).is_none()
+            && self.listed_on(channel, sku).all(|(_, known)| known.get().spec.id == listing)
+    }
+
+    /// Returns true if a listing of an ERP is not pushed, because a person must decide on its difference first.
+    pub(crate) fn is_disputed(&self, channel: &str, sku: &str, location: &str) -> bool {
+        let compared = self.level(sku, location).and_then(|level| level.compared_with(channel));
+        compared.is_some_and(|compared| compared.is_disputed)
+    }
+}
+
+impl State {
+    /// The SKU of a row, if the row can change its comparison. A node leaves the other rows out of the log.
+    #[must_use]
+    pub fn compared_sku(&self, channel: &str, row: &OnHand, began: Millis) -> Option<String> {
+        let data = &self.data;
+        let known = data.channels.get(channel).filter(|of| of.definition.shows_on_hand())?;
+        let sku = data.names.resolve(channel, Some(&row.listing), row.sku.as_deref())?;
+        if !self.uses(Feature::Erp) || data.stock.get(sku.as_str()).is_none() {
+            return None;
+        }
+        let level = data.level(&sku, &row.location);
+        if !data.is_comparable(channel, &row.listing, &sku) {
+            return level?.compared_with(channel).map(|_| sku.clone());
+        }
+        let is_opening = known.erp.opening.is_some() && !data.is_counted(&sku, &row.location);
+        let is_news = match level.and_then(|level| Some((level, level.compared_with(channel)?))) {
+            Some((level, compared)) => {
+                (compared.on_hand, compared.units)
+                    != (row.units, row.units.saturating_sub(level.on_hand))
+                    || compared.counted.is_some()
+                    || compared.has_lasted(began)
+                    || compared.is_overruled(&known.erp)
+            }
+            None => level.is_some() || row.units != 0,
+        };
+        (is_news || is_opening).then_some(sku)
+    }
+
+    /// Compares a row of a poll that began at this time.
+    pub(crate) fn compare(&mut self, work: &mut Work, channel: &str, row: &OnHand, began: Millis) {
+        let Some(sku) = self.compared_sku(channel, row, began) else { return };
+        let Some(known) = self.data.channels.get(channel) else { return };
+        let (now, location) = (work.stamp.now, row.location.as_str());
+        if !self.data.is_comparable(channel, &row.listing, &sku) {
+            self.end_dispute(work, &sku, location);
+            self.stock_mut(&sku).levels.entry(location.into()).compared = None;
+            return work.touch(&sku, None);
+        }
+        let is_opening = known.erp.opening.is_some() && !self.data.is_counted(&sku, location);
+        // Readings find the differences of a listing that is pushed.
+        let is_pushed = known.definition.is_told()
+            && self.listed_at(&sku, location).iter().any(|(key, _)| key.channel() == channel);
+        let erp = known.erp;
+        if self.comparison(channel, &sku, location).is_overruled(&erp) {
+            self.end_dispute(work, &sku, location);
+        }
+        let on_hand = row.units.clamp(-LEVEL_MAX, LEVEL_MAX);
+        let units = on_hand - self.data.on_hand(&sku, location);
+        let compared = self.comparison(channel, &sku, location);
+        let is_same = compared.units == units && compared.since <= began;
+        compared.on_hand = on_hand;
+        if compared.units != units {
+            compared.is_disputed = units != 0 && (compared.is_disputed || !is_pushed);
+            (compared.units, compared.since, compared.is_listed) = (units, now, false);
+        }
+        let place = (ListingKey::of_location(channel, location), Id::from(sku.as_str()));
+        match compared.counted {
+            Some(at) if is_same => self.take_count(work, &place, location, at),
+            Some(at) if now < at + COUNT_POLLS_MS => self.ask_for_poll(channel, now),
+            None if is_opening => self.note_count(channel, &sku, location, now),
+            None if units == 0 => {
+                compared.others.clear();
+                self.data.drifts.forget(&place);
+            }
+            None if compared.has_lasted(began) => {
+                compared.is_listed = true;
+                let since = compared.since;
+                self.data.drifts.put(&place, units, since);
+                let event = NoticeEvent::Drift { channel: channel.to_string(), units };
+                work.noted.push((sku.clone(), event));
+            }
+            _ => {}
+        }
+        work.touch(&sku, None);
+    }
+
+    /// The comparison of a level, to be changed. A new one begins without a difference.
+    fn comparison(&mut self, channel: &str, sku: &str, location: &str) -> &mut Comparison {
+        let since = self.data.now;
+        let level = self.stock_mut(sku).levels.entry(location.into());
+        level.compared.take_if(|compared| compared.channel != channel);
+        let (channel, on_hand) = (channel.into(), level.on_hand);
+        let new = || Comparison { channel, on_hand, since, ..Comparison::default() }.into();
+        level.compared.get_or_insert_with(new)
+    }
+
+    /// Notes that a SKU was counted in an ERP at a time, so that the ledger takes its quantity.
+    pub(crate) fn note_count(&mut self, channel: &str, sku: &str, location: &str, at: Millis) {
+        let now = self.data.now;
+        let compared = self.comparison(channel, sku, location);
+        (compared.counted, compared.since) = (compared.counted.max(Some(at.min(now))), now);
+        self.ask_for_poll(channel, now);
+    }
+
+    fn ask_for_poll(&mut self, channel: &str, now: Millis) {
+        if let Some(known) = self.data.channels.get_mut(channel) {
+            known.erp.poll_at = now;
+        }
+    }
+
+    /// Sets a level to the ERP's quantity. Movements of others after the count stay, unless the ERP gets them too.
+    fn take_count(&mut self, work: &mut Work, place: &Place, location: &str, at: Millis) {
+        let (channel, sku) = (place.0.channel(), place.1.as_str());
+        let gets_others = |known: &Channel| known.definition.is_told() || known.erp.delivers;
+        let gets_others = self.data.channels.get(channel).is_some_and(gets_others);
+        let compared = self.comparison(channel, sku, location);
+        // An ERP's times are whole seconds.
+        compared.others.retain(|other| other.at / 1_000 > at / 1_000 && !gets_others);
+        let later = compared.others_sum().clamp(-LEVEL_MAX, LEVEL_MAX);
+        let quantity = compared.units + later;
+        // The next poll finds what is left of the difference.
+        (compared.units, compared.counted, compared.is_listed) = (0, None, false);
+        let booking = Booking {
+            kind: MovementKind::Adjustment,
+            sku,
+            parts: &[],
+            quantity,
+            location,
+            to_location: None,
+            channel: Some(channel),
+            is_reported: true,
+            listing: None,
+            cause: &alloc::format!("{channel}:count@{at}"),
+            reference: None,
+            reason: Some("the ERP's quantity was taken as the count"),
+            occurred: Some(at),
+            since: work.stamp.now,
+        };
+        if quantity != 0 && self.book(work, &booking).is_ok() {
+            self.hear(&booking);
+        }
+        self.data.drifts.forget(place);
+        self.count_in(work, sku, location);
+    }
+
+    /// Notes that the ledger's quantity is the right one, because a person has counted it or says so.
+    pub(crate) fn end_dispute(&mut self, work: &mut Work, sku: &str, location: &str) {
+        let compared = self.data.level(sku, location).and_then(|level| level.compared.as_deref());
+        let Some(channel) = compared.filter(|of| of.is_disputed).map(|of| of.channel.clone())
+        else {
+            return;
+        };
+        self.comparison(&channel, sku, location).is_disputed = false;
+        self.data.drifts.forget(&(ListingKey::of_location(&channel, location), sku.into()));
+        work.touch(sku, None);
+    }
+
+    /// Notes a person's decision on all stock of an ERP, which the next poll carries out.
+    pub(crate) fn change_erp(
+        &mut self,
+        now: Millis,
+        channel: &str,
+        change: impl FnOnce(&mut ErpChannel),
+    ) -> Reply {
+        let Some(known) = self.data.channels.get_mut(channel) else {
+            return Reply::Rejected(alloc::format!("there is no channel {channel:?}"));
+        };
+        change(&mut known.erp);
+        known.erp.poll_at = now;
+        Reply::Done
+    }
+}

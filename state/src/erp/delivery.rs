@@ -1,0 +1,208 @@
+//! Deliveries: an order of another channel reserves its units in the ERP, and leaves its books as a shipment.
+//!
+//! The order keeps what its delivery must be, and what the ERP has of that. A node carries the difference out, and then
+//! reports the delivery as a copy of the order. So its units count once, whoever ships first.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::ErpOrigin;
+use crate::data::Data;
+use crate::machine::State;
+use crate::order::{Order, OrderLine, OrderPlace, OrderSet};
+use crate::owners::shortened;
+
+/// The delivery of an order.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OrderDelivery {
+    /// Its name in the ERP, which no other delivery can have there.
+    pub name: String,
+    /// Units that were shipped before the order got a delivery. They are left out.
+    pub before: Vec<DeliveryLine>,
+    /// The units that it must have.
+    pub due: Vec<DeliveryLine>,
+    /// The units that were carried out. Changes by the warehouse stay while these equal the due ones.
+    pub sent: Vec<DeliveryLine>,
+    /// Why the rest waits for a person.
+    pub waits: Option<String>,
+}
+
+/// The units of a SKU that leave one location.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeliveryLine {
+    /// The SKU, which is no kit.
+    pub sku: String,
+    /// The ledger's location.
+    pub location: String,
+    /// Units that are ordered and not cancelled, with the shipped ones; -1 if it is not known how many the ERP has.
+    pub wanted: i64,
+    /// Units that were shipped.
+    pub shipped: i64,
+}
+
+/// The outcome of the work on a delivery.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeliveryReport {
+    /// The channel of the order.
+    pub channel: String,
+    /// The channel's id of the order.
+    pub order: String,
+    /// The units that were due.
+    pub due: Vec<DeliveryLine>,
+    /// The units that were carried out; none if the ERP has no such delivery, so that it is made.
+    pub sent: Vec<DeliveryLine>,
+    /// Why the rest waits for a person.
+    pub waits: Option<String>,
+}
+
+impl OrderDelivery {
+    /// The names of all deliveries begin with this.
+    pub const PREFIX: &str = "stockraft/";
+
+    /// The channel and the id of the order that a delivery's name stands for.
+    #[must_use]
+    pub fn order_of(name: &str) -> Option<(&str, &str)> {
+        let (channel, order) = name.strip_prefix(Self::PREFIX)?.split_once('/')?;
+        Some((channel, order.split('~').next()?))
+    }
+
+    /// Sets the due units. A node may have carried out the former ones without a report, so a line that changes counts
+    /// as not sent, even if it changes back.
+    fn change(&mut self, due: Vec<DeliveryLine>) {
+        for former in core::mem::replace(&mut self.due, due) {
+            if former.among(&self.due).is_none_or(|line| line.wanted != former.wanted) {
+                let shipped = former.among(&self.sent).map_or(0, |line| line.shipped);
+                self.sent.retain(|line| !line.is_like(&former));
+                self.sent.push(DeliveryLine { wanted: -1, shipped, ..former });
+            }
+        }
+        // Any news of the sale may end the wait.
+        self.waits = None;
+    }
+
+    /// Returns true if a node has to work on it.
+    #[must_use]
+    pub fn is_due(&self) -> bool {
+        self.due != self.sent && self.waits.is_none()
+    }
+}
+
+impl DeliveryLine {
+    fn is_like(&self, other: &Self) -> bool {
+        (&self.sku, &self.location) == (&other.sku, &other.location)
+    }
+
+    /// The line with the same SKU and location.
+    #[must_use]
+    pub fn among<'a>(&self, lines: &'a [Self]) -> Option<&'a Self> {
+        lines.iter().find(|line| line.is_like(self))
+    }
+}
+
+/// Adds up lines by SKU and location. `units` returns the wanted and the shipped units of a line.
+fn sum<'a>(
+    data: &Data,
+    lines: impl Iterator<Item = &'a OrderLine>,
+    units: impl Fn(&OrderLine) -> [i64; 2],
+) -> Vec<DeliveryLine> {
+    let mut sums: BTreeMap<(String, &String), [i64; 2]> = BTreeMap::new();
+    for line in lines {
+        let Some(sku) = &line.sku else { continue };
+        let parts = if line.parts.is_empty() { data.kits.parts(sku) } else { line.parts.clone() };
+        for (part, each) in parts {
+            let sum = sums.entry((part, &line.location)).or_default();
+            for (sum, units) in sum.iter_mut().zip(units(line)) {
+                *sum = sum.saturating_add(units.saturating_mul(each));
+            }
+        }
+    }
+    let lines = sums.into_iter().filter(|(_, [wanted, _])| *wanted > 0);
+    let line = |((sku, location), [wanted, shipped]): ((String, &String), [i64; 2])| DeliveryLine {
+        sku,
+        location: location.clone(),
+        wanted,
+        shipped,
+    };
+    lines.map(line).collect()
+}
+
+/// The units that an order asks for. Units that its channel wrote off reach no customer.
+fn asked_by(data: &Data, order: &Order) -> Vec<DeliveryLine> {
+    sum(data, order.lines.values(), |line| {
+        let units = line.decided(order.whole);
+        let written_off = line.written_off(order.whole).min(units.fulfilled);
+        [units.sold - units.cancelled - written_off, units.fulfilled - written_off]
+    })
+}
+
+impl State {
+    /// Sets what the delivery of one sale must be, before its orders are booked. Of several orders only one has it, and
+    /// none if a connector has copied the sale to the ERP.
+    pub(crate) fn plan_delivery(&self, orders: &mut [(OrderPlace, Order)]) {
+        let data = &self.data;
+        if !data.channels.values().any(|channel| channel.erp.delivers) {
+            return;
+        }
+        let of_shop = |(place, _): &&(OrderPlace, Order)| !data.shows_on_hand(&place.0);
+        let size = |lines: &Vec<DeliveryLine>| {
+            let all =
+                |of: fn(&DeliveryLine) -> i64| lines.iter().map(of).fold(0, i64::saturating_add);
+            (all(|line| line.shipped), all(|line| line.wanted))
+        };
+        let asked = orders.iter().filter(of_shop).map(|(_, order)| asked_by(data, order));
+        let mut asked = asked.max_by_key(size).unwrap_or_default();
+        let mut in_erp = orders.iter().filter_map(|(_, order)| order.erp.as_ref());
+        if in_erp.any(|erp| erp.origin != ErpOrigin::Delivery) {
+            asked.clear();
+        }
+        let booked = orders.iter().flat_map(|(_, order)| order.lines.values());
+        let shipped = sum(data, booked, |line| [line.moved.fulfilled; 2]);
+        let mut shops: Vec<_> = orders.iter_mut().filter(|of| of_shop(&&**of)).collect();
+        shops.sort_by_key(|(_, order)| order.delivery.as_ref().is_none_or(|of| of.due.is_empty()));
+        for (place, order) in shops {
+            let delivery = order.delivery.get_or_insert_with(|| {
+                let name = self.delivery_name(place, order.key);
+                OrderDelivery { name, before: shipped.clone(), ..OrderDelivery::default() }.into()
+            });
+            let mut due = core::mem::take(&mut asked);
+            for line in &mut due {
+                let gone = line.among(&delivery.before).map_or(0, |gone| gone.shipped);
+                (line.wanted, line.shipped) = (line.wanted - gone, (line.shipped - gone).max(0));
+            }
+            due.retain(|line| line.wanted > 0);
+            delivery.change(due);
+        }
+    }
+
+    /// The name of an order's delivery. If an earlier order had the same number, the order's key follows.
+    fn delivery_name(&self, (channel, id): &OrderPlace, key: u64) -> String {
+        let name = alloc::format!("{}{channel}/{id}", OrderDelivery::PREFIX);
+        let mut naming = self.orders_in(OrderSet::Naming(id));
+        let is_reused = naming.any(|(other, order)| {
+            other.0 == *channel && order.get().former_number.as_deref() == Some(id)
+        });
+        if is_reused { alloc::format!("{name}~{:x}", key >> 32) } else { name }
+    }
+
+    /// Records the outcome of the work on a delivery. An order from before the deliveries gets one now.
+    pub(crate) fn note_delivered(&mut self, report: &DeliveryReport) {
+        let place: OrderPlace = (report.channel.as_str().into(), report.order.as_str().into());
+        let Some(order) = self.order(&place) else { return };
+        let others = order.same_sale.iter().filter_map(|of| Some((of.clone(), self.order(of)?)));
+        let mut sale: Vec<(OrderPlace, Order)> = others.collect();
+        sale.push((place.clone(), order));
+        sale.sort_by(|(one, _), (other, _)| one.cmp(other));
+        self.plan_delivery(&mut sale);
+        for (of, mut order) in sale {
+            if let Some(delivery) = order.delivery.as_mut().filter(|_| of == place) {
+                delivery.sent.clone_from(&report.sent);
+                let waits = report.waits.clone().filter(|_| delivery.due == report.due);
+                delivery.waits = waits.map(shortened);
+            }
+            self.put_order(of, &order);
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! An ERP runs the warehouse: goods are received, counted and shipped there, and the other channels sell them.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `comparison` | compares the ERP's stock on hand with the ledger's, and takes its counts |
+//! | `order` | what an ERP says about an order besides its lines: its shipments, and whose copy it is |
+//! | `delivery` | the deliveries that orders of other channels need in the ERP |
+
+mod comparison;
+mod delivery;
+mod order;
+
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::Millis;
+use crate::order::{LineImage, OrderTraits};
+
+pub use comparison::{Comparison, DifferenceCause, OnHand, OtherMovement};
+pub use delivery::{DeliveryLine, DeliveryReport, OrderDelivery};
+pub use order::{ErpImage, ErpOrder, ErpOrigin, LineLocation, OrderMove};
+
+/// An event that only an ERP reports.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ErpFact {
+    /// The image of an order that is [marked](ErpOrigin) as a copy. It is no
+    /// [`Fact::Image`](crate::command::Fact::Image), because release 0.2 would take that for a sale.
+    Copy {
+        /// The ERP's id of the order.
+        order: String,
+        /// Grows with each change of the order.
+        version: u64,
+        /// True if these are all its lines.
+        whole: bool,
+        /// Its lines.
+        lines: Vec<LineImage>,
+        /// What else the ERP says about the order.
+        traits: Box<OrderTraits>,
+    },
+    /// Quantities that a poll has read, after the movements that it found.
+    OnHand {
+        /// When the poll began.
+        began: Millis,
+        /// The quantities.
+        rows: Vec<OnHand>,
+    },
+    /// The config of the node that polls says whether orders become deliveries.
+    Delivers(bool),
+    /// A node has worked on the delivery of an order.
+    Delivered(DeliveryReport),
+}
+
+/// The state of a channel that only an ERP has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ErpChannel {
+    /// True if the orders of the other channels become deliveries there.
+    pub delivers: bool,
+    /// When a count or a decision last waited for a poll.
+    pub poll_at: Millis,
+    /// When a person asked to take its quantities as the opening count. The next whole poll ends that.
+    pub opening: Option<Millis>,
+    /// When a person said that the ledger is right about all differences. Polls end their disputes.
+    pub overruled: Millis,
+}

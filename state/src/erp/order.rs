@@ -1,0 +1,164 @@
+//! Orders of an ERP. Their shipments and returns are movements with ids of their own, and may be at any location.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::Millis;
+use crate::command::StockMove;
+use crate::ledger::MovementKind;
+use crate::limits;
+use crate::machine::{State, Work};
+use crate::order::{LineImage, Order, Removal};
+
+/// What an ERP says about an order in one image, besides its lines.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ErpImage {
+    /// The part that the order keeps.
+    pub order: ErpOrder,
+    /// The locations that ship its lines.
+    pub locations: Vec<LineLocation>,
+    /// All its shipments and returns so far.
+    pub moves: Vec<OrderMove>,
+}
+
+/// The traits of an order in an ERP.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ErpOrder {
+    /// Who made it.
+    pub origin: ErpOrigin,
+    /// True once goods have left for it. From then on, a line that the warehouse has ended is final.
+    pub has_shipped: bool,
+    /// The goods as they were ordered, by which its original is told from another order with the same number. Empty if
+    /// it names no number.
+    pub ordered: Vec<LineImage>,
+}
+
+/// Who made an order in an ERP.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ErpOrigin {
+    /// Nothing says that. It is the ERP's own sale, unless it names another channel's order.
+    #[default]
+    Unmarked,
+    /// A connector marked it as a copy. Without a known original its units do not count.
+    Marked,
+    /// The same, but its returns count, because the original's channel reports none.
+    MarkedWithReturns,
+    /// It is the [delivery](super::OrderDelivery) of another channel's order.
+    Delivery,
+}
+
+/// The location that ships most units of a line.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LineLocation {
+    /// The id of the line.
+    pub line: String,
+    /// The ledger's location.
+    pub location: String,
+}
+
+/// A shipment or a return of one line.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OrderMove {
+    /// The id that it has as a [`StockMove`](crate::command::StockMove) too. It is booked once, as whichever comes first.
+    pub id: String,
+    /// The id of the line. That of a kit's component is the id of the kit's line, `/`, and an id of its own.
+    pub line: String,
+    /// True if the units came back.
+    pub is_return: bool,
+    /// Units.
+    pub quantity: i64,
+    /// The ledger's location.
+    pub location: String,
+    /// When, by the ERP's clock.
+    pub version: Millis,
+}
+
+impl Order {
+    /// Returns true if a connector or this program made it of another channel's order.
+    #[must_use]
+    pub fn is_marked(&self) -> bool {
+        self.erp.as_ref().is_some_and(|erp| erp.origin != ErpOrigin::Unmarked)
+    }
+
+    /// Returns true if the order has committed the goods of a line, as themselves or as the components of a kit.
+    fn has_committed(&self, line: &str) -> bool {
+        let own = line.split('/').next().unwrap_or(line);
+        let known = self.lines.get(own).filter(|known| known.moved.sold > 0);
+        known.is_some_and(|known| own == line || !known.parts.is_empty())
+    }
+
+    /// Notes a movement of a line that is in the ledger already. Release 0.2 booked them apart from their orders.
+    fn credit(&mut self, moved: &OrderMove, was_committed: bool) {
+        let Some(line) = self.lines.get_mut(&moved.line) else { return };
+        let (kind, units) = if moved.is_return {
+            (MovementKind::Return, moved.quantity)
+        } else {
+            (MovementKind::Fulfilment, -moved.quantity)
+        };
+        line.moved.book(kind, moved.quantity);
+        if !moved.is_return && !was_committed {
+            // The ledger has booked the sale that such a shipment lacked.
+            line.moved.book(MovementKind::Sale, moved.quantity);
+        }
+        if moved.location != line.location {
+            let places = self.places.entry(moved.line.clone()).or_default();
+            places.booked.entry(moved.location.clone()).or_default().on_hand += units;
+        }
+    }
+}
+
+impl State {
+    /// Merges what an ERP says in an image, after its lines. `is_newest` is false if a later image came first.
+    pub(crate) fn merge_erp(
+        &mut self,
+        work: &Work,
+        channel: &str,
+        order: &mut Order,
+        image: &ErpImage,
+        is_newest: bool,
+    ) {
+        let committed: Vec<bool> =
+            image.moves.iter().map(|moved| order.has_committed(&moved.line)).collect();
+        for (moved, was_committed) in image.moves.iter().zip(committed) {
+            let is_early = order.is_before(moved.version);
+            let Some(line) = order.lines.get_mut(&moved.line) else { continue };
+            let is_sound = (1..=limits::QUANTITY_MAX).contains(&moved.quantity);
+            if !is_sound || line.removals.contains_key(&moved.id) {
+                continue;
+            }
+            let sale = StockMove::sale_id(&moved.id);
+            if line.removals.len() >= limits::LINE_REMOVALS_MAX {
+                // It is booked apart from its order, which has booked its sale.
+                self.note_told(work, channel, &sale, true);
+                continue;
+            }
+            let removal = if moved.is_return { Removal::Returned } else { Removal::Fulfilled };
+            line.removals.insert(moved.id.clone(), (removal, moved.quantity));
+            let told = self.told(channel, &moved.id);
+            if told.is_none() && is_early {
+                line.early.insert(moved.id.clone());
+                continue;
+            }
+            let places = order.places.entry(moved.line.clone()).or_default();
+            places.removed_at.insert(moved.id.clone(), moved.location.clone());
+            let is_forgotten = moved.version.saturating_add(limits::ORDER_KEEP_MS) < work.stamp.now;
+            if told.is_some() || is_forgotten {
+                let has_sale = told == Some(false) || self.told(channel, &sale).is_some();
+                order.credit(moved, was_committed && !has_sale);
+            } else {
+                self.note_told(work, channel, &moved.id, true);
+            }
+        }
+        if !is_newest && order.erp.is_some() {
+            return;
+        }
+        order.erp = Some(image.order.clone().into());
+        for LineLocation { line: id, location } in &image.locations {
+            if let Some(line) = order.lines.get_mut(id).filter(|line| line.location != *location) {
+                order.places.entry(id.clone()).or_default().relocate(line, location);
+            }
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! Joins a copy with its original: the order of another channel whose number it names.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use crate::erp::{ErpOrder, ErpOrigin};
+use crate::limits::{COPIED_WITHIN_MS, ORIGINAL_NUMBERS_MAX, SALE_ORDERS_MAX};
+use crate::machine::State;
+use crate::order::{LineImage, Order, OrderPlace, OrderSet, OriginalNumber};
+
+/// Orders with one number that are examined.
+const NAMING_MAX: usize = SALE_ORDERS_MAX * 4;
+
+/// An order, stored or not.
+#[derive(Clone, Copy)]
+struct Placed<'a> {
+    place: &'a OrderPlace,
+    order: &'a Order,
+}
+
+/// How well an order fits a copy. Of two shops with the same number, the better one is the original.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Fit {
+    has_no_copy: bool,
+    has_same_units: bool,
+}
+
+impl State {
+    /// Joins an order with its original, and with its copies if it is new. The order itself is stored by the caller.
+    pub(super) fn join_sale(
+        &mut self,
+        (place, order): (&OrderPlace, &mut Order),
+        originals: &[OriginalNumber],
+        is_new: bool,
+    ) {
+        for named in originals {
+            if order.originals.len() < ORIGINAL_NUMBERS_MAX && !order.originals.contains(named) {
+                order.originals.push(named.clone());
+            }
+        }
+        if !order.is_copy
+            && let Some(original) = self.original_of(Placed { place, order })
+            && self.join((place, order), &original)
+        {
+            order.is_copy = true;
+        }
+        if !is_new {
+            return;
+        }
+        let numbers = core::iter::once(place.1.as_str()).chain(order.name.as_deref());
+        let naming: Vec<OrderPlace> = numbers.flat_map(|number| self.naming(number)).collect();
+        for other in naming {
+            let is_copy = self.order(&other).is_some_and(|copy| {
+                let (copy, original) =
+                    (Placed { place: &other, order: &copy }, Placed { place, order });
+                let mut named = copy.order.originals.iter();
+                !copy.order.is_copy && named.any(|named| self.fit(copy, named, original).is_some())
+            });
+            if is_copy
+                && self.join((place, order), &other)
+                && let Some(copy) = self.order(&other)
+            {
+                self.put_order(other, &Order { is_copy: true, ..copy });
+            }
+        }
+    }
+
+    fn naming(&self, number: &str) -> Vec<OrderPlace> {
+        let naming = self.orders_in(OrderSet::Naming(number)).take(NAMING_MAX);
+        naming.map(|(place, _)| place.clone()).collect()
+    }
+
+    /// The order of another channel whose number an order names.
+    fn original_of(&self, copy: Placed<'_>) -> Option<OrderPlace> {
+        copy.order.originals.iter().find_map(|named| {
+            let channels = self.data.channels.keys();
+            let by_id = channels.map(|channel| (channel.into(), named.number.as_str().into()));
+            let fitting = by_id.chain(self.naming(&named.number)).filter_map(|place| {
+                let order = self.order(&place)?;
+                Some((self.fit(copy, named, Placed { place: &place, order: &order })?, place))
+            });
+            fitting.min_by_key(|(fit, _)| core::cmp::Reverse(*fit)).map(|(_, place)| place)
+        })
+    }
+
+    /// How well an order fits a number that another one names; `None` if it is not the original.
+    fn fit(&self, copy: Placed<'_>, named: &OriginalNumber, original: Placed<'_>) -> Option<Fit> {
+        let (channel, id) = original.place;
+        let definition = &self.data.channels.get(channel.as_str())?.definition;
+        if *channel == copy.place.0 || definition.shows_on_hand() {
+            return None;
+        }
+        let has_id = *id == named.number;
+        let is_original = match copy.order.erp.as_deref() {
+            None => has_id && named.may_be_of(channel, &definition.kind),
+            Some(erp) if erp.origin == ErpOrigin::Delivery => has_id && *channel == named.source,
+            Some(erp) => {
+                let has_number = has_id || original.order.name.as_ref() == Some(&named.number);
+                let is_copy = copy.order.is_marked() || named.names(channel, &definition.kind);
+                return self
+                    .fit_by_goods(copy, erp, original.order, is_copy)
+                    .filter(|_| has_number);
+            }
+        };
+        is_original.then(Fit::default)
+    }
+
+    /// Compares an order of an ERP with one that has the number which it names. A customer's own reference may be that
+    /// number by chance. So unless it is known to be a copy, it must have as many units of some SKU, be of the same
+    /// days, and be the first copy.
+    fn fit_by_goods(
+        &self,
+        copy: Placed<'_>,
+        erp: &ErpOrder,
+        original: &Order,
+        is_copy: bool,
+    ) -> Option<Fit> {
+        let channel = copy.place.0.as_str();
+        let sku_of = |line: &LineImage| {
+            self.data.names.resolve(channel, line.listing.as_deref(), line.sku.as_deref())
+        };
+        let ordered: Vec<(String, i64)> =
+            erp.ordered.iter().filter_map(|line| Some((sku_of(line)?, line.quantity))).collect();
+        let mut shared = Vec::new();
+        for (sku, _) in &ordered {
+            let lines = original.lines.values().filter(|line| line.sku.as_ref() == Some(sku));
+            let units =
+                lines.map(|line| line.quantity.max(line.moved.sold)).reduce(i64::saturating_add);
+            let copied = ordered.iter().filter(|(of, _)| of == sku).map(|(_, units)| *units);
+            shared.extend(units.map(|units| units == copied.fold(0, i64::saturating_add)));
+        }
+        let fit = Fit {
+            has_no_copy: original.same_sale.iter().all(|other| other.0 != channel),
+            has_same_units: shared.contains(&true),
+        };
+        let is_near = copy.order.placed_at().abs_diff(original.placed_at()) <= COPIED_WITHIN_MS;
+        let fits = fit.has_no_copy && fit.has_same_units && is_near;
+        (fits || is_copy && !shared.is_empty()).then_some(fit)
+    }
+
+    /// Makes one sale of those of two orders. Returns false if they are one already, or if it would be too large.
+    fn join(&mut self, (place, order): (&OrderPlace, &mut Order), other: &OrderPlace) -> bool {
+        let Some(known) = self.order(other).filter(|_| !order.same_sale.contains(other)) else {
+            return false;
+        };
+        let mut all =
+            [&order.same_sale[..], &known.same_sale, &[place.clone(), other.clone()]].concat();
+        all.sort();
+        all.dedup();
+        if all.len() > SALE_ORDERS_MAX {
+            return false;
+        }
+        let others = |of: &OrderPlace| all.iter().filter(|other| *other != of).cloned().collect();
+        for member in all.iter().filter(|member| *member != place) {
+            let Some(known) = self.order(member) else { continue };
+            self.put_order(member.clone(), &Order { same_sale: others(member), ..known });
+        }
+        order.same_sale = others(place);
+        true
+    }
+}

@@ -1,0 +1,91 @@
+//! The words of scripts about an ERP. It calls a product by its SKU.
+
+use std::fmt::Write as _;
+
+use state::command::Fact;
+use state::erp::{
+    DeliveryLine, DeliveryReport, ErpFact, ErpImage, ErpOrder, ErpOrigin, LineLocation, OnHand,
+    OrderMove,
+};
+use state::order::{LineImage, OrderTraits, OriginalNumber};
+use state::{Data, Millis};
+
+use super::words::{image_line, option, place_of};
+
+/// `MUG*20 CUP*3@outlet`: the quantities of a poll.
+pub fn on_hand(began: Millis, rows: &[&str]) -> Fact {
+    let rows = rows.iter().map(|word| {
+        let (sku, location, units) = place_of(word);
+        OnHand { listing: sku.clone(), sku: Some(sku), location, units }
+    });
+    Fact::Erp(ErpFact::OnHand { began, rows: rows.collect() })
+}
+
+/// An order of an ERP. `L1=MUG*3` is a line with the units that the warehouse has for it, `out:M1=L1*2@outlet` a shipment,
+/// `back:M2=L1*1` a return, and `at:L1=outlet` the location of a line. `of=1001` names an original, `from=shop` its
+/// channel, and `ordered:MUG*2` the goods as they were ordered. `marked`, `returns` and `delivery` say who made it.
+pub fn sale(order: &str, version: Millis, words: &[&str]) -> Fact {
+    let all = |kind: &'static str| words.iter().filter_map(move |word| word.strip_prefix(kind));
+    let one_move = |word: &str, is_return| {
+        let (id, units) = word.split_once('=').unwrap();
+        let (line, location, quantity) = place_of(units);
+        OrderMove { id: id.into(), line, is_return, quantity, location, version }
+    };
+    let moves: Vec<OrderMove> = all("out:")
+        .map(|word| one_move(word, false))
+        .chain(all("back:").map(|word| one_move(word, true)))
+        .collect();
+    let locations = all("at:").filter_map(|word| word.split_once('='));
+    let locations =
+        locations.map(|(line, at)| LineLocation { line: line.into(), location: at.into() });
+    let origins = [
+        ("marked", ErpOrigin::Marked),
+        ("returns", ErpOrigin::MarkedWithReturns),
+        ("delivery", ErpOrigin::Delivery),
+    ];
+    let origin =
+        origins.into_iter().find(|(word, _)| words.contains(word)).map(|(_, origin)| origin);
+    let kept = ErpOrder {
+        origin: origin.unwrap_or_default(),
+        has_shipped: !moves.is_empty(),
+        ordered: all("ordered:").map(|word| image_line(&format!("={word}"))).collect(),
+    };
+    let source = option(words, "from").unwrap_or_default();
+    let original = option(words, "of")
+        .map(|number| OriginalNumber { number: number.into(), source: source.into() });
+    let traits = Box::new(OrderTraits {
+        originals: original.into_iter().collect(),
+        erp: Some(ErpImage { order: kept, locations: locations.collect(), moves }),
+        ..OrderTraits::default()
+    });
+    let lines = words.iter().filter(|word| word.starts_with('L')).map(|word| image_line(word));
+    let (order, whole, lines): (_, _, Vec<LineImage>) = (order.into(), true, lines.collect());
+    match origin {
+        Some(_) => Fact::Erp(ErpFact::Copy { order, version, whole, lines, traits }),
+        None => Fact::Image { order, version, whole, lines, traits: Some(traits) },
+    }
+}
+
+/// The report that all due units of an order's delivery were carried out.
+pub fn delivered(data: &Data, channel: &str, order: &str) -> Fact {
+    let known = data.orders.get(&(channel.into(), order.into())).unwrap().get();
+    let due = known.delivery.map(|delivery| delivery.due).unwrap_or_default();
+    let (channel, order, sent) = (channel.into(), order.into(), due.clone());
+    Fact::Erp(ErpFact::Delivered(DeliveryReport { channel, order, due, sent, waits: None }))
+}
+
+/// The deliveries that are due.
+pub fn deliveries(data: &Data) -> String {
+    let all = data.orders.entries().iter().filter_map(|(_, order)| order.get().delivery);
+    let mut due: Vec<_> = all.filter(|delivery| delivery.is_due()).collect();
+    due.sort_by(|one, other| one.name.cmp(&other.name));
+    let mut told = String::new();
+    for delivery in due {
+        write!(told, "{}:", delivery.name).unwrap();
+        for DeliveryLine { sku, wanted, shipped, .. } in &delivery.due {
+            write!(told, " {wanted} {sku}, {shipped} shipped;").unwrap();
+        }
+        told += if delivery.due.is_empty() { " cancel\n" } else { "\n" };
+    }
+    if told.is_empty() { "none is due\n".into() } else { told }
+}
