@@ -52,18 +52,12 @@ pub(super) fn cause(level: &Level, compared: &Comparison) -> String {
         DifferenceCause::Uncounted => format!(
             "the ledger never counted it: `stockraft channel count {channel}` takes the ERP's quantities"
         ),
-        DifferenceCause::OnlyInLedger(units) if units < 0 => format!(
-            "{} units were shipped by other channels or taken off in the ledger, and the ERP lacks that: book them \
-             there, or count there",
-            -units
-        ),
         DifferenceCause::OnlyInLedger(units) => format!(
-            "{units} units were restocked by other channels or added in the ledger, and the ERP lacks that: book them \
-             there, or count there"
+            "the ERP lacks movements of other channels or of the ledger, {units:+} in all: book them there, or count there"
         ),
         DifferenceCause::Unknown if compared.units > 0 => {
-            "a shop has shipped an order whose delivery is still open in the ERP, or the opening counts differed: \
-             validate it there, or count there"
+            "a shop has shipped an order whose delivery is still open in the ERP: validate it there. If none is open, \
+             the opening counts differed: count there"
                 .into()
         }
         DifferenceCause::Unknown => {

@@ -298,7 +298,11 @@ fn quants_of_one_place_are_added_up() {
     let [Fact::Erp(ErpFact::OnHand { rows, .. })] = &facts[..] else { panic!("{facts:?}") };
     let rows: Vec<_> =
         rows.iter().map(|row| (row.listing.as_str(), row.location.as_str(), row.units)).collect();
-    assert_eq!(rows, [("33", "main", 23), ("34", "berlin", 0), ("34", "main", 0)]);
+    let archived = [("36", "berlin", 0), ("36", "main", 0)];
+    assert_eq!(
+        rows,
+        [&[("33", "main", 23), ("34", "berlin", 0), ("34", "main", 0)][..], &archived].concat()
+    );
     assert_eq!(page.newest_ms, Some(THREE + 3_600_000));
     let (shown, dead): (Vec<_>, Vec<_>) =
         page.records.into_iter().map(|record| record.understood).partition(|said| !is_dead(said));

@@ -108,8 +108,17 @@ async fn a_delivery_follows_its_order_and_the_warehouse() {
     call(odoo, "stock.picking", "unlink", &first).await;
     moves_are(odoo, deleted, &[("assigned", 1.0)]).await;
     moves_are(odoo, order, &[("done", 1.0), ("done", 4.0)]).await;
+
+    // Somebody deletes a backorder, and the store ships its units nevertheless.
+    let lost = store.sell_one("MUG", 4).unwrap();
+    store.ship_part(lost, &[("MUG", 1)]).unwrap();
+    moves_are(odoo, lost, &[("assigned", 3.0), ("done", 1.0)]).await;
+    let backorder = json!({ "ids": [transfers(odoo, lost).await[1]["id"]] });
+    call(odoo, "stock.picking", "unlink", &backorder).await;
+    store.ship(lost).unwrap();
+    moves_are(odoo, lost, &[("done", 1.0), ("done", 3.0)]).await;
     agree(seller.node()).await;
-    shows(store, &[("MUG", 14)]).await;
+    shows(store, &[("MUG", 10)]).await;
 }
 
 // Nobody picked a lot that the node chooses. And an order must not be left out of Odoo without a word.

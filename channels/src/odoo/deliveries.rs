@@ -47,10 +47,8 @@ impl Transfer {
         self.picking_type_code == "outgoing" && !matches!(self.state.as_str(), "done" | "cancel")
     }
 
-    /// Returns true if it has shipped goods.
-    #[must_use]
-    pub fn has_shipped(&self) -> bool {
-        self.picking_type_code == "outgoing" && self.state == "done"
+    fn is(&self, state: &str) -> bool {
+        self.picking_type_code == "outgoing" && self.state == state
     }
 }
 
@@ -78,6 +76,9 @@ pub struct Delivery {
     pub record: PolledRecord,
     /// True if it has no moves at all: it was never made, or deleted.
     pub is_missing: bool,
+    /// True if the warehouse has shipped less and made no backorder. Only that says that the rest is not needed: a
+    /// backorder may be cancelled or deleted by mistake.
+    pub is_short: bool,
     /// Its transfers: the first one, backorders and returns.
     pub transfers: Vec<Transfer>,
     /// Its shipments, done or not.
@@ -103,9 +104,17 @@ pub fn read<T: AsRef<[u8]>>(
             transfer.name == *name || moves.iter().any(is_in)
         };
         let transfers: Vec<Transfer> = transfers.iter().filter(is_own).cloned().collect();
-        let has_shipped = transfers.iter().any(Transfer::has_shipped);
+        let is_cut_short = |one: &Value| {
+            let transfer = many2one(one, "picking_id").ok().flatten();
+            let left = order_move(one, settings, &picked).map_or(0, |moved| moved.quantity);
+            transfers.iter().any(|of| Some(of.id) == transfer && of.is("done"))
+                && whole(one, "product_qty").is_ok_and(|demand| left < demand)
+        };
+        let is_short =
+            moves.iter().any(is_cut_short) && !transfers.iter().any(|one| one.is("cancel"));
         Delivery {
-            record: record(name, moves, has_shipped, settings, &picked),
+            record: record(name, moves, is_short, settings, &picked),
+            is_short,
             is_missing: moves.is_empty(),
             transfers,
             moves: moves.iter().filter_map(|one| shipment(one, settings, &picked)).collect(),
@@ -117,7 +126,7 @@ pub fn read<T: AsRef<[u8]>>(
 fn record(
     name: &str,
     moves: &[Value],
-    has_shipped: bool,
+    is_short: bool,
     settings: &MoveSettings,
     picked: &Picked,
 ) -> PolledRecord {
@@ -125,7 +134,7 @@ fn record(
         let (channel, order) = required(OrderDelivery::order_of(name), "the order in its name")?;
         let mut image = OrderImage::new(settings, picked);
         image.add(moves, |product| product.to_string())?;
-        (image.erp.order.origin, image.erp.order.has_shipped) = (ErpOrigin::Delivery, has_shipped);
+        (image.erp.order.origin, image.erp.order.has_shipped) = (ErpOrigin::Delivery, is_short);
         let originals = vec![OriginalNumber { number: order.into(), source: channel.into() }];
         image.finish(
             json::name("origin", name)?,
@@ -133,7 +142,7 @@ fn record(
             OrderTraits { originals, ..OrderTraits::default() },
         )
     };
-    let raw = json!({ "delivery": name, "has_shipped": has_shipped, "moves": moves });
+    let raw = json!({ "delivery": name, "is_short": is_short, "moves": moves });
     PolledRecord::order(&raw, image())
 }
 

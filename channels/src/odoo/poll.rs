@@ -62,11 +62,9 @@ pub fn stock(products: &[u8], body: &[u8], settings: &MoveSettings) -> Result<Re
     let mut rows = Vec::new();
     for product in json::read::<Vec<Value>>(products)?.iter().filter(|one| is_storable(one)) {
         let (id, sku) = (id(product)?, json::sku(text(product, "default_code")).ok().flatten());
-        let is_archived = product.get("active") == Some(&Value::Bool(false));
         for location in &locations {
             let quants = pairs.get(&(id, location.as_str())).map(Vec::as_slice);
-            // An archived product may have passed its code on to another.
-            let units = sum(quants.unwrap_or_default()).ok().filter(|n| *n != 0 || !is_archived);
+            let units = sum(quants.unwrap_or_default()).ok();
             let (listing, sku, location) = (id.to_string(), sku.clone(), (*location).clone());
             rows.extend(units.map(|units| OnHand { listing, sku, location, units }));
         }

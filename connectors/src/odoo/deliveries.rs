@@ -282,9 +282,6 @@ impl Run<'_> {
         let (lines, mut others): (Vec<_>, Vec<_>) =
             plan.due.iter().cloned().chain(gone).partition(is_in_odoo);
         let products = erp.products(plan, &lines).await?;
-        // Somebody has cancelled all of it. If the order is shipped nevertheless, the books need the shipment.
-        let is_cancelled =
-            delivery.transfers.iter().all(|one| !one.is_open() && !one.has_shipped());
         let mut goods = Vec::new();
         for due in lines {
             let sku = &due.sku;
@@ -308,10 +305,13 @@ impl Run<'_> {
             let (wanted, shipped) =
                 due.among(&self.sent).map_or((0, 0), |of| (of.wanted, of.shipped));
             let is_shipped = due.shipped > shipped;
-            let is_set = due.wanted != wanted || is_shipped && is_cancelled;
             let warehouse = erp.warehouse(&due.location).await?;
             let mut one = Goods { due, product, warehouse, demand: None, is_shipped };
-            one.demand = is_set.then(|| (one.due.wanted - one.units(delivery, true)).max(0));
+            let (done, open) = (one.units(delivery, true), one.units(delivery, false));
+            // Somebody has cancelled or deleted units. If the order ships them nevertheless, the books need that.
+            let is_lost = is_shipped && !delivery.is_short && done + open < one.due.shipped;
+            let is_set = one.due.wanted != wanted || is_lost;
+            one.demand = is_set.then(|| (one.due.wanted - done).max(0));
             goods.push(one);
         }
         Ok((goods, others))

@@ -164,12 +164,12 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
         };
         let hindrance = match (is_told, is_shadow) {
             (true, _) => Some(PUSHED.replace("CHANNEL", name)),
-            (_, true) => Some(format!(
-                "they wait while it is in shadow mode: `stockraft channel live {name}`"
-            )),
+            (_, true) => {
+                Some(format!("none are made in shadow mode: `stockraft channel live {name}`"))
+            }
             _ => None,
         };
-        if delivers != (is_wanted && !is_told) {
+        if delivers != (is_wanted && hindrance.is_none()) {
             let fact = Fact::Erp(ErpFact::Delivers(!delivers));
             self.note(format!("delivers@{}", (self.clock)()), fact).await?;
         }

@@ -21,17 +21,35 @@ use crate::replica::agreed::ClusterView;
 
 /// Kits whose faults one note names.
 const NAMED_MAX: usize = 5;
+/// Quantities of one fact.
+const ROWS_MAX: usize = 1_000;
 
-/// Takes the quantities on hand out of the records of a page.
-pub(super) fn take_on_hand(records: &mut Vec<PolledRecord>) -> Vec<OnHand> {
-    let mut all = Vec::new();
+/// Moves the quantities on hand from the records of a page to their poll.
+pub(super) fn take_on_hand(records: &mut Vec<PolledRecord>, round: &mut PollRound) {
     records.retain_mut(|record| {
         let Understood::Facts(facts) = &mut record.understood else { return true };
         let [Fact::Erp(ErpFact::OnHand { rows, .. })] = facts.as_mut_slice() else { return true };
-        all.append(rows);
+        let keyed = |row: OnHand| ((row.listing.clone(), row.location.clone()), row);
+        round.on_hand.extend(rows.drain(..).map(keyed));
         false
     });
-    all
+}
+
+/// Adds up the products that stand for one SKU, such as an archived one and its successor. A sum names the mapped one.
+fn by_sku<'a>(data: &Data, channel: &str, rows: impl Iterator<Item = &'a OnHand>) -> Vec<OnHand> {
+    let mut sums: BTreeMap<(String, &String), OnHand> = BTreeMap::new();
+    for row in rows {
+        let sku = data.names.resolve(channel, Some(&row.listing), row.sku.as_deref());
+        let Some(sku) = sku else { continue };
+        let is_mapped =
+            data.listed_on(channel, &sku).any(|(_, of)| of.get().spec.id == row.listing);
+        let sum = sums.entry((sku, &row.location)).or_insert(OnHand { units: 0, ..row.clone() });
+        sum.units = sum.units.saturating_add(row.units);
+        if is_mapped {
+            sum.listing.clone_from(&row.listing);
+        }
+    }
+    sums.into_values().collect()
 }
 
 /// The SKU of a kit that the ledger knows, with the components that it must get, or why it cannot. `None` if it has
@@ -64,19 +82,22 @@ fn change_of(data: &Data, channel: &str, kit: &Kit) -> Option<(String, Result<Pa
 
 impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
     /// Stores the quantities that can change a comparison.
-    pub(super) async fn tell_on_hand(
-        &self,
-        mut rows: Vec<OnHand>,
-        round: &PollRound,
-    ) -> Result<(), AcceptError> {
-        let (name, began) = (&self.channel.name, round.agreed);
-        if !rows.is_empty() {
-            self.cluster
-                .look(|state| rows.retain(|row| state.compared_sku(name, row, began).is_some()));
+    pub(super) async fn tell_on_hand(&self, round: &PollRound) -> Result<(), AcceptError> {
+        if round.on_hand.is_empty() {
+            return Ok(());
         }
-        let Some(first) = rows.first() else { return Ok(()) };
-        let id = format!("on-hand:{}@{}", first.listing, (self.clock)());
-        self.note(id, Fact::Erp(ErpFact::OnHand { began, rows })).await
+        let (name, began) = (&self.channel.name, round.agreed);
+        let data = self.cluster.look(|state| state.data().clone());
+        for some in by_sku(&data, name, round.on_hand.values()).chunks(ROWS_MAX) {
+            let rows: Vec<OnHand> = self.cluster.look(|state| {
+                let is_news = |row: &&OnHand| state.compared_sku(name, row, began).is_some();
+                some.iter().filter(is_news).cloned().collect()
+            });
+            let Some(first) = rows.first() else { continue };
+            let id = format!("on-hand:{}@{}:{}", first.listing, first.location, (self.clock)());
+            self.note(id, Fact::Erp(ErpFact::OnHand { began, rows })).await?;
+        }
+        Ok(())
     }
 
     /// Gives the SKUs that are kits in the ERP their components, and names those that cannot have them.

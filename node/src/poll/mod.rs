@@ -339,6 +339,7 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
         if !self.keep_page(round, page).await? {
             return Ok(false);
         }
+        self.tell_on_hand(round).await?;
         self.looked(round).await?;
         if let Some(cursor) = round.cursor() {
             self.note(format!("polled:{cursor}"), Fact::Polled { cursor }).await?;
@@ -355,12 +356,11 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
     ) -> Result<bool, PollPause> {
         let mut page = page?;
         let (content, shipped) = (pages::content(&page), self.shipped(&page.records));
-        let on_hand = erp::take_on_hand(&mut page.records);
+        erp::take_on_hand(&mut page.records, round);
         self.note_new_sales(&page.records);
         // All at once: one by one, each would wait for the disk, or for the other regions.
         try_join_all(page.records.into_iter().map(|record| self.keep_record(record))).await?;
         self.tell_again(shipped).await?;
-        self.tell_on_hand(on_hand, round).await?;
         if let Some(next) = &page.next {
             round.pages.count(content, next).map_err(PollPause::Endless)?;
         }

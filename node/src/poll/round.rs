@@ -1,6 +1,9 @@
 //! One poll, from its first page to its last.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
+
+use state::erp::OnHand;
 
 use super::PATIENCE;
 use super::pages::PagesRead;
@@ -32,6 +35,8 @@ pub(super) struct PollRound {
     pub(super) pages: PagesRead,
     /// How long the channel took for the pages of a quick poll.
     pub(super) took: Duration,
+    /// The quantities that an ERP has listed so far, by product and location.
+    pub(super) on_hand: BTreeMap<(String, String), OnHand>,
 }
 
 impl PollRound {
@@ -49,6 +54,7 @@ impl PollRound {
             wait: Duration::ZERO,
             pages: PagesRead::default(),
             took: Duration::ZERO,
+            on_hand: BTreeMap::new(),
         }
     }
 

@@ -143,7 +143,9 @@ impl State {
     /// none if a connector has copied the sale to the ERP.
     pub(crate) fn plan_delivery(&self, orders: &mut [(OrderPlace, Order)]) {
         let data = &self.data;
-        if !data.channels.values().any(|channel| channel.erp.delivers) {
+        // A delivery that was made follows its order while deliveries are off, and is carried out once they are on.
+        let is_made = orders.iter().any(|(_, order)| order.delivery.is_some());
+        if !is_made && !data.channels.values().any(|channel| channel.erp.delivers) {
             return;
         }
         let of_shop = |(place, _): &&(OrderPlace, Order)| !data.shows_on_hand(&place.0);

@@ -28,7 +28,8 @@ pub struct ErpImage {
 pub struct ErpOrder {
     /// Who made it.
     pub origin: ErpOrigin,
-    /// True once goods have left for it. From then on, a line that the warehouse has ended is final.
+    /// True once goods have left for it; of a delivery, once fewer have left without a backorder. From then on, a line
+    /// that the warehouse has ended is final.
     pub has_shipped: bool,
     /// The goods as they were ordered, by which its original is told from another order with the same number. Empty if
     /// it names no number.

@@ -1,9 +1,10 @@
 //! Joins a copy with its original: the order of another channel whose number it names.
 
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::erp::{ErpOrder, ErpOrigin};
+use crate::erp::{ErpOrder, ErpOrigin, OrderDelivery};
 use crate::limits::{COPIED_WITHIN_MS, ORIGINAL_NUMBERS_MAX, SALE_ORDERS_MAX};
 use crate::machine::State;
 use crate::order::{LineImage, Order, OrderPlace, OrderSet, OriginalNumber};
@@ -20,8 +21,13 @@ struct Placed<'a> {
 
 /// How well an order fits a copy. Of two shops with the same number, the better one is the original.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a question of its own")]
 struct Fit {
+    /// True if the copy names the order's channel.
+    is_named: bool,
+    has_same_goods: bool,
     has_no_copy: bool,
+    /// True if both have as many units of some SKU.
     has_same_units: bool,
 }
 
@@ -96,9 +102,9 @@ impl State {
             Some(erp) if erp.origin == ErpOrigin::Delivery => has_id && *channel == named.source,
             Some(erp) => {
                 let has_number = has_id || original.order.name.as_ref() == Some(&named.number);
-                let is_copy = copy.order.is_marked() || named.names(channel, &definition.kind);
+                let is_named = named.names(channel, &definition.kind);
                 return self
-                    .fit_by_goods(copy, erp, original.order, is_copy)
+                    .fit_by_goods(copy, erp, original.order, is_named)
                     .filter(|_| has_number);
             }
         };
@@ -113,29 +119,43 @@ impl State {
         copy: Placed<'_>,
         erp: &ErpOrder,
         original: &Order,
-        is_copy: bool,
+        is_named: bool,
     ) -> Option<Fit> {
         let channel = copy.place.0.as_str();
         let sku_of = |line: &LineImage| {
             self.data.names.resolve(channel, line.listing.as_deref(), line.sku.as_deref())
         };
-        let ordered: Vec<(String, i64)> =
-            erp.ordered.iter().filter_map(|line| Some((sku_of(line)?, line.quantity))).collect();
-        let mut shared = Vec::new();
-        for (sku, _) in &ordered {
-            let lines = original.lines.values().filter(|line| line.sku.as_ref() == Some(sku));
-            let units =
-                lines.map(|line| line.quantity.max(line.moved.sold)).reduce(i64::saturating_add);
-            let copied = ordered.iter().filter(|(of, _)| of == sku).map(|(_, units)| *units);
-            shared.extend(units.map(|units| units == copied.fold(0, i64::saturating_add)));
-        }
+        let copied = self.goods(erp.ordered.iter().map(|line| (sku_of(line), line.quantity)));
+        let lines = original.lines.values();
+        let ordered = self.goods(lines.map(|of| (of.sku.clone(), of.quantity.max(of.moved.sold))));
+        let is_copy =
+            |(of, id): &OrderPlace| of == channel && OrderDelivery::order_of(id).is_none();
         let fit = Fit {
-            has_no_copy: original.same_sale.iter().all(|other| other.0 != channel),
-            has_same_units: shared.contains(&true),
+            is_named,
+            has_same_goods: copied == ordered,
+            has_no_copy: !original.same_sale.iter().any(is_copy),
+            has_same_units: copied.iter().any(|(sku, units)| ordered.get(sku) == Some(units)),
         };
         let is_near = copy.order.placed_at().abs_diff(original.placed_at()) <= COPIED_WITHIN_MS;
-        let fits = fit.has_no_copy && fit.has_same_units && is_near;
-        (fits || is_copy && !shared.is_empty()).then_some(fit)
+        let fits = if is_named || copy.order.is_marked() {
+            let is_edited = fit.has_no_copy || is_named;
+            fit.has_same_units || is_edited && copied.keys().any(|sku| ordered.contains_key(sku))
+        } else {
+            fit.has_no_copy && fit.has_same_units && is_near
+        };
+        fits.then_some(fit)
+    }
+
+    /// Adds up lines by SKU. A kit counts as its components, because a connector may copy it as either.
+    fn goods(&self, lines: impl Iterator<Item = (Option<String>, i64)>) -> BTreeMap<String, i64> {
+        let mut goods: BTreeMap<String, i64> = BTreeMap::new();
+        for (sku, units) in lines {
+            for (part, each) in sku.iter().flat_map(|sku| self.data.kits.parts(sku)) {
+                let sum = goods.entry(part).or_default();
+                *sum = sum.saturating_add(units.saturating_mul(each));
+            }
+        }
+        goods
     }
 
     /// Makes one sale of those of two orders. Returns false if they are one already, or if it would be too large.
