@@ -67,13 +67,28 @@ impl Market {
         Ok(())
     }
 
-    /// Reports to the judge which quantities were set at a marketplace.
+    /// Reports to the judge which quantities were set at a marketplace. Units may have been taken from another one since
+    /// the last look, so lowerings there are reported before a raise.
     fn read(&mut self, shop: usize) {
+        let shown = self.shops[shop].shown();
+        if shown.iter().any(|(sku, quantity)| *quantity > self.known(shop, sku)) {
+            for other in (0..self.shops.len()).filter(|other| *other != shop) {
+                let mut lowered = self.shops[other].shown();
+                lowered.retain(|sku, quantity| *quantity < self.known(other, sku));
+                self.report(other, lowered);
+            }
+        }
+        self.report(shop, shown);
+    }
+
+    fn known(&self, shop: usize, sku: &str) -> i64 {
+        self.shown.get(&(shop, sku.into())).copied().unwrap_or(0)
+    }
+
+    fn report(&mut self, shop: usize, shown: BTreeMap<String, i64>) {
         let (at, channel) = (self.now(), SERVICES[shop].name);
-        for (sku, quantity) in self.shops[shop].shown() {
-            let known = self.shown.entry((shop, sku.clone())).or_default();
-            if *known != quantity {
-                *known = quantity;
+        for (sku, quantity) in shown {
+            if self.shown.insert((shop, sku.clone()), quantity).unwrap_or(0) != quantity {
                 let event = StockEvent::Set { channel: channel.into(), quantity };
                 self.judge.take(at, &item(&sku), &event);
             }
