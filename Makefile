@@ -9,7 +9,7 @@ FUZZ_DIR = $(or $(CARGO_TARGET_DIR),target)/fuzz
 # Most tests wait for sockets and clocks: more of them at once than there are processors.
 test: export RUST_TEST_THREADS ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 
-.PHONY: run package test test-upgrade chaos check fix bench bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package test test-upgrade chaos check fix bench bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
 
 run: ## a whole cluster on loopback with simulated stores; Ctrl-C ends it with a verdict
 	$(CARGO) run --locked -- demo
@@ -38,9 +38,7 @@ check: ## format, lints, documentation, licences
 	$(CARGO) fmt $(FUZZ) --check
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 	$(CARGO) clippy --workspace --test upgrade --locked -- -D warnings
-	@if command -v $${CXX:-c++} >/dev/null; then \
-	$(CARGO) clippy $(FUZZ) --target-dir $(or $(CARGO_TARGET_DIR),target) --lib --bins --locked -- -D warnings; \
-	else echo "skipped: no C++ compiler is installed, so the fuzz targets were not checked"; fi
+	$(CARGO) clippy $(FUZZ) --target-dir $(or $(CARGO_TARGET_DIR),target) --lib --bins --no-default-features --locked -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --locked
 	@if $(CARGO) deny --version >/dev/null 2>&1; then $(CARGO) deny --locked check bans licenses sources && \
 	$(CARGO) deny --locked --manifest-path fuzz/Cargo.toml check bans licenses sources; \
@@ -73,6 +71,10 @@ bench-scale: ## what fits, and who waits for it; SIZE=20000 is a look of some se
 	$(CARGO) bench --locked -p stockraft-state --bench queue -- $$((5 * $(SIZE)))
 	$(CARGO) bench --locked --bench node -- $(SIZE)
 	$(CARGO) bench --locked --bench queue -- $(SIZE)
+
+bench-import: ## a file of new SKUs: its preview, import and undo, and the memory of `stock list`
+	$(CARGO) bench --locked --bench import -- 100000
+	$(CARGO) bench --locked --bench import -- $(SIZE)
 
 fuzz: ## any bytes for every parser, every signature, the agreed state, frames and what is stored: `make fuzz SECONDS=5`; needs a C++ compiler
 	SEED=$(SEED) fuzz/run $(SECONDS)

@@ -1,5 +1,7 @@
 //! `/v1/policies`, `/v1/allocations`, and the removal of a channel: how stock is divided between channels.
 
+use std::collections::BTreeMap;
+
 use axum::extract::State;
 use axum::http::HeaderMap;
 use serde::{Deserialize, Serialize};
@@ -7,13 +9,15 @@ use state::allocation::{Mode, policy_of};
 use state::command::RequestedChange;
 use state::limits::WALKED_SKUS_MAX;
 use state::policy::{Buffer, Policy};
+use state::versions::Feature;
 use state::{Command, Data, Reply};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 
 use super::extract::{Json, Path, Query, RequestBody};
 use super::route::routes;
-use super::{AdminApi, Problem, explain};
+use super::{AdminApi, Problem, explain, imports};
+use model::changes::{DryRun, Preview};
 
 /// Most listings that are compared with their buffers for one answer.
 const LOOKED_AT_MAX: usize = 100_000;
@@ -41,9 +45,15 @@ pub(super) struct Policies {
     /// Hints about settings that are allowed but often a mistake.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
+    /// After a `PUT` that changed them: the id of that change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    change: Option<u64>,
+    /// After a `PUT`: what they do, or would do.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    preview: Option<Preview>,
 }
 
-/// New allocation policies. You can send back the answer of `GET` unchanged.
+/// New allocation policies. You can send back an answer unchanged.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct NewPolicies {
@@ -55,6 +65,22 @@ pub(super) struct NewPolicies {
     #[serde(default, rename = "warnings")]
     #[schema(value_type = Option<Vec<String>>)]
     _warnings: serde::de::IgnoredAny,
+    /// Ignored.
+    #[serde(default, rename = "change")]
+    #[schema(value_type = Option<u64>)]
+    _change: serde::de::IgnoredAny,
+    /// Ignored.
+    #[serde(default, rename = "preview")]
+    #[schema(value_type = Option<Preview>)]
+    _preview: serde::de::IgnoredAny,
+    /// Ignored.
+    #[serde(default, rename = "change")]
+    #[schema(value_type = Option<u64>)]
+    _change: serde::de::IgnoredAny,
+    /// Ignored.
+    #[serde(default, rename = "preview")]
+    #[schema(value_type = Option<Preview>)]
+    _preview: serde::de::IgnoredAny,
 }
 
 /// Allocation policies, in order.
@@ -70,35 +96,39 @@ impl AdminApi {
             version: data.policies_version,
             policies: data.policies.iter().map(Into::into).collect(),
             warnings: warnings(data),
+            change: None,
+            preview: None,
         };
         self.look(move |frozen, _| Ok(look(&frozen.data))).await
     }
 }
 
 /// Replaces the allocation policies. Quantities are pushed accordingly.
+///
+/// That is a change, which has a preview and can be undone.
 #[utoipa::path(put, path = "/v1/policies", operation_id = "put_policies",
-    tag = "channels", request_body = NewPolicies,
+    tag = "channels", params(DryRun), request_body = NewPolicies,
     responses((status = 200, body = Policies),
         (status = 409, description = "They were changed meanwhile", body = Problem),
         (status = 422, body = Problem)))]
 pub(super) async fn put_policies(
     State(admin): State<AdminApi>,
+    Query(DryRun { dry_run }): Query<DryRun>,
+    headers: HeaderMap,
     Json(wanted): Json<NewPolicies>,
 ) -> Result<Json<Policies>, Problem> {
     let NewPolicies { policies, version: replaces, .. } = wanted;
-    let policies = policies.iter().map(Into::into).collect();
-    let (index, reply) = admin.propose(&Command::PutPolicies { policies, replaces }).await?;
-    match reply {
-        Reply::Done => admin.caught_up(index).await?,
-        Reply::Rejected(why) => return Err(Problem::unprocessable("rejected", why)),
-        Reply::Superseded { version } => {
-            let why =
-                format!("the policies are those of version {version} by now: read them again");
-            return Err(Problem::conflict("superseded", why));
-        }
-        other => return Err(Problem::internal(format!("unexpected reply {other:?}"))),
+    let rules = policies.iter().map(Into::into).collect();
+    if !dry_run && !admin.read().state().uses(Feature::Changes) {
+        admin.commit(&Command::PutPolicies { policies: rules, replaces }).await?;
+        return admin.policies().await.map(Json);
     }
-    admin.policies().await.map(Json)
+    let done = imports::policies(&admin, &headers, rules, replaces, dry_run).await?;
+    let mut answer = admin.policies().await?;
+    if dry_run {
+        (answer.policies, answer.warnings) = (policies, Vec::new());
+    }
+    Ok(Json(Policies { change: done.change, preview: done.preview, ..answer }))
 }
 
 /// Hints about settings that are allowed but often a mistake.
@@ -158,7 +188,48 @@ fn warnings(data: &Data) -> Vec<String> {
             warnings.push(format!("{}: end_at is not below max, so {channel} shows 0", name(n)));
         }
     }
+    for ((n, channel), Closed { stocked, closed }) in closed(data) {
+        if closed * 2 > stocked {
+            warnings.push(format!(
+                "{}: {channel} shows 0 for {closed} of {stocked} listings that have stock",
+                name(n)
+            ));
+        }
+    }
     warnings
+}
+
+/// Listings with available stock, and those of them that may show nothing.
+#[derive(Default)]
+struct Closed {
+    stocked: u64,
+    closed: u64,
+}
+
+/// Counts these by policy and channel.
+fn closed(data: &Data) -> BTreeMap<(usize, &str), Closed> {
+    let mut counts: BTreeMap<_, Closed> = BTreeMap::new();
+    let listings =
+        data.stock.iter().flat_map(|(sku, of)| of.listings.iter().map(move |one| (sku, one)));
+    for (sku, (key, listing)) in listings.take(LOOKED_AT_MAX) {
+        // Shares are not final during a walk.
+        let is_final =
+            |(_, policy): &(usize, &Policy)| policy.mode != Mode::Split || data.walk.is_none();
+        let channel = data.channels.get(key.channel()).filter(|of| !of.definition.shows_on_hand());
+        let Some(((n, policy), channel)) = of_sku(data, sku).filter(is_final).zip(channel) else {
+            continue;
+        };
+        let listing = listing.get();
+        let available = data.available(sku, channel.location_of(&listing));
+        let share = if policy.mode == Mode::Split { listing.allocated } else { available };
+        if available > 0 {
+            let count = counts.entry((n, key.channel())).or_default();
+            count.stocked += 1;
+            count.closed +=
+                u64::from(policy.shown_of(key.channel(), share, listing.pace.buffer).1 == 0);
+        }
+    }
+    counts
 }
 
 fn never_shown<'a>(data: &'a Data, policy: &Policy) -> Option<&'a str> {

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `stock`, `stock_at`, `movements`, `skus`, `locations`, `reservations`, `shortfalls` | stock |
 //! | `channels`, `places`, `listings`, `allocation`, `pushes`, `drifts`, `explain` | channels and what they show |
+//! | `imports`, `changes`, `feeds` | files, their previews and their undo |
 //! | `topics`, `messages`, `bodies`, `dead_letters`, `schedules` | the queue |
 //! | `orders`, `deliveries`, `delivery_status`, `notices` | orders and dead letters, the way of one delivery, notices |
 //! | `cluster_api`, `verify`, `backup`, `export`, `health` | the cluster, all data as files, probes and metrics |
@@ -16,6 +17,7 @@ mod access;
 mod allocation;
 mod backup;
 mod bodies;
+mod changes;
 mod channels;
 mod cluster_api;
 mod dead_letters;
@@ -25,13 +27,15 @@ mod describe;
 mod drifts;
 mod erp;
 mod explain;
-pub mod export;
+mod export;
 mod extract;
+pub mod feeds;
 mod health;
+pub mod imports;
 mod listings;
 mod locations;
 mod messages;
-pub mod movements;
+mod movements;
 mod notices;
 mod orders;
 mod pages;
@@ -85,6 +89,8 @@ const CONNECTIONS_MAX: usize = 512;
 /// Requests that read the whole state at once. Further ones wait, so that they do not take the processors from
 /// webhooks.
 const LOOKS_MAX: usize = 4;
+/// Files that are in memory at once. Further ones wait.
+const IMPORTS_MAX: usize = 2;
 /// Most bytes of a request's body.
 const BODY_BYTES_MAX: usize = 4 << 20;
 
@@ -116,13 +122,16 @@ pub struct AdminApi {
 pub struct Turns {
     /// Requests that read the whole state.
     looks: Arc<Semaphore>,
+    /// Files that are read and imported.
+    imports: Arc<Semaphore>,
     /// Requests that create the cluster.
     founding: Arc<Mutex<()>>,
 }
 
 impl Default for Turns {
     fn default() -> Self {
-        Self { looks: Arc::new(Semaphore::new(LOOKS_MAX)), founding: Arc::default() }
+        let [looks, imports] = [LOOKS_MAX, IMPORTS_MAX].map(|most| Arc::new(Semaphore::new(most)));
+        Self { looks, imports, founding: Arc::default() }
     }
 }
 
@@ -149,6 +158,11 @@ impl AdminApi {
         })
         .await;
         done.map_err(|error| Problem::internal(error.to_string()))?
+    }
+
+    /// The SKU that a text in a request names: see [`state::Data::sku_named`].
+    fn sku(&self, text: &str) -> String {
+        self.read().state().data().sku_named(text).into()
     }
 
     /// This node as a member of its cluster.
@@ -242,6 +256,11 @@ fn reading() -> OpenApiRouter<AdminApi> {
         .merge(pushes::questions())
         .merge(drifts::questions())
         .merge(allocation::reads())
+        .routes(routes!(changes::list))
+        .routes(routes!(changes::get))
+        .routes(routes!(imports::receipt))
+        .routes(routes!(feeds::list))
+        .routes(routes!(feeds::get))
         .routes(routes!(skus::get))
         .routes(routes!(places::get))
         .routes(routes!(reservations::get))
@@ -279,6 +298,13 @@ fn writing() -> OpenApiRouter<AdminApi> {
         .merge(pushes::operations())
         .merge(drifts::operations())
         .merge(allocation::writes())
+        .routes(routes!(imports::stock))
+        .routes(routes!(imports::receive))
+        .routes(routes!(imports::listings))
+        .routes(routes!(changes::undo))
+        .routes(routes!(feeds::send))
+        .routes(routes!(feeds::accept))
+        .routes(routes!(feeds::reject))
 }
 
 fn operating() -> OpenApiRouter<AdminApi> {
@@ -286,6 +312,8 @@ fn operating() -> OpenApiRouter<AdminApi> {
         .routes(routes!(topics::put))
         .routes(routes!(topics::delete))
         .routes(routes!(topics::disband))
+        .routes(routes!(feeds::put))
+        .routes(routes!(feeds::delete))
         .routes(routes!(verify::verify))
         .routes(routes!(cluster_api::init))
         .routes(routes!(cluster_api::add))

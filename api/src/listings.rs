@@ -67,12 +67,13 @@ pub(super) async fn post(
     headers: HeaderMap,
     body: RequestBody,
 ) -> Result<Json<SavedListings>, Problem> {
-    let asked: Listings = body.json()?;
+    let mut asked: Listings = body.json()?;
     if asked.listings.len() > LISTING_ROWS_MAX {
         let why = format!("listings: {LISTING_ROWS_MAX} at the most in one request");
         return Err(Problem::unprocessable("too_many", why));
     }
-    for (n, row) in asked.listings.iter().enumerate() {
+    for (n, row) in asked.listings.iter_mut().enumerate() {
+        row.sku = admin.sku(&row.sku);
         check(&row.sku, [&row.listed])
             .map_err(|why| Problem::unprocessable("too_long", format!("listings[{n}]: {why}")))?;
     }

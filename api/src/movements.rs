@@ -3,11 +3,11 @@
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
-use state::MovementOutcome;
 use state::command::{MovementRequest, Movements, StockCount};
 use state::ledger::MovementKind;
 use state::limits::{NAME_LEN_MAX, REQUEST_MOVEMENTS_MAX};
 use state::reply::AnsweredRequest;
+use state::{Data, MovementOutcome};
 
 use super::extract::{Json, RequestBody};
 use super::{AdminApi, Problem, orders};
@@ -46,7 +46,7 @@ pub(super) async fn post(
     // The SKU and the location of each count.
     let mut counts = Vec::with_capacity(ids.len());
     for asked in request.movements {
-        let checked = check(asked, &main);
+        let checked = check(asked, &main, admin.read().state().data());
         let count = checked.as_ref().ok().filter(|checked| checked.count.is_some());
         counts.push(count.map(|count| (count.sku.clone(), count.location.clone())));
         wrong.push(checked.as_ref().err().cloned());
@@ -101,16 +101,21 @@ impl AdminApi {
 
 /// Converts a movement to a request for the state, with `main` as the default location. The error says what is
 /// wrong with it.
-pub fn check(input: MovementInput, main: &str) -> Result<MovementRequest, String> {
+pub(super) fn check(
+    input: MovementInput,
+    main: &str,
+    data: &Data,
+) -> Result<MovementRequest, String> {
     let kind =
         MovementKind::NAMES.iter().find(|(name, _)| *name == input.kind).map(|(_, kind)| *kind);
     let kind = kind.ok_or_else(|| {
         let names: Vec<&str> = MovementKind::NAMES.iter().map(|(name, _)| *name).collect();
         format!("kind: {:?} is none of {}", input.kind, names.join(", "))
     })?;
+    let sku = data.sku_named(&input.sku).to_string();
     let texts = [
         ("id", Some(&input.id)),
-        ("sku", Some(&input.sku)),
+        ("sku", Some(&sku)),
         ("location", input.location.as_ref()),
         ("channel", input.channel.as_ref()),
         ("to_location", input.to_location.as_ref()),
@@ -139,7 +144,7 @@ pub fn check(input: MovementInput, main: &str) -> Result<MovementRequest, String
         body: key(&body),
         id: input.id,
         kind,
-        sku: input.sku,
+        sku,
         quantity,
         count,
         location: input.location.unwrap_or_else(|| main.to_string()),

@@ -27,6 +27,16 @@ impl Problem {
         Self { kind, title, status: status.as_u16(), detail, not_begun: false }
     }
 
+    /// The error in words.
+    pub(super) fn detail(&self) -> &str {
+        &self.detail
+    }
+
+    /// Returns true if a later try may succeed.
+    pub(super) const fn is_passing(&self) -> bool {
+        self.status == StatusCode::SERVICE_UNAVAILABLE.as_u16()
+    }
+
     /// Returns true if nothing was begun, because no leader could be reached.
     pub(super) const fn is_not_begun(&self) -> bool {
         self.not_begun

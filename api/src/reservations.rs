@@ -46,7 +46,7 @@ fn details(id: String, known: &reservation::Reservation) -> ReservationDetails {
     }
 }
 
-fn check(request: ReserveRequest) -> Result<UnitsToHold, Problem> {
+fn check(admin: &AdminApi, request: ReserveRequest) -> Result<UnitsToHold, Problem> {
     let wrong = |why: &str| Problem::unprocessable("invalid", why);
     let mut lines: Vec<HoldLine> = request
         .lines
@@ -59,6 +59,9 @@ fn check(request: ReserveRequest) -> Result<UnitsToHold, Problem> {
         }
         (None, None) if request.location.is_none() => {}
         _ => return Err(wrong("send either lines, or sku and quantity")),
+    }
+    for line in &mut lines {
+        line.sku = admin.sku(&line.sku);
     }
     let texts = lines.iter().flat_map(|line| [Some(&line.sku), line.location.as_ref()]);
     let texts = texts.chain([request.channel.as_ref(), request.reference.as_ref()]).flatten();
@@ -167,7 +170,7 @@ pub(super) async fn post(
     headers: HeaderMap,
     body: RequestBody,
 ) -> Result<Response, Problem> {
-    let hold = check(body.json()?)?;
+    let hold = check(&admin, body.json()?)?;
     let granted = match admin.escrow.hold(&hold, propose::requester(&headers, &body.0)?).await? {
         LocalAnswer::Elsewhere => agree(&admin, &headers, &body.0, ApiRequest::Hold(hold)).await,
         LocalAnswer::Beyond(lacking) => beyond(&admin, &headers, &body.0, (hold, lacking)).await,
@@ -192,7 +195,9 @@ pub(super) async fn confirm(
 ) -> Result<Json<ReservationDetails>, Problem> {
     let part: UnitsToSell = body.json_or_default()?;
     check_lengths(part.reference.iter())?;
-    let lines = part.lines.map(|lines| lines.into_iter().map(|l| (l.sku, l.quantity)).collect());
+    let lines = part
+        .lines
+        .map(|lines| lines.into_iter().map(|l| (admin.sku(&l.sku), l.quantity)).collect());
     let content = content_of(&id, "confirm", &body);
     let asked = ReservationChange::Confirm(Confirm { id, lines, reference: part.reference });
     change(&admin, &headers, &content, asked).await

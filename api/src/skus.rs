@@ -80,7 +80,7 @@ pub(super) async fn get(
     State(admin): State<AdminApi>,
     Path(sku): Path<String>,
 ) -> Result<Json<SkuDefinition>, Problem> {
-    let known = look(&admin, &sku);
+    let known = look(&admin, &admin.sku(&sku));
     known.map(Json).ok_or_else(|| Problem::missing(format!("there is no SKU {sku:?}")))
 }
 
@@ -142,6 +142,7 @@ pub(super) async fn put(
     Query(Left { abandon }): Query<Left>,
     Json(wanted): Json<SkuDefinition>,
 ) -> Result<Json<SkuDefinition>, Problem> {
+    let sku = admin.sku(&sku);
     let more = wanted.more_listings.iter().flat_map(BTreeMap::values).flatten();
     check(&sku, wanted.listings.iter().flat_map(BTreeMap::values).chain(more))
         .map_err(|why| Problem::unprocessable("too_long", why))?;
@@ -162,7 +163,8 @@ pub(super) async fn put(
         specs.collect()
     });
     let components = wanted.components.map(|parts| {
-        let parts = parts.into_iter().map(|Component { sku, quantity }| (sku, quantity));
+        let parts =
+            parts.into_iter().map(|Component { sku, quantity }| (admin.sku(&sku), quantity));
         parts.collect()
     });
     let settings = SkuSettings {

@@ -35,6 +35,7 @@ pub(super) async fn get(
         Consistency::Local => {}
         Consistency::Linearizable => admin.barrier().await?,
     }
+    let sku = admin.sku(&sku);
     let missing = Problem::missing(format!("there is no SKU {sku:?}"));
     let stock = if let Some(at) = at {
         admin.look(move |frozen, history| stock_at::stock(frozen, history, &sku, at)).await?
@@ -127,6 +128,7 @@ pub(super) async fn movements(
     Path(sku): Path<String>,
     Query(paging): Query<Paging>,
 ) -> Result<Json<ListPage<MovementDetails>>, Problem> {
+    let sku = admin.sku(&sku);
     let newest = admin.read().state().data().stock.get(sku.as_str()).map(|stock| stock.newest);
     let newest = newest.ok_or_else(|| Problem::missing(format!("there is no SKU {sku:?}")))?;
     // A cursor is the log index to continue with, and the number of its movements that were already shown.

@@ -12,6 +12,7 @@
 mod agreed;
 mod answers;
 mod config;
+mod files;
 mod json;
 mod keys;
 pub mod mutate;
@@ -41,11 +42,12 @@ pub fn memory_max(target: &str, input: usize) -> Option<usize> {
 }
 
 /// All targets by name.
-pub const TARGETS: [(&str, Target); 28] = [
+pub const TARGETS: [(&str, Target); 29] = [
     ("answers", answers::any),
     ("command", agreed::command),
     ("config", config::any),
     ("described", signature::described),
+    ("files", files::any),
     ("frame", records::frame),
     ("history", records::history),
     ("inbox", records::inbox),

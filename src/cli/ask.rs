@@ -2,11 +2,17 @@
 
 use std::time::Duration;
 
+use hyper::StatusCode;
 use serde::de::DeserializeOwned;
 
+use super::output::{LongList, Rows};
 use super::{CommandError, NodeAddress};
 use client::{Answer, ApiCall, ApiClient, ClientError};
 use model::page::{ListPage, PAGE_MAX, Paging};
+
+/// How often a request without an answer is sent, and the pause before the next try.
+const TRIES: u32 = 6;
+const PAUSE: Duration = Duration::from_millis(500);
 
 /// A client for the node of a command.
 pub(super) fn client(target: &NodeAddress) -> Result<ApiClient, CommandError> {
@@ -41,6 +47,43 @@ pub(super) async fn ask_patiently<T: DeserializeOwned>(
     longer: Duration,
 ) -> Result<Answer<T>, CommandError> {
     Ok(client(target)?.patient(longer).fetch(&call).await?)
+}
+
+/// Repeats a request while the node is busy, or elects a leader. The request must not count twice.
+pub(super) async fn patiently<T>(
+    request: impl AsyncFn() -> Result<T, ClientError>,
+) -> Result<T, ClientError> {
+    for tries in 1..TRIES {
+        match request().await {
+            Err(
+                ClientError::Unreachable { .. }
+                | ClientError::Refused { status: StatusCode::SERVICE_UNAVAILABLE, .. },
+            ) => {
+                tokio::time::sleep(PAUSE * tries).await;
+            }
+            outcome => return outcome,
+        }
+    }
+    request().await
+}
+
+/// Prints a list that may be long. Of each page only the rows of its table are kept.
+pub(super) async fn show_all<T: DeserializeOwned>(
+    target: &NodeAddress,
+    call: ApiCall,
+    rows: impl Fn(&[Answer<T>]) -> Rows,
+) -> Result<(), CommandError> {
+    let (client, mut list, mut cursor) = (client(target)?, LongList::new(target, rows(&[])), None);
+    loop {
+        let paging = Paging { limit: Some(PAGE_MAX), cursor };
+        let page: ListPage<Answer<T>> = client.fetch(&call.clone().query(&paging)).await?;
+        list.add(&page.items, &rows);
+        if page.next.is_none() {
+            list.end();
+            return Ok(());
+        }
+        cursor = page.next;
+    }
 }
 
 /// Requests a list page by page, to its end. The answer is one page.

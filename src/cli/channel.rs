@@ -1,28 +1,17 @@
 //! `stockraft channel …`
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
-
 use clap::Subcommand;
 use serde::Serialize;
-use state::command::ListingSpec;
-use state::limits::{ALSO_LEN_MAX, NAME_LEN_MAX};
 
-use super::ask::{ask, ask_all};
-use super::output::{Rows, cell, headings, progress, show, table};
-use super::rows::{FileRow, FileRows, RowError};
-use super::{CommandError, NodeAddress, erp};
+use super::ask::{ask, ask_all, show_all};
+use super::output::{Rows, cell, headings, show, table};
+use super::{CommandError, NodeAddress, erp, import};
 use client::{Answer, ApiCall};
 use model::channels::{
     ChannelDetails, ChannelPlaces, PauseRequestBody, PlacesQuery, Polls, PushRequest, PushSwitch,
     RefusedListing,
 };
-use model::mapping::{ListedName, ListingRow, Listings, ListingsQuery, SavedListings, SkuListing};
-
-/// Most rows in one request, unless one SKU has more on a channel.
-const ROWS_MAX: usize = 500;
-/// The columns that every row must have.
-const COLUMNS: [&str; 3] = ["sku", "channel", "id"];
+use model::mapping::{ListedName, ListingsQuery};
 
 #[derive(Subcommand)]
 pub(super) enum ChannelCommand {
@@ -167,18 +156,13 @@ pub(super) enum ChannelCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Maps listings to SKUs from a file: CSV with a header, or a JSON object a line, with sku, channel, id, and any
-    /// setting of a listing. Rows with the same SKU and channel are several listings there.
+    /// Maps listings to SKUs from a file with sku, channel, id, and any setting of a listing. Rows with the same SKU and
+    /// channel are several listings there.
     #[command(after_help = "Example:\n  stockraft channel map listings.csv\n\n\
         sku,channel,id,variant_id\n\
         TEE-M,shopify-eu,271878346596884015,40001\n\
         TEE-M,amazon-us,TEE-M-AMZ,")]
-    Map {
-        /// The file. Nothing is sent if any row is invalid.
-        file: PathBuf,
-        #[command(flatten)]
-        target: NodeAddress,
-    },
+    Map(import::Mapping),
 }
 
 pub(super) async fn run(command: ChannelCommand) -> Result<(), CommandError> {
@@ -232,14 +216,12 @@ pub(super) async fn run(command: ChannelCommand) -> Result<(), CommandError> {
         ChannelCommand::Listings { channel, target } => {
             let query = ListingsQuery { channel, ..ListingsQuery::default() };
             let call = ApiCall::get(&["v1", "listings"]).query(&query);
-            let names = ask_all::<ListedName>(&target, call).await?;
-            show(&target, &names, |names| table!(&names.items, [channel, id, sku, source]));
+            show_all::<ListedName>(&target, call, |names| {
+                table!(names, [channel, id, sku, source])
+            })
+            .await?;
         }
-        ChannelCommand::Map { file, target } => {
-            let channels = channels(&target).await;
-            let rows = read(&file, channels.as_ref()).map_err(CommandError::Usage)?;
-            send(&target, rows).await?;
-        }
+        ChannelCommand::Map(mapping) => Box::pin(import::listings(mapping)).await?,
     }
     Ok(())
 }
@@ -361,119 +343,5 @@ fn line(channel: &Answer<ChannelDetails>) -> Rows {
 /// Sends an operation on a channel, and shows the channel.
 async fn operate(target: &NodeAddress, call: ApiCall) -> Result<(), CommandError> {
     show(target, &ask(target, call).await?, line);
-    Ok(())
-}
-
-/// The channels that the cluster knows; `None` if the node does not answer, or refuses that to this token. The node
-/// then checks each request.
-async fn channels(target: &NodeAddress) -> Option<BTreeSet<String>> {
-    let all = ask_all::<ChannelDetails>(target, ApiCall::get(&["v1", "channels"])).await.ok()?;
-    Some(all.items.iter().map(|channel| channel.name.clone()).collect())
-}
-
-/// All rows of a file, or its first error with the line.
-pub(super) fn read(
-    path: &Path,
-    channels: Option<&BTreeSet<String>>,
-) -> Result<Vec<ListingRow>, String> {
-    let name = path.display();
-    let rows = FileRows::open(path)?;
-    if let Some(columns) = rows.columns() {
-        let missing = COLUMNS.into_iter().filter(|name| !columns.iter().any(|known| known == name));
-        let missing: Vec<&str> = missing.collect();
-        if !missing.is_empty() {
-            return Err(format!("{name}:1: the header names no {}", missing.join(", no ")));
-        }
-    }
-    let mut known = SkusByListing::default();
-    let row = |row: Result<FileRow, RowError>| {
-        let row = row.map_err(|RowError { line, why, .. }| (line, why))?;
-        check(&row, channels, &mut known).map_err(|why| (row.line, why))?;
-        // All other columns are settings of the listing.
-        let mut settings: BTreeMap<String, String> = row.cells.into_iter().collect();
-        let [sku, channel, id] = COLUMNS.map(|column| settings.remove(column).unwrap_or_default());
-        Ok(ListingRow { sku, channel, listed: SkuListing { id, settings } })
-    };
-    let checked = rows.map(row).collect::<Result<_, (u64, String)>>();
-    checked.map_err(|(line, why)| format!("{name}:{line}: {why}"))
-}
-
-fn check(
-    row: &FileRow,
-    channels: Option<&BTreeSet<String>>,
-    known: &mut SkusByListing,
-) -> Result<(), String> {
-    if let Some(empty) = COLUMNS.into_iter().find(|column| row.get(column).is_none()) {
-        return Err(format!("{empty} is empty"));
-    }
-    let most = |column: &str| if column == ListingSpec::ALSO { ALSO_LEN_MAX } else { NAME_LEN_MAX };
-    if let Some((long, _)) = row.cells.iter().find(|(name, cell)| cell.len() > most(name)) {
-        return Err(format!("{long} is longer than {} bytes", most(long)));
-    }
-    let [sku, channel, id] = COLUMNS.map(|column| row.get(column).unwrap_or(""));
-    if channels.is_some_and(|channels| !channels.contains(channel)) {
-        return Err(format!("there is no channel {channel:?}"));
-    }
-    known.check((sku, channel, id), row.line)
-}
-
-/// The SKUs of all rows so far. A listing has one SKU, so two rows that contradict each other are an error.
-#[derive(Default)]
-struct SkusByListing {
-    skus: BTreeMap<(String, String), (String, u64)>,
-}
-
-impl SkusByListing {
-    fn check(&mut self, (sku, channel, id): (&str, &str, &str), line: u64) -> Result<(), String> {
-        let key = (channel.to_string(), id.to_string());
-        let (known, before) = self.skus.entry(key).or_insert_with(|| (sku.into(), line));
-        if known != sku {
-            return Err(format!("{id} in {channel} stands for another SKU in line {before}"));
-        }
-        Ok(())
-    }
-}
-
-/// Groups the rows into requests. All listings of a SKU on one channel are in the same request. Otherwise they would
-/// count as one listing that changes its id.
-fn requests(rows: Vec<ListingRow>) -> Vec<Listings> {
-    let mut positions = BTreeMap::new();
-    let mut groups: BTreeMap<usize, Vec<ListingRow>> = BTreeMap::new();
-    for (n, row) in rows.into_iter().enumerate() {
-        let first = *positions.entry((row.sku.clone(), row.channel.clone())).or_insert(n);
-        groups.entry(first).or_default().push(row);
-    }
-    let mut requests: Vec<Listings> = Vec::new();
-    for group in groups.into_values() {
-        match requests.last_mut() {
-            Some(last) if last.listings.len() + group.len() <= ROWS_MAX => {
-                last.listings.extend(group);
-            }
-            _ => requests.push(Listings { listings: group }),
-        }
-    }
-    requests
-}
-
-async fn send(target: &NodeAddress, rows: Vec<ListingRow>) -> Result<(), CommandError> {
-    let bar = progress(u64::try_from(rows.len()).unwrap_or(u64::MAX));
-    let mut sent = 0;
-    for request in requests(rows) {
-        let call = ApiCall::post(&["v1", "listings"]).body(&request);
-        ask::<SavedListings>(target, call).await.map_err(|failure| {
-            bar.abandon();
-            match failure {
-                CommandError::Operation(why) => CommandError::Operation(format!(
-                    "{why} (the first {sent} listings were taken; the same file can be sent again)"
-                )),
-                usage @ CommandError::Usage(_) => usage,
-            }
-        })?;
-        sent += request.listings.len();
-        bar.inc(u64::try_from(request.listings.len()).unwrap_or(0));
-    }
-    bar.finish_and_clear();
-    let answer = SavedListings { listings: sent };
-    show(target, &answer, |_| vec![vec![format!("{sent} listings mapped")]]);
     Ok(())
 }

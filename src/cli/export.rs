@@ -40,14 +40,19 @@ enum ExportedData {
 enum ExportedFormat {
     /// One JSON object a line.
     Jsonl,
-    /// RFC 4180, with a header.
+    /// RFC 4180, with a header. A text that a spreadsheet would change has an apostrophe before it.
     Csv,
+    /// The same without these apostrophes, for programs.
+    PlainCsv,
+    /// An Excel workbook.
+    Xlsx,
 }
 
 impl ExportedFormat {
     fn of(path: &Path) -> Self {
-        let csv = path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("csv"));
-        if csv { Self::Csv } else { Self::Jsonl }
+        let named =
+            path.extension().and_then(|extension| Self::from_str(extension.to_str()?, true).ok());
+        named.unwrap_or(Self::Jsonl)
     }
 }
 
@@ -60,6 +65,8 @@ pub(super) async fn run(export: Export) -> Result<(), CommandError> {
     let format = match format.unwrap_or_else(|| ExportedFormat::of(&file)) {
         ExportedFormat::Jsonl => ExportFormat::Jsonl,
         ExportedFormat::Csv => ExportFormat::Csv,
+        ExportedFormat::PlainCsv => ExportFormat::PlainCsv,
+        ExportedFormat::Xlsx => ExportFormat::Xlsx,
     };
     let call = ApiCall::get(&["v1", "export"]).query(&ExportQuery { what, format });
     let download = client(&target)?.download(call.target()?).await?;

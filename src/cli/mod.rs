@@ -1,27 +1,29 @@
 //! The command line. Exit codes: 0 success, 1 the operation failed, 2 wrong usage or config.
 //!
 //! Each command has a file of its name; `demo` and `sim` are in `lab/`. `ask` sends requests to a
-//! node, in the types of the crate `model`, and `output` prints the answers. `rows` reads the files
-//! that `stock import` and `channel map` take.
+//! node, in the types of the crate `model`, and `output` prints the answers. `import` sends files.
 
 mod ask;
 mod cert;
+mod change;
 mod channel;
 mod cluster_command;
 mod drift;
 mod erp;
 mod export;
+mod feed;
 mod import;
 mod logging;
 mod order;
 mod output;
 mod plan;
+mod policy;
 mod queue;
 mod reservation;
-mod rows;
 mod serve;
 mod sim_marketplace;
 mod stock;
+mod workbook;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -83,6 +85,27 @@ enum CliCommand {
         #[command(subcommand)]
         command: stock::StockCommand,
     },
+    /// Lists and undoes imports, receipts, mappings and new policies.
+    #[command(after_help = "Example:\n  stockraft change undo last")]
+    Change {
+        #[command(subcommand)]
+        command: change::ChangeCommand,
+    },
+    /// Takes the levels that a warehouse or a supplier sends again and again.
+    #[command(after_help = "Example:\n  stockraft feed list")]
+    Feed {
+        #[command(subcommand)]
+        command: feed::FeedCommand,
+    },
+    /// Shows and sets how much of the stock each channel may show.
+    #[command(after_help = "Example:\n  stockraft policy get")]
+    Policy {
+        #[command(subcommand)]
+        command: policy::PolicyCommand,
+    },
+    /// Turns a workbook into text. A node runs this by itself.
+    #[command(name = api::imports::WORKBOOK_COMMAND, hide = true, after_help = "Example:\n  stockraft read-workbook < stock.xlsx")]
+    Workbook,
     /// Finds orders, and ends those that their channel never will.
     #[command(after_help = "Example:\n  stockraft order list --older-than 14d")]
     Order {
@@ -184,6 +207,10 @@ async fn run(command: CliCommand) -> Result<(), CommandError> {
         CliCommand::Check { config } => check(&config),
         CliCommand::Cluster { command } => cluster_command::run(command).await,
         CliCommand::Stock { command } => stock::run(command).await,
+        CliCommand::Change { command } => change::run(command).await,
+        CliCommand::Feed { command } => Box::pin(feed::run(command)).await,
+        CliCommand::Policy { command } => policy::run(command).await,
+        CliCommand::Workbook => workbook::run().map_err(CommandError::Usage),
         CliCommand::Order { command } => order::run(command).await,
         CliCommand::Reservation { command } => reservation::run(command).await,
         CliCommand::Queue { command } => queue::run(command).await,

@@ -32,11 +32,16 @@ pub(super) fn headings(names: &[&str]) -> Vec<String> {
     names.iter().map(ToString::to_string).collect()
 }
 
-/// A value as a cell. Control characters are replaced, because a terminal would obey those in a user's text.
+/// A text without control characters, because a terminal would obey those in a user's text.
+pub(super) fn line(text: &str) -> String {
+    text.replace(char::is_control, "\u{fffd}")
+}
+
+/// A value as a cell.
 pub(super) fn cell(value: &impl Serialize) -> String {
     match serde_json::to_value(value).unwrap_or_default() {
         Value::Null => "-".into(),
-        Value::String(text) => text.replace(char::is_control, "\u{fffd}"),
+        Value::String(text) => line(&text),
         other => other.to_string(),
     }
 }
@@ -45,19 +50,46 @@ pub(super) fn cell(value: &impl Serialize) -> String {
 pub(super) fn show<T: Serialize>(target: &NodeAddress, answer: &T, rows: impl FnOnce(&T) -> Rows) {
     match target.output {
         Output::Json => say(&format!("{:#}", serde_json::to_value(answer).unwrap_or_default())),
-        Output::Table => print_tables(&rows(answer)),
+        Output::Table => lines(&rows(answer)).iter().for_each(|line| say(line)),
     }
 }
 
-fn print_tables(rows: &[Vec<String>]) {
-    for (n, table) in rows.split(Vec::is_empty).enumerate() {
-        if n > 0 {
-            say("");
+/// A list that is printed as [`show`] prints a single page, without all of it being in memory as JSON.
+pub(super) struct LongList {
+    output: Output,
+    rows: Rows,
+    /// The last item as JSON. A comma follows it, or the end.
+    last: Option<String>,
+}
+
+impl LongList {
+    pub(super) const fn new(target: &NodeAddress, header: Rows) -> Self {
+        Self { output: target.output, rows: header, last: None }
+    }
+
+    pub(super) fn add<T: Serialize>(&mut self, items: &[T], rows: impl Fn(&[T]) -> Rows) {
+        if self.output == Output::Table {
+            return self.rows.extend(rows(items).into_iter().skip(1));
         }
-        for line in align(table) {
-            say(&line);
+        for item in items {
+            let json = format!("    {:#}", serde_json::to_value(item).unwrap_or_default())
+                .replace('\n', "\n    ");
+            say(&self.last.replace(json).map_or("{\n  \"items\": [".into(), |last| last + ","));
         }
     }
+
+    pub(super) fn end(self) {
+        match (self.output, self.last) {
+            (Output::Table, _) => lines(&self.rows).iter().for_each(|line| say(line)),
+            (Output::Json, None) => say("{\n  \"items\": [],\n  \"next\": null\n}"),
+            (Output::Json, Some(last)) => say(&format!("{last}\n  ],\n  \"next\": null\n}}")),
+        }
+    }
+}
+
+/// The lines of tables, with an empty one between two.
+pub(super) fn lines(rows: &[Vec<String>]) -> Vec<String> {
+    rows.split(Vec::is_empty).map(align).collect::<Vec<_>>().join(&String::new())
 }
 
 fn align(rows: &[Vec<String>]) -> Vec<String> {

@@ -2,11 +2,14 @@
 
 use clap::{Args, Subcommand};
 
-use super::ask::{ask, ask_all, ask_at_most};
+use super::ask::{ask, ask_all, ask_at_most, show_all};
+use super::change::Consent;
+use super::import::{FileArgs, LocationArgs, ReceiptArgs};
 use super::output::{Rows, cell, headings, show, table};
 use super::{CommandError, NodeAddress, export, import};
 use base::terminal::say_error;
 use client::{Answer, ApiCall};
+use model::changes::ReceiptDetails;
 use model::explain::{At, ExplainQuery, Explained};
 use model::movements::{
     MovementDetails, MovementInput, MovementResult, MovementResults, MovementsRequest,
@@ -45,9 +48,18 @@ pub(super) enum StockCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Books received goods. Creates the SKU if it is new.
-    #[command(after_help = "Example:\n  stockraft stock receive MUG-01 100 --reference PO-7")]
-    Receive(StockChangeArgs),
+    /// Books received goods: of one SKU, which is created if it is new, or those of a file.
+    #[command(after_help = "Example:\n  stockraft stock receive MUG-01 100 --reference PO-7\n  \
+        stockraft stock receive --file po.csv --reference PO-101\n\nsku,expected,arrived\nMUG-01,24,24\nTEE-M,50,20")]
+    Receive(Box<ReceiveArgs>),
+    /// Shows what is expected and has arrived of a purchase order that was received from files.
+    #[command(after_help = "Example:\n  stockraft stock receipt PO-101")]
+    Receipt {
+        /// The purchase order.
+        reference: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
     /// Corrects the stock on hand, up or down.
     #[command(
         after_help = "Example:\n  stockraft stock adjust MUG-01 -2 --reason broken",
@@ -104,7 +116,7 @@ pub(super) enum StockCommand {
     /// Imports levels or movements from a file. Nothing is imported if any row is invalid.
     #[command(after_help = "Example:\n  stockraft stock import levels.csv --dry-run\n\n\
         sku,location,on_hand\nMUG-01,main,97\nTEE-M,outlet,12")]
-    Import(import::Import),
+    Import(Box<import::Import>),
 }
 
 #[derive(Args)]
@@ -147,6 +159,46 @@ pub(super) struct StockChangeArgs {
     target: NodeAddress,
 }
 
+#[derive(Args)]
+pub(super) struct ReceiveArgs {
+    /// The SKU.
+    #[arg(required_unless_present = "file", conflicts_with_all = ["dry_run", "locations", "FileArgs"])]
+    sku: Option<String>,
+    /// Whole units.
+    #[arg(required_unless_present = "file")]
+    quantity: Option<i64>,
+    /// Your own id. The same id is booked only once. Random if not given.
+    #[arg(long)]
+    id: Option<String>,
+    /// Your reference, such as a purchase order.
+    #[arg(long)]
+    pub(super) reference: Option<String>,
+    /// The reason.
+    #[arg(long)]
+    reason: Option<String>,
+    #[command(flatten)]
+    pub(super) places: LocationArgs,
+    #[command(flatten)]
+    pub(super) receipt: ReceiptArgs,
+    #[command(flatten)]
+    pub(super) reading: FileArgs,
+    #[command(flatten)]
+    pub(super) consent: Consent,
+    #[command(flatten)]
+    pub(super) target: NodeAddress,
+}
+
+async fn receive(args: ReceiveArgs) -> Result<(), CommandError> {
+    if let Some(file) = &args.receipt.file {
+        return import::receipt(file, &args).await;
+    }
+    let ReceiveArgs { sku, quantity, id, reference, reason, places, target, .. } = args;
+    let (sku, quantity, location) =
+        (sku.unwrap_or_default(), quantity.unwrap_or(0), places.location);
+    let change = StockChangeArgs { sku, quantity, location, id, reference, reason, target };
+    book(&change.target, change.movement(MovementKind::Receipt)?).await
+}
+
 pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
     match command {
         StockCommand::Get { sku, at, target } => {
@@ -161,8 +213,7 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
         }
         StockCommand::List(StockFilterArgs { sku, location, below, shortfall, target }) => {
             let filters = SkuFilters { sku, location, below, shortfall, ..SkuFilters::default() };
-            let skus = ask_all(&target, ApiCall::get(&["v1", "stock"]).query(&filters)).await?;
-            show(&target, &skus, |skus| levels(&skus.items));
+            show_all(&target, ApiCall::get(&["v1", "stock"]).query(&filters), levels).await?;
         }
         StockCommand::Movements { sku, limit, target } => {
             let call = ApiCall::get(&["v1", "stock", &sku, "movements"]);
@@ -172,8 +223,12 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
                 say_error(&format!("there are more than these {limit}: see --limit"));
             }
         }
-        StockCommand::Receive(change) => {
-            book(&change.target, change.movement(MovementKind::Receipt)?).await?;
+        StockCommand::Receive(args) => Box::pin(receive(*args)).await?,
+        StockCommand::Receipt { reference, target } => {
+            let receipt =
+                ask::<ReceiptDetails>(&target, ApiCall::get(&["v1", "receipts", &reference]))
+                    .await?;
+            show(&target, &receipt, |receipt| import::receipt_lines(&receipt.lines));
         }
         StockCommand::Adjust(change) => {
             book(&change.target, change.movement(MovementKind::Adjustment)?).await?;
@@ -200,7 +255,7 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
             show(&target, &all, |all| shortfalls(&all.items));
         }
         StockCommand::Export(export) => export::run(export).await?,
-        StockCommand::Import(import) => Box::pin(import::run(import)).await?,
+        StockCommand::Import(import) => Box::pin(import::stock(*import)).await?,
     }
     Ok(())
 }

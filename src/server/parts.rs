@@ -100,7 +100,13 @@ impl NodeParts {
         let issuers = Arc::new(Issuers::new(&config.channels, &config.node.data_dir));
         let webhooks = watch::Sender::new(Arc::new(webhooks(&admin, issuers)));
         let apis = watch::Sender::new(api::api(admin.clone()));
-        task::spawn_in(&tasks, webhook::serve(public, webhooks.subscribe(), stop.child_token()));
+        let feeds = api::feeds::uploads(admin.clone());
+        task::spawn_in(
+            &tasks,
+            webhook::serve(public, webhooks.subscribe(), feeds, stop.child_token()),
+        );
+        let fetch = Box::pin(api::feeds::fetch_due(admin.clone()));
+        task::spawn_in(&tasks, stop.child_token().run_until_cancelled_owned(fetch));
         task::spawn_in(&tasks, api::serve(api, apis.subscribe(), stop.child_token()));
         let started = config.written.clone();
         let running = RunningParts { config, started, parts: BTreeMap::new() };

@@ -35,7 +35,34 @@ pub(crate) struct Booking<'a> {
     pub(crate) since: u64,
 }
 
-impl Booking<'_> {
+impl<'a> Booking<'a> {
+    /// A movement of a SKU that is no kit, which no channel has reported.
+    pub(crate) const fn new(
+        work: &Work,
+        kind: MovementKind,
+        sku: &'a str,
+        quantity: i64,
+        location: &'a str,
+        cause: &'a str,
+    ) -> Self {
+        Self {
+            kind,
+            sku,
+            parts: &[],
+            quantity,
+            location,
+            to_location: None,
+            channel: None,
+            is_reported: false,
+            listing: None,
+            cause,
+            reference: None,
+            reason: None,
+            occurred: None,
+            since: work.stamp.now,
+        }
+    }
+
     /// The units that it moves, by SKU.
     pub(crate) fn moves(&self) -> impl Iterator<Item = (&str, i64)> {
         let own = self.parts.is_empty().then_some((self.sku, self.quantity));
@@ -83,8 +110,28 @@ impl Booking<'_> {
 }
 
 impl State {
-    /// Writes one line of the ledger, or one for each component of a kit: all or none.
+    /// Books a movement. If a count has it already, the units on hand stay as they are.
     pub(crate) fn book(
+        &mut self,
+        work: &mut Work,
+        booking: &Booking<'_>,
+    ) -> Result<(), BookingRefusal> {
+        self.write_lines(work, booking)?;
+        self.take_back_counted(work, booking);
+        Ok(())
+    }
+
+    /// Books a movement, and notes it at the listings.
+    pub(crate) fn book_and_hear(
+        &mut self,
+        work: &mut Work,
+        booking: &Booking<'_>,
+    ) -> Result<(), BookingRefusal> {
+        self.book(work, booking).map(|()| self.hear(booking))
+    }
+
+    /// Writes one line of the ledger, or one for each component of a kit: all or none.
+    pub(crate) fn write_lines(
         &mut self,
         work: &mut Work,
         booking: &Booking<'_>,
@@ -132,20 +179,8 @@ impl State {
             short.map(|(at, of)| (at.clone(), -of.committed)).collect::<Vec<_>>()
         {
             let booking = Booking {
-                kind: MovementKind::Sale,
-                sku,
-                parts: &[],
-                quantity,
-                location: &location,
-                to_location: None,
-                channel: None,
-                is_reported: false,
-                listing: None,
-                cause: "unknown sale",
-                reference: None,
                 reason: Some("more was shipped or cancelled than was committed"),
-                occurred: None,
-                since: work.stamp.now,
+                ..Booking::new(work, MovementKind::Sale, sku, quantity, &location, "unknown sale")
             };
             // The level moves towards 0, so it stays within its bounds.
             let _ = self.book(work, &booking);

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::allocation::Policy;
 use crate::answers::FirstAnswers;
 use crate::buckets::Buckets;
+use crate::changes::Changes;
 use crate::channel::Channel;
 use crate::command::CheckReport;
 use crate::dedup::{Expiring, Seen};
@@ -95,6 +96,9 @@ pub struct Data {
     /// The last restore from a backup.
     #[serde(with = "formats::since_3")]
     pub restored: Option<Restored>,
+    /// Changes that can be undone, receipts and feeds.
+    #[serde(with = "formats::since_3")]
+    pub changes: Changes,
 }
 
 /// An order that must be fetched.
@@ -220,6 +224,10 @@ impl Data {
         }
         if let Some(restored) = &self.restored {
             visitor.part("restored", restored);
+        }
+        self.changes.visit(visitor);
+        if !self.names.spaced().is_empty() {
+            visitor.part("spaced", self.names.spaced());
         }
     }
 }

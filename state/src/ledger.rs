@@ -5,6 +5,7 @@ use alloc::string::String;
 
 use serde::{Deserialize, Serialize};
 
+use crate::changes::LevelCount;
 use crate::erp::Comparison;
 use crate::limits::{INCOMING_REFERENCES_MAX, LEVEL_MAX};
 use crate::listing::{Class, Listing, ListingKey};
@@ -62,6 +63,9 @@ pub struct Level {
     /// Set once an ERP has reported its own quantity.
     #[serde(with = "formats::since_3")]
     pub compared: Option<Box<Comparison>>,
+    /// Its newest count.
+    #[serde(with = "formats::since_3")]
+    pub count: Option<LevelCount>,
 }
 
 impl Level {
@@ -105,7 +109,7 @@ pub enum MovementKind {
     Return,
     /// On hand + q; incoming of the same reference − the units that arrive.
     Receipt,
-    /// Incoming + q.
+    /// Incoming ± q.
     Incoming,
     /// On hand − q here; incoming + q at the destination, until its receipt with the same reference.
     Transfer,
@@ -161,7 +165,8 @@ impl MovementKind {
     }
 
     /// The factor of its quantity in the units on hand; `None` if it leaves them as they are.
-    pub(crate) const fn on_hand_sign(self) -> Option<i64> {
+    #[must_use]
+    pub const fn on_hand_sign(self) -> Option<i64> {
         match self {
             Self::Fulfilment | Self::Transfer => Some(-1),
             Self::Return | Self::Receipt | Self::Adjustment => Some(1),
@@ -245,6 +250,8 @@ pub enum BookingRefusal {
     TooManyIncoming,
     /// More would be cancelled or fulfilled than is committed.
     NotCommitted,
+    /// More units are taken off the incoming ones than there are.
+    NotIncoming,
     /// A kit has no stock of its own.
     Kit,
     /// Zero, negative where it may not be, or too large.
@@ -260,6 +267,7 @@ impl BookingRefusal {
             Self::NoDestination => "a transfer needs a to_location that differs from location",
             Self::TooManyIncoming => "too many shipments are on their way to this location",
             Self::NotCommitted => "more than is committed",
+            Self::NotIncoming => "more than is incoming under this reference",
             Self::Kit => "a kit has no stock of its own; move its components",
             Self::Quantity => {
                 "quantity must be between 1 and 1000000000; an adjustment may be negative, none is zero"
@@ -286,7 +294,7 @@ impl Stock {
         to_location: Option<&str>,
         reference: Option<&str>,
     ) -> Result<i64, BookingRefusal> {
-        let may_be_negative = matches!(kind, MovementKind::Adjustment);
+        let may_be_negative = matches!(kind, MovementKind::Adjustment | MovementKind::Incoming);
         if quantity == 0 || (quantity < 0 && !may_be_negative) {
             return Err(BookingRefusal::Quantity);
         }
@@ -312,7 +320,12 @@ impl Stock {
                 level.on_hand += quantity;
                 arrived = arrive(&mut level, reference, quantity);
             }
-            MovementKind::Incoming => announce(&mut level, reference, quantity)?,
+            MovementKind::Incoming if quantity > 0 => announce(&mut level, reference, quantity)?,
+            MovementKind::Incoming => {
+                if arrive(&mut level, reference, -quantity) < -quantity {
+                    return Err(BookingRefusal::NotIncoming);
+                }
+            }
             MovementKind::Transfer => level.on_hand -= quantity,
         }
         if !level.is_within_bounds() {
@@ -351,6 +364,9 @@ impl Stock {
                 if arrived > 0 {
                     *level.incoming.entry(reference.into()) += arrived;
                 }
+            }
+            MovementKind::Incoming if quantity < 0 => {
+                *level.incoming.entry(reference.into()) -= quantity;
             }
             MovementKind::Incoming => {
                 arrive(level, reference, quantity);

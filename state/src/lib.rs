@@ -29,6 +29,7 @@
 //! | `ledger`, `booking`, `kits`, `mapping` | levels and movements; components and listings of SKUs |
 //! | `listing`, `pushes`, `owners`, `drift` | quantities on channels, and the nodes that push them |
 //! | `held`, `writers`, `restore` | units that channels hold, second programs that write, old beliefs after a restore |
+//! | `changes` | imports, receipts, mappings and policies with their undo; feeds |
 //! | `erp` | the stock, the orders and the deliveries of an ERP |
 //! | `allocation`, `policy`, `shares`, `velocity` | how much each channel may show |
 //! | `channel`, `setup`, `leaving` | channels: their definition, changes and removal |
@@ -46,6 +47,7 @@ pub mod answers;
 mod booking;
 pub mod buckets;
 mod bytes;
+pub mod changes;
 pub mod channel;
 pub mod command;
 pub mod data;

@@ -99,6 +99,27 @@ pub const ALSO_LEN_MAX: usize = 8 * 1024;
 /// Settings of one listing.
 pub const LISTING_SETTINGS_MAX: usize = 16;
 
+/// How long a change is kept, and can be undone.
+pub const CHANGE_KEEP_MS: Millis = 90 * DAY_MS;
+/// Changes that are kept. Beyond it the oldest is forgotten, one of a feed first.
+pub const CHANGES_MAX: usize = 20_000;
+/// Bytes that are kept for undoing changes. A level that changes takes about 35.
+pub const UNDO_BYTES_MAX: u64 = 256 << 20;
+/// Rows of one piece of a change. A receipt is one piece, and also names the lines that its file lacks.
+pub const CHANGE_ROWS_MAX: usize = 2 * RECEIPT_LINES_MAX;
+/// Rows from which one command takes no further piece to undo.
+pub const UNDONE_PER_COMMAND_MAX: usize = 1_000;
+/// Rows that an undo names among those that it cannot undo.
+pub const UNDO_REASONS_MAX: usize = 20;
+/// Lines of one reference that goods are received against.
+pub const RECEIPT_LINES_MAX: usize = 10_000;
+/// Such references. Beyond it the oldest is forgotten.
+pub const RECEIPTS_MAX: usize = 100_000;
+/// How long such a reference is kept after its last file.
+pub const RECEIPT_KEEP_MS: Millis = 365 * DAY_MS;
+/// Feeds of levels.
+pub const FEEDS_MAX: usize = 100;
+
 /// Topics of the queue.
 pub const TOPICS_MAX: usize = 1_000;
 /// Groups of one topic.

@@ -238,6 +238,7 @@ impl State {
         let more = !data.names.ready().is_empty()
             || data.walk.is_some()
             || data.escrow.is_coming_back()
+            || data.changes.is_undoing()
             || self.goes_on_reading().is_some();
         let named = more.then_some(data.now);
         let woken = self.dues.wakes.first().map(|(time, ..)| time);
@@ -367,7 +368,7 @@ impl State {
             }
             Command::Decide { drift, accept } => self.decide(work, drift, accept),
             Command::ReportVersion { node, version } => self.report_version(node, version),
-            Command::UseVersion(version) => self.use_version(version),
+            Command::UseVersion(version) => self.use_version(work, version),
             Command::PutPlaces { channel, places } => self.put_places(work, &channel, places),
             Command::Read { channel, listing } => self.read_now(work, &channel, &listing),
             Command::TakeOpening { channel } => {
@@ -376,13 +377,18 @@ impl State {
             Command::Overrule { channel } => {
                 self.change_erp(now, &channel, |erp| erp.overruled = now)
             }
+            Command::Change { step, token } => {
+                work.with_token(token, |work| self.change_step(work, step))
+            }
         }
     }
 
     /// Continues work that was too much for one command: one piece of it with each tick.
     fn go_on(&mut self, work: &mut Work) {
-        let _ =
-            self.return_quotas(work) || self.continue_sku_walk(work) || self.continue_reading(work);
+        let _ = self.return_quotas(work)
+            || self.continue_undo(work)
+            || self.continue_sku_walk(work)
+            || self.continue_reading(work);
     }
 
     /// Updates what depends on the changed SKUs: shares, stale listings and notices.
@@ -456,6 +462,7 @@ impl State {
         self.data.stock_moves.expire(now, |_| 0);
         self.data.notices.expire(now, |_| 0);
         self.data.drifts.expire(now);
+        self.data.changes.expire(now);
         self.expire_holds(work);
         self.expire_unpaid(work);
         self.retry_failed(work);

@@ -182,7 +182,7 @@ impl State {
     /// Assigns each specification to a listing of the SKU on a channel: the one that has its id, or a new one. If
     /// `replaces` is set, the first specification takes the place of the first listing there, unless another
     /// specification names that listing.
-    fn assign(
+    pub(crate) fn assign(
         &self,
         sku: &str,
         channel: &str,
@@ -277,7 +277,7 @@ impl State {
         Ok(())
     }
 
-    fn map_one(&mut self, work: &mut Work, place: &Place, spec: ListingSpec) {
+    pub(crate) fn map_one(&mut self, work: &mut Work, place: &Place, spec: ListingSpec) {
         let (key, sku) = place;
         let listings = &mut self.stock_mut(sku).listings;
         if !listings.contains_key(key) {

@@ -3,7 +3,7 @@
 //! An id is either *set* (through the API, or by an import) or *learned* from a payload that names both id and SKU. If
 //! they contradict each other, a set id wins over the SKU in a payload, and that SKU over a learned id.
 
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
@@ -11,6 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::buckets::Buckets;
 use crate::command::StockMove;
+use crate::data::Data;
+use crate::machine::{State, Work};
+use crate::notices::NoticeEvent;
 use crate::order::{Order, OrderLine};
 use crate::{Id, Millis, limits};
 
@@ -62,6 +65,52 @@ pub struct Names {
     ready: Vec<Listed>,
     /// The number of all waiting bookings.
     waiters: usize,
+    /// SKUs with spaces around them, which releases up to 0.2 have stored, by their trimmed name.
+    #[serde(with = "formats::since_3")]
+    spaced: BTreeMap<Id, SpacedSku>,
+}
+
+/// A stored SKU with spaces around it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SpacedSku {
+    /// The SKU.
+    pub sku: Id,
+    /// True if its trimmed name is a SKU too. Otherwise that name stands for it.
+    pub has_twin: bool,
+}
+
+/// A SKU without the white space and the invisible characters around it.
+#[must_use]
+pub fn trimmed(sku: &str) -> &str {
+    sku.trim_matches(|c: char| {
+        c.is_whitespace() || matches!(c, '\u{200b}' | '\u{2060}' | '\u{feff}')
+    })
+}
+
+impl Data {
+    /// The SKU that a text in a file or a request names: a stored one with just these spaces, or that of its trimmed name.
+    #[must_use]
+    pub fn sku_named<'a>(&'a self, text: &'a str) -> &'a str {
+        let name = trimmed(text);
+        let is_stored = name.len() < text.len() && self.stock.get(text).is_some();
+        if is_stored { text } else { self.names.stored(name) }
+    }
+}
+
+impl State {
+    /// Finds the stored SKUs with spaces around them. No new one is made from now on.
+    pub(crate) fn find_spaced_skus(&mut self, work: &mut Work) {
+        let Data { stock, names, .. } = &mut self.data;
+        for (sku, _) in stock.iter().filter(|(sku, _)| trimmed(sku).len() < sku.len()) {
+            let name = trimmed(sku);
+            let spaced = SpacedSku { sku: sku.clone(), has_twin: stock.get(name).is_some() };
+            let first = names.spaced.entry(name.into()).or_insert(spaced);
+            if first.has_twin || first.sku != *sku {
+                let other = if first.has_twin { name } else { &first.sku };
+                work.noted.push((sku.to_string(), NoticeEvent::Twin(other.into())));
+            }
+        }
+    }
 }
 
 impl Names {
@@ -95,8 +144,20 @@ impl Names {
         let listed = listing.and_then(name);
         let set = |name: &&NamedSku| name.source == NameSource::Set;
         let set = listed.filter(set).or_else(|| sku.and_then(name).filter(set));
-        let sku = set.map(|name| name.sku.as_str()).or(sku);
-        sku.or_else(|| listed.map(|name| name.sku.as_str())).map(ToString::to_string)
+        let told = || sku.or_else(|| listed.map(|name| name.sku.as_str()));
+        let sku = set.map(|name| name.sku.as_str()).or_else(|| told().map(|sku| self.stored(sku)));
+        sku.map(ToString::to_string)
+    }
+
+    /// The stored SKUs with spaces around them, by their trimmed name.
+    #[must_use]
+    pub const fn spaced(&self) -> &BTreeMap<Id, SpacedSku> {
+        &self.spaced
+    }
+
+    /// The SKU that a trimmed name stands for.
+    fn stored<'a>(&'a self, name: &'a str) -> &'a str {
+        self.spaced.get(name).filter(|spaced| !spaced.has_twin).map_or(name, |spaced| &spaced.sku)
     }
 
     /// Returns true if an id stands for this SKU or for none.

@@ -57,6 +57,25 @@ pub enum NoticeEvent {
         /// Surplus units; below zero, missing ones.
         units: i64,
     },
+    /// A large [change](crate::changes) was begun. The notice has no SKU.
+    #[serde(rename = "since 3: LargeChange")]
+    LargeChange {
+        /// Its id.
+        change: u64,
+        /// Why it is large.
+        why: String,
+    },
+    /// The file of a feed is held, or cannot be had. The notice has no SKU.
+    #[serde(rename = "since 3: Feed")]
+    Feed {
+        /// The feed.
+        feed: String,
+        /// The reason.
+        why: String,
+    },
+    /// The SKU differs from this other one only by spaces around it.
+    #[serde(rename = "since 3: Twin")]
+    Twin(String),
 }
 
 /// A SKU as it was before a command.
@@ -89,6 +108,7 @@ impl State {
     fn publish_notice(&mut self, work: &mut Work, notice: &Notice) {
         if self.data.queue.topic(TOPIC).is_some() {
             let (lane, key) = (Lane::Urgent, Some(notice.sku.clone()));
+            let key = key.filter(|sku| !sku.is_empty());
             let message = Publish { lane, key, delay_ms: 0, dedup: None, body: Vec::new() };
             self.offer(work, TOPIC, &message, StoredContent::Notice(notice.clone()));
         }

@@ -58,6 +58,12 @@ pub enum Reply {
         /// The current version.
         version: u64,
     },
+    /// A change is begun.
+    #[serde(rename = "since 3: Begun")]
+    Begun {
+        /// Its id.
+        change: u64,
+    },
 }
 
 /// The answer to a request.

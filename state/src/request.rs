@@ -15,6 +15,7 @@ use crate::ledger::{BookingRefusal, MovementKind, Stock, is_quantity};
 use crate::limits;
 use crate::machine::{Stamp, State, Work};
 use crate::reply::{AnsweredRequest, RequestRefusal};
+use crate::versions::Feature;
 use crate::{Key, MovementOutcome, Reply};
 
 impl State {
@@ -161,7 +162,12 @@ impl State {
         Ok(tried)
     }
 
-    fn movement(&mut self, work: &mut Work, request: &MovementRequest) -> MovementOutcome {
+    /// Books a requested movement, once per id.
+    pub(crate) fn movement(
+        &mut self,
+        work: &mut Work,
+        request: &MovementRequest,
+    ) -> MovementOutcome {
         match self.data.booked.verdict(&request.key, &request.body) {
             KeyMeaning::New => {}
             KeyMeaning::Duplicate => return MovementOutcome::Duplicate,
@@ -189,11 +195,13 @@ impl State {
             since: work.stamp.now,
         };
         // A count that agrees with the ledger moves nothing.
-        if quantity != 0 {
-            if let Err(refusal) = self.book(work, &booking) {
-                return MovementOutcome::Rejected(refusal.reason().into());
-            }
-            self.hear(&booking);
+        if request.count.is_some() {
+            self.note_single_count(work, &request.sku, &request.location);
+        }
+        if quantity != 0
+            && let Err(refusal) = self.book_and_hear(work, &booking)
+        {
+            return MovementOutcome::Rejected(refusal.reason().into());
         }
         if request.kind == MovementKind::Adjustment {
             self.count_in(work, &request.sku, &request.location);
@@ -229,6 +237,13 @@ impl State {
         if matches!(kind, MovementKind::Grant | MovementKind::Surrender) {
             return Err("quotas are granted by the cluster itself".into());
         }
+        let is_of_file = |reference| self.data.changes.has_receipt(reference);
+        if kind == MovementKind::Incoming
+            && request.quantity < 0
+            && request.reference.as_deref().is_some_and(is_of_file)
+        {
+            return Err("a file says what is expected under this reference: correct that".into());
+        }
         let known = stock(sku);
         if known.is_none() && !matches!(kind, MovementKind::Receipt | MovementKind::Incoming) {
             return Err(alloc::format!("there is no SKU {sku:?}; a receipt creates it"));
@@ -236,6 +251,13 @@ impl State {
         let quantity = match request.count {
             Some(count) => difference(request, count, known)?,
             None if is_quantity(kind, request.quantity) => request.quantity,
+            // Announced units may be taken back. The booking refuses more than there are.
+            None if kind == MovementKind::Incoming
+                && is_quantity(MovementKind::Adjustment, request.quantity)
+                && self.uses(Feature::Changes) =>
+            {
+                request.quantity
+            }
             None => return Err(BookingRefusal::Quantity.reason().into()),
         };
         if let Some(channel) = &request.channel

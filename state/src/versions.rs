@@ -13,6 +13,7 @@ use alloc::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::machine::Work;
 use crate::{NodeId, Reply, State, limits};
 
 /// A release, with the version of its commands and the newest format that they may use.
@@ -44,13 +45,15 @@ pub enum Feature {
     Orders,
     /// An ERP runs the warehouse: its stock is compared, its counts set the ledger, and committed units are never below 0.
     Erp,
+    /// Changes can be undone, a count has a time, and a SKU is found by its trimmed name.
+    Changes,
 }
 
 impl Feature {
     /// The first version that has the rule. It never changes once it is released.
     pub(crate) const fn since(self) -> u32 {
         match self {
-            Self::Bookers | Self::Offers | Self::Orders | Self::Erp => 2,
+            Self::Bookers | Self::Offers | Self::Orders | Self::Erp | Self::Changes => 2,
         }
     }
 }
@@ -129,8 +132,12 @@ impl State {
         Reply::Done
     }
 
-    pub(crate) fn use_version(&mut self, version: u32) -> Reply {
+    pub(crate) fn use_version(&mut self, work: &mut Work, version: u32) -> Reply {
+        let trims = self.uses(Feature::Changes);
         self.data.versions.switch(version);
+        if !trims && self.uses(Feature::Changes) {
+            self.find_spaced_skus(work);
+        }
         Reply::Done
     }
 }

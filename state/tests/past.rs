@@ -36,7 +36,8 @@ const KINDS: [MovementKind; 12] = [
 /// The quantities that matter. A location where nothing is or is expected equals no location.
 fn quantities(stock: &Stock) -> BTreeMap<String, Level> {
     let levels = stock.levels.iter().filter(|(_, level)| !level.is_zero());
-    let quantities = |level: &Level| Level { counted: 0, is_counted: false, ..level.clone() };
+    let quantities =
+        |level: &Level| Level { counted: 0, is_counted: false, count: None, ..level.clone() };
     levels.map(|(at, level)| (at.to_string(), quantities(level))).collect()
 }
 

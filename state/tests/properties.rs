@@ -7,6 +7,7 @@
     reason = "a test stops at what it did not expect"
 )]
 
+mod changes;
 mod common;
 
 use std::collections::BTreeMap;

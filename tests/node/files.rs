@@ -12,10 +12,10 @@ use serde_json::{Value, json};
 use testkit::{Cluster, Node, TOKEN, stockraft};
 
 /// The result of the command: exit code, standard output, standard error.
-struct Said {
-    code: Option<i32>,
-    out: String,
-    err: String,
+pub(crate) struct Said {
+    pub(crate) code: Option<i32>,
+    pub(crate) out: String,
+    pub(crate) err: String,
 }
 
 fn command(node: &Node, arguments: &[&str]) -> Command {
@@ -25,14 +25,14 @@ fn command(node: &Node, arguments: &[&str]) -> Command {
     command
 }
 
-fn run(node: &Node, arguments: &[&str]) -> Said {
+pub(crate) fn run(node: &Node, arguments: &[&str]) -> Said {
     let output = command(node, arguments).output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     Said { code: output.status.code(), out: text(&output.stdout), err: text(&output.stderr) }
 }
 
 /// Runs a command that must succeed, and returns its output as JSON.
-fn done(node: &Node, arguments: &[&str]) -> Value {
+pub(crate) fn done(node: &Node, arguments: &[&str]) -> Value {
     let said = run(node, &[arguments, &["--output", "json"]].concat());
     assert_eq!(said.code, Some(0), "{arguments:?}: {}{}", said.out, said.err);
     serde_json::from_str(&said.out).unwrap()
@@ -64,7 +64,7 @@ fn path(dir: &Path, name: &str) -> String {
 }
 
 /// Units on hand by SKU and location.
-fn on_hand(node: &Node) -> Vec<(String, String, i64)> {
+pub(crate) fn on_hand(node: &Node) -> Vec<(String, String, i64)> {
     let said = run(node, &["stock", "export", "-"]);
     let row = |line: &str| {
         let row: Value = serde_json::from_str(line).unwrap();
@@ -84,7 +84,7 @@ fn imported(answer: &Value) -> [u64; 4] {
 async fn what_was_exported_can_be_imported_elsewhere() {
     let (here, there) = (Cluster::start(1, |_| ()).await, Cluster::start(1, |_| ()).await);
     let (here, there) = (&here.nodes[0], &there.nodes[0]);
-    let odd = ["=1+1", "a,b", "a \"b\"", "a\nb", "Größe S", "a;b"];
+    let odd = ["=1+1", "a,b", "a \"b\"", "a\nb", "Größe S", "a;b", "007", "'x", "<a>_x0041_\u{7}"];
     let movements: Vec<Value> = (0..1_500)
         .map(|n| {
             let sku = odd.get(n).map_or_else(|| format!("SKU-{n}"), ToString::to_string);
@@ -107,6 +107,10 @@ async fn what_was_exported_can_be_imported_elsewhere() {
     assert_eq!(written["index"], here.get("/cluster/status").await["index"], "{written}");
     let text = fs::read_to_string(&levels).unwrap();
     let header = "sku,location,on_hand,committed,reserved,escrowed,incoming,available\r\n";
+    assert!(
+        text.contains("\r\n'=1+1,") && text.contains("\r\n'007,"),
+        "a spreadsheet would change them"
+    );
     assert!(text.starts_with(header) && text.contains("\r\n\"a \"\"b\"\"\",main,3,"), "{text}");
     let dry = done(there, &["stock", "import", &levels, "--dry-run"]);
     assert_eq!((&dry["rows"], on_hand(there).len()), (&json!(1_501), 0));
@@ -121,10 +125,12 @@ async fn what_was_exported_can_be_imported_elsewhere() {
     let again = done(there, &["stock", "import", &levels]);
     assert_eq!(imported(&again), [0, 1_501, 0, 0], "{again}");
     assert_eq!(there.get("/v1/stock/SKU-100").await["on_hand"], 105);
-    let other = path(dir.path(), "levels.jsonl");
-    done(here, &["stock", "export", &other]);
-    let counted = done(there, &["stock", "import", &other]);
-    assert_eq!((imported(&counted), on_hand(there)), ([1_501, 0, 0, 0], expected.clone()));
+    for name in ["levels.jsonl", "levels.xlsx"] {
+        let other = path(dir.path(), name);
+        done(here, &["stock", "export", &other]);
+        let counted = done(there, &["stock", "import", &other]);
+        assert_eq!((imported(&counted), on_hand(there)), ([1_501, 0, 0, 0], expected.clone()));
+    }
 
     // The ledger itself, line by line, with the same hashes as in the API.
     let third = Cluster::start(1, |_| ()).await;
@@ -144,6 +150,16 @@ async fn what_was_exported_can_be_imported_elsewhere() {
     assert_eq!(third.get("/v1/stock/SKU-101").await["on_hand"], 204);
 }
 
+/// An archive that says that it unpacks to 2 GiB.
+fn bomb() -> Vec<u8> {
+    let mut bomb = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
+    bomb.start_file("xl/workbook.xml", zip::write::SimpleFileOptions::default()).unwrap();
+    let mut bomb = bomb.finish().unwrap().into_inner();
+    let size = bomb.windows(4).position(|bytes| bytes == b"PK\x01\x02").unwrap() + 24;
+    bomb[size..size + 4].copy_from_slice(&(2_u32 << 30).to_le_bytes());
+    bomb
+}
+
 // A single typing error in a file of ten thousand rows must be found before any row is booked, not after half of
 // them. And the error must name its place.
 #[tokio::test(flavor = "multi_thread")]
@@ -153,27 +169,26 @@ async fn what_is_wrong_with_a_file_is_told_before_any_of_it_counts() {
     let dir = tempfile::tempdir().unwrap();
     let long = format!("sku,on_hand\nGOOD,1\n{},2\n", "x".repeat(257));
     let open = format!("sku,on_hand\nGOOD,1\n\"{}", "x\n".repeat(600_000));
+    let bomb = bomb();
+    node.send("PUT", "/v1/skus/007", Some(&json!({}))).await.unwrap();
     for (text, line, why) in [
-        (&b"sku,on_hnd\nGOOD,1\n"[..], 1, "levels need the columns sku and on_hand"),
+        (&b"sku,on_hnd\nGOOD,1\n"[..], 1, "is \"on_hand\" meant?"),
+        (b"sku,price\nGOOD,1\n", 1, "levels need the columns sku and on_hand"),
         (b"sku,on_hand,locatoin\nGOOD,1,a\n", 1, "no column \"locatoin\"; is \"location\" meant?"),
-        (b"kind,sku\nreceipt,GOOD\n", 1, "need a column quantity"),
-        (b"sku;on_hand\nGOOD;1\n", 1, "by commas"),
+        (b"kind,sku\nreceipt,GOOD\n", 1, "need the columns kind, sku and quantity"),
         (b"sku,sku,on_hand\nGOOD,GOOD,1\n", 1, "twice"),
         (b"", 1, "nothing is in this file"),
-        (b"\xff\xfes\0k\0u\0", 1, "UTF-16"),
-        (b"PK\x03\x04", 1, "save it as CSV"),
+        (&bomb, 1, "this workbook unpacks to 2048 MiB"),
+        (b"PK\x03\x04", 1, "this is no workbook that can be read"),
         (b"[{\"sku\":\"GOOD\",\"on_hand\":1}]", 1, "one object a line"),
-        (b"sku,on_hand\nGOOD,1\nBAD,\"1,000\"\n", 3, "not a whole number"),
-        (b"sku,on_hand\nGOOD,1\nBAD,1.0\n", 3, "not a whole number"),
         (b"sku,on_hand\nGOOD,1\nBAD,99999999999999999999\n", 3, "too large"),
         (b"sku,on_hand\nGOOD,1\nBAD,9007199254740993\n", 3, "at the most"),
         (b"sku,on_hand\nGOOD,1\nBAD,-1\n", 3, "below zero"),
-        (b"sku,on_hand\nGOOD,1\nBAD,\n", 3, "on_hand: nothing stands here"),
-        (b"sku,on_hand\nGOOD,1\nBAD\n", 3, "1 cells, the header has 2 columns"),
+        (b"sku,on_hand\nGOOD,\n", 1, "no row has a quantity"),
+        (b"sku,on_hand\nGOOD,1\n7,1\n", 3, "what a spreadsheet makes of \"007\""),
+        (b"sku,on_hand,counted_at\nGOOD,1,2099-01-01\n", 2, "has not come yet"),
         (b"sku,on_hand\nGOOD,1\nBAD,2,3\n", 3, "under no column"),
-        (b"sku,on_hand\r\nGOOD,1\r\nGr\xf6\xdfe,2\r\n", 3, "not UTF-8"),
         (b"sku,on_hand,location\nGOOD,1,\nGOOD,2,main\n", 3, "in an earlier row too"),
-        (b"sku,on_hand\rGOOD,1\r", 1, "CR alone"),
         (long.as_bytes(), 3, "sku: between 1 and 256 bytes"),
         (open.as_bytes(), 3, "is a quote not closed?"),
         (b"kind,sku,quantity\nreceipt,GOOD,1\nreceipt,BAD,0\n", 3, "zero"),
@@ -185,7 +200,7 @@ async fn what_is_wrong_with_a_file_is_told_before_any_of_it_counts() {
         (
             b"kind,sku,quantity,occurred_at\nreceipt,GOOD,1,\nreceipt,BAD,1,monday\n",
             3,
-            "no RFC 3339 time",
+            "is no time",
         ),
         (
             b"{\"sku\":\"GOOD\",\"on_hand\":1}\n{\"sku\":\"BAD\",\"on_hand\":1.5}\n",
@@ -194,8 +209,8 @@ async fn what_is_wrong_with_a_file_is_told_before_any_of_it_counts() {
         ),
         (
             b"{\"sku\":\"GOOD\",\"on_hand\":1}\n{\"sku\":\"BAD\",\"onhand\":1}\n",
-            2,
-            "is \"on_hand\" meant?",
+            1,
+            "could both be on_hand",
         ),
         (b"{\"sku\":\"GOOD\",\"on_hand\":1}\n{\"sku\":[],\"on_hand\":1}\n", 2, "sku: neither"),
         (b"{\"sku\":\"GOOD\",\"on_hand\":1}\nBAD\n", 2, "no JSON object"),
@@ -209,7 +224,7 @@ async fn what_is_wrong_with_a_file_is_told_before_any_of_it_counts() {
         let told = said.err.lines().any(|told| told.contains(&place) && told.contains(why));
         assert!(told, "{begin}: expected {place}{why}, was told {}", said.err);
     }
-    assert_eq!(node.list("/v1/stock", 10).await, Vec::<Value>::new(), "nothing was imported");
+    assert_eq!(node.list("/v1/stock", 10).await.len(), 1, "nothing was imported");
 
     // With `--skip-bad` the valid rows are imported.
     let file = path(dir.path(), "some");
@@ -269,8 +284,7 @@ async fn imports_meet_a_ledger_that_goes_on() {
     assert_eq!((short.code, short.out.lines().count()), (Some(0), 1), "{}", short.out);
 }
 
-// Units that arrive during an import must not be lost. A level must be set relative to the state that the importer
-// has read, or be refused as stale.
+// Units that arrive during an import must not be lost. They come on top of the level that was counted when it began.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_level_is_never_set_over_what_moved_meanwhile() {
     let cluster = Cluster::start(1, |_| ()).await;
@@ -288,38 +302,27 @@ async fn a_level_is_never_set_over_what_moved_meanwhile() {
         }
     };
     let importing = async {
-        let (mut set, mut stale) = (0, 0);
-        for units in 0..12 {
+        for units in (1..=12).map(|n| n * 100_000) {
             let file = path(dir.path(), &format!("{units}.csv"));
             fs::write(&file, format!("sku,on_hand\nMUG,{units}\n")).unwrap();
             let arguments = ["stock", "import", &file, "--output", "json"];
             let import = tokio::process::Command::from(command(node, &arguments)).output();
-            let output = import.await.unwrap();
-            let answer: Value = serde_json::from_slice(&output.stdout).unwrap();
-            match imported(&answer) {
-                [1, 0, 0, 0] => set += 1,
-                [0, 0, 1, 0] => stale += 1,
-                other => panic!("{other:?}"),
-            }
-            let told = String::from_utf8_lossy(&output.stderr).contains("stale");
-            assert_eq!(
-                (told, output.status.code()),
-                (answer["refused"] == 1, Some(i32::from(told)))
-            );
+            let answer: Value = serde_json::from_slice(&import.await.unwrap().stdout).unwrap();
+            assert_eq!(imported(&answer), [1, 0, 0, 0], "{answer}");
         }
         ended.store(true, Ordering::Relaxed);
-        (set, stale)
     };
-    let (set, stale) = tokio::join!(importing, moving).0;
+    tokio::join!(importing, moving);
     let lines = node.list("/v1/stock/MUG/movements", 1000).await;
-    let is_import =
-        |line: &&Value| line["delivery"].as_str().is_some_and(|id| id.starts_with("import:"));
-    let counted: Vec<i64> =
-        lines.iter().filter(is_import).map(|line| line["on_hand"].as_i64().unwrap()).collect();
-    let written = counted.iter().all(|units| (0..12).contains(units));
-    assert!(
-        written && counted.is_sorted_by(|newer, older| newer > older),
-        "what was written: {counted:?}"
-    );
-    assert!(counted.len() <= set && set + stale == 12, "{set} set, {stale} stale: {counted:?}");
+    let number = |line: &Value, name: &str| line[name].as_u64().unwrap();
+    let counts: Vec<&Value> = lines.iter().filter(|line| line["reason"] == "import").collect();
+    assert_eq!(counts.len(), 12);
+    for count in counts {
+        let change =
+            count["reference"].as_str().unwrap().trim_start_matches("change ").parse().unwrap();
+        let is_during =
+            |line: &&Value| (change..number(count, "index")).contains(&number(line, "index"));
+        let during = u64::try_from(lines.iter().filter(is_during).count()).unwrap();
+        assert!(number(count, "on_hand") % 100_000 >= during, "{during} came during {count}");
+    }
 }

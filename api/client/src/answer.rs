@@ -49,6 +49,13 @@ fn copy_changes(before: &Value, after: &Value, json: &mut Value) {
     }
 }
 
+impl<T> Answer<T> {
+    /// The answer without its JSON.
+    pub fn into_inner(self) -> T {
+        self.known
+    }
+}
+
 impl<T> Deref for Answer<T> {
     type Target = T;
 

@@ -21,8 +21,13 @@ pub enum ExportFormat {
     /// One JSON object a line.
     #[default]
     Jsonl,
-    /// RFC 4180 in UTF-8, with a header.
+    /// RFC 4180 in UTF-8, with a header. A text that a spreadsheet would change has an apostrophe before it.
     Csv,
+    /// The same without these apostrophes, for programs.
+    #[serde(rename = "plain-csv")]
+    PlainCsv,
+    /// An Excel workbook.
+    Xlsx,
 }
 
 #[derive(Clone, Copy, Deserialize, Serialize, IntoParams)]
@@ -32,7 +37,7 @@ pub struct ExportQuery {
     #[serde(default)]
     #[param(inline)]
     pub what: ExportKind,
-    /// `jsonl` (the default) or `csv`.
+    /// `jsonl` (the default), `csv`, `plain-csv` or `xlsx`.
     #[serde(default)]
     #[param(inline)]
     pub format: ExportFormat,

@@ -3,6 +3,7 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `stock`, `movements`, `orders`, `reservations`, `export` | the ledger |
+//! | `changes`, `feeds` | files, their previews and their undo |
 //! | `channels`, `mapping`, `explain` | channels and what they show |
 //! | `queue` | topics, messages and dead letters |
 //! | `cluster` | members and their check |
@@ -21,10 +22,12 @@
     reason = "a doc comment is published in the OpenAPI document, and many fields need none"
 )]
 
+pub mod changes;
 pub mod channels;
 pub mod cluster;
 pub mod explain;
 pub mod export;
+pub mod feeds;
 pub mod mapping;
 pub mod movements;
 pub mod orders;

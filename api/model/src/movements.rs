@@ -79,7 +79,7 @@ pub struct MovementInput {
     /// `sale`, `cancellation`, `fulfilment`, `return`, `receipt`, `incoming`, `transfer` or `adjustment`.
     pub kind: String,
     pub sku: String,
-    /// Whole units. Only an adjustment may be negative.
+    /// Whole units. An adjustment may be negative, and so may `incoming`, which then takes announced units back.
     pub quantity: Option<i64>,
     /// For an adjustment, instead of a quantity: the units that were counted. Needs `as_of`.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -36,6 +36,7 @@ pub(super) async fn explain(
     Path((channel, sku)): Path<(String, String)>,
     Query(ExplainQuery { listing }): Query<ExplainQuery>,
 ) -> Result<Json<Explained>, Problem> {
+    let sku = admin.sku(&sku);
     let call_fault = admin.measures.notes.of_calls(&channel, &sku);
     let explained = admin.look(move |frozen, history| {
         of(frozen, history, (&channel, &sku), listing.as_deref(), call_fault.as_deref())

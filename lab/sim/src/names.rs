@@ -27,6 +27,7 @@ pub(super) const fn of_command(command: &Command) -> &'static str {
         Command::Read { .. } => "command read",
         Command::TakeOpening { .. } => "command take opening",
         Command::Overrule { .. } => "command overrule",
+        Command::Change { .. } => "command change",
         Command::RemoveChannel { .. } => "command remove channel",
         Command::Measured(_) => "command measured",
         Command::Lagged { .. } => "command lagged",
@@ -63,6 +64,7 @@ pub(super) const fn of_reply(reply: &Reply) -> &'static str {
             answer: AnsweredRequest::Queue(_) | AnsweredRequest::Granted(_), ..
         } => "reply queue",
         Reply::Answered { answer: AnsweredRequest::Changed(_), .. } => "reply changed",
+        Reply::Begun { .. } => "reply begun",
         Reply::KeyReused => "reply key reused",
         Reply::Claimed { .. } => "reply claimed",
         Reply::Fenced => "reply fenced",

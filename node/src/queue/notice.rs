@@ -15,8 +15,10 @@ pub struct OperatorNotice {
     time: String,
     /// `shortfall`: more was sold from a location than is there. `covered`: that shortfall has ended. `low`: the
     /// available units of all locations fell to the SKU's `low_at`. `drift`: a channel showed a quantity that nothing
-    /// explains.
+    /// explains. `large_change`: a large change was made. `feed`: a feed's file is held, or cannot be had. `twin`: the SKU
+    /// differs from another only by spaces around it.
     event: &'static str,
+    /// Empty for a large change and a feed.
     sku: String,
     /// For a shortfall and its end: the location.
     location: Option<String>,
@@ -30,6 +32,15 @@ pub struct OperatorNotice {
     available: Option<i64>,
     /// For low stock: the quantity at which the SKU counts as low.
     low_at: Option<i64>,
+    /// For a large change: its id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    change: Option<u64>,
+    /// For a feed: its name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    feed: Option<String>,
+    /// For a large change, a feed and a twin: the cause and the cure.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    detail: Option<String>,
 }
 
 impl OperatorNotice {
@@ -47,6 +58,9 @@ impl OperatorNotice {
             units: None,
             available: None,
             low_at: None,
+            change: None,
+            feed: None,
+            detail: None,
         };
         match &notice.event {
             NoticeEvent::Covered { location } => Self { location: Some(location.clone()), ..empty },
@@ -64,6 +78,24 @@ impl OperatorNotice {
             },
             NoticeEvent::Low { available, low_at } => {
                 Self { event: "low", available: Some(*available), low_at: Some(*low_at), ..empty }
+            }
+            NoticeEvent::LargeChange { change, why } => Self {
+                event: "large_change",
+                change: Some(*change),
+                detail: Some(format!("{why}. `stockraft change undo {change}` undoes it")),
+                ..empty
+            },
+            NoticeEvent::Feed { feed, why } => Self {
+                event: "feed",
+                feed: Some(feed.clone()),
+                detail: Some(format!("{why}. `stockraft feed show {feed}` says more")),
+                ..empty
+            },
+            NoticeEvent::Twin(other) => {
+                let detail = format!(
+                    "orders and files name {other:?}: count its stock there, and this SKU to 0"
+                );
+                Self { event: "twin", detail: Some(detail), ..empty }
             }
         }
     }

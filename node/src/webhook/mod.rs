@@ -7,6 +7,7 @@ use std::time::Instant;
 use bytes::Bytes;
 use channels::signature::{self, Scheme, SignatureVerdict};
 use channels::{Parsed, site};
+use futures::future::BoxFuture;
 use http_body_util::Full;
 use hyper::body::{Body, Incoming};
 use hyper::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, RETRY_AFTER};
@@ -52,17 +53,30 @@ pub struct WebhookServer {
     pub measures: Arc<NodeMetrics>,
 }
 
+/// Answers the requests below [`FEEDS`].
+pub type FeedUploads =
+    Arc<dyn Fn(Request<Incoming>) -> BoxFuture<'static, (StatusCode, Value)> + Send + Sync>;
+/// The beginning of the addresses to which feeds send their files.
+pub const FEEDS: &str = "/feeds/";
+
 /// Serves webhooks until `stop`, then finishes what is in progress. Each is answered by the newest `server`.
 pub async fn serve(
     listener: TcpListener,
     server: watch::Receiver<Arc<WebhookServer>>,
+    feeds: FeedUploads,
     stop: CancellationToken,
 ) {
     let wanted = server.borrow().config.ingest.max_connections;
     let connections_max = listen::room("webhooks", wanted, 2);
-    let service = service_fn(move |request| {
+    let service = service_fn(move |request: Request<Incoming>| {
         let server = Arc::clone(&server.borrow());
-        async move { Ok::<_, Infallible>(server.answer(request).await) }
+        let feeds = request.uri().path().starts_with(FEEDS).then(|| Arc::clone(&feeds));
+        async move {
+            Ok::<_, Infallible>(match feeds {
+                Some(feeds) => respond(feeds(request).await),
+                None => server.answer(request).await,
+            })
+        }
     });
     listen::serve("webhooks", listener, connections_max, service, stop).await;
 }

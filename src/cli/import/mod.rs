@@ -1,418 +1,381 @@
-//! `stockraft stock import`: imports a file of levels or movements. The whole file is checked (by `check`) before any
-//! row moves stock.
-//!
-//! Every row has an id made from the file's SHA-256 and its line, unless it brings its own. So a file that was
-//! imported, in part or as a whole, can be imported again, and no row counts twice.
-//!
-//! The file is read twice: once to check every row, and once to send them. A level is sent as a count as of the newest
-//! log index at the start, so a movement in between is noticed and not overwritten.
+//! `stockraft stock import`, `stock receive --file` and `channel map`: they send a file to the node, which reads it.
 
-mod check;
+mod before_0_3;
 
-use std::path::PathBuf;
+use std::io::{Cursor, Read as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use futures::{StreamExt as _, TryStreamExt as _};
-use indicatif::ProgressBar;
-use serde::Serialize;
+use hyper::StatusCode;
 use serde::de::DeserializeOwned;
 
-use super::ask::client;
-use super::output::{progress, show};
-use super::rows::{FileRows, RowError};
+use super::ask::{client, patiently};
+use super::change::{self, Consent};
+use super::output::{Rows, line, progress, show, table};
 use super::{CommandError, NodeAddress, order};
+use api::imports::FILE_BYTES_MAX;
 use base::terminal::say_error;
-use check::{Checker, FileKind, RowMeaning};
-use client::{ApiCall, ApiClient, ClientError};
-use connectors::hex;
-use model::mapping::SkuDefinition;
-use model::movements::{MovementInput, MovementResult, MovementResults, MovementsRequest};
+use client::{Answer, ApiCall, ApiClient, ClientError};
+use model::changes::{
+    ChangeDetails, FileQuery, ImportQuery, Imported, LocationQuery, MappingQuery,
+    ReceiptLineDetails, ReceiptQuery, StockImportQuery,
+};
 use model::page::{ListPage, Paging};
-use model::stock::{Locations, StockDetails};
 
-/// Most rows and bytes of one request.
-const BATCH_ROWS: usize = 1_000;
-const BATCH_BYTES: usize = 256 * 1024;
-/// Most rows of one file: half of the ids that the cluster remembers, because others book movements meanwhile. The
-/// first rows of a larger file would count again if it were imported again.
-const ROWS_MAX: usize = state::limits::MOVEMENT_IDS_MAX / 2;
-/// Most rows whose errors are shown one by one.
-const PRINTED_MAX: u64 = 50;
-/// SKUs that are created at once.
-const CREATING: usize = 16;
-/// How often a request without an answer is sent, and the pause before the next try.
-const TRIES: u32 = 6;
-const PAUSE: Duration = Duration::from_millis(500);
+/// How much longer than other requests a file may take.
+const PATIENCE: Duration = Duration::from_secs(3_600);
+/// The pause between two looks at the progress.
+const LOOK: Duration = Duration::from_millis(300);
+/// How long a file that was just written must stay as it is, and for how long it counts as just written.
+const SETTLE: Duration = Duration::from_millis(150);
+const FRESH: Duration = Duration::from_secs(2);
+
+/// How a file is read.
+#[derive(Args)]
+pub(super) struct FileArgs {
+    /// The columns of fields that have no usual heading, as in sku=Item,location=Store. With nothing after =, a field has no column.
+    #[arg(long)]
+    columns: Option<String>,
+    /// The sheet of a workbook that has several tables.
+    #[arg(long)]
+    sheet: Option<String>,
+    /// The encoding of a text that is not UTF-8, UTF-16 or Windows-1252, such as windows-1250.
+    #[arg(long)]
+    encoding: Option<String>,
+    /// The zone of times that name none, such as Europe/Berlin or +01:00; this machine's if not given.
+    #[arg(long, allow_hyphen_values = true)]
+    time_zone: Option<String>,
+}
+
+/// Where the stock of a file lies.
+#[derive(Args)]
+pub(super) struct LocationArgs {
+    /// The location, for rows that name none; the first configured one if not given.
+    #[arg(long)]
+    pub(super) location: Option<String>,
+    /// The ledger's names of a file's locations, as in WH/Stock=main,Shop=outlet. With nothing after =, the rows are left out.
+    #[arg(long)]
+    locations: Option<String>,
+}
 
 #[derive(Args)]
 pub(super) struct Import {
-    /// The file: CSV with a header, or a JSON object a line. Levels have the columns sku, location and on_hand;
-    /// movements kind, sku, quantity and, if known, id, location, to_location, channel, reference, reason,
-    /// occurred_at.
-    #[expect(clippy::doc_markdown, reason = "the help prints backticks as they are")]
+    /// The file: CSV, TSV, xlsx, xls, ods, or a JSON object a line. It has levels or movements, or is a shop's export.
     file: PathBuf,
+    /// When the levels were taken. Later movements come on top, and earlier ones are not taken off again.
+    #[arg(long)]
+    counted_at: Option<String>,
     /// Import the valid rows of a file that also has invalid ones.
     #[arg(long)]
     skip_bad: bool,
-    /// Check the file only, and change nothing.
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    places: LocationArgs,
+    #[command(flatten)]
+    reading: FileArgs,
+    #[command(flatten)]
+    consent: Consent,
     #[command(flatten)]
     target: NodeAddress,
 }
 
-/// Prints the first errors, and counts all.
-#[derive(Default)]
-struct ErrorPrinter {
-    count: u64,
+#[derive(Args)]
+pub(super) struct Mapping {
+    /// The file, in any form that `stock import` reads. Nothing is mapped if any row is invalid.
+    file: PathBuf,
+    /// The channel of rows that name none.
+    #[arg(long)]
+    channel: Option<String>,
+    #[command(flatten)]
+    reading: FileArgs,
+    #[command(flatten)]
+    consent: Consent,
+    #[command(flatten)]
+    target: NodeAddress,
 }
 
-impl ErrorPrinter {
-    fn tell(&mut self, file: &std::path::Path, line: u64, why: &str) {
-        self.count += 1;
-        if self.count <= PRINTED_MAX {
-            say_error(&format!("{}:{line}: {why}", file.display()));
-        } else if self.count == PRINTED_MAX + 1 {
-            say_error("and more: only the first are told");
-        }
-    }
+/// The options of `stock receive` that are for a file.
+#[derive(Args)]
+#[group(requires = "file")]
+pub(super) struct ReceiptArgs {
+    /// A file with the units of each SKU that are expected, that have arrived so far, or both.
+    #[arg(long, requires = "reference", conflicts_with_all = ["sku", "quantity", "id", "reason"])]
+    pub(super) file: Option<PathBuf>,
+    /// The name of a part delivery, whose file has only its own units.
+    #[arg(long)]
+    delivery: Option<String>,
+    /// Take back the lines that the last file had and this one lacks.
+    #[arg(long)]
+    replace: bool,
+    /// Create the SKUs of the file that are unknown.
+    #[arg(long)]
+    new_skus: bool,
 }
 
-pub(super) async fn run(import: Import) -> Result<(), CommandError> {
-    let api = PatientApi { client: client(&import.target)? };
-    let Locations { locations } = api.fetch(ApiCall::get(&["v1", "locations"])).await?;
-    let main = locations.first().map_or("main", String::as_str);
-    let survey = survey(&import, main)?;
-    let Survey { rows, passed, bad, .. } = survey;
-    if bad > 0 && !import.skip_bad {
-        let nothing = "nothing was imported; correct them, or import the others with --skip-bad";
-        return Err(CommandError::Operation(format!(
-            "{bad} of {} rows are wrong: {nothing}",
-            rows + bad
-        )));
-    }
-    if usize::try_from(rows).is_ok_and(|rows| rows > ROWS_MAX) {
-        return Err(CommandError::Operation(format!(
-            "{rows} rows are more than {ROWS_MAX}: nothing was imported; split the file, and import one after the other"
-        )));
-    }
-    let (kind, mut done) = (survey.kind, SentRows::default());
-    if !import.dry_run {
-        done = send(&import, api, main, &survey).await?;
-    }
-    let report = ImportReport {
-        kind: kind.name(),
-        rows,
-        bad,
-        passed_over: passed,
-        dry_run: import.dry_run,
-        sent: done,
-    };
-    let summary = if import.dry_run {
-        format!("{rows} {} could be imported, {bad} rows are wrong", kind.name())
-    } else {
-        let SentRows { imported, repeated, refused, .. } = done;
-        format!(
-            "{imported} {} imported, {repeated} were before, {refused} refused, {bad} rows are wrong",
-            kind.name()
-        )
-    };
-    let open = (done.with_open_orders > 0).then(|| {
-        vec![format!(
-            "{} levels have open orders. {}",
-            done.with_open_orders,
-            order::COUNTED_ADVICE
-        )]
-    });
-    let holds = (passed > 0)
-        .then(|| vec![format!("{passed} lines of reservations and escrow passed over")]);
-    show(&import.target, &report, |_| {
-        std::iter::once(vec![summary]).chain(holds).chain(open).collect()
-    });
-    match done.refused {
-        0 => Ok(()),
-        refused => {
-            Err(CommandError::Operation(format!("{refused} rows were refused by the cluster")))
-        }
-    }
-}
-
-/// The result of the first reading of the file.
-struct Survey {
-    kind: FileKind,
-    /// The first twelve digits of its SHA-256.
-    hash: String,
-    rows: u64,
-    /// Valid rows without an effect.
-    passed: u64,
-    bad: u64,
-}
-
-/// The result of an import, for `--output json`.
-#[derive(Serialize)]
-struct ImportReport {
-    kind: &'static str,
-    rows: u64,
-    bad: u64,
-    passed_over: u64,
-    dry_run: bool,
-    #[serde(flatten)]
-    sent: SentRows,
-}
-
-/// The results of the rows that were sent.
-#[derive(Clone, Copy, Default, Serialize)]
-struct SentRows {
-    imported: u64,
-    repeated: u64,
-    refused: u64,
-    /// Levels at which units are committed.
-    #[serde(skip_serializing_if = "is_zero")]
-    with_open_orders: u64,
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-const fn is_zero(count: &u64) -> bool {
-    *count == 0
-}
-
-/// Reads the whole file and reports every error.
-fn survey(import: &Import, main: &str) -> Result<Survey, CommandError> {
-    let size = std::fs::metadata(&import.file).map_or(0, |file| file.len());
-    let bar = progress(size);
-    let (mut reader, mut errors, mut rows, mut passed) =
-        (Reader::open(import, main)?, ErrorPrinter::default(), 0, 0);
-    while let Some((line, checked)) = reader.next()? {
-        bar.set_position(reader.rows.bytes());
-        match checked {
-            Ok(RowMeaning::Row(_)) => rows += 1,
-            Ok(RowMeaning::Nothing) => passed += 1,
-            Err(why) => bar.suspend(|| errors.tell(&import.file, line, &why)),
-        }
-    }
-    bar.finish_and_clear();
-    let hash = hex(&reader.rows.hash()).chars().take(12).collect();
-    let kind = reader.checker.as_ref().map_or(FileKind::Levels, Checker::kind);
-    Ok(Survey { kind, hash, rows, passed, bad: errors.count })
-}
-
-/// The rows of the file, each with its meaning or its error.
-struct Reader<'a> {
-    import: &'a Import,
-    main: &'a str,
-    rows: FileRows,
-    /// Set from the first row on.
-    checker: Option<Checker>,
-}
-
-type Read = (u64, Result<RowMeaning, String>);
-
-impl<'a> Reader<'a> {
-    fn open(import: &'a Import, main: &'a str) -> Result<Self, CommandError> {
-        let rows = FileRows::open(&import.file).map_err(CommandError::Operation)?;
-        let mut reader = Self { import, main, rows, checker: None };
-        if let Some(columns) = reader.rows.columns() {
-            let columns: Vec<&str> = columns.iter().map(String::as_str).collect();
-            reader.checker = Some(reader.checker_of(&columns, 1)?);
-        }
-        Ok(reader)
-    }
-
-    fn checker_of(&self, columns: &[&str], line: u64) -> Result<Checker, CommandError> {
-        let checker = Checker::new(columns, self.main);
-        let name = self.import.file.display();
-        checker.map_err(|why| CommandError::Operation(format!("{name}:{line}: {why}")))
-    }
-
-    fn next(&mut self) -> Result<Option<Read>, CommandError> {
-        let row = match self.rows.next() {
-            None => return Ok(None),
-            Some(Err(RowError { line, why, fatal: true })) => {
-                let name = self.import.file.display();
-                return Err(CommandError::Operation(format!("{name}:{line}: {why}")));
-            }
-            Some(Err(RowError { line, why, .. })) => return Ok(Some((line, Err(why)))),
-            Some(Ok(row)) => row,
+impl FileArgs {
+    pub(super) fn query(&self) -> FileQuery {
+        let own = || {
+            let zone = jiff::tz::TimeZone::try_system().ok()?;
+            let offset = || {
+                zone.to_offset(
+                    jiff::Timestamp::from_millisecond(base::clock::now_ms().try_into().ok()?)
+                        .ok()?,
+                )
+                .to_string()
+                .into()
+            };
+            zone.iana_name().map(String::from).or_else(offset)
         };
-        let mut rules = if let Some(known) = self.checker.take() {
-            known
-        } else {
-            let columns: Vec<&str> = row.cells.iter().map(|(name, _)| name.as_str()).collect();
-            self.checker_of(&columns, row.line)?
+        let [columns, sheet, encoding] =
+            [&self.columns, &self.sheet, &self.encoding].map(Clone::clone);
+        FileQuery { columns, sheet, encoding, time_zone: self.time_zone.clone().or_else(own) }
+    }
+}
+
+impl LocationArgs {
+    pub(super) fn query(&self) -> LocationQuery {
+        LocationQuery { location: self.location.clone(), locations: self.locations.clone() }
+    }
+}
+
+/// A file in memory, so that its preview and its import are of the same bytes.
+pub(super) struct File {
+    name: String,
+    bytes: Arc<[u8]>,
+}
+
+impl File {
+    /// Reads a file. Refuses one that is being saved, because its end may be missing.
+    pub(super) async fn read(path: &Path) -> Result<Self, String> {
+        let name = path.display().to_string();
+        let state = || {
+            let file = std::fs::metadata(path).ok().filter(std::fs::Metadata::is_file)?;
+            Some((file.len(), file.modified().ok()?))
         };
-        let checked = rules.check(&row);
-        self.checker = Some(rules);
-        Ok(Some((row.line, checked)))
-    }
-}
-
-/// Reads the file again and sends its valid rows in batches.
-async fn send(
-    import: &Import,
-    api: PatientApi,
-    main: &str,
-    survey: &Survey,
-) -> Result<SentRows, CommandError> {
-    let bar = progress(survey.rows);
-    let call = ApiCall::get(&["v1", "stock"]).query(&Paging { limit: Some(1), cursor: None });
-    let first: ListPage<StockDetails> = api.fetch(call).await?;
-    // An empty ledger has no reading. With index 0, any movement from now on makes a count outdated.
-    let index = first.items.first().map_or(0, |stock| stock.as_of.index);
-    let mut sender = RowSender {
-        import,
-        api,
-        bar,
-        kind: survey.kind,
-        done: SentRows::default(),
-        errors: ErrorPrinter::default(),
-    };
-    let mut reader = Reader::open(import, main)?;
-    let (mut batch, mut bytes) = (Vec::new(), 0);
-    while let Some((line, checked)) = reader.next()? {
-        let Ok(RowMeaning::Row(mut movement)) = checked else { continue };
-        if movement.id.is_empty() {
-            movement.id = format!("import:{}:{line}", survey.hash);
+        let (before, mut bytes) = (state(), Vec::new());
+        let most = u64::try_from(FILE_BYTES_MAX).unwrap_or(u64::MAX) + 1;
+        let read =
+            std::fs::File::open(path).and_then(|file| file.take(most).read_to_end(&mut bytes));
+        if read.map_err(|error| format!("{name}: {error}"))? > FILE_BYTES_MAX {
+            return Err(format!(
+                "{name}: a file has at most {} MiB; split it",
+                FILE_BYTES_MAX >> 20
+            ));
         }
-        // A count is refused if its SKU was moved since the import began.
-        movement.as_of = movement.count.map(|_| index);
-        bytes += serde_json::to_vec(&movement).map_or(0, |json| json.len());
-        batch.push(MovementRow { line, movement: *movement });
-        if batch.len() >= BATCH_ROWS || bytes >= BATCH_BYTES {
-            sender.send(std::mem::take(&mut batch)).await?;
-            bytes = 0;
+        let now = std::time::UNIX_EPOCH + Duration::from_millis(base::clock::now_ms());
+        if before.is_some_and(|(_, changed)| now < changed + FRESH) {
+            tokio::time::sleep(SETTLE).await;
         }
-    }
-    sender.send(batch).await?;
-    sender.bar.finish_and_clear();
-    Ok(sender.done)
-}
-
-/// Sends rows to the node.
-struct RowSender<'a> {
-    import: &'a Import,
-    api: PatientApi,
-    bar: ProgressBar,
-    kind: FileKind,
-    done: SentRows,
-    errors: ErrorPrinter,
-}
-
-/// A movement, and its line in the file.
-struct MovementRow {
-    line: u64,
-    movement: MovementInput,
-}
-
-/// A row that the cluster refused.
-struct RefusedRow {
-    row: MovementRow,
-    why: String,
-}
-
-impl RowSender<'_> {
-    async fn send(&mut self, batch: Vec<MovementRow>) -> Result<(), CommandError> {
-        if batch.is_empty() {
-            return Ok(());
+        if state() != before {
+            return Err(format!(
+                "{name}: it was saved while it was read, and nothing was imported; try again"
+            ));
         }
-        let count = u64::try_from(batch.len()).unwrap_or(0);
-        let sent = async {
-            let mut refused = self.post(batch).await?;
-            if self.kind == FileKind::Levels && !refused.is_empty() {
-                // A SKU may be new. Create it and try again. SKUs that were moved meanwhile are refused again.
-                self.create(&refused).await?;
-                let again = refused.into_iter().map(|refused| refused.row).collect();
-                refused = self.post(again).await?;
-            }
-            Ok(refused)
-        };
-        let refused = sent.await.map_err(|failure| self.explain(failure))?;
-        for RefusedRow { row, why } in refused {
-            self.done.refused += 1;
-            let (errors, file) = (&mut self.errors, &self.import.file);
-            self.bar.suspend(|| errors.tell(file, row.line, &why));
-        }
-        self.bar.inc(count);
-        Ok(())
+        Ok(Self { name, bytes: bytes.into() })
     }
 
-    /// Books movements. Returns those that were refused, with the reason.
-    async fn post(&mut self, batch: Vec<MovementRow>) -> Result<Vec<RefusedRow>, CommandError> {
-        let movements = batch.iter().map(|row| row.movement.clone()).collect();
-        let request = MovementsRequest { movements, atomic: false };
-        let answer: MovementResults =
-            self.api.fetch(ApiCall::post(&["v1", "movements"]).body(&request)).await?;
-        let mut refused = Vec::new();
-        for (row, result) in batch.into_iter().zip(answer.results) {
-            if let Some(open) = &result.open_orders {
-                self.done.with_open_orders += 1;
-                if self.done.with_open_orders <= PRINTED_MAX {
-                    self.bar.suspend(|| say_error(&order::counted(&row.movement.sku, open)));
+    /// Sends it to the node, and shows the progress of its change.
+    pub(super) async fn send<T: DeserializeOwned>(
+        &self,
+        api: &ApiClient,
+        call: &ApiCall,
+    ) -> Result<Answer<T>, ClientError> {
+        let (patient, bar) = (api.clone().patient(PATIENCE), progress(0));
+        bar.set_message("reading the file, and trying it out");
+        let watch = async {
+            loop {
+                tokio::time::sleep(LOOK).await;
+                bar.tick();
+                let newest = if bar.is_hidden() { None } else { newest(api).await.ok() };
+                let mut running =
+                    newest.iter().flat_map(|page| &page.items).filter(|of| of.status == "running");
+                if let Some(change) = running.find(|change| self.name.ends_with(&change.name)) {
+                    bar.set_style(indicatif::ProgressStyle::default_bar());
+                    bar.set_length(change.rows);
+                    bar.set_position(change.rows_done);
                 }
             }
-            match (result.outcome.as_str(), self.kind) {
-                (MovementResult::APPLIED, _) => self.done.imported += 1,
-                // On the first import, the level was counted against another index under the same id.
-                (MovementResult::DUPLICATE, _) | (MovementResult::CONFLICT, FileKind::Levels) => {
-                    self.done.repeated += 1;
-                }
-                _ => {
-                    let why = result.why.unwrap_or_else(|| "refused".into());
-                    refused.push(RefusedRow { row, why });
-                }
-            }
-        }
-        Ok(refused)
-    }
-
-    /// Creates SKUs without stock, if they are new.
-    async fn create(&self, rows: &[RefusedRow]) -> Result<(), CommandError> {
-        let skus = rows.iter().map(|refused| refused.row.movement.sku.as_str());
-        let skus: std::collections::BTreeSet<&str> = skus.collect();
-        let created = futures::stream::iter(skus).map(|sku| async move {
-            let call = ApiCall::put(&["v1", "skus", sku]).body(&SkuDefinition::default());
-            self.api.fetch::<SkuDefinition>(call).await.map(drop)
+        };
+        let sent = patiently(async || {
+            patient.upload(call.target()?, Cursor::new(Arc::clone(&self.bytes))).await
         });
-        created.buffer_unordered(CREATING).try_collect::<()>().await
-    }
-
-    fn explain(&self, failure: CommandError) -> CommandError {
-        let SentRows { imported, repeated, .. } = self.done;
-        match failure {
-            CommandError::Operation(why) => CommandError::Operation(format!(
-                "{why} ({} rows are imported; the same file can be imported again)",
-                imported + repeated
-            )),
-            usage @ CommandError::Usage(_) => usage,
-        }
+        let answer = tokio::select! { answer = sent => answer, never = watch => never };
+        bar.finish_and_clear();
+        api.decode(&answer?)
     }
 }
 
-/// A node that may be busy, or electing a leader. Requests are repeated, since no row counts twice.
-struct PatientApi {
-    client: ApiClient,
+async fn newest(api: &ApiClient) -> Result<ListPage<ChangeDetails>, ClientError> {
+    api.fetch(&ApiCall::get(&["v1", "changes"]).query(&Paging { limit: Some(5), cursor: None }))
+        .await
 }
 
-impl PatientApi {
-    async fn fetch<T: DeserializeOwned>(&self, call: ApiCall) -> Result<T, CommandError> {
-        let mut tries = 1;
-        loop {
-            match self.client.fetch(&call).await {
-                Ok(answer) => return Ok(answer),
-                Err(error) if tries < TRIES && is_passing(&error) => {
-                    tokio::time::sleep(PAUSE * tries).await;
-                    tries += 1;
-                }
-                Err(error) => return Err(error.into()),
+/// Returns false if a member of the cluster may still run release 0.2.
+async fn has_changes(api: &ApiClient) -> Result<bool, CommandError> {
+    match patiently(async || newest(api).await).await {
+        // A token may be allowed to write and not to read.
+        Ok(_) | Err(ClientError::Refused { status: StatusCode::FORBIDDEN, .. }) => Ok(true),
+        Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// A file on its way to becoming a change.
+struct Sending<'a> {
+    file: File,
+    call: ApiCall,
+    consent: Consent,
+    target: &'a NodeAddress,
+    /// Makes the error for a wrong file.
+    wrong: fn(String) -> CommandError,
+}
+
+impl Sending<'_> {
+    async fn send(
+        &self,
+        api: &ApiClient,
+        unless_large: bool,
+    ) -> Result<Answer<Imported>, CommandError> {
+        let query = ImportQuery {
+            name: Some(self.file.name.clone()),
+            dry_run: self.consent.dry_run,
+            unless_large,
+        };
+        self.file.send(api, &self.call.clone().query(&query)).await.map_err(|error| match error {
+            ClientError::Refused {
+                status: status @ (StatusCode::UNPROCESSABLE_ENTITY | StatusCode::CONFLICT),
+                detail,
+                ..
+            } => {
+                // The last line is the verdict, and the others name rows.
+                let (rows, last) = detail.rsplit_once('\n').unwrap_or(("", &detail));
+                rows.lines().for_each(|row| say_error(&line(row)));
+                let error = if status == StatusCode::CONFLICT {
+                    CommandError::Operation
+                } else {
+                    self.wrong
+                };
+                error(line(last))
             }
+            other => other.into(),
+        })
+    }
+
+    async fn run(self, api: &ApiClient) -> Result<(), CommandError> {
+        let mut answer = self.send(api, self.consent.asks()).await?;
+        if answer.dry_run && !self.consent.dry_run {
+            change::confirm(
+                &[notes(&answer), details(&answer)].concat(),
+                "This is a large change. Go ahead?",
+            )?;
+            answer = self.send(api, false).await?;
         }
+        print(self.target, &answer, &answer)
     }
 }
 
-fn is_passing(error: &ClientError) -> bool {
-    match error {
-        ClientError::Unreachable { .. } => true,
-        ClientError::Refused { status, .. } => *status == hyper::StatusCode::SERVICE_UNAVAILABLE,
-        ClientError::Unreadable { .. } | ClientError::Setup(_) => false,
+pub(super) fn notes(answer: &Imported) -> Rows {
+    answer.faults.iter().chain(&answer.notes).map(|note| vec![line(note)]).collect()
+}
+
+pub(super) fn receipt_lines(lines: &[ReceiptLineDetails]) -> Rows {
+    table!(lines, [sku, location, expected, arrived, open])
+}
+
+/// The lines of a receipt, and the preview.
+pub(super) fn details(answer: &Imported) -> Rows {
+    let mut rows = Rows::new();
+    if !answer.lines.is_empty() {
+        rows.push(Vec::new());
+        rows.extend(table!(&answer.lines, [sku, location, expected, arrived, open, booked]));
     }
+    rows.extend(answer.preview.iter().filter(|_| answer.dry_run).flat_map(change::preview));
+    rows
+}
+
+/// Prints the result. Standard output has its first line and what was asked for, and all remarks go to standard error.
+fn print(
+    target: &NodeAddress,
+    json: &impl serde::Serialize,
+    answer: &Imported,
+) -> Result<(), CommandError> {
+    let Imported { rows, bad, imported, repeated, refused, .. } = *answer;
+    let what = if answer.kind == "receipt" { "lines" } else { &answer.kind };
+    notes(answer).iter().flatten().for_each(|note| say_error(note));
+    let first = match (answer.listings, answer.dry_run) {
+        (Some(_), true) => format!("{rows} listings could be mapped"),
+        (Some(_), false) => format!("{rows} listings mapped"),
+        (None, true) => {
+            format!("{} {what} could be imported, {bad} rows are wrong", rows - refused)
+        }
+        (None, false) => format!(
+            "{imported} {what} imported, {repeated} were before, {refused} refused, {bad} rows are wrong"
+        ),
+    };
+    for counted in &answer.open_orders {
+        say_error(&order::counted(&counted.sku, &counted.open));
+    }
+    let open = answer.with_open_orders;
+    let open = (open > 0)
+        .then(|| vec![format!("{open} levels have open orders. {}", order::COUNTED_ADVICE)]);
+    show(target, json, |_| {
+        std::iter::once(vec![first]).chain(open).chain(details(answer)).collect()
+    });
+    if let Some((id, preview)) = answer.change.zip(answer.preview.as_ref()) {
+        change::say_done(id, preview);
+    }
+    if refused > 0 && !answer.dry_run {
+        return Err(CommandError::Operation(format!("{refused} rows were refused by the cluster")));
+    }
+    Ok(())
+}
+
+pub(super) async fn stock(import: Import) -> Result<(), CommandError> {
+    let (target, api) = (&import.target, client(&import.target)?);
+    let file = File::read(&import.file).await.map_err(CommandError::Operation)?;
+    if !has_changes(&api).await? {
+        let answer = before_0_3::stock(&api, &file, &import).await?;
+        return print(target, &answer, &answer);
+    }
+    let options = StockImportQuery { counted_at: import.counted_at, skip_bad: import.skip_bad };
+    let call = ApiCall::post(&["v1", "imports", "stock"]).query(&import.reading.query());
+    let call = call.query(&import.places.query()).query(&options);
+    Sending { file, call, consent: import.consent, target, wrong: CommandError::Operation }
+        .run(&api)
+        .await
+}
+
+pub(super) async fn listings(mapping: Mapping) -> Result<(), CommandError> {
+    let file = File::read(&mapping.file).await.map_err(CommandError::Usage)?;
+    let (target, api) = (&mapping.target, client(&mapping.target)?);
+    if !has_changes(&api).await? {
+        let answer = before_0_3::listings(&api, &file, &mapping).await?;
+        return print(target, &answer, &answer);
+    }
+    let call = ApiCall::post(&["v1", "imports", "listings"]).query(&mapping.reading.query());
+    let call = call.query(&MappingQuery { channel: mapping.channel });
+    Sending { file, call, consent: mapping.consent, target, wrong: CommandError::Usage }
+        .run(&api)
+        .await
+}
+
+pub(super) async fn receipt(
+    path: &Path,
+    receive: &super::stock::ReceiveArgs,
+) -> Result<(), CommandError> {
+    let super::stock::ReceiveArgs { reference, places, receipt, reading, consent, target, .. } =
+        receive;
+    let options = ReceiptQuery {
+        reference: reference.clone().unwrap_or_default(),
+        delivery: receipt.delivery.clone(),
+        replace: receipt.replace,
+        new_skus: receipt.new_skus,
+    };
+    let call = ApiCall::post(&["v1", "imports", "receipt"]).query(&reading.query());
+    let call = call.query(&places.query()).query(&options);
+    let file = File::read(path).await.map_err(CommandError::Operation)?;
+    Sending { file, call, consent: *consent, target, wrong: CommandError::Operation }
+        .run(&client(target)?)
+        .await
 }

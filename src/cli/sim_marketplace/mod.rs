@@ -13,7 +13,6 @@ use clap::Args;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
 use super::CommandError;
-use super::rows::FileRows;
 use base::terminal::{say, say_error, shutdown};
 use orders::ShopInstruction;
 use running::{Running, SimulatedKind};
@@ -212,19 +211,13 @@ fn items(options: &SimulateArgs) -> Result<Vec<ItemArgument>, String> {
         let items = (1..=count).map(|n| ItemArgument { sku: sku(n), units, parent: None });
         return Ok(items.collect());
     }
-    let mut items = Vec::new();
-    for row in FileRows::open(file)? {
-        let row =
-            row.map_err(|fault| format!("{}:{}: {}", options.items, fault.line, fault.why))?;
-        let wrong = |what: &str| format!("{}:{}: {what}", options.items, row.line);
-        let sku = row.get("sku").ok_or_else(|| wrong("sku is empty"))?.to_owned();
-        let quantity = row.get("quantity").map(str::parse::<i64>).transpose();
-        let parent = row.get("parent").map(str::parse::<u64>).transpose();
-        items.push(ItemArgument {
-            sku,
-            units: quantity.map_err(|_| wrong("quantity is no number"))?.unwrap_or(units),
-            parent: parent.map_err(|_| wrong("parent is the number of a product"))?,
-        });
-    }
-    Ok(items)
+    let bytes = std::fs::read(file).map_err(|error| format!("{}: {error}", options.items))?;
+    let rows = sheets::items::read(&bytes);
+    let rows = rows.map_err(|fault| format!("{}:{}: {}", options.items, fault.line, fault.why))?;
+    let item = |row: sheets::items::ItemRow| ItemArgument {
+        sku: row.sku,
+        units: row.quantity.unwrap_or(units),
+        parent: row.parent,
+    };
+    Ok(rows.into_iter().map(item).collect())
 }

@@ -15,6 +15,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::allocation::Policy;
+use crate::changes::ChangeStep;
 use crate::channel::Definition;
 use crate::erp::ErpFact;
 use crate::escrow::events::QuotaEvent;
@@ -246,6 +247,14 @@ pub enum Command {
     Overrule {
         /// The ERP.
         channel: String,
+    },
+    /// A step of a [change](crate::changes) or of a feed.
+    #[serde(rename = "since 3: Change")]
+    Change {
+        /// The step.
+        step: ChangeStep,
+        /// The name of the token that asked for it.
+        token: Option<String>,
     },
 }
 

@@ -265,8 +265,10 @@ impl State {
             occurred: Some(at),
             since: work.stamp.now,
         };
-        if quantity != 0 && self.book(work, &booking).is_ok() {
-            self.hear(&booking);
+        self.note_single_count(work, sku, location);
+        if quantity != 0 {
+            // The units are within the bounds of a level.
+            let _ = self.book_and_hear(work, &booking);
         }
         self.data.drifts.forget(place);
         self.count_in(work, sku, location);

@@ -40,6 +40,7 @@ pub fn told(reply: &Reply, effects: &Effects) -> String {
         Reply::Rejected(why) => writeln!(told, "rejected: {why}").unwrap(),
         Reply::Superseded { version } => writeln!(told, "changed meanwhile, at {version}").unwrap(),
         Reply::Queue(answers) => writeln!(told, "{answers:?}").unwrap(),
+        Reply::Begun { change } => writeln!(told, "change {change} is begun").unwrap(),
     }
     for m in &effects.movements {
         let kind = m.kind.name();
@@ -107,6 +108,9 @@ pub fn noticed(notice: &Notice) -> String {
         NoticeEvent::Drift { channel, units } => {
             format!("notice: {channel} showed {units:+} {sku}, and nothing explains it\n")
         }
+        NoticeEvent::LargeChange { change, why } => format!("notice: change {change}: {why}\n"),
+        NoticeEvent::Feed { feed, why } => format!("notice: feed {feed}: {why}\n"),
+        NoticeEvent::Twin(other) => format!("notice: {sku:?} is a twin of {other:?}\n"),
     }
 }
 

@@ -148,7 +148,30 @@ impl History {
         &self,
         through: u64,
     ) -> impl Iterator<Item = Result<(u64, Movement, Hash), HistoryError>> + use<> {
-        let records = self.db.range(&movements_key(0), &movements_key(through.saturating_add(1)));
+        self.between(0, through)
+    }
+
+    /// A log index from which on all movements were booked after a time, and before which none was.
+    pub fn first_after(&self, time: u64, through: u64) -> Result<u64, HistoryError> {
+        let (mut low, mut high) = (0, through.saturating_add(1));
+        while low < high {
+            let middle = low + (high - low) / 2;
+            match self.between(middle, through).next().transpose()? {
+                Some((index, movement, _)) if movement.time <= time => low = index + 1,
+                _ => high = middle,
+            }
+        }
+        Ok(low)
+    }
+
+    /// The movements from one log index through another, in the order of the log.
+    pub fn between(
+        &self,
+        from: u64,
+        through: u64,
+    ) -> impl Iterator<Item = Result<(u64, Movement, Hash), HistoryError>> + use<> {
+        let end = through.saturating_add(1);
+        let records = self.db.range(&movements_key(from.min(end)), &movements_key(end));
         let entries = records.map(|record| {
             let (key, bytes) = record?;
             let index = key.get(1..).and_then(|index| index.try_into().ok());

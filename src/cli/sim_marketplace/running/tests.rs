@@ -3,8 +3,9 @@ use std::os::unix::fs::OpenOptionsExt as _;
 
 use clap::Parser as _;
 
+use sheets::{Document, FileOptions, Reading};
+
 use super::*;
-use crate::cli::channel::read;
 use crate::cli::sim_marketplace::items;
 use config::Config;
 
@@ -38,11 +39,12 @@ async fn what_it_prints_connects_a_node() {
             (config.channels[0].name.as_str(), config.channels[0].kind.name()),
             ("my-shop", kind.name())
         );
-        let listings = dir.path().join("listings.csv");
-        std::fs::write(&listings, running.listings()).unwrap();
-        let rows = read(&listings, Some(&["my-shop".to_owned()].into())).unwrap();
-        assert_eq!(rows.len(), 3, "{kind:?}");
-        assert!(rows.iter().all(|row| !row.listed.id.is_empty()), "{kind:?}");
+        let (listings, mut reading) = (running.listings(), Reading::default());
+        let file = Document::Text(listings.as_bytes());
+        let rows =
+            sheets::listings::read(file, FileOptions::default(), None, &mut reading).unwrap();
+        assert_eq!((rows.len(), reading.bad), (3, 0), "{kind:?}");
+        assert!(rows.iter().all(|row| row.channel == "my-shop"), "{kind:?}");
         let target = running.targets(&["http://127.0.0.1:8080/webhooks".into()]);
         let by_webhook = target[0].starts_with("http://127.0.0.1:8080/webhooks/my-shop");
         assert_eq!(by_webhook, *kind != SimulatedKind::Amazon, "{target:?}");

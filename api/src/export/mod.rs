@@ -1,5 +1,8 @@
 //! `/v1/export`: all data, as files for people and programs.
 
+mod rows;
+mod xlsx;
+
 use std::io::{self, Write};
 use std::time::Duration;
 
@@ -8,7 +11,6 @@ use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use futures::Stream;
-use serde::Serialize;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 
@@ -16,17 +18,13 @@ use super::extract::Query;
 use super::view;
 use super::{AdminApi, Problem};
 use model::export::{ExportFormat, ExportKind, ExportQuery};
-use model::movements::MovementDetails;
 use node::replica::Frozen;
 use node::replica::history::History;
+use rows::RowWriter;
+use sheets::stock::LEVEL_COLUMNS;
 
-/// The columns of the levels, in the order of `LevelRow`'s fields.
-pub const LEVEL_COLUMNS: [&str; 8] =
-    ["sku", "location", "on_hand", "committed", "reserved", "escrowed", "incoming", "available"];
-/// The column that says who booked a movement. It is a text in CSV, and an object in JSON.
-pub const BOOKED_BY: &str = "booked_by";
-/// The columns of the movements, in the order of [`MovementDetails`]' fields.
-pub const MOVEMENT_COLUMNS: [&str; 17] = [
+/// The columns of the movements, in the order of their fields in JSON.
+const MOVEMENT_COLUMNS: [&str; 17] = [
     "index",
     "time",
     "kind",
@@ -43,7 +41,7 @@ pub const MOVEMENT_COLUMNS: [&str; 17] = [
     "on_hand",
     "available",
     "hash",
-    BOOKED_BY,
+    "booked_by",
 ];
 /// Bytes that are sent together, and how many such pieces may wait for a slow client.
 const PIECE_BYTES: usize = 64 * 1024;
@@ -54,25 +52,12 @@ const STALL: Duration = Duration::from_secs(60);
 const EXPORTS_MAX: usize = 4;
 static EXPORTS: Semaphore = Semaphore::const_new(EXPORTS_MAX);
 
-/// Quantities of one SKU at one location.
-#[derive(Serialize)]
-struct LevelRow<'a> {
-    sku: &'a str,
-    location: &'a str,
-    on_hand: i64,
-    committed: i64,
-    reserved: i64,
-    escrowed: i64,
-    incoming: i64,
-    available: i64,
-}
-
 /// Streams all levels or all movements as of one log index. The ledger continues meanwhile.
 ///
-/// An answer that breaks off is incomplete. Texts in a CSV file are not changed: a spreadsheet takes one that begins
-/// with `=`, `+`, `-` or `@` for a formula.
+/// An answer that breaks off is incomplete.
 #[utoipa::path(get, path = "/v1/export", operation_id = "export", tag = "stock", params(ExportQuery),
-    responses((status = 200, content((String = "application/x-ndjson"), (String = "text/csv")),
+    responses((status = 200, content((String = "application/x-ndjson"), (String = "text/csv"),
+        (Vec<u8> = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet")),
         headers(("X-Stockraft-Index" = u64,
             description = "Log index of the newest command that counts"))),
         (status = 503, description = "Too many exports go on", body = Problem)))]
@@ -87,7 +72,8 @@ pub(super) async fn export(
     };
     let kind = match wanted.format {
         ExportFormat::Jsonl => "application/x-ndjson",
-        ExportFormat::Csv => "text/csv; charset=utf-8; header=present",
+        ExportFormat::Csv | ExportFormat::PlainCsv => "text/csv; charset=utf-8; header=present",
+        ExportFormat::Xlsx => "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet",
     };
     let headers = [(CONTENT_TYPE.as_str(), kind.to_string())];
     let index = [("x-stockraft-index", frozen.index.to_string())];
@@ -136,7 +122,7 @@ fn write(
             stock.sort_unstable_by_key(|(sku, _)| *sku);
             for (sku, stock) in stock {
                 for (location, level) in &stock.levels {
-                    rows.put(&LevelRow {
+                    rows.put_level(&rows::LevelRow {
                         sku,
                         location,
                         on_hand: level.on_hand,
@@ -152,82 +138,11 @@ fn write(
         ExportKind::Movements => {
             for line in history.all(frozen.index) {
                 let (index, movement, hash) = line.map_err(io::Error::other)?;
-                rows.put_movement(view::movement(index, movement, &hash))?;
+                rows.put_movement(&view::movement(index, movement, &hash))?;
             }
         }
     }
     rows.finish()
-}
-
-/// Writes rows in one of the formats.
-enum RowWriter<'o> {
-    Jsonl(&'o mut ExportPieces),
-    Csv(Box<csv::Writer<&'o mut ExportPieces>>),
-}
-
-impl<'o> RowWriter<'o> {
-    fn new(format: ExportFormat, columns: &[&str], out: &'o mut ExportPieces) -> io::Result<Self> {
-        match format {
-            ExportFormat::Jsonl => Ok(Self::Jsonl(out)),
-            ExportFormat::Csv => {
-                let mut writer = csv::WriterBuilder::new()
-                    .has_headers(false)
-                    .terminator(csv::Terminator::CRLF)
-                    .from_writer(out);
-                // The header is written here, so that a file without rows still has its columns.
-                writer.write_record(columns)?;
-                Ok(Self::Csv(Box::new(writer)))
-            }
-        }
-    }
-
-    fn put(&mut self, row: &impl Serialize) -> io::Result<()> {
-        match self {
-            Self::Jsonl(out) => {
-                serde_json::to_writer(&mut **out, row)?;
-                out.write_all(b"\n")
-            }
-            Self::Csv(writer) => Ok(writer.serialize(row)?),
-        }
-    }
-
-    fn put_movement(&mut self, movement: MovementDetails) -> io::Result<()> {
-        if matches!(self, Self::Jsonl(_)) {
-            return self.put(&movement);
-        }
-        // A cell cannot hold an object, so the booker becomes a text. Serde writes tuples of up to 16 values.
-        let MovementDetails {
-            index,
-            time,
-            kind,
-            sku,
-            quantity,
-            location,
-            to_location,
-            channel,
-            delivery,
-            reference,
-            reason,
-            occurred_at,
-            kit,
-            on_hand,
-            available,
-            hash,
-            booked_by,
-        } = movement;
-        self.put(&(
-            (index, time, kind, sku, quantity, location, to_location, channel, delivery),
-            (reference, reason, occurred_at, kit, on_hand, available, hash),
-            booked_by.map(|booker| booker.to_string()),
-        ))
-    }
-
-    fn finish(self) -> io::Result<()> {
-        match self {
-            Self::Jsonl(_) => Ok(()),
-            Self::Csv(mut writer) => writer.flush(),
-        }
-    }
 }
 
 /// Splits the written data into pieces for a client; `None` is the end.

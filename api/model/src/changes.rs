@@ -1,0 +1,267 @@
+//! Changes: files and settings that concern many SKUs at once, with their preview and their undo.
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use crate::orders::CountedOrders;
+
+/// A request that may be for a preview.
+#[derive(Clone, Copy, Default, Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct DryRun {
+    /// Only say what it would do.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+/// How a file is imported.
+#[derive(Clone, Default, Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ImportQuery {
+    /// The name of the file, for messages and for the list of changes.
+    pub name: Option<String>,
+    /// Only say what it would do.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// The same, if the change is large.
+    #[serde(default)]
+    pub unless_large: bool,
+}
+
+/// How a file is read.
+#[derive(Clone, Debug, Default, Deserialize, Serialize, IntoParams, ToSchema)]
+#[into_params(parameter_in = Query)]
+pub struct FileQuery {
+    /// The columns of some fields: `sku=Item,on_hand=Qty`. Others are found by their usual names.
+    pub columns: Option<String>,
+    /// The sheet of a workbook that has several tables.
+    pub sheet: Option<String>,
+    /// The encoding of a text that is not UTF-8, UTF-16 or Windows-1252.
+    pub encoding: Option<String>,
+    /// The zone of times that name none: `Europe/Berlin` or `+01:00`. UTC if not given.
+    pub time_zone: Option<String>,
+}
+
+/// Where the stock of a file lies.
+#[derive(Clone, Debug, Default, Deserialize, Serialize, IntoParams, ToSchema)]
+#[into_params(parameter_in = Query)]
+pub struct LocationQuery {
+    /// The location of rows that name none. The first configured one if not given.
+    pub location: Option<String>,
+    /// The ledger's names of the file's locations: `WH/Stock=main,Shop=outlet`. `Returns=` leaves those rows out.
+    pub locations: Option<String>,
+}
+
+/// The options of a file of levels or movements.
+#[derive(Clone, Debug, Default, Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct StockImportQuery {
+    /// When the levels were taken, for rows without a `counted_at`. Later movements come on top, and earlier ones are
+    /// not taken off again.
+    pub counted_at: Option<String>,
+    /// Import the valid rows of a file that also has wrong ones.
+    #[serde(default)]
+    pub skip_bad: bool,
+}
+
+/// The options of a receipt.
+#[derive(Clone, Debug, Default, Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ReceiptQuery {
+    /// The purchase order.
+    pub reference: String,
+    /// The name of a part delivery. Its file has only its own units.
+    pub delivery: Option<String>,
+    /// Take back the lines that an earlier file had and this one lacks.
+    #[serde(default)]
+    pub replace: bool,
+    /// Create the SKUs that are unknown.
+    #[serde(default)]
+    pub new_skus: bool,
+}
+
+/// The options of a mapping.
+#[derive(Clone, Debug, Default, Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct MappingQuery {
+    /// The channel of rows that name none.
+    pub channel: Option<String>,
+}
+
+/// What a change does, computed from the present stock.
+#[derive(Clone, Default, Deserialize, Serialize, ToSchema)]
+pub struct Preview {
+    /// All of it in a sentence.
+    pub summary: String,
+    /// Why the change is large; empty if it is not.
+    pub large: Vec<String>,
+    /// The levels whose units on hand rise, and by how many in all.
+    pub levels_up: u64,
+    pub units_up: i64,
+    /// The levels whose units on hand fall, and by how many in all.
+    pub levels_down: u64,
+    pub units_down: i64,
+    /// The levels that had stock and are left with none.
+    pub levels_emptied: u64,
+    /// The number of new SKUs, and the first of them.
+    pub new_sku_count: u64,
+    pub new_skus: Vec<NewName>,
+    pub new_locations: Vec<NewName>,
+    /// The channels that it concerns.
+    pub channels: Vec<ChannelEffect>,
+    /// The largest differences of units on hand, the largest first.
+    pub largest: Vec<LevelDifference>,
+    /// For policies and very many SKUs: the SKUs that were examined.
+    pub sample: Option<u64>,
+}
+
+/// A SKU or a location that the ledger does not know.
+#[derive(Clone, Deserialize, Serialize, ToSchema)]
+pub struct NewName {
+    pub name: String,
+    /// A known one that is spelt almost the same.
+    pub nearest: Option<String>,
+}
+
+/// What a change does to the listings of a channel.
+#[derive(Clone, Default, Deserialize, Serialize, ToSchema)]
+pub struct ChannelEffect {
+    pub channel: String,
+    /// Listings that go to 0.
+    pub to_zero: u64,
+    /// Listings that come on sale.
+    pub on_sale: u64,
+    /// Listings that get another quantity, these included.
+    pub changed: u64,
+    pub added: u64,
+    pub removed: u64,
+}
+
+/// The units on hand of a level, before and after a change.
+#[derive(Clone, Deserialize, Serialize, ToSchema)]
+pub struct LevelDifference {
+    pub sku: String,
+    pub location: String,
+    pub before: i64,
+    pub after: i64,
+}
+
+/// The result of an import.
+#[derive(Default, Deserialize, Serialize, ToSchema)]
+pub struct Imported {
+    /// `levels`, `movements`, `receipt` or `listings`.
+    pub kind: String,
+    /// True if nothing was changed, and the preview says what would be.
+    pub dry_run: bool,
+    /// The id of the change, or of the one that the file repeats. Null if there is nothing to undo.
+    pub change: Option<u64>,
+    /// Valid rows.
+    pub rows: u64,
+    /// Wrong rows.
+    pub bad: u64,
+    /// Rows that were left out, for the reasons in `notes`.
+    pub passed_over: u64,
+    /// Rows that were carried out now.
+    pub imported: u64,
+    /// Rows that were carried out before.
+    pub repeated: u64,
+    /// Rows that the ledger refuses.
+    pub refused: u64,
+    /// The first wrong and refused rows: `FILE:LINE: reason`.
+    pub faults: Vec<String>,
+    /// What was assumed or left out.
+    pub notes: Vec<String>,
+    /// Null if the file repeats the latest import.
+    pub preview: Option<Preview>,
+    /// Counted levels at which units are committed, and the first of them.
+    pub with_open_orders: u64,
+    pub open_orders: Vec<CountedLevelOrders>,
+    /// For a receipt: its lines after this file.
+    pub lines: Vec<ReceiptLineDetails>,
+    /// For a mapping: its rows.
+    pub listings: Option<u64>,
+}
+
+/// The open orders of a SKU that was counted.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct CountedLevelOrders {
+    pub sku: String,
+    pub open: CountedOrders,
+}
+
+/// A line of a purchase order.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct ReceiptLineDetails {
+    pub sku: String,
+    pub location: String,
+    /// The units that were ordered, if that is known.
+    pub expected: Option<i64>,
+    /// The units of all deliveries.
+    pub arrived: i64,
+    /// Expected less arrived; below zero if more have arrived.
+    pub open: Option<i64>,
+    /// In an import: the units that its file adds or takes back.
+    pub booked: Option<i64>,
+}
+
+/// The goods of a reference.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct ReceiptDetails {
+    pub reference: String,
+    /// The names of its part deliveries.
+    pub deliveries: Vec<String>,
+    pub lines: Vec<ReceiptLineDetails>,
+}
+
+/// A change.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct ChangeDetails {
+    pub id: u64,
+    /// `levels`, `movements`, `receipt`, `listings` or `policies`.
+    pub kind: String,
+    pub name: String,
+    /// The name of the token that made it.
+    pub by: Option<String>,
+    /// The feed that sent it.
+    pub feed: Option<String>,
+    pub time: String,
+    /// `running`; `unfinished`, if it broke off: send its file again, or undo it; `done`; `undoing`; `undone`.
+    pub status: String,
+    pub rows: u64,
+    /// The rows that were carried out or refused so far.
+    pub rows_done: u64,
+    pub refused: u64,
+    /// What it did, in a sentence.
+    pub summary: String,
+    /// The number of SKUs that it has created. They stay if it is undone.
+    pub new_skus: u64,
+    /// Why it was large, if it was.
+    pub large: Option<String>,
+    /// Until when it can be undone. Null if it cannot.
+    pub undo_until: Option<String>,
+    pub undo: Option<UndoDetails>,
+}
+
+/// The undo of a change.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct UndoDetails {
+    pub by: Option<String>,
+    pub time: String,
+    /// Parts of the change that are still to be undone, each of up to 1,000 rows.
+    pub parts_left: u32,
+    /// The rows that cannot be undone, and the first of them with their reasons.
+    pub kept: u64,
+    pub reasons: Vec<String>,
+}
+
+/// The result of a request to undo.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct Undone {
+    /// The change. In a dry run, `undo` is as it would be in the end.
+    pub change: ChangeDetails,
+    pub dry_run: bool,
+    /// True if somebody had asked for the undo before.
+    pub repeated: bool,
+    /// For a dry run: what the undo would do.
+    pub preview: Option<Preview>,
+}

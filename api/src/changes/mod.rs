@@ -1,0 +1,194 @@
+//! `/v1/changes`: the changes of the last 90 days, and their undo. `preview` says what one would do.
+
+pub(super) mod preview;
+
+use axum::extract::State;
+use axum::http::HeaderMap;
+use futures::future::BoxFuture;
+use state::changes::{Change, ChangeKind, ChangeStep};
+use state::limits::CHANGE_KEEP_MS;
+use state::versions::Feature;
+use state::{Command, Data, Reply};
+
+use super::extract::{Json, Path, Query};
+use super::propose::requester;
+use super::{AdminApi, Problem, view};
+use base::clock::{now_ms, rfc3339};
+use model::changes::{ChangeDetails, DryRun, UndoDetails, Undone};
+use model::page::{ListPage, Paging};
+
+/// How long a change may get no piece before it counts as broken off.
+const RUNNING_MS: u64 = 30_000;
+
+pub(super) const fn kind_name(kind: ChangeKind) -> &'static str {
+    match kind {
+        ChangeKind::Levels => "levels",
+        ChangeKind::Movements => "movements",
+        ChangeKind::Receipt => "receipt",
+        ChangeKind::Listings => "listings",
+        ChangeKind::Policies => "policies",
+    }
+}
+
+/// The name of a request's token.
+pub(super) fn token(headers: &HeaderMap) -> Result<Option<String>, Problem> {
+    Ok(requester(headers, &[])?.token.map(Into::into))
+}
+
+/// Returns a reply, unless it refuses its command.
+pub(super) fn refusal(reply: Reply) -> Result<Reply, Problem> {
+    match reply {
+        Reply::Rejected(why) => Err(Problem::unprocessable("rejected", why)),
+        Reply::Superseded { version } => {
+            let why =
+                format!("the policies are those of version {version} by now: read them again");
+            Err(Problem::conflict("superseded", why))
+        }
+        reply => Ok(reply),
+    }
+}
+
+impl AdminApi {
+    /// Answers as release 0.2 does, while a member may still run that.
+    pub(super) fn check_has_changes(&self) -> Result<(), Problem> {
+        let why = "changes and feeds exist once the cluster is founded, and all its nodes run release 0.3";
+        let has_them = self.read().state().uses(Feature::Changes);
+        if has_them { Ok(()) } else { Err(Problem::missing(why.into())) }
+    }
+
+    /// Commits a step, and waits until this node has applied it.
+    pub(super) async fn step(
+        &self,
+        step: ChangeStep,
+        token: Option<String>,
+    ) -> Result<Reply, Problem> {
+        self.commit(&Command::Change { step, token }).await
+    }
+
+    /// The same for a whole command.
+    pub(super) fn commit<'a>(
+        &'a self,
+        command: &'a Command,
+    ) -> BoxFuture<'a, Result<Reply, Problem>> {
+        Box::pin(async move {
+            let (index, reply) = self.propose(command).await?;
+            self.caught_up(index).await?;
+            refusal(reply)
+        })
+    }
+}
+
+fn details(id: u64, change: &Change) -> ChangeDetails {
+    let status = match &change.undo {
+        Some(_) if change.pieces > 0 => "undoing",
+        Some(_) => "undone",
+        None if change.is_finished() => "done",
+        None if now_ms() < change.touched + RUNNING_MS => "running",
+        None => "unfinished",
+    };
+    let header = &change.header;
+    let can_undo = change.undo.is_none() && !change.is_final;
+    ChangeDetails {
+        id,
+        kind: kind_name(header.kind).into(),
+        name: header.name.clone(),
+        by: change.by.clone(),
+        feed: header.feed.clone(),
+        time: rfc3339(change.at),
+        status: status.into(),
+        rows: header.rows,
+        rows_done: change.through,
+        refused: change.refused,
+        summary: header.summary.clone(),
+        new_skus: header.new_skus,
+        large: header.large.clone(),
+        undo_until: can_undo.then(|| rfc3339(change.at + CHANGE_KEEP_MS)),
+        undo: change.undo.as_ref().map(|undo| UndoDetails {
+            by: undo.by.clone(),
+            time: rfc3339(undo.at),
+            parts_left: change.pieces,
+            kept: undo.kept,
+            reasons: undo.reasons.clone(),
+        }),
+    }
+}
+
+/// A change by its id, or the newest one. That is never a feed's file that changed nothing.
+fn find(data: &Data, id: &str) -> Result<ChangeDetails, Problem> {
+    let known = data.changes.known();
+    let by_number = || known.get_key_value(&id.parse().ok()?);
+    let is_idle = |of: &Change| {
+        of.header.feed.is_some() && of.pieces == 0 && !of.is_final && of.undo.is_none()
+    };
+    let found = if id == "last" { known.iter().rfind(|(_, of)| !is_idle(of)) } else { by_number() };
+    found.map(|(id, change)| details(*id, change)).ok_or_else(|| {
+        Problem::missing(format!(
+            "there is no change {id:?} of the last 90 days: see `stockraft change list`"
+        ))
+    })
+}
+
+/// The imports, receipts, mappings and new policies of the last 90 days, newest first.
+#[utoipa::path(get, path = "/v1/changes", operation_id = "list_changes", tag = "changes", params(Paging),
+    responses((status = 200, body = ListPage<ChangeDetails>),
+        (status = 404, description = "A member may still run release 0.2", body = Problem)))]
+pub(super) async fn list(
+    State(admin): State<AdminApi>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<ListPage<ChangeDetails>>, Problem> {
+    admin.check_has_changes()?;
+    let before = paging.cursor.as_deref().map_or(Ok(u64::MAX), str::parse);
+    let before = before.map_err(|_| view::no_cursor())?;
+    let replica = admin.read();
+    let mut older = replica.state().data().changes.known().range(..before).rev().peekable();
+    let page = older.by_ref().take(paging.limit());
+    let items: Vec<ChangeDetails> = page.map(|(id, change)| details(*id, change)).collect();
+    let next = older.peek().and(items.last()).map(|last| last.id.to_string());
+    Ok(Json(ListPage { items, next }))
+}
+
+/// One change.
+#[utoipa::path(get, path = "/v1/changes/{change}", operation_id = "get_change", tag = "changes",
+    params(("change" = String, Path, description = "Its id, or `last`")),
+    responses((status = 200, body = ChangeDetails), (status = 404, body = Problem)))]
+pub(super) async fn get(
+    State(admin): State<AdminApi>,
+    Path(id): Path<String>,
+) -> Result<Json<ChangeDetails>, Problem> {
+    find(admin.read().state().data(), &id).map(Json)
+}
+
+/// Undoes a change: books its opposite. Sales, shipments and receipts since then stay.
+///
+/// A level that was counted since stays too, and so do new SKUs. The cluster finishes a large undo by itself, and the
+/// change's `status` says when. A second request changes nothing.
+#[utoipa::path(post, path = "/v1/changes/{change}/undo", operation_id = "undo_change", tag = "changes",
+    params(("change" = String, Path, description = "Its id, or `last`"), DryRun),
+    responses((status = 200, body = Undone), (status = 404, body = Problem),
+        (status = 422, description = "It cannot be undone", body = Problem)))]
+pub(super) async fn undo(
+    State(admin): State<AdminApi>,
+    Path(id): Path<String>,
+    Query(DryRun { dry_run }): Query<DryRun>,
+    headers: HeaderMap,
+) -> Result<Json<Undone>, Problem> {
+    admin.barrier().await?;
+    let (change, token) = (find(admin.read().state().data(), &id)?, token(&headers)?);
+    let (id, repeated) = (change.id, change.undo.is_some());
+    let undone = if repeated {
+        Undone { change, dry_run, repeated, preview: None }
+    } else if dry_run {
+        let rehearsed = admin.rehearse(move |rehearsal| {
+            rehearsal.apply(Command::Change { step: ChangeStep::Undo(id), token })?;
+            let preview = Some(rehearsal.preview());
+            let undo = find(rehearsal.data(), &id.to_string())?.undo;
+            Ok(Undone { change: ChangeDetails { undo, ..change }, dry_run, repeated, preview })
+        });
+        rehearsed.await?
+    } else {
+        admin.step(ChangeStep::Undo(id), token).await?;
+        let change = find(admin.read().state().data(), &id.to_string())?;
+        Undone { change, dry_run, repeated, preview: None }
+    };
+    Ok(Json(undone))
+}

@@ -1,0 +1,270 @@
+//! The preview of a change: its commands are applied to a copy of the state, and the copy is compared with the original.
+//! So a preview follows the same rules as the change itself.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use state::allocation::Exposures;
+use state::ledger::{Level, Stock};
+use state::limits::WALKED_SKUS_MAX;
+use state::listing::ListingKey;
+use state::{Command, Data, Id, Reply, Stamp, State};
+
+use super::refusal;
+use crate::imports::names::nearest;
+use crate::{AdminApi, Problem};
+use base::clock::now_ms;
+use model::changes::{ChannelEffect, LevelDifference, NewName, Preview};
+use node::replica::history::History;
+
+/// New names, and differences, that a preview lists.
+const LISTED_MAX: usize = 10;
+/// SKUs that are examined for new policies.
+const SAMPLE_MAX: usize = 100_000;
+/// Units from which the loss of half of the stock is large, and from which ten times the stock is.
+const LARGE_FALL: i64 = 100;
+const LARGE_RISE: i64 = 1_000;
+/// A rise of one level that looks like an article's number.
+const HUGE_RISE: i64 = 1_000_000;
+
+/// A copy of the state, to try commands on.
+pub(crate) struct Rehearsal {
+    before: Data,
+    state: State,
+    stamp: Stamp,
+    /// The history up to the log index `index`, at which the copy was made.
+    pub(crate) history: History,
+    pub(crate) index: u64,
+}
+
+impl AdminApi {
+    /// Runs work on a copy of the state, on a thread of its own.
+    pub(crate) async fn rehearse<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut Rehearsal) -> Result<T, Problem> + Send + 'static,
+    ) -> Result<T, Problem> {
+        let replica = Arc::clone(&self.replica);
+        let rehearsed = self.look(move |_, _| {
+            let (mut state, index, history) = {
+                let replica = replica.read().unwrap_or_else(std::sync::PoisonError::into_inner);
+                (replica.state().clone(), replica.index(), replica.history())
+            };
+            // What the passing of time does is no part of the change.
+            let stamp = Stamp { index: index + 1, now: now_ms() };
+            state.apply(stamp, Command::Tick);
+            work(&mut Rehearsal { before: state.data().clone(), state, stamp, history, index })
+        });
+        rehearsed.await
+    }
+}
+
+impl Rehearsal {
+    /// The copy as it is now.
+    pub(crate) const fn data(&self) -> &Data {
+        self.state.data()
+    }
+
+    pub(crate) fn apply(&mut self, command: Command) -> Result<Reply, Problem> {
+        self.stamp.index += 1;
+        refusal(self.state.apply(self.stamp, command).0)
+    }
+
+    /// What the commands so far have done, once the work that they have begun is finished.
+    pub(crate) fn preview(&mut self) -> Preview {
+        while self.data().changes.is_undoing() {
+            let _ = self.apply(Command::Tick);
+        }
+        let mut skus = changed(&self.before, self.data());
+        let mut sample = None;
+        if self.before.policies != self.data().policies {
+            skus = self.data().stock.iter().take(SAMPLE_MAX).map(|(sku, _)| sku.clone()).collect();
+            sample = (self.data().stock.len() > SAMPLE_MAX).then(|| count(skus.len()));
+            for some in skus.chunks(WALKED_SKUS_MAX) {
+                let some = some.iter().map(ToString::to_string).collect();
+                let _ = self.apply(Command::Rebalance(Some(some)));
+            }
+        }
+        let mut sums = Sums::default();
+        for sku in &skus {
+            sums.add_levels(&self.before, self.data(), sku);
+            sums.add_listings(&self.before, self.data(), sku);
+        }
+        Preview { sample, ..sums.preview(&self.before, count(skus.len())) }
+    }
+}
+
+pub(crate) fn count(n: usize) -> u64 {
+    u64::try_from(n).unwrap_or(u64::MAX)
+}
+
+/// A number with its noun.
+pub(crate) fn counted(n: impl Into<i128>, noun: &str) -> String {
+    let n = n.into();
+    format!("{n} {noun}{}", if n == 1 { "" } else { "s" })
+}
+
+/// The SKUs that were written to, and the kits that contain them, sorted.
+fn changed(before: &Data, after: &Data) -> Vec<Id> {
+    let writes: BTreeMap<u128, u64> =
+        before.stock.buckets().map(|(n, writes, _)| (n, writes)).collect();
+    let written = after.stock.buckets().filter(|(n, now, _)| writes.get(n) != Some(now));
+    let is_new = |(sku, stock): &&(Id, Arc<Stock>)| {
+        before.stock.get(sku).is_none_or(|former| !Arc::ptr_eq(former, stock))
+    };
+    let mut skus: Vec<Id> =
+        written.flat_map(|(.., all)| all).filter(is_new).map(|(sku, _)| sku.clone()).collect();
+    let kits: BTreeSet<String> = skus.iter().flat_map(|sku| after.kits.containing(sku)).collect();
+    skus.extend(kits.into_iter().map(Id::from));
+    skus.sort_unstable();
+    skus.dedup();
+    skus
+}
+
+/// The differences of the SKUs so far.
+#[derive(Default)]
+struct Sums {
+    preview: Preview,
+    /// The levels that had stock, and their units.
+    stocked: u64,
+    units: i64,
+    /// The difference of the units that are on their way.
+    incoming: i64,
+    /// The effect on each channel, and its listings that were on sale.
+    channels: BTreeMap<String, (ChannelEffect, u64)>,
+}
+
+/// The quantity that each listing of a SKU is to show, by channel and id. One that leaves has none.
+fn targets(data: &Data, sku: &str) -> BTreeMap<(String, String), Option<i64>> {
+    let mut exposures = Exposures::default();
+    let listings = data.stock.get(sku).into_iter().flat_map(|stock| stock.listings.iter());
+    let target = |(key, listing): (&ListingKey, &state::Packed<state::listing::Listing>)| {
+        let definition = &data.channels.get(key.channel())?.definition;
+        let listing =
+            Some(listing.get()).filter(|_| definition.pushes || !definition.shows_on_hand())?;
+        let wanted = data.allocation_of((key, sku), &listing, &mut exposures)?.wanted;
+        Some(((key.channel().into(), listing.spec.id), (!listing.leaves).then_some(wanted)))
+    };
+    listings.filter_map(target).collect()
+}
+
+/// Returns true if so many are a fifth of some things, and more than a chance.
+const fn is_many(some: u64, all: u64) -> bool {
+    (some >= 5 || some >= 2 && some == all) && some * 5 >= all
+}
+
+impl Sums {
+    fn add_levels(&mut self, before: &Data, after: &Data, sku: &str) {
+        let preview = &mut self.preview;
+        if before.stock.get(sku).is_none() {
+            preview.new_sku_count += 1;
+            let is_listed = preview.new_skus.len() < LISTED_MAX;
+            preview.new_skus.extend(is_listed.then(|| NewName { name: sku.into(), nearest: None }));
+        }
+        for (location, level) in
+            after.stock.get(sku).into_iter().flat_map(|stock| stock.levels.iter())
+        {
+            let former = before.level(sku, location);
+            let more = level.incoming() - former.map_or(0, Level::incoming);
+            self.incoming = self.incoming.saturating_add(more);
+            let (before, after) = (former.map_or(0, |of| of.on_hand), level.on_hand);
+            self.stocked += u64::from(before > 0);
+            self.units = self.units.saturating_add(before.max(0));
+            preview.levels_emptied += u64::from(before > 0 && after <= 0);
+            preview.levels_up += u64::from(after > before);
+            preview.levels_down += u64::from(after < before);
+            preview.units_up = preview.units_up.saturating_add((after - before).max(0));
+            preview.units_down = preview.units_down.saturating_add((before - after).max(0));
+            let size = |of: &LevelDifference| of.before.abs_diff(of.after);
+            if before.abs_diff(after) > preview.largest.get(LISTED_MAX - 1).map_or(0, size) {
+                let (sku, location) = (sku.into(), location.to_string());
+                preview.largest.push(LevelDifference { sku, location, before, after });
+                preview.largest.sort_by_key(|of| Reverse(size(of)));
+                preview.largest.truncate(LISTED_MAX);
+            }
+        }
+    }
+
+    fn add_listings(&mut self, before: &Data, after: &Data, sku: &str) {
+        let (before, after) = (targets(before, sku), targets(after, sku));
+        for listing in before.keys().chain(after.keys().filter(|of| !before.contains_key(*of))) {
+            let (was, is) = (before.get(listing).copied().flatten(), after.get(listing).copied());
+            let (effect, was_on_sale) = self.channels.entry(listing.0.clone()).or_default();
+            effect.added += u64::from(was.is_none() && is.flatten().is_some());
+            effect.removed += u64::from(was.is_some() && is.flatten().is_none());
+            // A listing that is removed at once keeps what it shows.
+            let Some(is) = is.map(Option::unwrap_or_default) else { continue };
+            let was = was.unwrap_or(0);
+            *was_on_sale += u64::from(was > 0);
+            effect.changed += u64::from(was != is);
+            effect.to_zero += u64::from(was > 0 && is == 0);
+            effect.on_sale += u64::from(was == 0 && is > 0);
+        }
+    }
+
+    fn preview(self, before: &Data, skus: u64) -> Preview {
+        let Self { mut preview, stocked, units, incoming, channels } = self;
+        for new in &mut preview.new_skus {
+            new.nearest = nearest(&new.name, before.stock.iter().map(|(sku, _)| sku.as_str()));
+        }
+        let Preview {
+            units_up: up,
+            units_down: down,
+            levels_emptied: emptied,
+            new_sku_count: new,
+            ..
+        } = preview;
+        let huge = preview.largest.iter().find(|of| of.after - of.before > HUGE_RISE);
+        let large = [
+            is_many(emptied, stocked)
+                .then(|| format!("{emptied} of {stocked} levels with stock go to 0")),
+            (down >= LARGE_FALL && down >= units / 2)
+                .then(|| format!("{down} of {units} units are taken off")),
+            (up >= LARGE_RISE && units > 0 && up / 10 >= units)
+                .then(|| format!("{up} units are added to {units}")),
+            huge.map(|of| format!("{:?} rises to {} units", of.sku, of.after)),
+            (is_many(new, skus) && !before.stock.is_empty())
+                .then(|| format!("{new} of {skus} SKUs are new")),
+        ];
+        preview.large.extend(large.into_iter().flatten());
+        for (channel, (effect, was_on_sale)) in channels {
+            if is_many(effect.to_zero, was_on_sale) {
+                let to_zero = effect.to_zero;
+                preview
+                    .large
+                    .push(format!("{to_zero} of {was_on_sale} listings at {channel} go to 0"));
+            }
+            let is_concerned = effect.changed + effect.added + effect.removed > 0;
+            preview.channels.extend(is_concerned.then_some(ChannelEffect { channel, ..effect }));
+        }
+        Preview { summary: summary(&preview, incoming), ..preview }
+    }
+}
+
+fn summary(preview: &Preview, incoming: i64) -> String {
+    let levels = |levels: u64, way: &str, units: i64| {
+        (levels > 0)
+            .then(|| format!("{} {way} by {}", counted(levels, "level"), counted(units, "unit")))
+    };
+    let listings = |what: &str, of: fn(&ChannelEffect) -> u64| {
+        let all: u64 = preview.channels.iter().map(of).sum();
+        (all > 0).then(|| format!("{} {what}", counted(all, "listing")))
+    };
+    let parts = [
+        levels(preview.levels_up, "up", preview.units_up),
+        levels(preview.levels_down, "down", preview.units_down),
+        (incoming != 0).then(|| format!("{incoming:+} incoming")),
+        (preview.new_sku_count > 0).then(|| counted(preview.new_sku_count, "new SKU")),
+        listings("added", |of| of.added),
+        listings("removed", |of| of.removed),
+        listings("to 0", |of| of.to_zero),
+        listings("newly on sale", |of| of.on_sale),
+        listings("with another quantity", |of| of.changed - of.to_zero - of.on_sale),
+    ];
+    let parts: Vec<String> = parts.into_iter().flatten().collect();
+    if parts.is_empty() {
+        "no units on hand and no listing change".into()
+    } else {
+        parts.join(", ")
+    }
+}

@@ -1,0 +1,184 @@
+//! Books the file of a feed, or holds it if its change is large.
+
+use std::io::{Read as _, Write as _};
+use std::sync::Arc;
+
+use flate2::Compression;
+use flate2::read::DeflateDecoder;
+use flate2::write::DeflateEncoder;
+use state::changes::{
+    Change, FeedEvent, FeedSettings, FeedSource, HeldFile, HeldLevels, StockFeed,
+};
+use state::{Data, Key};
+
+use crate::imports::run::Import;
+use crate::imports::stock;
+use crate::{AdminApi, Problem};
+use base::clock::{now_ms, parse_rfc3339, rfc3339};
+use connectors::key;
+use model::changes::{ImportQuery, Imported, StockImportQuery};
+use model::feeds::FeedResult;
+
+/// Compressed bytes of a file that is held. It must fit into one command.
+const HELD_BYTES_MAX: usize = 7 << 20;
+
+/// A file of a feed.
+pub(super) struct FeedFile {
+    pub(super) bytes: Vec<u8>,
+    /// When its levels were taken, if its source says so.
+    pub(super) counted_at: Option<String>,
+}
+
+pub(super) fn last_change<'a>(data: &'a Data, feed: &str) -> Option<(u64, &'a Change)> {
+    let mut changes = data.changes.known().iter().rev().map(|(id, change)| (*id, change));
+    changes.find(|(_, change)| change.header.feed.as_deref() == Some(feed))
+}
+
+/// Waits until the node has room for a file of the feed.
+pub(super) async fn import(
+    admin: &AdminApi,
+    name: &str,
+    feed: &StockFeed,
+    dry_run: bool,
+    token: Option<String>,
+) -> Result<Import, Problem> {
+    let query =
+        ImportQuery { name: Some(name.into()), dry_run, unless_large: !feed.settings.is_trusted };
+    let mut import = Import::new(admin, query, token).await?;
+    import.feed = Some(name.into());
+    Ok(import)
+}
+
+async fn book(
+    import: Import,
+    settings: FeedSettings,
+    file: FeedFile,
+    digest: Key,
+) -> Result<Imported, Problem> {
+    let places = serde_urlencoded::from_str(&settings.reading).unwrap_or_default();
+    let upload = import
+        .open(file.bytes, serde_urlencoded::from_str(&settings.reading).unwrap_or_default())
+        .await?;
+    let options = StockImportQuery { counted_at: file.counted_at, skip_bad: true };
+    let plan = move |data: &Data| {
+        let mut plan = stock::plan(data, &upload, &places, &options, Some(&settings))?;
+        plan.digest = digest;
+        Ok(plan)
+    };
+    import.run(plan).await
+}
+
+fn booked(imported: &Imported) -> FeedEvent {
+    let wrong = imported.bad + imported.refused;
+    let told = |first| format!("rows of its last file were left out: {wrong}. {first}");
+    FeedEvent::Booked(imported.faults.first().map(told))
+}
+
+fn result(status: &str, import: Option<Imported>) -> FeedResult {
+    FeedResult { status: status.into(), import }
+}
+
+/// Books or holds a file, and records the outcome at its feed: also that there is none, or that it cannot be read.
+pub(super) async fn take(
+    admin: &AdminApi,
+    import: Import,
+    feed: &StockFeed,
+    file: Result<FeedFile, Problem>,
+    dry_run: bool,
+) -> Result<FeedResult, Problem> {
+    let name = import.feed.clone().unwrap_or_default();
+    let taken = match file {
+        Ok(file) => decide(admin, import, feed, file, dry_run).await,
+        Err(problem) => Err(problem),
+    };
+    let (event, outcome) = match taken {
+        Ok((event, result)) => (event, Ok(result)),
+        Err(problem) => (FeedEvent::Failed(problem.detail().replace('\n', "; ")), Err(problem)),
+    };
+    if !dry_run {
+        admin.feed_event(&name, event).await?;
+    }
+    outcome
+}
+
+async fn decide(
+    admin: &AdminApi,
+    import: Import,
+    feed: &StockFeed,
+    file: FeedFile,
+    dry_run: bool,
+) -> Result<(FeedEvent, FeedResult), Problem> {
+    let (name, came, content) =
+        (import.feed.clone().unwrap_or_default(), now_ms(), key(&file.bytes));
+    let time = file.counted_at.clone().unwrap_or_else(|| rfc3339(came));
+    // An upload says that these are the levels now, also if they were the same an hour ago. A file at a URL may just be old.
+    let is_sent = matches!(feed.settings.source, FeedSource::Upload(_));
+    let told = if is_sent || file.counted_at.is_some() { time.as_bytes() } else { &[] };
+    let digest = key(&[&content[..], told, &feed.since.to_be_bytes()].concat());
+    let is_booked = last_change(admin.read().state().data(), &name)
+        .is_some_and(|(_, last)| last.header.digest == digest && last.is_finished());
+    if !dry_run && (is_booked || feed.digest == Some(content)) {
+        return Ok((FeedEvent::Same, result("same", None)));
+    }
+    let bytes = Arc::new(file.bytes.clone());
+    let imported = book(import, feed.settings.clone(), file, digest).await?;
+    if dry_run || !imported.dry_run {
+        return Ok((
+            booked(&imported),
+            result(if dry_run { "previewed" } else { "booked" }, Some(imported)),
+        ));
+    }
+    let why = imported
+        .preview
+        .iter()
+        .flat_map(|preview| preview.large.clone())
+        .collect::<Vec<_>>()
+        .join("; ");
+    let packed = tokio::task::spawn_blocking(move || {
+        let mut encoder = DeflateEncoder::new(Vec::new(), Compression::default());
+        encoder.write_all(&bytes).and_then(|()| encoder.finish())
+    });
+    let Some(packed) =
+        packed.await.ok().and_then(Result::ok).filter(|packed| packed.len() <= HELD_BYTES_MAX)
+    else {
+        let why = format!(
+            "its file is implausible, and too large to be held: {why}. If it is right, import it by hand"
+        );
+        return Err(Problem::too_large(why));
+    };
+    let held = HeldLevels { at: parse_rfc3339(&time).unwrap_or(came), why };
+    Ok((
+        FeedEvent::Held { digest: content, held, file: HeldFile(packed) },
+        result("held", Some(imported)),
+    ))
+}
+
+/// Books the file that is held.
+pub(super) async fn accept(
+    admin: &AdminApi,
+    name: &str,
+    dry_run: bool,
+    token: Option<String>,
+) -> Result<FeedResult, Problem> {
+    let mut feed = admin.feed(name)?;
+    let packed = admin.read().state().data().changes.held_file(name).cloned();
+    let Some((held, HeldFile(packed))) = feed.held.take().zip(packed) else {
+        return Err(Problem::missing(format!("the feed {name:?} has no file that is held")));
+    };
+    feed.settings.is_trusted = true;
+    let import = import(admin, name, &feed, dry_run, token).await?;
+    let digest = key(&[&packed[..], &held.at.to_be_bytes()].concat());
+    let unpacked = tokio::task::spawn_blocking(move || {
+        let mut bytes = Vec::new();
+        DeflateDecoder::new(packed.as_slice()).read_to_end(&mut bytes).map(|_| bytes)
+    });
+    let bytes = unpacked.await.map_err(std::io::Error::other).flatten();
+    let bytes = bytes.map_err(|error| Problem::internal(error.to_string()))?;
+    let imported =
+        book(import, feed.settings, FeedFile { bytes, counted_at: Some(rfc3339(held.at)) }, digest)
+            .await?;
+    if !dry_run {
+        admin.feed_event(name, booked(&imported)).await?;
+    }
+    Ok(result(if dry_run { "previewed" } else { "booked" }, Some(imported)))
+}

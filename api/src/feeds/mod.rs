@@ -1,0 +1,229 @@
+//! `/v1/feeds`: warehouses and suppliers that send their levels again and again.
+//!
+//! `files` books or holds a file. `sources` takes files on the public listener, and fetches those at URLs.
+
+mod files;
+mod sources;
+
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::HeaderMap;
+use sha2::{Digest as _, Sha256};
+use state::Data;
+use state::changes::{ChangeStep, FeedEvent, FeedSettings, FeedSource, StockFeed};
+use state::limits::{DAY_MS, HOUR_MS, MINUTE_MS};
+
+use super::changes::token;
+use super::extract::{Json, Path, Query};
+use super::imports::upload;
+use super::{AdminApi, Problem};
+use base::clock::{now_ms, rfc3339};
+use files::FeedFile;
+use model::changes::DryRun;
+use model::feeds::{FeedDefinition, FeedDetails, FeedResult};
+use model::page::ListPage;
+use node::webhook::FEEDS;
+pub use sources::{fetch_due, uploads};
+
+/// Characters of a feed's name, and bytes of its URL and of its options.
+const NAME_LEN_MAX: usize = 64;
+const TEXT_LEN_MAX: usize = 4_096;
+
+impl AdminApi {
+    fn feed(&self, name: &str) -> Result<StockFeed, Problem> {
+        let feed = self.read().state().data().changes.feeds().get(name).cloned();
+        feed.ok_or_else(|| {
+            Problem::missing(format!("there is no feed {name:?}: see `stockraft feed list`"))
+        })
+    }
+
+    async fn feed_event(&self, name: &str, event: FeedEvent) -> Result<(), Problem> {
+        self.step(ChangeStep::Feed(name.into(), event), None).await.map(drop)
+    }
+
+    fn feed_details(&self, name: &str) -> Result<FeedDetails, Problem> {
+        let feed = self.feed(name)?;
+        Ok(details(self.read().state().data(), name, &feed))
+    }
+}
+
+fn details(data: &Data, name: &str, feed: &StockFeed) -> FeedDetails {
+    let FeedSettings { source, every_ms, reading, zeroes_missing, creates_skus, is_trusted } =
+        &feed.settings;
+    let last = feed.tried.unwrap_or(feed.since);
+    let (status, trouble) = if let Some(held) = &feed.held {
+        let cure = format!(
+            "`stockraft feed accept {name}` shows it and books it, and `feed reject {name}` drops it"
+        );
+        ("held", Some(format!("its file of {} is held: {}. {cure}", rfc3339(held.at), held.why)))
+    } else if let Some(fault) = &feed.fault {
+        ("failing", Some(format!("its levels stay as they were: {fault}")))
+    } else if every_ms.is_some_and(|every| now_ms() > last + 2 * every) {
+        ("late", Some(format!("no file has come since {}: ask its sender", rfc3339(last))))
+    } else {
+        (if feed.tried.is_some() { "ok" } else { "new" }, feed.wrong_rows.clone())
+    };
+    let definition = FeedDefinition {
+        url: if let FeedSource::Url(url) = source { Some(sources::shown(url)) } else { None },
+        every_s: every_ms.map(|ms| ms / 1_000),
+        file: serde_urlencoded::from_str(reading).unwrap_or_default(),
+        places: serde_urlencoded::from_str(reading).unwrap_or_default(),
+        missing: Some(if *zeroes_missing { "zero" } else { "keep" }.into()),
+        new_skus: *creates_skus,
+        never_hold: *is_trusted,
+        new_secret: false,
+    };
+    let change = files::last_change(data, name).map(|(id, _)| id);
+    let (name, tried) = (name.into(), feed.tried.map(rfc3339));
+    FeedDetails {
+        name,
+        definition,
+        upload_path: None,
+        status: status.into(),
+        trouble,
+        tried,
+        change,
+    }
+}
+
+/// All feeds.
+#[utoipa::path(get, path = "/v1/feeds", operation_id = "list_feeds", tag = "changes",
+    responses((status = 200, body = ListPage<FeedDetails>)))]
+pub(super) async fn list(State(admin): State<AdminApi>) -> Json<ListPage<FeedDetails>> {
+    let replica = admin.read();
+    let data = replica.state().data();
+    let items = data.changes.feeds().iter().map(|(name, feed)| details(data, name, feed)).collect();
+    Json(ListPage { items, next: None })
+}
+
+/// One feed.
+#[utoipa::path(get, path = "/v1/feeds/{feed}", operation_id = "get_feed", tag = "changes",
+    params(("feed" = String, Path)), responses((status = 200, body = FeedDetails), (status = 404, body = Problem)))]
+pub(super) async fn get(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+) -> Result<Json<FeedDetails>, Problem> {
+    admin.feed_details(&name).map(Json)
+}
+
+/// Checks all settings but the source.
+fn settings(
+    name: &str,
+    wanted: &FeedDefinition,
+    source: FeedSource,
+) -> Result<FeedSettings, String> {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+    if name.len() > NAME_LEN_MAX || !name.bytes().all(is_plain) {
+        return Err(format!("a feed's name has up to {NAME_LEN_MAX} letters, digits, - and _"));
+    }
+    let usual = wanted.url.as_ref().map(|_| HOUR_MS);
+    let every_ms = wanted.every_s.map(|seconds| seconds.saturating_mul(1_000)).or(usual);
+    if every_ms.is_some_and(|every| !(MINUTE_MS..=31 * DAY_MS).contains(&every)) {
+        return Err("every: from a minute to 31 days".into());
+    }
+    let zeroes_missing = match wanted.missing.as_deref() {
+        None | Some("keep") => false,
+        Some("zero") => true,
+        Some(other) => return Err(format!("missing: {other:?} is neither keep nor zero")),
+    };
+    let parts =
+        [serde_urlencoded::to_string(&wanted.file), serde_urlencoded::to_string(&wanted.places)];
+    let reading = parts.map(Result::unwrap_or_default).join("&");
+    if reading.len().max(wanted.url.as_ref().map_or(0, String::len)) > TEXT_LEN_MAX {
+        return Err(format!("the URL has at most {TEXT_LEN_MAX} bytes, and so have the options"));
+    }
+    let (creates_skus, is_trusted) = (wanted.new_skus, wanted.never_hold);
+    Ok(FeedSettings { source, every_ms, reading, zeroes_missing, creates_skus, is_trusted })
+}
+
+/// Sets a feed up, or replaces its settings. A feed without a URL gets an address to upload to, or keeps its own.
+#[utoipa::path(put, path = "/v1/feeds/{feed}", operation_id = "put_feed", tag = "changes",
+    params(("feed" = String, Path)), request_body = FeedDefinition,
+    responses((status = 200, body = FeedDetails), (status = 422, body = Problem)))]
+pub(super) async fn put(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    Json(wanted): Json<FeedDefinition>,
+) -> Result<Json<FeedDetails>, Problem> {
+    admin.barrier().await?;
+    admin.check_has_changes()?;
+    let wrong = |why: String| Problem::unprocessable("invalid", why);
+    let mut upload_path = None;
+    let source = match (&wanted.url, admin.feed(&name).ok().map(|feed| feed.settings.source)) {
+        (Some(url), Some(FeedSource::Url(known))) if *url == sources::shown(&known) => {
+            FeedSource::Url(known)
+        }
+        (Some(url), _) => {
+            FeedSource::Url(sources::request(url.trim()).map(|_| url.trim().into()).map_err(wrong)?)
+        }
+        (None, Some(known @ FeedSource::Upload(_))) if !wanted.new_secret => known,
+        (None, _) => {
+            let secret = super::random_id()?.replace('-', "");
+            upload_path = Some(format!("{FEEDS}{name}/{secret}"));
+            FeedSource::Upload(Sha256::digest(secret).into())
+        }
+    };
+    admin
+        .feed_event(&name, FeedEvent::Put(settings(&name, &wanted, source).map_err(wrong)?))
+        .await?;
+    Ok(Json(FeedDetails { upload_path, ..admin.feed_details(&name)? }))
+}
+
+/// Removes a feed. Its levels stay as they are.
+#[utoipa::path(delete, path = "/v1/feeds/{feed}", operation_id = "delete_feed", tag = "changes",
+    params(("feed" = String, Path)), responses((status = 200, body = FeedDetails), (status = 404, body = Problem)))]
+pub(super) async fn delete(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+) -> Result<Json<FeedDetails>, Problem> {
+    let details = admin.feed_details(&name)?;
+    admin.feed_event(&name, FeedEvent::Remove).await?;
+    Ok(Json(FeedDetails { status: "removed".into(), trouble: None, ..details }))
+}
+
+/// Takes a file as if the feed had sent it. Without a body, the feed's URL is fetched now.
+#[utoipa::path(post, path = "/v1/feeds/{feed}/files", operation_id = "send_feed_file", tag = "changes",
+    params(("feed" = String, Path), DryRun),
+    request_body(content = Option<Vec<u8>>, content_type = "application/octet-stream"),
+    responses((status = 200, body = FeedResult), (status = 404, body = Problem), (status = 422, body = Problem)))]
+pub(super) async fn send(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    Query(DryRun { dry_run }): Query<DryRun>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Json<FeedResult>, Problem> {
+    let feed = admin.feed(&name)?;
+    let import = files::import(&admin, &name, &feed, dry_run, token(&headers)?).await?;
+    let file = match (upload::read(body).await?, &feed.settings.source) {
+        (bytes, FeedSource::Url(url)) if bytes.is_empty() => sources::fetch(url).await,
+        (bytes, _) => Ok(FeedFile { bytes, counted_at: None }),
+    };
+    files::take(&admin, import, &feed, file, dry_run).await.map(Json)
+}
+
+/// Books the file that is held, as of the time at which it came.
+#[utoipa::path(post, path = "/v1/feeds/{feed}/accept", operation_id = "accept_feed_file", tag = "changes",
+    params(("feed" = String, Path), DryRun),
+    responses((status = 200, body = FeedResult), (status = 404, body = Problem), (status = 422, body = Problem)))]
+pub(super) async fn accept(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    Query(DryRun { dry_run }): Query<DryRun>,
+    headers: HeaderMap,
+) -> Result<Json<FeedResult>, Problem> {
+    admin.barrier().await?;
+    files::accept(&admin, &name, dry_run, token(&headers)?).await.map(Json)
+}
+
+/// Drops the file that is held. If the same one comes again, it is left out.
+#[utoipa::path(post, path = "/v1/feeds/{feed}/reject", operation_id = "reject_feed_file", tag = "changes",
+    params(("feed" = String, Path)), responses((status = 200, body = FeedDetails), (status = 404, body = Problem)))]
+pub(super) async fn reject(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+) -> Result<Json<FeedDetails>, Problem> {
+    admin.feed(&name)?;
+    admin.feed_event(&name, FeedEvent::Rejected).await?;
+    admin.feed_details(&name).map(Json)
+}

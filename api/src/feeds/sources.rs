@@ -1,0 +1,193 @@
+//! Where the files of feeds come from: uploads to the public listener, and URLs that the leader fetches.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Bytes;
+use axum::response::IntoResponse as _;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use cluster::Role;
+use http_body_util::Full;
+use hyper::body::Incoming;
+use hyper::header::{AUTHORIZATION, HeaderName, LAST_MODIFIED, LOCATION, USER_AGENT};
+use hyper::{Method, Request, StatusCode, Uri};
+use percent_encoding::percent_decode_str;
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+use state::changes::{FeedSource, StockFeed};
+use state::limits::{CHANGE_KEEP_MS, DAY_MS, MINUTE_MS};
+use subtle::ConstantTimeEq as _;
+
+use super::files::{self, FeedFile};
+use crate::imports::upload;
+use crate::{AdminApi, Problem};
+use base::clock::{now_ms, rfc3339};
+use base::http::{https, root};
+use model::changes::StockImportQuery;
+use node::listen::Caller;
+use node::webhook::{FEEDS, FeedUploads};
+
+/// How often the leader looks for a feed that is due.
+const LOOK: Duration = Duration::from_secs(2);
+/// The longest pause after a file that could not be had.
+const RETRY_MS: u64 = 5 * MINUTE_MS;
+/// How long a file may take to be fetched, and the redirects that are followed.
+const FETCH_TIMEOUT: Duration = Duration::from_secs(300);
+const REDIRECTS_MAX: usize = 5;
+
+/// Takes the files that are sent to `/feeds/{name}/{secret}`. The sender hears of its file, and nothing of the ledger.
+#[must_use]
+pub fn uploads(admin: AdminApi) -> FeedUploads {
+    Arc::new(move |request| {
+        let admin = admin.clone();
+        Box::pin(async move {
+            let taken = Box::pin(take_upload(&admin, request)).await;
+            taken.unwrap_or_else(|problem| {
+                let error = json!({ "error": problem.detail() });
+                (problem.into_response().status(), error)
+            })
+        })
+    })
+}
+
+async fn take_upload(
+    admin: &AdminApi,
+    request: Request<Incoming>,
+) -> Result<(StatusCode, Value), Problem> {
+    let (head, body) = request.into_parts();
+    let path = head.uri.path().strip_prefix(FEEDS).and_then(|path| path.split_once('/'));
+    let (name, secret) = path.unwrap_or_default();
+    let is_right = |feed: &StockFeed| match &feed.settings.source {
+        FeedSource::Upload(known) => known.ct_eq(Sha256::digest(secret).as_slice()).into(),
+        FeedSource::Url(_) => false,
+    };
+    let feed = admin.feed(name).ok().filter(is_right);
+    let feed = feed.ok_or_else(|| Problem::missing("there is no feed with this address".into()))?;
+    Caller::prove(&head.extensions);
+    if !matches!(head.method, Method::POST | Method::PUT) {
+        return Ok((
+            StatusCode::METHOD_NOT_ALLOWED,
+            json!({ "error": "send the file as the body of a POST or a PUT" }),
+        ));
+    }
+    let query: StockImportQuery = serde_urlencoded::from_str(head.uri.query().unwrap_or_default())
+        .map_err(|error| Problem::bad_request(error.to_string()))?;
+    let import = files::import(admin, name, &feed, false, None).await?;
+    let file =
+        upload::read(body).await.map(|bytes| FeedFile { bytes, counted_at: query.counted_at });
+    let result = files::take(admin, import, &feed, file, false).await?;
+    let status = if result.status == "held" { StatusCode::ACCEPTED } else { StatusCode::OK };
+    let (rows, bad) =
+        result.import.map_or((0, 0), |import| (import.rows, import.bad + import.refused));
+    Ok((status, json!({ "status": result.status, "rows": rows, "bad": bad })))
+}
+
+/// A URL without its user, path and query.
+pub(super) fn shown(url: &str) -> String {
+    let uri: Uri = url.parse().unwrap_or_default();
+    let host = uri.authority().and_then(|of| of.as_str().rsplit('@').next()).unwrap_or_default();
+    format!("{}://{host}/…", uri.scheme_str().unwrap_or_default())
+}
+
+/// The request for a URL, with its user and password as a header.
+pub(super) fn request(url: &str) -> Result<Request<Full<Bytes>>, String> {
+    let wrong = || "url: write https://host/path, with %20 for a space".to_string();
+    let uri: Uri = url.parse().map_err(|_| wrong())?;
+    let scheme =
+        uri.scheme_str().filter(|scheme| matches!(*scheme, "http" | "https")).ok_or_else(wrong)?;
+    let authority = uri.authority().ok_or_else(wrong)?.as_str();
+    let (user, host) = authority.rsplit_once('@').unwrap_or(("", authority));
+    let path = uri.path_and_query().map_or("/", |path| path.as_str());
+    let mut request =
+        Request::get(format!("{scheme}://{host}{path}")).header(USER_AGENT, "stockraft");
+    if !user.is_empty() {
+        let user: Vec<u8> = percent_decode_str(user).collect();
+        request = request.header(AUTHORIZATION, format!("Basic {}", STANDARD.encode(user)));
+    }
+    request.body(Full::default()).map_err(|_| wrong())
+}
+
+/// Fetches a file. It was counted when it was last changed, if its server says when.
+pub(super) async fn fetch(url: &str) -> Result<FeedFile, Problem> {
+    let fetched = tokio::time::timeout(FETCH_TIMEOUT, follow(url.into())).await;
+    let fetched =
+        fetched.unwrap_or_else(|_| Err(format!("it took more than {} s", FETCH_TIMEOUT.as_secs())));
+    fetched.map_err(|why| {
+        Problem::unprocessable("not_fetched", format!("{} cannot be fetched: {why}", shown(url)))
+    })
+}
+
+async fn follow(mut url: String) -> Result<FeedFile, String> {
+    let client = https().map_err(|error| error.to_string())?;
+    for _ in 0..=REDIRECTS_MAX {
+        let response = client.request(request(&url)?).await.map_err(|error| root(&error))?;
+        let (head, body) = response.into_parts();
+        let header =
+            |name: HeaderName| head.headers.get(name).and_then(|value| value.to_str().ok());
+        if let Some(next) = header(LOCATION).filter(|_| head.status.is_redirection()) {
+            let origin: Vec<&str> = url.splitn(4, '/').take(3).collect();
+            let next = if next.starts_with('/') { origin.join("/") + next } else { next.into() };
+            if url.starts_with("https:") && !next.starts_with("https:") {
+                return Err("it redirects to an address without TLS".into());
+            }
+            url = next;
+        } else if head.status == StatusCode::OK {
+            let changed =
+                header(LAST_MODIFIED).and_then(|text| jiff::fmt::rfc2822::parse(text).ok());
+            let changed =
+                changed.and_then(|time| u64::try_from(time.timestamp().as_millisecond()).ok());
+            let now = now_ms();
+            if changed.is_some_and(|at| at + CHANGE_KEEP_MS - DAY_MS < now) {
+                return Err("its file was last changed three months ago or more".into());
+            }
+            let bytes = upload::read(body).await.map_err(|problem| problem.detail().to_string())?;
+            return Ok(FeedFile {
+                bytes,
+                counted_at: changed.filter(|at| *at <= now).map(rfc3339),
+            });
+        } else {
+            return Err(format!("its server answers {}", head.status));
+        }
+    }
+    Err(format!("it redirects more than {REDIRECTS_MAX} times"))
+}
+
+/// The feed with a URL that has been due for the longest time.
+fn due(admin: &AdminApi) -> Option<(String, StockFeed)> {
+    let due_at = |feed: &StockFeed| {
+        let every = feed
+            .settings
+            .every_ms
+            .filter(|_| matches!(feed.settings.source, FeedSource::Url(_)))?;
+        let pause = if feed.fault.is_some() { every.min(RETRY_MS) } else { every };
+        Some(feed.tried.map_or(0, |tried| tried + pause)).filter(|at| *at <= now_ms())
+    };
+    let replica = admin.read();
+    let feeds = replica.state().data().changes.feeds().iter();
+    let due = feeds.filter_map(|(name, feed)| Some((due_at(feed)?, name, feed)));
+    due.min_by_key(|(at, ..)| *at).map(|(_, name, feed)| (name.clone(), feed.clone()))
+}
+
+/// Fetches the files that are due, one at a time, while this node leads.
+pub async fn fetch_due(admin: AdminApi) {
+    loop {
+        tokio::time::sleep(LOOK).await;
+        let Some((name, feed)) = due(&admin).filter(|_| admin.raft.status().role == Role::Leader)
+        else {
+            continue;
+        };
+        let FeedSource::Url(url) = &feed.settings.source else { continue };
+        let taken = async {
+            let import = files::import(&admin, &name, &feed, false, None).await?;
+            files::take(&admin, import, &feed, fetch(url).await, false).await
+        };
+        if let Err(problem) = Box::pin(taken).await {
+            tracing::warn!(
+                feed = name,
+                why = problem.detail(),
+                "the file of a feed was not booked"
+            );
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! The plan for a file that maps listings to SKUs.
+
+use std::collections::HashMap;
+
+use sheets::Reading;
+use sheets::listings::ListingRow;
+use state::Data;
+use state::changes::SkuListings;
+use state::command::ListingSpec;
+
+use super::names::{self, nearest};
+use super::pieces::{Lined, Plan, PlannedRows};
+use super::upload::Upload;
+use crate::{Problem, skus};
+use model::changes::MappingQuery;
+use model::mapping::SkuListing;
+
+/// The rows so far. All listings of a SKU on a channel are one row of the change: otherwise they would count as one
+/// listing that changes its id.
+#[derive(Default)]
+struct Mapping {
+    rows: Vec<Lined<SkuListings>>,
+    /// The index of each SKU and channel.
+    places: HashMap<(String, String), usize>,
+    /// The index and the line of each channel and id.
+    ids: HashMap<(String, String), (usize, u64)>,
+}
+
+pub(super) fn plan(data: &Data, file: &Upload, options: &MappingQuery) -> Result<Plan, Problem> {
+    let mut reading = Reading::default();
+    let rows = sheets::listings::read(
+        file.document(),
+        file.options(),
+        options.channel.as_deref(),
+        &mut reading,
+    );
+    let (mut mapping, mut valid) = (Mapping::default(), 0);
+    for row in rows.map_err(|fault| file.refusal(&fault))? {
+        let line = row.line;
+        match mapping.add(data, row, &mut reading) {
+            Ok(()) => valid += 1,
+            Err(why) => reading.fault(line, why),
+        }
+    }
+    file.check(&mut reading, valid, "")?;
+    Ok(Plan { reading, ..Plan::new(PlannedRows::Listings(mapping.rows), file.digest(options)) })
+}
+
+impl Mapping {
+    fn add(&mut self, data: &Data, row: ListingRow, reading: &mut Reading) -> Result<(), String> {
+        let ListingRow { line, sku, channel, spec: ListingSpec { id, settings } } = row;
+        let sku = names::sku(data, &sku, reading)?;
+        let Some(known) = data.channels.get(&channel) else {
+            let near = nearest(&channel, data.channels.keys().map(String::as_str));
+            let near = near.map(|near| format!("; is {near:?} meant?")).unwrap_or_default();
+            return Err(format!("there is no channel {channel:?}{near}"));
+        };
+        let listing = SkuListing { id, settings };
+        skus::check(&sku, [&listing])?;
+        let spec = skus::spec(&listing, &known.definition.kind);
+        let n =
+            self.places.get(&(sku.clone(), channel.clone())).copied().unwrap_or(self.rows.len());
+        // A listing has one SKU.
+        let (holder, before) =
+            *self.ids.entry((channel.clone(), spec.id.clone())).or_insert((n, line));
+        if holder != n {
+            return Err(format!(
+                "{} in {channel} stands for another SKU in line {before}",
+                listing.id
+            ));
+        }
+        if let Some(known) = self.rows.get_mut(n) {
+            known.row.specs.push(spec);
+        } else {
+            self.places.insert((sku.clone(), channel.clone()), n);
+            self.rows.push(Lined { line, row: SkuListings { sku, channel, specs: vec![spec] } });
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,132 @@
+//! `/v1/imports`: files of stock, of goods that arrive, and of listings. Each becomes a [change](state::changes).
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `upload` | the bytes of a file, and the cells of a workbook |
+//! | `names` | the ledger's SKUs and locations for the names in a file |
+//! | `stock`, `receipt`, `listings` | the plan for each kind of file: its checked rows |
+//! | `pieces` | the commands for a plan |
+//! | `run` | previews a plan, and carries it out |
+
+mod listings;
+pub(crate) mod names;
+mod pieces;
+mod receipt;
+pub(crate) mod run;
+pub(crate) mod stock;
+pub(crate) mod upload;
+
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::HeaderMap;
+use state::policy::Policy;
+
+use super::extract::{Json, Path, Query};
+use super::{AdminApi, Problem, changes};
+use model::changes::{
+    FileQuery, ImportQuery, Imported, LocationQuery, MappingQuery, ReceiptDetails, ReceiptQuery,
+    StockImportQuery,
+};
+use pieces::{Plan, PlannedRows};
+use run::Import;
+pub use stock::{file_id, movement_input};
+pub use upload::{FILE_BYTES_MAX, WORKBOOK_COMMAND};
+
+/// Imports levels or movements.
+///
+/// The body is the file: CSV or TSV, xlsx, xls, ods, or a JSON object a line. Nothing is imported if a row is wrong. A
+/// file that broke off is finished by sending it again.
+#[utoipa::path(post, path = "/v1/imports/stock", operation_id = "import_stock", tag = "changes",
+    params(ImportQuery, FileQuery, LocationQuery, StockImportQuery),
+    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+    responses((status = 200, body = Imported),
+        (status = 404, description = "A member may still run release 0.2", body = Problem),
+        (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
+pub(super) async fn stock(
+    State(admin): State<AdminApi>,
+    Query(query): Query<ImportQuery>,
+    Query(file): Query<FileQuery>,
+    Query(places): Query<LocationQuery>,
+    Query(options): Query<StockImportQuery>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Json<Imported>, Problem> {
+    let import = Import::new(&admin, query, changes::token(&headers)?).await?;
+    let file = import.open(upload::read(body).await?, file).await?;
+    import.run(move |data| stock::plan(data, &file, &places, &options, None)).await.map(Json)
+}
+
+/// Receives goods against a reference, such as a purchase order.
+///
+/// The file has the units that are expected, those that have arrived so far, or both. Only their difference from the last
+/// file of the reference is booked. Units that are expected and have not arrived are incoming.
+#[utoipa::path(post, path = "/v1/imports/receipt", operation_id = "import_receipt", tag = "changes",
+    params(ImportQuery, FileQuery, LocationQuery, ReceiptQuery),
+    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+    responses((status = 200, body = Imported),
+        (status = 404, description = "A member may still run release 0.2", body = Problem),
+        (status = 409, description = "The ledger refuses a line, and nothing was booked", body = Problem),
+        (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
+pub(super) async fn receive(
+    State(admin): State<AdminApi>,
+    Query(query): Query<ImportQuery>,
+    Query(file): Query<FileQuery>,
+    Query(places): Query<LocationQuery>,
+    Query(options): Query<ReceiptQuery>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Json<Imported>, Problem> {
+    let import = Import::new(&admin, query, changes::token(&headers)?).await?;
+    let file = import.open(upload::read(body).await?, file).await?;
+    import.run(move |data| receipt::plan(data, &file, &places, &options)).await.map(Json)
+}
+
+/// Maps listings to SKUs. Listings that the file does not name stay.
+#[utoipa::path(post, path = "/v1/imports/listings", operation_id = "import_listings", tag = "changes",
+    params(ImportQuery, FileQuery, MappingQuery),
+    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+    responses((status = 200, body = Imported),
+        (status = 404, description = "A member may still run release 0.2", body = Problem),
+        (status = 409, description = "The ledger refuses a listing, and nothing was mapped", body = Problem),
+        (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
+pub(super) async fn listings(
+    State(admin): State<AdminApi>,
+    Query(query): Query<ImportQuery>,
+    Query(file): Query<FileQuery>,
+    Query(options): Query<MappingQuery>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Json<Imported>, Problem> {
+    let import = Import::new(&admin, query, changes::token(&headers)?).await?;
+    let file = import.open(upload::read(body).await?, file).await?;
+    import.run(move |data| listings::plan(data, &file, &options)).await.map(Json)
+}
+
+/// The goods that are expected and have arrived under a reference, by the files that were received against it.
+#[utoipa::path(get, path = "/v1/receipts/{reference}", operation_id = "get_receipt", tag = "changes",
+    params(("reference" = String, Path)),
+    responses((status = 200, body = ReceiptDetails), (status = 404, body = Problem)))]
+pub(super) async fn receipt(
+    State(admin): State<AdminApi>,
+    Path(reference): Path<String>,
+) -> Result<Json<ReceiptDetails>, Problem> {
+    let found = receipt::details(admin.read().state().data(), reference.trim());
+    found
+        .map(Json)
+        .ok_or_else(|| Problem::missing(format!("no file was received against {reference:?}")))
+}
+
+/// Replaces the policies, as a change.
+pub(super) async fn policies(
+    admin: &AdminApi,
+    headers: &HeaderMap,
+    policies: Vec<Policy>,
+    replaces: Option<u64>,
+    dry_run: bool,
+) -> Result<Imported, Problem> {
+    let query = ImportQuery { name: Some("policies".into()), dry_run, unless_large: false };
+    let import = Import::without_file(admin, query, changes::token(headers)?).await?;
+    let content = format!("{policies:?}");
+    let rows = PlannedRows::Policies { policies, replaces };
+    import.run(move |_| Ok(Plan::new(rows, connectors::key(content.as_bytes())))).await
+}

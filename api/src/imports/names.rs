@@ -1,0 +1,199 @@
+//! The ledger's SKUs and locations for the names in a file.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use sheets::Reading;
+use sheets::name::{folded, without_decimals};
+use state::Data;
+use state::limits::{LOCATIONS_MAX, NAME_LEN_MAX};
+
+use crate::Problem;
+use model::changes::{LocationQuery, NewName};
+
+/// Digits of the longest barcode.
+const DIGITS_MAX: usize = 14;
+
+/// A name without letter case and punctuation.
+fn key(name: &str) -> String {
+    folded(name).filter(|letter| letter.is_alphanumeric()).collect()
+}
+
+/// A SKU without all that a spreadsheet or another program may change.
+pub(super) fn loose(sku: &str) -> String {
+    key(without_decimals(sku).unwrap_or(sku)).trim_start_matches('0').into()
+}
+
+/// The known name that differs least from a new one, if that is by letter case, punctuation, or two letters at one place.
+/// It takes time in proportion to the names, because there may be a million.
+pub(crate) fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<String> {
+    let letters = |text: &'_ str| {
+        let letters = text.bytes().filter(|byte| byte.is_ascii_alphanumeric() || !byte.is_ascii());
+        letters.map(|byte| byte.to_ascii_lowercase()).collect::<Vec<u8>>()
+    };
+    let own = letters(name);
+    let distance = |other: &str| {
+        let other =
+            Some(other).filter(|other| other.len().abs_diff(name.len()) <= 4).map(letters)?;
+        let begin = own.iter().zip(&other).take_while(|(one, other)| one == other).count();
+        let ends = own.iter().skip(begin).rev().zip(other.iter().skip(begin).rev());
+        let same = begin + ends.take_while(|(one, other)| one == other).count();
+        let differ = own.len().max(other.len()) - same;
+        (differ <= 2 && differ < same).then_some(differ)
+    };
+    known.filter_map(|other| Some((distance(other)?, other))).min().map(|(_, other)| other.into())
+}
+
+/// The SKU that a cell names. Refuses an unknown one that is what a spreadsheet makes of a known one.
+pub(super) fn sku(data: &Data, cell: &str, reading: &mut Reading) -> Result<String, String> {
+    let sku = data.sku_named(cell);
+    if sku.is_empty() || sku.len() > NAME_LEN_MAX {
+        return Err(format!("sku: between 1 and {NAME_LEN_MAX} bytes"));
+    }
+    if let Some(twin) = data.names.spaced().get(sku).filter(|spaced| spaced.has_twin) {
+        reading.assume(format!(
+            "{sku:?} and {:?} are two SKUs of the ledger: count the second to 0",
+            twin.sku
+        ));
+    }
+    let digits = without_decimals(sku).unwrap_or(sku);
+    if data.stock.get(sku).is_none() && digits.bytes().all(|byte| byte.is_ascii_digit()) {
+        let mut padded = (digits.len()..=DIGITS_MAX).map(|width| format!("{digits:0>width$}"));
+        if let Some(known) = padded.find(|padded| data.stock.get(padded.as_str()).is_some()) {
+            return Err(format!(
+                "sku: {sku:?} is what a spreadsheet makes of {known:?}; format the column as text. If it is another SKU, \
+                 create it with `stock receive`"
+            ));
+        }
+    }
+    Ok(sku.into())
+}
+
+/// Finds the locations of a file's rows.
+pub(super) struct Locations {
+    /// The location of rows that name none.
+    pub(super) usual: String,
+    known: BTreeSet<String>,
+    /// What a person has said: the ledger's names by the file's. An empty one leaves the rows out.
+    named: BTreeMap<String, String>,
+    /// The locations that the ledger does not know, each with the known one that is spelt almost the same.
+    pub(super) new: Vec<NewName>,
+}
+
+impl Locations {
+    pub(super) fn new(
+        data: &Data,
+        query: &LocationQuery,
+        reading: &mut Reading,
+    ) -> Result<Self, Problem> {
+        let usual = data.locations.first().cloned().unwrap_or_else(|| "main".into());
+        let of_channels = data.channels.values().flat_map(|channel| {
+            channel.places.known.values().chain([&channel.definition.location])
+        });
+        let mut known: BTreeSet<&str> =
+            of_channels.chain(&data.locations).map(String::as_str).collect();
+        known.extend(
+            data.stock.iter().flat_map(|(_, stock)| stock.levels.iter().map(|(at, _)| at.as_str())),
+        );
+        let known = known
+            .into_iter()
+            .filter(|name| !name.is_empty())
+            .map(Into::into)
+            .chain([usual.clone()])
+            .collect();
+        let mut locations = Self { usual, known, named: BTreeMap::new(), new: Vec::new() };
+        let wrong = |why: String| Problem::unprocessable("invalid", why);
+        if let Some(location) = &query.location {
+            locations.usual = locations.of_ledger(location.trim(), reading).map_err(wrong)?;
+        }
+        let mut rest = query.locations.as_deref().unwrap_or_default();
+        // A name in a file may have commas.
+        while !rest.trim().is_empty() {
+            let form =
+                || wrong(format!("locations: {rest:?} has no =; write WH/Stock=main,Shop=outlet"));
+            let (name, after) = rest.split_once('=').ok_or_else(form)?;
+            let (own, others) = after.split_once(',').unwrap_or((after, ""));
+            let own = Some(own.trim()).filter(|own| !own.is_empty());
+            let own =
+                own.map(|own| locations.of_ledger(own, reading)).transpose().map_err(wrong)?;
+            locations.named.insert(key(name), own.unwrap_or_default());
+            rest = others;
+        }
+        Ok(locations)
+    }
+
+    /// A known location that differs at most by letter case and punctuation.
+    fn find(&self, name: &str, reading: &mut Reading) -> Option<String> {
+        self.known.get(name).cloned().or_else(|| {
+            let own = key(name);
+            let known = self.known.iter().find(|known| !own.is_empty() && key(known) == own)?;
+            reading.assume(format!("the location {name:?} is {known:?}"));
+            Some(known.clone())
+        })
+    }
+
+    fn of_ledger(&mut self, name: &str, reading: &mut Reading) -> Result<String, String> {
+        if name.is_empty() || name.len() > NAME_LEN_MAX {
+            return Err(format!("location: between 1 and {NAME_LEN_MAX} bytes"));
+        } else if self.known.contains(name) {
+            return Ok(name.into());
+        } else if self.new.len() >= LOCATIONS_MAX {
+            return Err(format!(
+                "location: more than {LOCATIONS_MAX} are new; is it the right column?"
+            ));
+        }
+        Ok(self.find(name, reading).unwrap_or_else(|| {
+            let nearest = nearest(name, self.known.iter().map(String::as_str));
+            self.new.push(NewName { name: name.into(), nearest });
+            self.known.insert(name.into());
+            name.into()
+        }))
+    }
+
+    /// Takes the locations of a shop's export, which are the shop's names. A single one is the ledger's single one.
+    pub(super) fn of_shop(
+        &mut self,
+        names: &BTreeSet<&str>,
+        is_chosen: bool,
+        reading: &mut Reading,
+    ) -> Result<(), String> {
+        let is_unknown =
+            |name: &&&str| self.said(name).is_none() && self.find(name, reading).is_none();
+        let unknown: Vec<&str> = names.iter().filter(is_unknown).copied().collect();
+        match unknown[..] {
+            [] => {}
+            [only] if names.len() == 1 && (is_chosen || self.known.len() == 1) => {
+                reading.assume(format!("the location {only:?} is {:?}", self.usual));
+                self.named.insert(key(only), self.usual.clone());
+            }
+            _ => {
+                let pairs: Vec<String> =
+                    unknown.iter().take(10).map(|name| format!("{name}={}", self.usual)).collect();
+                return Err(format!(
+                    "the ledger does not know the shop's locations. Say where each is, or nothing to leave it out: \
+                     --locations {:?}",
+                    pairs.join(",")
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// What a person has said of a location, or of one that it lies inside of.
+    fn said(&self, name: &str) -> Option<&String> {
+        let mut outer = std::iter::successors(Some(name), |name| Some(name.rsplit_once('/')?.0));
+        outer.find_map(|name| self.named.get(&key(name)))
+    }
+
+    /// The location of a row; `None` if the row is left out.
+    pub(super) fn of_row(
+        &mut self,
+        name: Option<&str>,
+        reading: &mut Reading,
+    ) -> Result<Option<String>, String> {
+        let Some(name) = name else { return Ok(Some(self.usual.clone())) };
+        match (!self.named.is_empty()).then(|| self.said(name)).flatten() {
+            Some(own) => Ok(Some(own.clone()).filter(|own| !own.is_empty())),
+            None => self.of_ledger(name, reading).map(Some),
+        }
+    }
+}

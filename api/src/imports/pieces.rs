@@ -1,0 +1,289 @@
+//! The checked rows of a change, and the commands for them.
+//!
+//! A count becomes a difference right before it is sent: the counted units, and those that moved after the count, less
+//! the units on hand. So all that moves during an import is kept.
+
+use std::collections::{HashMap, HashSet};
+use std::hash::{BuildHasher as _, RandomState};
+use std::sync::Arc;
+
+use sheets::{LineFault, Reading};
+use state::changes::{
+    ChangeKind, ChangeRows, ChangeStep, CountedLevel, ReceivedLine, SkuListings, is_count,
+    later_than,
+};
+use state::command::MovementRequest;
+use state::ledger::MovementKind;
+use state::policy::Policy;
+use state::{Data, Key, Millis};
+
+use crate::Problem;
+use crate::changes::preview::count;
+use base::clock::rfc3339;
+use model::changes::NewName;
+use node::replica::history::{History, HistoryError};
+
+/// Rows of a piece, so that no command is slow, and the bytes from which one of listings ends.
+const PIECE_ROWS: usize = 1_000;
+const PIECE_BYTES: usize = 1 << 20;
+
+/// A row with its line in the file; 0 for one that the file lacks.
+pub(crate) struct Lined<T> {
+    pub(super) line: u64,
+    pub(super) row: T,
+}
+
+/// A count.
+pub(crate) struct PlannedLevel {
+    pub(super) sku: String,
+    pub(super) location: String,
+    pub(super) units: i64,
+    pub(super) at: Option<Millis>,
+}
+
+pub(crate) enum PlannedRows {
+    /// `id` begins the ids of the movements. `is_available` is true if the units lack the committed ones.
+    Levels {
+        rows: Vec<Lined<PlannedLevel>>,
+        is_available: bool,
+        id: String,
+    },
+    Movements(Vec<Lined<MovementRequest>>),
+    Receipt {
+        reference: String,
+        delivery: String,
+        lines: Vec<Lined<ReceivedLine>>,
+    },
+    Listings(Vec<Lined<SkuListings>>),
+    Policies {
+        policies: Vec<Policy>,
+        replaces: Option<u64>,
+    },
+}
+
+/// A change that is checked, and not begun.
+pub(crate) struct Plan {
+    pub(super) rows: PlannedRows,
+    pub(crate) digest: Key,
+    pub(super) reading: Reading,
+    pub(super) new_locations: Vec<NewName>,
+    /// The references under which it receives goods.
+    pub(super) references: Vec<String>,
+}
+
+impl Plan {
+    pub(super) fn new(rows: PlannedRows, digest: Key) -> Self {
+        Self {
+            rows,
+            digest,
+            reading: Reading::default(),
+            new_locations: Vec::new(),
+            references: Vec::new(),
+        }
+    }
+
+    pub(super) const fn len(&self) -> usize {
+        match &self.rows {
+            PlannedRows::Levels { rows, .. } => rows.len(),
+            PlannedRows::Movements(rows) => rows.len(),
+            PlannedRows::Receipt { lines, .. } => lines.len(),
+            PlannedRows::Listings(rows) => rows.len(),
+            PlannedRows::Policies { .. } => 1,
+        }
+    }
+
+    pub(super) const fn kind(&self) -> ChangeKind {
+        match &self.rows {
+            PlannedRows::Levels { .. } => ChangeKind::Levels,
+            PlannedRows::Movements(_) => ChangeKind::Movements,
+            PlannedRows::Receipt { .. } => ChangeKind::Receipt,
+            PlannedRows::Listings(_) => ChangeKind::Listings,
+            PlannedRows::Policies { .. } => ChangeKind::Policies,
+        }
+    }
+}
+
+/// The next step of a change.
+pub(super) struct Piece {
+    pub(super) step: ChangeStep,
+    /// The line of each of its rows.
+    pub(super) lines: Vec<u64>,
+    /// The rows that it leaves out, because the ledger would refuse them.
+    pub(super) refused: Vec<LineFault>,
+}
+
+/// A movement that may have come after a count.
+struct LaterMovement {
+    index: u64,
+    /// See [`later_than`].
+    happened: Millis,
+    units: i64,
+}
+
+/// Makes the pieces of a plan, one after the other.
+pub(super) struct Pieces {
+    plan: Arc<Plan>,
+    change: u64,
+    /// The log index at which the file came. A level without a time was counted then.
+    came: u64,
+    /// The rows that are in pieces already.
+    done: usize,
+    /// The log index from which the history is still to be read; `None` before the first piece.
+    unread: Option<u64>,
+    /// The hashes of the plan's SKUs.
+    skus: HashSet<u64>,
+    hasher: RandomState,
+    later: HashMap<(String, String), Vec<LaterMovement>>,
+}
+
+fn copied<T: Clone>(rows: &[Lined<T>]) -> (Vec<T>, Vec<u64>) {
+    rows.iter().map(|of| (of.row.clone(), of.line)).unzip()
+}
+
+impl Pieces {
+    pub(super) fn new(plan: Arc<Plan>, change: u64, came: u64) -> Self {
+        let (skus, hasher, later) = Default::default();
+        Self { plan, change, came: came.min(change), done: 0, unread: None, skus, hasher, later }
+    }
+
+    /// The next piece, for the data at a log index.
+    pub(super) fn next(
+        &mut self,
+        data: &Data,
+        history: &History,
+        index: u64,
+    ) -> Result<Option<Piece>, Problem> {
+        let (plan, first) = (Arc::clone(&self.plan), self.done);
+        if first >= plan.len() {
+            return Ok(None);
+        }
+        let (range, mut refused) = (first..plan.len().min(first + PIECE_ROWS), Vec::new());
+        let (rows, lines) = match &plan.rows {
+            PlannedRows::Levels { rows, is_available, id } => {
+                let read = self.read_history(rows, *is_available, history, index);
+                read.map_err(|error| Problem::internal(error.to_string()))?;
+                let (mut levels, mut lines) = (Vec::new(), Vec::new());
+                for Lined { line, row } in rows.get(range).unwrap_or_default() {
+                    match self.level(data, row, *is_available, format!("{id}:{line}")) {
+                        Ok(level) => {
+                            levels.push(level);
+                            lines.push(*line);
+                        }
+                        Err(why) => refused.push(LineFault { line: *line, why }),
+                    }
+                }
+                (ChangeRows::Levels(levels), lines)
+            }
+            PlannedRows::Movements(rows) => {
+                let (rows, lines) = copied(rows.get(range).unwrap_or_default());
+                (ChangeRows::Movements(rows), lines)
+            }
+            PlannedRows::Receipt { reference, delivery, lines } => {
+                let (rows, lines) = copied(lines);
+                let (reference, delivery) = (reference.clone(), delivery.clone());
+                (ChangeRows::Receipt { reference, delivery, lines: rows }, lines)
+            }
+            PlannedRows::Listings(rows) => {
+                let (rows, mut bytes) = (rows.get(range).unwrap_or_default(), 0);
+                let fit = rows.iter().take_while(|of| {
+                    let has_room = bytes < PIECE_BYTES;
+                    bytes += cluster::codec::encode(&of.row).len();
+                    has_room
+                });
+                let (rows, lines) = copied(rows.get(..fit.count()).unwrap_or_default());
+                (ChangeRows::Listings(rows), lines)
+            }
+            PlannedRows::Policies { policies, replaces } => {
+                (ChangeRows::Policies { policies: policies.clone(), replaces: *replaces }, vec![1])
+            }
+        };
+        self.done += lines.len() + refused.len();
+        let step = ChangeStep::Piece { change: self.change, through: count(self.done), rows };
+        Ok(Some(Piece { step, lines, refused }))
+    }
+
+    /// Notes the movements of the plan's SKUs from the earliest count up to a log index.
+    fn read_history(
+        &mut self,
+        rows: &[Lined<PlannedLevel>],
+        is_available: bool,
+        history: &History,
+        index: u64,
+    ) -> Result<(), HistoryError> {
+        let from = if let Some(from) = self.unread {
+            from
+        } else {
+            self.skus = rows.iter().map(|of| self.hasher.hash_one(&of.row.sku)).collect();
+            let earliest = rows.iter().filter_map(|of| of.row.at).min();
+            let first = earliest.map(|at| history.first_after(at, index)).transpose()?;
+            first.unwrap_or(u64::MAX).min(self.came + 1)
+        };
+        for line in history.between(from, index) {
+            let (index, movement, _) = line?;
+            let sign = match movement.kind {
+                MovementKind::Sale if is_available => -1,
+                MovementKind::Cancellation if is_available => 1,
+                MovementKind::Fulfilment if is_available => 0,
+                kind => kind.on_hand_sign().unwrap_or(0),
+            };
+            if sign != 0
+                && !is_count(&movement)
+                && self.skus.contains(&self.hasher.hash_one(&movement.sku))
+            {
+                let (happened, units) =
+                    (later_than(movement.occurred, movement.time), sign * movement.quantity);
+                let later = self.later.entry((movement.sku, movement.location)).or_default();
+                later.push(LaterMovement { index, happened, units });
+            }
+        }
+        self.unread = Some(from.max(index + 1));
+        Ok(())
+    }
+
+    fn level(
+        &self,
+        data: &Data,
+        row: &PlannedLevel,
+        is_available: bool,
+        id: String,
+    ) -> Result<CountedLevel, String> {
+        let PlannedLevel { sku, location, units, at } = row;
+        let counted = data.standing_count(sku, location).filter(|count| count.index != self.change);
+        if let Some(count) =
+            counted.filter(|count| at.map_or(count.index > self.came, |at| count.at > at))
+        {
+            let is_change = data.changes.known().contains_key(&count.index);
+            let cure = if is_change {
+                format!("; to overrule that, undo change {}", count.index)
+            } else {
+                String::new()
+            };
+            return Err(format!(
+                "stale: {sku:?} was counted later, at {}{cure}",
+                rfc3339(count.at)
+            ));
+        }
+        let place = (sku.clone(), location.clone());
+        let is_later = |of: &&LaterMovement| at.map_or(of.index > self.came, |at| of.happened > at);
+        let later = self.later.get(&place).into_iter().flatten().filter(is_later);
+        let later = later.map(|of| of.units).fold(0, i64::saturating_add);
+        let level = data.level(sku, location);
+        let (on_hand, committed) = level.map_or((0, 0), |level| (level.on_hand, level.committed));
+        let now = if is_available {
+            units.saturating_add(later).saturating_add(committed).max(0)
+        } else {
+            later.saturating_add(*units.max(&0))
+        };
+        let seen = level.and_then(|level| level.count).map_or(0, |count| count.index);
+        // A shipment that is reported late changes no available units, so it is not taken back.
+        let at = at.filter(|_| !is_available);
+        Ok(CountedLevel {
+            id,
+            sku: place.0,
+            location: place.1,
+            difference: now.saturating_sub(on_hand),
+            seen,
+            at,
+        })
+    }
+}

@@ -1,0 +1,261 @@
+//! The plan for a file of goods that are received against a reference.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use sheets::name::folded;
+use sheets::receipt::ReceiptRow;
+use sheets::{LineFault, Reading};
+use state::Data;
+use state::changes::{ChangeKind, Receipt, ReceiptLine, ReceivedLine};
+use state::limits::{NAME_LEN_MAX, RECEIPT_LINES_MAX};
+
+use super::names::{self, Locations, nearest};
+use super::pieces::{Lined, Plan, PlannedRows};
+use super::upload::Upload;
+use crate::Problem;
+use crate::changes::preview::{count, counted};
+use model::changes::{LocationQuery, ReceiptDetails, ReceiptLineDetails, ReceiptQuery};
+
+/// Unknown SKUs for which the nearest known one is looked for.
+const NEAREST_MAX: u64 = 10;
+
+type Lines = BTreeMap<(String, String), Lined<ReceivedLine>>;
+
+pub(super) fn plan(
+    data: &Data,
+    file: &Upload,
+    places: &LocationQuery,
+    options: &ReceiptQuery,
+) -> Result<Plan, Problem> {
+    let (reference, delivery) = (
+        known_as(data, &options.reference),
+        options.delivery.as_deref().unwrap_or_default().trim(),
+    );
+    if reference.is_empty() || reference.len().max(delivery.len()) > NAME_LEN_MAX {
+        let why =
+            format!("a reference has 1 to {NAME_LEN_MAX} bytes, and so has the name of a delivery");
+        return Err(Problem::unprocessable("invalid", why));
+    }
+    let mut reading = Reading::default();
+    let whole = |why: String| file.refusal(&LineFault { line: 1, why });
+    let rows = sheets::receipt::read(file.document(), file.options(), reference, &mut reading);
+    let rows = rows.map_err(|fault| file.refusal(&fault))?;
+    let mut locations = Locations::new(data, places, &mut reading)?;
+    let mut lines = Lines::new();
+    for row in &rows {
+        if let Err(why) = add(data, row, options.new_skus, &mut lines, &mut locations, &mut reading)
+        {
+            reading.fault(row.line, why);
+        }
+    }
+    let receipt = data.receipt(reference).unwrap_or_default();
+    for (place, Lined { line, row }) in &mut lines {
+        let Some(known) = receipt.lines.get(place) else { continue };
+        if let Err(why) = compare(data, known, row, delivery, options.replace, &mut reading) {
+            reading.fault(*line, why);
+        }
+    }
+    file.check(&mut reading, lines.len(), "; correct them")?;
+    if lines.is_empty() || lines.len() > RECEIPT_LINES_MAX {
+        return Err(whole(format!("a receipt has 1 to {RECEIPT_LINES_MAX} lines with a quantity")));
+    }
+    let digest = file.digest(&(places, options));
+    let last = data.changes.known().get(&receipt.change);
+    let unread: BTreeSet<&str> = reading.unread.iter().map(|sku| data.sku_named(sku)).collect();
+    let lacking = if last.is_some_and(|last| last.header.digest == digest) {
+        Vec::new()
+    } else {
+        lacking(&receipt, &lines, &unread, delivery, options.replace).map_err(whole)?
+    };
+    if !lacking.is_empty() {
+        reading.assume(format!(
+            "it lacks {} of the last file, now taken back",
+            counted(count(lacking.len()), "line")
+        ));
+    }
+    let mut lines: Vec<_> = lines.into_values().collect();
+    lines.sort_by_key(|line| line.line);
+    lines.extend(lacking.into_iter().map(|row| Lined { line: 0, row }));
+    let rows =
+        PlannedRows::Receipt { reference: reference.into(), delivery: delivery.into(), lines };
+    let plan = Plan::new(rows, digest);
+    Ok(Plan { reading, new_locations: locations.new, references: vec![reference.into()], ..plan })
+}
+
+/// A reference, in the letter case of its earlier files.
+fn known_as<'a>(data: &'a Data, reference: &'a str) -> &'a str {
+    let headers = data.changes.known().values().map(|change| &change.header);
+    let mut known =
+        headers.filter(|of| of.kind == ChangeKind::Receipt).flat_map(|of| &of.references);
+    let reference = reference.trim();
+    known.find(|known| folded(known).eq(folded(reference))).map_or(reference, String::as_str)
+}
+
+/// Turns the units that have arrived so far into those of the delivery without a name, and notes a correction that moves
+/// nothing.
+fn compare(
+    data: &Data,
+    known: &ReceiptLine,
+    row: &mut ReceivedLine,
+    delivery: &str,
+    replaces: bool,
+    reading: &mut Reading,
+) -> Result<(), String> {
+    let ReceivedLine { sku, location, arrived: Some(units), .. } = row else { return Ok(()) };
+    let (own, total) = (known.units(delivery), known.total());
+    if delivery.is_empty() && !replaces && own < total && *units != own {
+        if *units < total {
+            return Err(format!(
+                "{total} of {sku:?} have arrived so far, {} of them in other deliveries. If this is a further delivery, \
+                 give it a name with --delivery. If it corrects the file without a name, pass --replace",
+                total - own
+            ));
+        }
+        *units -= total - own;
+    }
+    let arrival = known.arrived.get(delivery).filter(|_| *units < own);
+    if arrival.is_some_and(|arrival| data.has_counted(sku, location, arrival)) {
+        reading.assume(format!(
+            "{sku:?} was counted since it arrived, so its correction moves no units"
+        ));
+    }
+    Ok(())
+}
+
+/// Adds a row to its line. A SKU may stand in several rows.
+fn add(
+    data: &Data,
+    row: &ReceiptRow,
+    creates: bool,
+    lines: &mut Lines,
+    locations: &mut Locations,
+    reading: &mut Reading,
+) -> Result<(), String> {
+    let sku = names::sku(data, &row.sku, reading)?;
+    if !creates && data.stock.get(sku.as_str()).is_none() {
+        let known = || nearest(&sku, data.stock.iter().map(|(sku, _)| sku.as_str()));
+        let near = (reading.bad < NEAREST_MAX)
+            .then(known)
+            .flatten()
+            .map(|near| format!("; is {near:?} meant?"));
+        return Err(format!(
+            "there is no SKU {sku:?}{} --new-skus creates it",
+            near.unwrap_or(";".into())
+        ));
+    }
+    let Some(location) = locations.of_row(row.location.as_deref(), reading)? else {
+        reading.leave_out(row.line, "of locations that are left out");
+        return Ok(());
+    };
+    let empty = ReceivedLine {
+        sku: sku.clone(),
+        location: location.clone(),
+        expected: None,
+        arrived: None,
+    };
+    let line =
+        &mut lines.entry((sku, location)).or_insert(Lined { line: row.line, row: empty }).row;
+    for (sum, units) in [(&mut line.expected, row.expected), (&mut line.arrived, row.arrived)] {
+        *sum = sum.iter().copied().chain(units).reduce(i64::saturating_add);
+    }
+    Ok(())
+}
+
+/// The lines that take back what the last file of a delivery had and this one lacks. A file that lacks lines is either a
+/// corrected one, or that of a further delivery. If it could be both, a person must say which.
+fn lacking(
+    receipt: &Receipt,
+    lines: &Lines,
+    unread: &BTreeSet<&str>,
+    delivery: &str,
+    replaces: bool,
+) -> Result<Vec<ReceivedLine>, String> {
+    let has_arrived = lines.values().any(|line| line.row.arrived.is_some());
+    let has_expected =
+        delivery.is_empty() && lines.values().any(|line| line.row.expected.is_some());
+    let (mut lacking, mut same) = (Vec::new(), 0);
+    let last = receipt.lines.values().filter_map(|of| Some(of.arrived.get(delivery)?.change)).max();
+    for (place @ (sku, location), known) in &receipt.lines {
+        let arrival = known.arrived.get(delivery);
+        let arrived = arrival.map(|of| of.units).filter(|_| has_arrived);
+        let expected = known.expected.filter(|_| has_expected);
+        if let Some(Lined { row, .. }) = lines.get(place) {
+            let is_same = if has_arrived && arrived.is_some() {
+                row.arrived == arrived
+            } else {
+                row.expected == expected
+            };
+            // The rest of a line may be as many units as its first part.
+            let may_be_rest = !has_expected && known.expected > Some(known.total());
+            same += usize::from(is_same && !may_be_rest && arrived.or(expected).is_some());
+        } else if arrived.or(expected).is_some()
+            && !unread.contains(sku.as_str())
+            && (replaces || arrival.is_none_or(|of| Some(of.change) == last))
+        {
+            let [expected, arrived] = [expected, arrived].map(|units| units.map(|_| 0));
+            lacking.push(ReceivedLine {
+                sku: sku.clone(),
+                location: location.clone(),
+                expected,
+                arrived,
+            });
+        }
+    }
+    let is_awaited = |place| receipt.lines.get(place).is_some_and(|known| known.total() == 0);
+    if replaces || lacking.is_empty() {
+        Ok(lacking)
+    } else if has_arrived && lines.keys().all(is_awaited) {
+        Ok(Vec::new())
+    } else if same > lacking.len() {
+        Ok(lacking)
+    } else {
+        Err(format!(
+            "it lacks {} of the last file. If it is a further delivery, give it a name with --delivery. If it corrects \
+             that file, pass --replace",
+            counted(count(lacking.len()), "line")
+        ))
+    }
+}
+
+fn line_details(
+    (sku, location): &(String, String),
+    line: &ReceiptLine,
+    booked: Option<i64>,
+) -> ReceiptLineDetails {
+    let (expected, arrived) = (line.expected, line.total());
+    let open = expected.map(|expected| expected - arrived);
+    ReceiptLineDetails {
+        sku: sku.clone(),
+        location: location.clone(),
+        expected,
+        arrived,
+        open,
+        booked,
+    }
+}
+
+/// The lines of a reference after a file, each with its difference from before.
+pub(super) fn booked(before: &Receipt, after: &Receipt) -> Vec<ReceiptLineDetails> {
+    let places: BTreeSet<_> = before.lines.keys().chain(after.lines.keys()).collect();
+    let line = |place: &(String, String)| {
+        let line = after.lines.get(place).cloned().unwrap_or_default();
+        line_details(
+            place,
+            &line,
+            Some(line.total() - before.lines.get(place).map_or(0, ReceiptLine::total)),
+        )
+    };
+    places.into_iter().map(line).collect()
+}
+
+pub(super) fn details(data: &Data, reference: &str) -> Option<ReceiptDetails> {
+    let reference = known_as(data, reference);
+    let receipt = data.receipt(reference).filter(|receipt| !receipt.lines.is_empty())?;
+    let names: BTreeSet<&String> =
+        receipt.lines.values().flat_map(|line| line.arrived.keys()).collect();
+    Some(ReceiptDetails {
+        reference: reference.into(),
+        deliveries: names.into_iter().filter(|name| !name.is_empty()).cloned().collect(),
+        lines: receipt.lines.iter().map(|(place, line)| line_details(place, line, None)).collect(),
+    })
+}

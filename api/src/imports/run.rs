@@ -1,0 +1,337 @@
+//! Previews a plan on a copy of the state, and then carries it out.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use sheets::{LineFault, NAMED_MAX};
+use state::changes::{ChangeHeader, ChangeKind, ChangeStep};
+use state::limits::NAME_LEN_MAX;
+use state::reply::AnsweredRequest;
+use state::{Command, Data, MovementOutcome, Reply};
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::pieces::{Piece, Pieces, Plan, PlannedRows};
+use super::receipt;
+use super::upload::{Upload, named};
+use crate::changes::kind_name;
+use crate::changes::preview::{Rehearsal, count};
+use crate::{AdminApi, Problem, orders};
+use model::changes::{CountedLevelOrders, FileQuery, ImportQuery, Imported, Preview};
+
+/// How often a step without an answer is proposed, and the pause before the next try. A leader may be elected meanwhile.
+const TRIES: u32 = 6;
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// Makes the plan for the data as they are.
+type Planner = Box<dyn FnOnce(&Data) -> Result<Plan, Problem> + Send>;
+
+/// A request for a change.
+pub(crate) struct Import {
+    admin: AdminApi,
+    query: ImportQuery,
+    name: String,
+    token: Option<String>,
+    /// The feed that sent it.
+    pub(crate) feed: Option<String>,
+    /// The log index at which it came.
+    came: u64,
+    _turn: Option<OwnedSemaphorePermit>,
+}
+
+/// A plan with its preview.
+struct Rehearsed {
+    plan: Arc<Plan>,
+    answer: Imported,
+    /// `None` if there is nothing to do.
+    header: Option<ChangeHeader>,
+}
+
+/// The outcomes of the rows so far.
+#[derive(Default)]
+struct Tally {
+    imported: u64,
+    repeated: u64,
+    refused: u64,
+    faults: Vec<LineFault>,
+}
+
+impl Tally {
+    fn take(&mut self, lines: Vec<u64>, mut refused: Vec<LineFault>, reply: Reply) {
+        let Reply::Answered { answer: AnsweredRequest::Movements(outcomes), .. } = reply else {
+            return;
+        };
+        for (line, outcome) in lines.into_iter().zip(outcomes) {
+            match outcome {
+                MovementOutcome::Applied => self.imported += 1,
+                MovementOutcome::Duplicate => self.repeated += 1,
+                MovementOutcome::Conflict => {
+                    refused.push(LineFault {
+                        line,
+                        why: "another movement with this id was applied".into(),
+                    });
+                }
+                MovementOutcome::Rejected(why) => refused.push(LineFault { line, why }),
+            }
+        }
+        self.refused += count(refused.len());
+        self.faults.extend(refused.into_iter().take(NAMED_MAX - self.faults.len()));
+    }
+}
+
+fn begun(reply: &Reply) -> Result<u64, Problem> {
+    match reply {
+        Reply::Begun { change } => Ok(*change),
+        other => Err(Problem::internal(format!("unexpected reply {other:?}"))),
+    }
+}
+
+impl Import {
+    /// Waits until the node has room for a file.
+    pub(crate) async fn new(
+        admin: &AdminApi,
+        query: ImportQuery,
+        token: Option<String>,
+    ) -> Result<Self, Problem> {
+        let import = Self::without_file(admin, query, token).await?;
+        Ok(Self { _turn: Arc::clone(&admin.turns.imports).acquire_owned().await.ok(), ..import })
+    }
+
+    pub(super) async fn without_file(
+        admin: &AdminApi,
+        query: ImportQuery,
+        token: Option<String>,
+    ) -> Result<Self, Problem> {
+        patiently(|| admin.barrier()).await?;
+        admin.check_has_changes()?;
+        let name = query.name.as_deref().unwrap_or("upload");
+        // The end of a path says most.
+        let name = name.chars().skip(name.chars().count().saturating_sub(NAME_LEN_MAX)).collect();
+        let came = admin.read().index();
+        Ok(Self { admin: admin.clone(), query, name, token, feed: None, came, _turn: None })
+    }
+
+    pub(crate) async fn open(&self, bytes: Vec<u8>, query: FileQuery) -> Result<Upload, Problem> {
+        Upload::open(self.name.clone(), bytes, query).await
+    }
+
+    /// Makes the plan, previews it, and carries it out unless the request is for the preview alone. That goes on to its
+    /// end, even if the client leaves.
+    pub(crate) fn run(
+        self,
+        plan: impl FnOnce(&Data) -> Result<Plan, Problem> + Send + 'static,
+    ) -> BoxFuture<'static, Result<Imported, Problem>> {
+        Box::pin(self.run_boxed(Box::new(plan)))
+    }
+
+    async fn run_boxed(self, plan: Planner) -> Result<Imported, Problem> {
+        let import = Arc::new(self);
+        let own = Arc::clone(&import);
+        let rehearsed = import.admin.rehearse(move |rehearsal| {
+            let plan = plan(rehearsal.data())?;
+            own.rehearse(rehearsal, Arc::new(plan))
+        });
+        let Rehearsed { plan, answer, header } = rehearsed.await?;
+        let Some(header) = header else { return Ok(answer) };
+        let done = tokio::spawn(async move { import.carry_out(plan, header, answer).await });
+        done.await.map_err(|error| Problem::internal(error.to_string()))?
+    }
+
+    /// The answer before any row is tried.
+    fn answer(&self, plan: &Plan) -> Imported {
+        let listings = match &plan.rows {
+            PlannedRows::Listings(rows) => {
+                Some(rows.iter().map(|of| count(of.row.specs.len())).sum())
+            }
+            _ => None,
+        };
+        Imported {
+            kind: kind_name(plan.kind()).into(),
+            dry_run: self.query.dry_run,
+            rows: listings.unwrap_or(count(plan.len())),
+            bad: plan.reading.bad,
+            passed_over: plan.reading.left_out(),
+            faults: self.faults(plan, &Tally::default()),
+            notes: plan.reading.notes(),
+            listings,
+            ..Imported::default()
+        }
+    }
+
+    fn faults(&self, plan: &Plan, tally: &Tally) -> Vec<String> {
+        plan.reading
+            .faults
+            .iter()
+            .chain(&tally.faults)
+            .map(|fault| named(&self.name, fault))
+            .collect()
+    }
+
+    fn rehearse(&self, rehearsal: &mut Rehearsal, plan: Arc<Plan>) -> Result<Rehearsed, Problem> {
+        let (kind, mut answer) = (plan.kind(), self.answer(&plan));
+        let mut header = ChangeHeader {
+            kind,
+            name: self.name.clone(),
+            digest: plan.digest,
+            rows: count(plan.len()),
+            feed: self.feed.clone(),
+            references: plan.references.clone(),
+            ..ChangeHeader::default()
+        };
+        let last = rehearsal.data().changes.last_like(&header);
+        let is_resumed = last.is_some_and(|(_, last)| !last.is_finished());
+        if let Some((id, _)) = last.filter(|_| kind == ChangeKind::Levels && !is_resumed) {
+            answer
+                .notes
+                .push(format!("it repeats change {id}, the latest import, so nothing is set"));
+            let repeated = if answer.dry_run { 0 } else { answer.rows };
+            return Ok(Rehearsed {
+                plan,
+                answer: Imported { change: Some(id), repeated, ..answer },
+                header: None,
+            });
+        }
+        let again = received_before(rehearsal.data(), &header);
+        let receipt = |data: &Data| {
+            let reference = plan.references.first().filter(|_| kind == ChangeKind::Receipt);
+            reference.and_then(|reference| data.receipt(reference)).unwrap_or_default()
+        };
+        let (before, mut tally) = (receipt(rehearsal.data()), Tally::default());
+        let step = |step| Command::Change { step, token: None };
+        let change = begun(&rehearsal.apply(step(ChangeStep::Begin(header.clone())))?)?;
+        let mut pieces = Pieces::new(Arc::clone(&plan), change, self.came);
+        while let Some(piece) =
+            pieces.next(rehearsal.data(), &rehearsal.history, rehearsal.index)?
+        {
+            tally.take(piece.lines, piece.refused, rehearsal.apply(step(piece.step))?);
+        }
+        answer.faults = self.faults(&plan, &tally);
+        if tally.refused > 0 && matches!(kind, ChangeKind::Listings | ChangeKind::Receipt) {
+            return Err(Problem::conflict(
+                "refused",
+                answer.faults.join("\n") + "\nnothing was changed",
+            ));
+        }
+        let mut preview =
+            Preview { new_locations: plan.new_locations.clone(), ..rehearsal.preview() };
+        let new = plan
+            .new_locations
+            .first()
+            .map(|new| format!("the location {:?} is new, and no channel sells from it", new.name));
+        preview.large.extend(new.into_iter().chain(again.filter(|_| tally.imported > 0)));
+        answer.lines = receipt::booked(&before, &receipt(rehearsal.data()));
+        answer.dry_run |= self.query.unless_large && !preview.large.is_empty();
+        header.summary.clone_from(&preview.summary);
+        header.new_skus = preview.new_sku_count;
+        header.large = (!preview.large.is_empty()).then(|| preview.large.join("; "));
+        // A change without an effect would hide the last one that had some.
+        let is_due = !answer.dry_run && (tally.imported > 0 || is_resumed);
+        let repeated = if answer.dry_run { 0 } else { tally.repeated };
+        let answer =
+            Imported { repeated, refused: tally.refused, preview: Some(preview), ..answer };
+        Ok(Rehearsed { plan, answer, header: is_due.then_some(header) })
+    }
+
+    async fn carry_out(
+        &self,
+        plan: Arc<Plan>,
+        header: ChangeHeader,
+        answer: Imported,
+    ) -> Result<Imported, Problem> {
+        let commit = async |step| {
+            let command = Command::Change { step, token: self.token.clone() };
+            patiently(|| self.admin.commit(&command)).await
+        };
+        let change = begun(&commit(ChangeStep::Begin(header)).await?)?;
+        let (mut pieces, mut tally) =
+            (Pieces::new(Arc::clone(&plan), change, self.came), Tally::default());
+        loop {
+            let next = self.admin.look(move |frozen, history| {
+                Ok((pieces.next(&frozen.data, history, frozen.index)?, pieces))
+            });
+            let (Some(Piece { step, lines, refused }), rest) = next.await? else { break };
+            let reply = commit(step).await.map_err(|problem| {
+                if !problem.is_passing() {
+                    return problem;
+                }
+                Problem::unavailable(format!(
+                    "{}. Change {change} broke off: send the same file again to finish it, or undo it",
+                    problem.detail()
+                ))
+            })?;
+            tally.take(lines, refused, reply);
+            pieces = rest;
+        }
+        let is_kept = self.admin.read().state().data().changes.known().contains_key(&change);
+        let Tally { imported, repeated, refused, .. } = tally;
+        let (change, faults) = (is_kept.then_some(change), self.faults(&plan, &tally));
+        self.with_open_orders(
+            plan,
+            Imported { change, imported, repeated, refused, faults, ..answer },
+        )
+        .await
+    }
+
+    /// Names the orders whose units a count may lack, because they have left without a report.
+    async fn with_open_orders(
+        &self,
+        plan: Arc<Plan>,
+        mut answer: Imported,
+    ) -> Result<Imported, Problem> {
+        let admin = self.admin.clone();
+        let named = self.admin.look(move |frozen, _| {
+            let PlannedRows::Levels { rows, is_available: false, .. } = &plan.rows else {
+                return Ok(answer);
+            };
+            let mut budget = orders::COUNTED_TOGETHER_MAX;
+            for level in rows.iter().map(|of| &of.row) {
+                if frozen.data.level(&level.sku, &level.location).is_some_and(|of| of.committed > 0)
+                {
+                    answer.with_open_orders += 1;
+                    let open = || {
+                        orders::counted(
+                            admin.read().state(),
+                            &level.sku,
+                            &level.location,
+                            &mut budget,
+                        )
+                    };
+                    let open = (answer.open_orders.len() < NAMED_MAX).then(open).flatten();
+                    answer.open_orders.extend(
+                        open.map(|open| CountedLevelOrders { sku: level.sku.clone(), open }),
+                    );
+                }
+            }
+            Ok(answer)
+        });
+        named.await
+    }
+}
+
+/// Says so if another file has received goods under a reference of this one. Only two receipts know of each other's lines.
+fn received_before(data: &Data, header: &ChangeHeader) -> Option<String> {
+    let mut others = data.changes.known().iter().rev().filter(|(_, change)| {
+        let are_receipts = [header.kind, change.header.kind] == [ChangeKind::Receipt; 2];
+        change.undo.is_none() && change.header.digest != header.digest && !are_receipts
+    });
+    others.find_map(|(id, change)| {
+        let reference = change.header.references.iter().find(|known| header.references.contains(known))?;
+        Some(format!(
+            "change {id} has received goods under {reference:?} already, and these come on top. If this file corrects \
+             that one, undo change {id}"
+        ))
+    })
+}
+
+/// Repeats a request while the cluster does not agree. No step of a change counts twice.
+async fn patiently<T, F: Future<Output = Result<T, Problem>>>(
+    request: impl Fn() -> F,
+) -> Result<T, Problem> {
+    for tries in 1..TRIES {
+        match request().await {
+            Err(problem) if problem.is_passing() => tokio::time::sleep(PAUSE * tries).await,
+            outcome => return outcome,
+        }
+    }
+    request().await
+}

@@ -1,0 +1,342 @@
+//! The plan for a file of levels or of movements.
+
+use std::collections::hash_map::Entry;
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+use sha2::{Digest as _, Sha256};
+use sheets::name::{is_long, is_rounded};
+use sheets::stock::{LevelRow, Levels, MovementRow, StockRows};
+use sheets::time::Times;
+use sheets::{Document, LineFault, Reading};
+use state::Data;
+use state::changes::FeedSettings;
+use state::command::MovementRequest;
+use state::ledger::{MovementKind, is_quantity};
+use state::limits::{CHANGE_KEEP_MS, CLOCKS_APART_MS, QUANTITY_MAX};
+
+use super::names::{self, Locations};
+use super::pieces::{Lined, Plan, PlannedLevel, PlannedRows};
+use super::upload::Upload;
+use crate::changes::preview::count;
+use crate::{Problem, movements};
+use base::clock::{now_ms, rfc3339};
+use model::changes::{LocationQuery, StockImportQuery};
+use model::movements::MovementInput;
+
+/// References that a change remembers.
+const REFERENCES_MAX: usize = 16;
+const ELSEWHERE: &str = "of locations that are left out";
+
+/// The beginning of the ids of a file's rows.
+#[must_use]
+pub fn file_id(bytes: &[u8]) -> String {
+    format!("import:{}", connectors::hex(&Sha256::digest(bytes)).get(..12).unwrap_or_default())
+}
+
+/// The request for a row. Its id is made of [`file_id`] and its line, unless it has its own.
+#[must_use]
+pub fn movement_input(file: &str, row: MovementRow) -> MovementInput {
+    MovementInput {
+        id: row.id.unwrap_or_else(|| format!("{file}:{}", row.line)),
+        kind: row.kind,
+        sku: row.sku,
+        quantity: Some(row.quantity),
+        count: None,
+        as_of: None,
+        location: row.location,
+        channel: row.channel,
+        to_location: row.to_location,
+        reference: row.reference,
+        reason: row.reason,
+        occurred_at: row.occurred_at,
+    }
+}
+
+/// Reads and checks a file. `feed` has the settings of the feed that sent it.
+pub(crate) fn plan(
+    data: &Data,
+    file: &Upload,
+    places: &LocationQuery,
+    options: &StockImportQuery,
+    feed: Option<&FeedSettings>,
+) -> Result<Plan, Problem> {
+    let mut reading = Reading::default();
+    let whole = |why: String| file.refusal(&LineFault { line: 1, why });
+    let rows = sheets::stock::read(file.document(), file.options(), &mut reading);
+    let rows = rows.map_err(|fault| file.refusal(&fault))?;
+    let mut locations = Locations::new(data, places, &mut reading)?;
+    let times = Times::new(file.options().time_zone);
+    let counted_at = options
+        .counted_at
+        .as_deref()
+        .map(|text| times.read("counted_at", text, &mut reading).and_then(checked_time));
+    let counted_at =
+        counted_at.transpose().map_err(|why| Problem::unprocessable("invalid", why))?;
+    let id = file_id(file.bytes());
+    let rows = match rows {
+        StockRows::Levels(levels) => {
+            if reading.shop.is_some() {
+                let outer = |name| if levels.has_paths { warehouse_of(name) } else { name };
+                let all = levels
+                    .rows
+                    .iter()
+                    .filter_map(|row| row.location.as_deref())
+                    .map(outer)
+                    .collect();
+                locations.of_shop(&all, places.location.is_some(), &mut reading).map_err(whole)?;
+            }
+            if places.location.is_none() {
+                check_ditto(&levels, file, &locations.usual, &mut reading)?;
+            }
+            let is_available = levels.is_available;
+            let mut plan =
+                LevelPlan { data, feed, counted_at, rows: Vec::new(), places: HashMap::new() };
+            plan.add_all(levels, &mut locations, &mut reading);
+            if is_available {
+                reading.assume("its quantities are the available ones: units that are sold and not shipped come on top".into());
+            }
+            PlannedRows::Levels { rows: plan.rows, is_available, id }
+        }
+        StockRows::Movements(_) if feed.is_some() || counted_at.is_some() => {
+            return Err(whole("these are movements, and levels are expected".into()));
+        }
+        StockRows::Movements(rows) => {
+            PlannedRows::Movements(requests(data, &id, rows, &mut locations, &mut reading))
+        }
+    };
+    let mut plan = Plan::new(rows, file.digest(&(places, counted_at)));
+    // A feed whose form has changed must not go on with the few rows that still fit.
+    if !options.skip_bad || feed.is_some() && reading.bad * 4 > count(plan.len()) {
+        let cure = if feed.is_some() {
+            ""
+        } else {
+            "; correct them, or import the others with --skip-bad"
+        };
+        file.check(&mut reading, plan.len(), cure)?;
+    }
+    if plan.len() == 0 && reading.bad == 0 && (feed.is_some() || !reading.unread.is_empty()) {
+        return Err(whole(format!(
+            "no row has a quantity of a SKU. {}",
+            reading.notes().join("; ")
+        )));
+    }
+    if feed.is_some_and(|feed| feed.zeroes_missing) {
+        add_missing(data, &mut plan.rows, &locations.usual, counted_at, &mut reading);
+    }
+    if let PlannedRows::Movements(rows) = &plan.rows {
+        let received = rows.iter().filter(|row| row.row.kind == MovementKind::Receipt);
+        let references: BTreeSet<&String> =
+            received.filter_map(|of| of.row.reference.as_ref()).collect();
+        plan.references = references.into_iter().take(REFERENCES_MAX).cloned().collect();
+    }
+    Ok(Plan { reading, new_locations: locations.new, ..plan })
+}
+
+/// An empty location among named ones may mean the one above it, as a merged cell of a workbook does.
+fn check_ditto(
+    levels: &Levels,
+    file: &Upload,
+    usual: &str,
+    reading: &mut Reading,
+) -> Result<(), Problem> {
+    let is_usual = |row: &&LevelRow| row.location.as_ref().is_none_or(|own| own == usual);
+    let Some(row) = levels.rows.iter().skip_while(is_usual).find(|row| row.location.is_none())
+    else {
+        return Ok(());
+    };
+    if matches!(file.document(), Document::Sheets(_)) {
+        let why = "location: nothing stands here, or the cell is merged; fill it in, or name the location of such rows with --location";
+        return Err(file.refusal(&LineFault { line: row.line, why: why.into() }));
+    }
+    reading.assume(format!("rows without a location are at {usual:?}, such as line {}", row.line));
+    Ok(())
+}
+
+/// The stock of a warehouse in Odoo, without its shelves: `WH/Stock`.
+fn warehouse_of(path: &str) -> &str {
+    path.match_indices('/').nth(1).and_then(|(end, _)| path.get(..end)).unwrap_or(path)
+}
+
+fn checked_time(at: u64) -> Result<u64, String> {
+    let now = now_ms();
+    if at > now + CLOCKS_APART_MS {
+        Err(format!("counted_at: {} has not come yet; is its time zone right?", rfc3339(at)))
+    } else if at + CHANGE_KEEP_MS < now {
+        Err(format!("counted_at: {} is more than 90 days ago", rfc3339(at)))
+    } else {
+        Ok(at.min(now))
+    }
+}
+
+/// The levels of a file so far.
+struct LevelPlan<'a> {
+    data: &'a Data,
+    feed: Option<&'a FeedSettings>,
+    counted_at: Option<u64>,
+    rows: Vec<Lined<PlannedLevel>>,
+    /// The index of each row, and the file's name of its location.
+    places: HashMap<(String, String), (usize, Option<String>)>,
+}
+
+impl LevelPlan<'_> {
+    fn add_all(&mut self, levels: Levels, locations: &mut Locations, reading: &mut Reading) {
+        for row in levels.rows {
+            if let Err(why) = self.add(&row, levels.has_lots, locations, reading) {
+                reading.fault(row.line, why);
+                reading.unread.push(row.sku);
+            }
+        }
+        if levels.has_lots && reading.bad > 0 {
+            let unread: HashSet<&str> =
+                reading.unread.iter().map(|sku| self.data.sku_named(sku)).collect();
+            // The sum of the other lots would be too small.
+            self.rows.retain(|of| !unread.contains(of.row.sku.as_str()));
+        }
+    }
+
+    fn add(
+        &mut self,
+        row: &LevelRow,
+        has_lots: bool,
+        locations: &mut Locations,
+        reading: &mut Reading,
+    ) -> Result<(), String> {
+        let sku = names::sku(self.data, &row.sku, reading)?;
+        let is_unknown = self.feed.is_some_and(|feed| !feed.creates_skus)
+            && self.data.stock.get(sku.as_str()).is_none();
+        let is_kit = (self.feed.is_some() || reading.shop.is_some())
+            && self.data.kits.components(&sku).is_some();
+        let location = locations.of_row(row.location.as_deref(), reading)?;
+        let Some(location) = location.filter(|_| !is_unknown && !is_kit) else {
+            let what = if is_kit {
+                "of kits"
+            } else if is_unknown {
+                "of unknown SKUs"
+            } else {
+                ELSEWHERE
+            };
+            reading.leave_out(row.line, what);
+            reading.unread.extend(is_unknown.then_some(sku));
+            return Ok(());
+        };
+        let at = row.counted_at.map(checked_time).transpose()?.or(self.counted_at);
+        match self.places.entry((sku.clone(), location.clone())) {
+            Entry::Vacant(place) => {
+                place
+                    .insert((self.rows.len(), row.location.clone().filter(|own| *own != location)));
+                let level = PlannedLevel { sku, location, units: row.units, at };
+                self.rows.push(Lined { line: row.line, row: level });
+            }
+            Entry::Occupied(place) => {
+                let (n, called) = place.get();
+                let Some(Lined { line, row: level }) = self.rows.get_mut(*n) else { return Ok(()) };
+                let is_other_place = called
+                    .as_ref()
+                    .zip(row.location.as_ref())
+                    .is_some_and(|(one, other)| one != other);
+                // A shop names a SKU with each of its listings.
+                if has_lots || is_other_place {
+                    level.units = level.units.saturating_add(row.units).min(QUANTITY_MAX);
+                    reading.assume("rows of one SKU and location were added up".into());
+                } else if reading.shop.is_none() || level.units != row.units {
+                    return Err(format!(
+                        "this SKU at this location stands in an earlier row too: line {line}"
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Adds a row of 0 for each level with stock that a feed's file lacks, at the locations of the file.
+fn add_missing(
+    data: &Data,
+    rows: &mut PlannedRows,
+    usual: &str,
+    at: Option<u64>,
+    reading: &mut Reading,
+) {
+    let PlannedRows::Levels { rows, .. } = rows else { return };
+    let told: HashSet<(&str, &str)> =
+        rows.iter().map(|of| (of.row.sku.as_str(), of.row.location.as_str())).collect();
+    let mut locations: BTreeSet<&str> = told.iter().map(|(_, location)| *location).collect();
+    locations.extend(locations.is_empty().then_some(usual));
+    let unread: HashSet<&str> = reading.unread.iter().map(|sku| data.sku_named(sku)).collect();
+    let alike: HashMap<String, &str> = unread.iter().map(|sku| (names::loose(sku), *sku)).collect();
+    let rounded = unread.iter().find(|sku| is_rounded(sku));
+    let (mut missing, mut doubts) = (Vec::new(), Vec::new());
+    for (sku, stock) in data.stock.iter().filter(|(sku, _)| !unread.contains(sku.as_str())) {
+        let stocked = stock
+            .levels
+            .iter()
+            .filter(|(at, level)| level.on_hand > 0 && locations.contains(at.as_str()));
+        for (location, _) in stocked.filter(|(at, _)| !told.contains(&(sku.as_str(), at.as_str())))
+        {
+            if let Some(cell) = alike.get(&names::loose(sku)).or(rounded.filter(|_| is_long(sku))) {
+                doubts.push(format!("it lacks {sku:?} and has {cell:?}, so that level stays"));
+            } else {
+                let (sku, location) = (sku.to_string(), location.to_string());
+                missing.push(Lined { line: 0, row: PlannedLevel { sku, location, units: 0, at } });
+            }
+        }
+    }
+    for why in doubts {
+        reading.fault(0, why);
+    }
+    if !missing.is_empty() {
+        reading.assume(format!("levels that it lacks are 0: {}", missing.len()));
+    }
+    rows.append(&mut missing);
+}
+
+fn requests(
+    data: &Data,
+    file: &str,
+    rows: Vec<MovementRow>,
+    locations: &mut Locations,
+    reading: &mut Reading,
+) -> Vec<Lined<MovementRequest>> {
+    let (mut requests, mut ids) = (Vec::new(), HashSet::new());
+    for row in rows {
+        let line = row.line;
+        match request(data, movement_input(file, row), locations, reading) {
+            Ok(Some(row)) if ids.insert(row.key) => requests.push(Lined { line, row }),
+            Ok(Some(_)) => reading.fault(line, "this id stands in an earlier row too"),
+            Ok(None) => reading.leave_out(line, ELSEWHERE),
+            Err(why) => reading.fault(line, why),
+        }
+    }
+    requests
+}
+
+fn request(
+    data: &Data,
+    input: MovementInput,
+    locations: &mut Locations,
+    reading: &mut Reading,
+) -> Result<Option<MovementRequest>, String> {
+    let (from, to) = (input.location.clone(), input.to_location.clone());
+    let request = movements::check(input, &locations.usual, data)?;
+    names::sku(data, &request.sku, reading)?;
+    let Some(location) = locations.of_row(from.as_deref(), reading)? else { return Ok(None) };
+    let to_location = to.map(|to| locations.of_row(Some(&to), reading)).transpose()?.flatten();
+    let (kind, quantity) = (request.kind, request.quantity);
+    let signed = if kind == MovementKind::Incoming { MovementKind::Adjustment } else { kind };
+    if !is_quantity(signed, quantity) {
+        return Err(match quantity {
+            0 => "quantity: zero moves nothing; leave the row out".into(),
+            n if n < 0 && signed != MovementKind::Adjustment => {
+                format!(
+                    "quantity: negative; a {} is positive, an adjustment may be negative",
+                    kind.name()
+                )
+            }
+            _ => format!("quantity: {QUANTITY_MAX} at the most"),
+        });
+    }
+    if kind == MovementKind::Transfer && to_location.as_ref().is_none_or(|to| *to == location) {
+        return Err("to_location: a transfer needs one that differs from location".into());
+    }
+    Ok(Some(MovementRequest { location, to_location, ..request }))
+}

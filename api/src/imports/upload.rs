@@ -1,0 +1,157 @@
+//! The bytes of a file, and the cells of a workbook.
+//!
+//! A process of its own reads a workbook. A small one can unpack to gigabytes, and a damaged one can make the library
+//! panic. Neither may end the node.
+
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::time::Duration;
+
+use axum::body::{Bytes, HttpBody};
+use http_body_util::BodyExt as _;
+use sha2::{Digest as _, Sha256};
+use sheets::{Document, FileOptions, LineFault, Reading, Sheet};
+use state::Key;
+use tokio::io::AsyncWriteExt as _;
+use tokio::process::Command;
+use tokio::time::timeout;
+
+use crate::Problem;
+use crate::changes::preview::counted;
+use model::changes::FileQuery;
+
+/// Most bytes of a file, and of the cells of a workbook: a million movements of an export as JSON.
+pub const FILE_BYTES_MAX: usize = 512 << 20;
+/// The command of this program that reads a workbook from standard input. It writes the name and the CSV of each sheet,
+/// each followed by a zero byte.
+pub const WORKBOOK_COMMAND: &str = "read-workbook";
+/// How long a file may stall while it arrives, and how long a workbook may take.
+const STALL: Duration = Duration::from_secs(60);
+const WORKBOOK_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// A file that has arrived.
+pub(crate) struct Upload {
+    pub(crate) name: String,
+    bytes: Vec<u8>,
+    sheets: Option<Vec<Sheet>>,
+    query: FileQuery,
+}
+
+/// Reads a whole body.
+pub(crate) async fn read<B>(mut body: B) -> Result<Vec<u8>, Problem>
+where
+    B: HttpBody<Data = Bytes, Error: std::fmt::Display> + Unpin,
+{
+    let mut bytes = Vec::new();
+    let late = |_| Problem::timeout("the file did not arrive in time");
+    while let Some(frame) = timeout(STALL, body.frame()).await.map_err(late)? {
+        let frame =
+            frame.map_err(|error| Problem::bad_request(format!("the file broke off: {error}")))?;
+        let piece = frame.into_data().unwrap_or_default();
+        if bytes.len() + piece.len() > FILE_BYTES_MAX {
+            return Err(Problem::too_large(format!(
+                "a file has at most {} MiB",
+                FILE_BYTES_MAX >> 20
+            )));
+        }
+        bytes.extend_from_slice(&piece);
+    }
+    Ok(bytes)
+}
+
+async fn sheets(bytes: &[u8]) -> Result<Vec<Sheet>, String> {
+    // The file of this program may have been replaced since it was started.
+    let own = PathBuf::from("/proc/self/exe");
+    let program = if own.exists() { Ok(own) } else { std::env::current_exe() };
+    let converted = async {
+        let mut command = Command::new(program?);
+        command.arg(WORKBOOK_COMMAND).env_clear().kill_on_drop(true);
+        let mut child =
+            command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+        if let Some(mut input) = child.stdin.take() {
+            input.write_all(bytes).await?;
+        }
+        child.wait_with_output().await
+    };
+    let cure = "save the table as CSV";
+    let output = timeout(WORKBOOK_TIMEOUT, converted).await;
+    let output = output.map_err(|_| format!("this workbook takes too long to read; {cure}"))?;
+    let output =
+        output.map_err(|error| format!("this node cannot read workbooks: {error}; {cure}"))?;
+    match output.status.code() {
+        Some(0) => {}
+        Some(_) => return Err(String::from_utf8_lossy(&output.stderr).trim().into()),
+        None => return Err(format!("this workbook is damaged, or needs too much memory; {cure}")),
+    }
+    let mut parts = output
+        .stdout
+        .split(|byte| *byte == 0)
+        .map(|part| String::from_utf8_lossy(part).into_owned());
+    Ok(std::iter::from_fn(|| Some(Sheet { name: parts.next()?, csv: parts.next()? })).collect())
+}
+
+impl Upload {
+    pub(crate) async fn open(
+        name: String,
+        bytes: Vec<u8>,
+        query: FileQuery,
+    ) -> Result<Self, Problem> {
+        let mut upload = Self { name, bytes, sheets: None, query };
+        if sheets::is_workbook(&upload.bytes) {
+            let read = sheets(&upload.bytes).await;
+            upload.sheets = Some(read.map_err(|why| upload.refusal(&LineFault { line: 1, why }))?);
+        }
+        Ok(upload)
+    }
+
+    pub(super) fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    pub(super) fn document(&self) -> Document<'_> {
+        self.sheets.as_deref().map_or(Document::Text(&self.bytes), Document::Sheets)
+    }
+
+    pub(super) fn options(&self) -> FileOptions<'_> {
+        let FileQuery { columns, sheet, encoding, time_zone } = &self.query;
+        let [columns, sheet, encoding, time_zone] =
+            [columns, sheet, encoding, time_zone].map(Option::as_deref);
+        FileOptions { columns, sheet, encoding, time_zone }
+    }
+
+    /// Hash of the file and of all that says what it means.
+    pub(super) fn digest(&self, options: &impl std::fmt::Debug) -> Key {
+        let FileQuery { columns, sheet, encoding, .. } = &self.query;
+        let options = format!("{:?}", (columns, sheet, encoding, options));
+        connectors::key(&Sha256::new().chain_update(&self.bytes).chain_update(options).finalize())
+    }
+
+    /// The error for a file that cannot be read.
+    pub(super) fn refusal(&self, fault: &LineFault) -> Problem {
+        Problem::unprocessable("bad_file", named(&self.name, fault))
+    }
+
+    /// Refuses a file with wrong rows. `rows` are its valid ones.
+    pub(super) fn check(
+        &self,
+        reading: &mut Reading,
+        rows: usize,
+        cure: &str,
+    ) -> Result<(), Problem> {
+        reading.faults.sort_by_key(|fault| fault.line);
+        let mut lines: Vec<String> =
+            reading.faults.iter().map(|fault| named(&self.name, fault)).collect();
+        if reading.bad == 0 {
+            return Ok(());
+        } else if reading.bad > 1 || !cure.is_empty() {
+            let all = counted(reading.bad + crate::changes::preview::count(rows), "row");
+            lines.push(format!("{} of {all} are wrong: nothing was imported{cure}", reading.bad));
+        }
+        Err(Problem::unprocessable("bad_rows", lines.join("\n")))
+    }
+}
+
+/// An error with its place: `FILE:LINE: reason`. Line 0 is a row that the file lacks.
+pub(super) fn named(name: &str, LineFault { line, why }: &LineFault) -> String {
+    format!("{name}:{line}: {why}")
+}

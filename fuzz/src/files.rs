@@ -1,0 +1,42 @@
+//! Files of stock, receipts and listings.
+
+use sheets::stock::StockRows;
+use sheets::{Document, FileOptions, NAMED_MAX, Reading, Sheet, name};
+use state::limits::QUANTITY_MAX;
+
+pub(crate) fn any(input: &[u8]) {
+    let text = String::from_utf8_lossy(input);
+    // A guard must not change a name.
+    let cell = name::guarded(&text);
+    assert!(cell == text || name::unguarded(&cell) == Some(&text), "{text:?}");
+    let sheet = [Sheet { name: "one".into(), csv: text.to_string() }];
+    let named = FileOptions {
+        columns: text.lines().last(),
+        time_zone: text.lines().next(),
+        ..FileOptions::default()
+    };
+    let text = Document::Text(input);
+    for (document, options) in [
+        (text, FileOptions::default()),
+        (text, named),
+        (Document::Sheets(&sheet), FileOptions::default()),
+    ] {
+        let mut reading = Reading::default();
+        if let Ok(StockRows::Levels(levels)) = sheets::stock::read(document, options, &mut reading)
+        {
+            let least = if reading.shop.is_some() { -QUANTITY_MAX } else { 0 };
+            assert!(levels.rows.iter().all(|row| (least..=QUANTITY_MAX).contains(&row.units)));
+            assert!(levels.rows.is_sorted_by_key(|row| row.line));
+        }
+        for row in sheets::receipt::read(document, options, "PO", &mut reading).unwrap_or_default()
+        {
+            assert!(
+                row.expected
+                    .or(row.arrived)
+                    .is_some_and(|units| (0..=QUANTITY_MAX).contains(&units))
+            );
+        }
+        let _ = sheets::listings::read(document, options, Some("shop"), &mut reading);
+        assert!(reading.faults.len() <= NAMED_MAX);
+    }
+}

@@ -1,0 +1,151 @@
+//! Reads files of stock and listings as people, shops and spreadsheets save them.
+//!
+//! A form with one meaning is read. A form with two is refused, with the cause and an example. All that is left out or
+//! assumed is named in the [notes](Reading::notes). This crate knows no ledger, file system or clock.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `text`, `table` | encodings; separators, headers and rows |
+//! | `columns`, `shops` | the usual names of columns; the exports of shops |
+//! | `number`, `time`, `name` | cells: quantities, times, and SKUs or ids |
+//! | `stock`, `receipt`, `listings`, `items` | the rows of each kind of file |
+#![forbid(unsafe_code)]
+
+mod columns;
+pub mod items;
+pub mod listings;
+pub mod name;
+mod number;
+pub mod receipt;
+mod shops;
+pub mod stock;
+mod table;
+mod text;
+pub mod time;
+
+use std::collections::BTreeMap;
+
+pub use number::decimal;
+pub use text::is_workbook;
+
+/// Most rows of a file: half of the ids that the cluster remembers, because others book movements meanwhile. The first
+/// movements of a larger file would count again if it were imported again.
+pub const ROWS_MAX: usize = state::limits::MOVEMENT_IDS_MAX / 2;
+/// Wrong rows that are named one by one.
+pub const NAMED_MAX: usize = 50;
+/// Lines that a note names.
+const LINES_MAX: usize = 5;
+
+/// The content of a file.
+#[derive(Clone, Copy)]
+pub enum Document<'a> {
+    /// Text with separators, or a JSON object a line.
+    Text(&'a [u8]),
+    /// The visible sheets of a workbook.
+    Sheets(&'a [Sheet]),
+}
+
+/// A sheet of a workbook.
+pub struct Sheet {
+    /// Its name.
+    pub name: String,
+    /// Its rows from the first on, empty ones too, as CSV with commas. Fractions are written by [`decimal`].
+    pub csv: String,
+}
+
+/// What a person says about a file.
+#[derive(Clone, Copy, Default)]
+pub struct FileOptions<'a> {
+    /// The columns of some fields: `sku=Item,on_hand=Qty`. `location=` says that there is none.
+    pub columns: Option<&'a str>,
+    /// The sheet of a workbook.
+    pub sheet: Option<&'a str>,
+    /// The encoding of a text without a byte order mark, by its usual label.
+    pub encoding: Option<&'a str>,
+    /// The zone of times that name none: `Europe/Berlin` or `+01:00`. UTC if not given.
+    pub time_zone: Option<&'a str>,
+}
+
+/// An error in a file, and what to do about it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LineFault {
+    /// The line, or the row of a sheet, from 1.
+    pub line: u64,
+    /// The error.
+    pub why: String,
+}
+
+impl LineFault {
+    fn new(line: u64, why: impl Into<String>) -> Self {
+        Self { line, why: why.into() }
+    }
+}
+
+/// All that reading a file found besides its rows.
+#[derive(Debug, Default)]
+pub struct Reading {
+    /// The number of wrong rows.
+    pub bad: u64,
+    /// The first of them.
+    pub faults: Vec<LineFault>,
+    /// The SKUs of wrong rows and of those without a quantity.
+    pub unread: Vec<String>,
+    /// The shop whose export it is.
+    pub shop: Option<&'static str>,
+    /// Rows that were left out, by reason.
+    left_out: BTreeMap<&'static str, LeftOut>,
+    assumed: Vec<String>,
+}
+
+#[derive(Debug, Default)]
+struct LeftOut {
+    count: u64,
+    lines: Vec<String>,
+}
+
+impl Reading {
+    /// Notes a wrong row.
+    pub fn fault(&mut self, line: u64, why: impl Into<String>) {
+        self.bad += 1;
+        if self.faults.len() < NAMED_MAX {
+            self.faults.push(LineFault::new(line, why));
+        }
+    }
+
+    /// Notes a row that is not wrong and means nothing. `what` describes such rows: "without a SKU".
+    pub fn leave_out(&mut self, line: u64, what: &'static str) {
+        let rows = self.left_out.entry(what).or_default();
+        rows.count += 1;
+        rows.lines.extend((rows.lines.len() < LINES_MAX).then(|| line.to_string()));
+    }
+
+    /// Notes how something was understood, once.
+    pub fn assume(&mut self, note: String) {
+        if self.assumed.len() < NAMED_MAX && !self.assumed.contains(&note) {
+            self.assumed.push(note);
+        }
+    }
+
+    /// The number of rows that were left out.
+    #[must_use]
+    pub fn left_out(&self) -> u64 {
+        self.left_out.values().map(|rows| rows.count).sum()
+    }
+
+    /// All that was assumed or left out, for a person.
+    #[must_use]
+    pub fn notes(&self) -> Vec<String> {
+        let left_out = self.left_out.iter().map(|(what, LeftOut { count, lines })| {
+            let more =
+                if lines.len() < usize::try_from(*count).unwrap_or(0) { ", …" } else { "" };
+            let (rows, at) = if *count == 1 { ("row", "line") } else { ("rows", "lines") };
+            format!("left out: {count} {rows} {what} ({at} {}{more})", lines.join(", "))
+        });
+        self.assumed.iter().cloned().chain(left_out).collect()
+    }
+}
+
+/// A text as it is quoted in a message.
+fn quoted(text: &str) -> String {
+    format!("{:?}", text.chars().take(64).collect::<String>())
+}

@@ -1,0 +1,137 @@
+//! Reads whole numbers as people and spreadsheets write them: `97.0`, `1.250,00`, `1 250`, `(5)`, `12 pcs`.
+
+use crate::columns::is_among;
+use crate::{name, quoted};
+
+/// Words that may follow a number of pieces.
+const PIECES: &str = "pc pcs pcs. piece pieces unit units ea each x stk stk. stück";
+
+/// A number of a workbook or of JSON as text. A fraction never has three digits, which could be a thousand's. A number
+/// with more digits than a spreadsheet keeps is written as that shows it.
+#[must_use]
+pub fn decimal(number: f64) -> String {
+    if number.abs() >= 1e15 {
+        return format!("{number:E}").replace('E', "E+");
+    }
+    // Sums of fractions are not exact.
+    let text = format!("{number:.6}");
+    let text = text.trim_end_matches('0').trim_end_matches('.');
+    let has_three = text.split_once('.').is_some_and(|(_, fraction)| fraction.len() == 3);
+    if has_three { format!("{text}0") } else { text.into() }
+}
+
+/// A number with an exponent, if it has all its digits: `9.7E+01`.
+fn exact(cell: &str) -> Option<i64> {
+    let (first, power) = cell.split_once(['E', 'e']).filter(|_| name::is_rounded(cell))?;
+    let digits = first.replace(['.', ','], "");
+    let (whole, rest) = digits.split_at_checked(usize::from(power.parse::<u8>().ok()?) + 1)?;
+    whole.parse().ok().filter(|_| rest.bytes().all(|digit| digit == b'0'))
+}
+
+/// How the numbers of a file are written. That tells whether `1.000` is one or a thousand.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Numbers {
+    /// The decimal mark, if a cell shows it.
+    mark: Option<char>,
+    /// True if a cell other than 0 has no decimals. Then no other has three.
+    has_bare: bool,
+}
+
+/// A number without its sign and its unit.
+struct Digits {
+    text: String,
+    is_negative: bool,
+}
+
+impl Digits {
+    fn of(cell: &str) -> Self {
+        let text: String =
+            name::folded(cell).map(|c| if matches!(c, '−' | '–') { '-' } else { c }).collect();
+        let number = text.trim_end_matches(|c: char| c.is_alphabetic() || c == '.');
+        let unit = text.get(number.len()..).unwrap_or_default();
+        let text = if is_among(unit, PIECES) { number } else { &text };
+        let text = text.trim_start_matches('\'').trim();
+        let bracketed = text.strip_prefix('(').and_then(|text| text.strip_suffix(')'));
+        let negative = bracketed.or(text.strip_prefix('-')).or(text.strip_suffix('-'));
+        let digits = negative.or(text.strip_prefix('+')).unwrap_or(text).trim();
+        let space = |c: char| if c.is_whitespace() || matches!(c, '\'' | '’') { ' ' } else { c };
+        Self { text: digits.chars().map(space).collect(), is_negative: negative.is_some() }
+    }
+
+    /// The decimal mark, if the number alone shows it.
+    fn mark(&self) -> Option<char> {
+        let at = self.text.rfind(['.', ','])?;
+        let (before, after) = self.text.split_at(at);
+        let last = after.chars().next()?;
+        let other = if last == '.' { ',' } else { '.' };
+        let may_group =
+            after.len() == 4 && (1..=3).contains(&before.len()) && !before.starts_with('0');
+        if before.contains(last) { Some(other) } else { (!may_group).then_some(last) }
+    }
+}
+
+impl Numbers {
+    /// Learns from one cell. Returns true if it has a mark that may part thousands or decimals.
+    pub(crate) fn see(&mut self, cell: &str) -> bool {
+        if cell.bytes().all(|byte| byte.is_ascii_digit()) {
+            self.has_bare |= cell != "0";
+        } else if self.mark.is_none() && cell.ends_with(|last: char| last.is_ascii_digit()) {
+            let digits = Digits::of(cell);
+            self.mark = digits.mark().filter(|_| !digits.text.contains(char::is_alphabetic));
+            return digits.mark().is_none() && cell.contains(['.', ',']);
+        }
+        false
+    }
+
+    /// Reads the cell of a field.
+    pub(crate) fn whole(self, field: &str, cell: &str) -> Result<i64, String> {
+        if let Some(number) = cell.parse().ok().or_else(|| exact(cell)) {
+            return Ok(number);
+        }
+        name::check(field, cell).map_err(|why| {
+            if cell.contains(['E', 'e']) && cell.contains('+') {
+                format!("{field}: {} is too large, or rounded by a spreadsheet; is it the right column?", quoted(cell))
+            } else {
+                why
+            }
+        })?;
+        if let Some(inner) = name::unguarded(cell).filter(|_| cell.starts_with('=')) {
+            return self.whole(field, inner.trim_start_matches('='));
+        } else if cell.starts_with('=') {
+            return Err(format!(
+                "{field}: {} is a formula without its value; open the file in a spreadsheet, and save it",
+                quoted(cell)
+            ));
+        }
+        let digits = Digits::of(cell);
+        let text = digits.text.as_str();
+        let wrong = || format!("{field}: {} is not a whole number, such as 1250", quoted(cell));
+        let mark = digits.mark().or(self.mark);
+        if mark.is_none() && !self.has_bare && (text.ends_with(".000") || text.ends_with(",000")) {
+            let few = text.get(..text.len() - 4).unwrap_or_default();
+            return Err(format!(
+                "{field}: {} may be {few} or {few}000; write one of these",
+                quoted(cell)
+            ));
+        }
+        let (whole, fraction) = mark.and_then(|mark| text.rsplit_once(mark)).unwrap_or((text, ""));
+        let groups: Vec<&str> = whole.split(['.', ',', ' ']).collect();
+        // In India, groups before the last one have two digits.
+        let is_grouped = match groups[..] {
+            [first, ref middle @ .., last] => {
+                (1..=3).contains(&first.len())
+                    && last.len() == 3
+                    && middle.iter().all(|group| matches!(group.len(), 2 | 3))
+            }
+            _ => true,
+        };
+        let whole = groups.concat();
+        let is_number = !whole.is_empty() && whole.bytes().all(|byte| byte.is_ascii_digit());
+        if !is_grouped || !is_number || fraction.bytes().any(|digit| digit != b'0') {
+            return Err(wrong());
+        }
+        let number: i64 =
+            whole.parse().map_err(|_| format!("{field}: {} is too large", quoted(cell)))?;
+        Ok(if digits.is_negative { -number } else { number })
+    }
+}

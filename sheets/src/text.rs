@@ -1,0 +1,60 @@
+//! Turns the bytes of a file into text.
+
+use std::borrow::Cow;
+
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+
+use crate::{LineFault, Reading, quoted};
+
+/// Bytes by which UTF-16 without a mark is recognised.
+const SAMPLE_BYTES: usize = 512;
+/// The beginnings of files that are no table, with the cure.
+const OTHERS: [(&[u8], &str); 4] = [
+    (b"%PDF", "this is a PDF document; export the table as CSV or xlsx"),
+    (b"\x1f\x8b", "this is a gzip archive; unpack it first"),
+    (b"\x89PNG", "this is a picture; export the table as CSV or xlsx"),
+    (b"\xff\xd8\xff", "this is a picture; export the table as CSV or xlsx"),
+];
+
+/// Returns true if the bytes begin as those of xlsx, xls and ods do, whatever the file is called.
+#[must_use]
+pub fn is_workbook(bytes: &[u8]) -> bool {
+    bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0")
+}
+
+/// Decodes by the byte order mark, or by a label, or as the first that fits of UTF-16, UTF-8 and Windows-1252.
+pub(crate) fn decode<'a>(
+    bytes: &'a [u8],
+    label: Option<&str>,
+    reading: &mut Reading,
+) -> Result<Cow<'a, str>, LineFault> {
+    if let Some((_, why)) = OTHERS.iter().find(|(begin, _)| bytes.starts_with(begin)) {
+        return Err(LineFault::new(1, *why));
+    }
+    let named = label.map(|label| {
+        let why =
+            format!("encoding: {} is unknown; write windows-1250 or shift_jis", quoted(label));
+        Encoding::for_label_no_replacement(label.as_bytes()).ok_or(LineFault::new(1, why))
+    });
+    let known = Encoding::for_bom(bytes).map(|(marked, _)| marked).or(named.transpose()?);
+    let encoding = known.or_else(|| utf_16(bytes)).unwrap_or_else(|| {
+        // A file with a damaged character, or of two sources, is still UTF-8: its other names must not be changed.
+        let mut valid = bytes.utf8_chunks().map(|chunk| chunk.valid());
+        let is_utf_8 = str::from_utf8(bytes).is_ok() || valid.any(|text| !text.is_ascii());
+        if is_utf_8 { UTF_8 } else { WINDOWS_1252 }
+    });
+    if known.is_none() && encoding == WINDOWS_1252 {
+        let note =
+            "it is not UTF-8, and was read as Windows-1252: if names look wrong, name its encoding";
+        reading.assume(note.into());
+    }
+    Ok(encoding.decode_with_bom_removal(bytes).0)
+}
+
+/// A header has Latin letters, which have a zero as every second byte in UTF-16.
+fn utf_16(bytes: &[u8]) -> Option<&'static Encoding> {
+    let sample = bytes.get(..SAMPLE_BYTES).unwrap_or(bytes);
+    let zeros = |first| sample.iter().skip(first).step_by(2).filter(|byte| **byte == 0).count();
+    let found = [(1, UTF_16LE), (0, UTF_16BE)].into_iter();
+    found.filter(|(first, _)| zeros(*first) > sample.len() / 4).map(|(_, encoding)| encoding).next()
+}

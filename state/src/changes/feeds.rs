@@ -1,0 +1,170 @@
+//! Feeds: a warehouse or a supplier that sends its levels again and again. Each file is a change of its own. The state
+//! keeps the settings, the outcome of the last file, and a file that waits for a person.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::Changes;
+use crate::limits::FEEDS_MAX;
+use crate::machine::{State, Work};
+use crate::notices::NoticeEvent;
+use crate::owners::shortened;
+use crate::{Key, Millis, Reply};
+
+/// Where the files of a feed come from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FeedSource {
+    /// They are sent to an address with a secret, of which this is the SHA-256.
+    Upload([u8; 32]),
+    /// The leader fetches them from this URL.
+    Url(String),
+}
+
+/// The settings of a feed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FeedSettings {
+    /// The source.
+    pub source: FeedSource,
+    /// The time between two files.
+    pub every_ms: Option<Millis>,
+    /// How its files are read: the options of an import, as the query of a URL.
+    pub reading: String,
+    /// True if a level that a file lacks is 0. Otherwise it stays.
+    pub zeroes_missing: bool,
+    /// True if an unknown SKU is created. Otherwise its row is left out.
+    pub creates_skus: bool,
+    /// True if no file is held, however much it changes.
+    pub is_trusted: bool,
+}
+
+/// A feed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StockFeed {
+    /// Its settings.
+    pub settings: FeedSettings,
+    /// When they were set.
+    pub since: Millis,
+    /// When a file last came, or could not be fetched.
+    pub tried: Option<Millis>,
+    /// Hash of the file that is held or was rejected, until another one is booked.
+    pub digest: Option<Key>,
+    /// Why the last file could not be fetched or read.
+    pub fault: Option<String>,
+    /// The wrong rows of the last file that was booked.
+    pub wrong_rows: Option<String>,
+    /// Set while a file waits for a person.
+    pub held: Option<HeldLevels>,
+}
+
+/// The description of a file that waits for a person.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HeldLevels {
+    /// When its levels were taken, or else when it came.
+    pub at: Millis,
+    /// Why it is implausible.
+    pub why: String,
+}
+
+/// The compressed bytes of such a file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HeldFile(#[serde(with = "crate::bytes")] pub Vec<u8>);
+
+/// An event of a feed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FeedEvent {
+    /// A person sets it up or changes it.
+    Put(FeedSettings),
+    /// A person removes it.
+    Remove,
+    /// The last file came again.
+    Same,
+    /// A file was booked, except for these wrong rows. It takes the place of a held one.
+    Booked(Option<String>),
+    /// A file waits for a person.
+    Held {
+        /// Its hash.
+        digest: Key,
+        /// Its description.
+        held: HeldLevels,
+        /// Its content.
+        file: HeldFile,
+    },
+    /// A person drops the held file.
+    Rejected,
+    /// A file could not be fetched or read, for this reason.
+    Failed(String),
+}
+
+impl Changes {
+    /// The feeds by name.
+    #[must_use]
+    pub fn feeds(&self) -> &BTreeMap<String, StockFeed> {
+        &self.feeds
+    }
+
+    /// The file of a feed that waits for a person.
+    #[must_use]
+    pub fn held_file(&self, feed: &str) -> Option<&HeldFile> {
+        self.held.get(feed)
+    }
+}
+
+impl State {
+    pub(super) fn feed_event(&mut self, work: &mut Work, name: String, event: FeedEvent) -> Reply {
+        let (Changes { feeds, held: files, .. }, now) = (&mut self.data.changes, work.stamp.now);
+        let feeds = Arc::make_mut(feeds);
+        if let FeedEvent::Put(settings) = event {
+            if feeds.len() >= FEEDS_MAX && !feeds.contains_key(&name) {
+                return Reply::Rejected(alloc::format!("a cluster has at most {FEEDS_MAX} feeds"));
+            }
+            let held = feeds.remove(&name).and_then(|feed| feed.held);
+            let feed = StockFeed {
+                settings,
+                since: now,
+                tried: None,
+                digest: None,
+                fault: None,
+                wrong_rows: None,
+                held,
+            };
+            feeds.insert(name, feed);
+            return Reply::Done;
+        }
+        let Some(feed) = feeds.get_mut(&name) else {
+            return Reply::Rejected(alloc::format!("there is no feed {name:?}"));
+        };
+        let mut trouble = None;
+        match event {
+            FeedEvent::Put(_) | FeedEvent::Same => (feed.tried, feed.fault) = (Some(now), None),
+            FeedEvent::Remove => drop(feeds.remove(&name)),
+            FeedEvent::Rejected => feed.held = None,
+            FeedEvent::Booked(wrong_rows) => {
+                (feed.tried, feed.digest, feed.held, feed.fault) = (Some(now), None, None, None);
+                feed.wrong_rows = wrong_rows.map(shortened);
+            }
+            FeedEvent::Held { digest, held, file } => {
+                trouble =
+                    feed.held.is_none().then(|| alloc::format!("a file is held: {}", held.why));
+                (feed.tried, feed.digest, feed.fault) = (Some(now), Some(digest), None);
+                feed.held = Some(held);
+                files.insert(name.as_str().into(), file);
+            }
+            FeedEvent::Failed(why) => {
+                let why = shortened(why);
+                trouble = (feed.fault.as_ref() != Some(&why)).then(|| why.clone());
+                (feed.tried, feed.fault) = (Some(now), Some(why));
+            }
+        }
+        if feeds.get(&name).is_none_or(|feed| feed.held.is_none()) {
+            files.remove(name.as_str());
+        }
+        if let Some(why) = trouble {
+            work.noted.push((String::new(), NoticeEvent::Feed { feed: name, why }));
+        }
+        Reply::Done
+    }
+}

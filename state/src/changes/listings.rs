@@ -1,0 +1,122 @@
+//! Mappings as changes: the listings that a row removes and adds are kept for its undo.
+
+use alloc::collections::BTreeSet;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::undo::UndoRow;
+use crate::command::ListingSpec;
+use crate::data::Data;
+use crate::machine::{State, Work};
+use crate::names::NameSource;
+use crate::{Id, MovementOutcome, Reply};
+
+/// The listings that a file names for a SKU on a channel. A single one with a new id replaces the first one there.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SkuListings {
+    /// The SKU, which may be new.
+    pub sku: String,
+    /// The channel.
+    pub channel: String,
+    /// The listings.
+    pub specs: Vec<ListingSpec>,
+}
+
+/// One listing of a SKU.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct SkuListing {
+    sku: String,
+    channel: String,
+    spec: ListingSpec,
+}
+
+impl Data {
+    /// The SKU that a person has set for an id.
+    fn mapped_to(&self, channel: &str, id: &str) -> Option<Id> {
+        let name = self.names.names().get(&(channel.into(), id.into()))?;
+        (name.source == NameSource::Set).then(|| name.sku.clone())
+    }
+
+    /// The listings of some SKUs on a channel, without those that leave.
+    fn listings_of(&self, channel: &str, skus: &BTreeSet<String>) -> Vec<SkuListing> {
+        let mut all = Vec::new();
+        for sku in skus {
+            let listings = self.listed_on(channel, sku).map(|(_, listing)| listing.get());
+            all.extend(listings.filter(|listing| !listing.leaves).map(|listing| SkuListing {
+                sku: sku.clone(),
+                channel: channel.into(),
+                spec: listing.spec,
+            }));
+        }
+        all
+    }
+}
+
+impl State {
+    pub(super) fn list_for_change(
+        &mut self,
+        work: &mut Work,
+        SkuListings { sku, channel, specs }: SkuListings,
+        done: &mut Vec<UndoRow>,
+    ) -> MovementOutcome {
+        // An id leaves the SKU that had it.
+        let ids = specs.iter().flat_map(ListingSpec::ids);
+        let holders = ids.filter_map(|id| self.data.mapped_to(&channel, id));
+        let skus = holders.map(|sku| sku.to_string()).chain([sku.clone()]).collect();
+        let before = self.data.listings_of(&channel, &skus);
+        let rows = specs.into_iter().map(|spec| (sku.clone(), channel.clone(), spec));
+        if let Reply::Rejected(why) = self.list(work, rows.collect()) {
+            return MovementOutcome::Rejected(why);
+        }
+        let after = self.data.listings_of(&channel, &skus);
+        // An undo runs backwards. So a former listing takes its id back before the new one would be lowered to 0.
+        let added = after.iter().filter(|listing| !before.contains(listing));
+        done.extend(added.cloned().map(UndoRow::Listed));
+        done.extend(before.iter().filter(|listing| !after.contains(listing)).map(|listing| {
+            let holder = self.data.mapped_to(&channel, &listing.spec.id);
+            UndoRow::Unlisted { listing: listing.clone(), holder }
+        }));
+        if before == after { MovementOutcome::Duplicate } else { MovementOutcome::Applied }
+    }
+
+    /// Removes a listing that a change has added. It is lowered to 0 first, unless it never got a quantity from here.
+    pub(super) fn undo_listed(&mut self, work: &mut Work, added: &SkuListing) {
+        let listings = self.data.listed_on(&added.channel, &added.sku);
+        let found = listings
+            .map(|(key, listing)| (key.clone(), listing.get()))
+            .find(|(_, listing)| listing.spec == added.spec);
+        let Some((key, listing)) = found else { return };
+        let is_told =
+            self.data.channels.get(&added.channel).is_some_and(|of| of.definition.is_told());
+        let is_untouched = listing.confirmed.is_none()
+            && listing.in_flight.is_none()
+            && listing.unanswered.is_none();
+        self.unlist(work.stamp, &(key, added.sku.as_str().into()), is_untouched || !is_told);
+        work.shares.full.insert(added.sku.as_str().into());
+        work.touch(&added.sku, None);
+    }
+
+    /// Puts a listing back that a change has removed or altered. `holder` had its id after that change.
+    pub(super) fn undo_unlisted(
+        &mut self,
+        work: &mut Work,
+        SkuListing { sku, channel, spec }: SkuListing,
+        holder: Option<&Id>,
+    ) -> Result<(), String> {
+        if let Some(other) = self.data.mapped_to(&channel, &spec.id)
+            && Some(&other) != holder
+            && other != sku
+        {
+            return Err(alloc::format!(
+                "{} in {channel}: it was mapped to {other:?} since",
+                spec.id
+            ));
+        }
+        for (place, spec) in self.assign(&sku, &channel, alloc::vec![spec], false, true)? {
+            self.map_one(work, &place, spec);
+        }
+        Ok(())
+    }
+}

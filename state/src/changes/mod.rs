@@ -1,0 +1,427 @@
+//! Changes: many movements or settings that are made, and undone, together.
+//!
+//! A node begins a change and sends its rows in pieces. Each row can be sent again without harm, so a change that broke
+//! off is finished by sending all of it again. The state keeps what each piece did, and undoes that by itself.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `counts` | levels that were counted at a time, and movements from before that time |
+//! | `receipts` | goods that are expected and have arrived under a reference |
+//! | `listings` | mappings |
+//! | `undo` | the opposite of each row |
+//! | `feeds` | sources that send their levels again and again |
+
+mod counts;
+mod feeds;
+mod listings;
+mod receipts;
+mod undo;
+
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::buckets::Buckets;
+use crate::command::MovementRequest;
+use crate::data::Visitor;
+use crate::dedup::Expiring;
+use crate::limits::{CHANGE_KEEP_MS, CHANGE_ROWS_MAX, CHANGES_MAX, UNDO_BYTES_MAX};
+use crate::machine::{State, Work};
+use crate::notices::NoticeEvent;
+use crate::policy::Policy;
+use crate::reply::AnsweredRequest;
+use crate::versions::Feature;
+use crate::{Id, Key, Millis, MovementOutcome, Packed, Reply};
+
+pub use counts::{CountedLevel, LevelCount, is_count, later_than};
+pub use feeds::{FeedEvent, FeedSettings, FeedSource, HeldFile, HeldLevels, StockFeed};
+pub use listings::SkuListings;
+pub use receipts::{Arrival, Receipt, ReceiptLine, ReceivedLine};
+use undo::UndoRow;
+
+/// A step of a change or of a feed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum ChangeStep {
+    /// Begins a change, or goes on with an unfinished one of the same content.
+    Begin(ChangeHeader),
+    /// Carries out rows of a change.
+    Piece {
+        /// The change.
+        change: u64,
+        /// The rows of the change up to the end of this piece. The piece with the last row finishes the change.
+        through: u64,
+        /// The rows.
+        rows: ChangeRows,
+    },
+    /// Undoes a change. Ticks go on with the work that is too much for one command.
+    Undo(u64),
+    /// An event of the feed with this name.
+    Feed(String, FeedEvent),
+}
+
+/// The rows of one piece.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum ChangeRows {
+    /// Counts.
+    Levels(Vec<CountedLevel>),
+    /// Movements, each booked once by its id.
+    Movements(Vec<MovementRequest>),
+    /// The totals of one delivery of goods.
+    Receipt {
+        /// The purchase order.
+        reference: String,
+        /// The name of a part delivery, or empty.
+        delivery: String,
+        /// The lines. Other lines of the reference stay as they are.
+        lines: Vec<ReceivedLine>,
+    },
+    /// Listings to add or change.
+    Listings(Vec<SkuListings>),
+    /// New policies, as in [`Command::PutPolicies`](crate::Command::PutPolicies).
+    Policies {
+        /// The policies.
+        policies: Vec<Policy>,
+        /// The version that they replace.
+        replaces: Option<u64>,
+    },
+}
+
+/// The kinds of change.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ChangeKind {
+    /// Counted levels.
+    #[default]
+    Levels,
+    /// Movements of any kind.
+    Movements,
+    /// Goods that arrived under a reference.
+    Receipt,
+    /// A mapping.
+    Listings,
+    /// New policies.
+    Policies,
+}
+
+/// The description of a change.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChangeHeader {
+    /// The kind.
+    pub kind: ChangeKind,
+    /// Its name for people, such as that of its file.
+    pub name: String,
+    /// Hash of its content.
+    pub digest: Key,
+    /// The number of its rows.
+    pub rows: u64,
+    /// The feed that sent it.
+    pub feed: Option<String>,
+    /// The first references under which it receives goods.
+    pub references: Vec<String>,
+    /// Its effect in a sentence, by its preview.
+    pub summary: String,
+    /// The SKUs that it creates. They stay if it is undone.
+    pub new_skus: u64,
+    /// Why it is large, if it is.
+    pub large: Option<String>,
+}
+
+/// A change that was begun.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Change {
+    /// Its description.
+    pub header: ChangeHeader,
+    /// The token that made it.
+    pub by: Option<String>,
+    /// When it was begun.
+    pub at: Millis,
+    /// When its last piece came.
+    pub touched: Millis,
+    /// The rows that were carried out or refused.
+    pub through: u64,
+    /// The rows that were refused since it was last begun.
+    pub refused: u64,
+    /// The pieces that wait to be undone.
+    pub pieces: u32,
+    /// Their size.
+    bytes: u64,
+    /// True if the pieces were dropped to make room. Then it cannot be undone.
+    pub is_final: bool,
+    /// Set once somebody undoes it. The undo is finished when no piece is left.
+    pub undo: Option<Undo>,
+}
+
+/// The undo of a change.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Undo {
+    /// The token that asked for it.
+    pub by: Option<String>,
+    /// When.
+    pub at: Millis,
+    /// The log index of that request.
+    pub index: u64,
+    /// The rows that could not be undone.
+    pub kept: u64,
+    /// The first of these, each with its reason.
+    pub reasons: Vec<String>,
+}
+
+impl Change {
+    /// Returns true once all its rows have come.
+    #[must_use]
+    pub const fn is_finished(&self) -> bool {
+        self.through >= self.header.rows
+    }
+}
+
+/// The changes of the last 90 days, the receipts and the feeds.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Changes {
+    /// Changes by id: the log index at which each was begun.
+    known: Arc<BTreeMap<u64, Change>>,
+    /// What the pieces did, by change and number.
+    pieces: Buckets<(u64, u32), Packed<Vec<UndoRow>>>,
+    /// The size of all pieces.
+    bytes: u64,
+    /// Changes whose undo is not finished.
+    undoing: BTreeSet<u64>,
+    receipts: Expiring<Id, Packed<Receipt>>,
+    feeds: Arc<BTreeMap<String, StockFeed>>,
+    /// The files that wait for a person, by feed.
+    held: Buckets<Id, HeldFile>,
+}
+
+impl Changes {
+    /// The changes by id, oldest first.
+    #[must_use]
+    pub fn known(&self) -> &BTreeMap<u64, Change> {
+        &self.known
+    }
+
+    /// Returns true while ticks have an undo to go on with.
+    #[must_use]
+    pub fn is_undoing(&self) -> bool {
+        !self.undoing.is_empty()
+    }
+
+    fn get_mut(&mut self, id: u64) -> Option<&mut Change> {
+        Arc::make_mut(&mut self.known).get_mut(&id)
+    }
+
+    /// Keeps what a piece did. If there is no room, the oldest changes lose their undo, those of feeds first.
+    fn keep(&mut self, id: u64, rows: &Vec<UndoRow>) {
+        let known = Arc::make_mut(&mut self.known).get_mut(&id);
+        let Some(change) = known.filter(|change| !change.is_final && !rows.is_empty()) else {
+            return;
+        };
+        let piece = Packed::new(rows);
+        let bytes = piece.size();
+        self.pieces.insert((id, change.pieces), piece);
+        (change.pieces, change.bytes) = (change.pieces + 1, change.bytes + bytes);
+        self.bytes += bytes;
+        while self.bytes > UNDO_BYTES_MAX
+            && let Some(oldest) = self.oldest(|change| change.bytes > 0 && change.undo.is_none())
+        {
+            self.make_final(oldest);
+        }
+    }
+
+    /// The oldest of some changes of feeds, or else of the others.
+    fn oldest(&self, is_meant: impl Fn(&Change) -> bool) -> Option<u64> {
+        let meant = self.known.iter().filter(|(_, change)| is_meant(change));
+        meant.min_by_key(|(_, change)| change.header.feed.is_none()).map(|(id, _)| *id)
+    }
+
+    fn make_final(&mut self, id: u64) {
+        let Some(change) = Arc::make_mut(&mut self.known).get_mut(&id) else { return };
+        for piece in 0..core::mem::take(&mut change.pieces) {
+            self.pieces.remove(&(id, piece));
+        }
+        self.bytes -= core::mem::take(&mut change.bytes);
+        change.is_final = true;
+    }
+
+    fn forget(&mut self, id: u64) {
+        self.make_final(id);
+        self.undoing.remove(&id);
+        Arc::make_mut(&mut self.known).remove(&id);
+    }
+
+    /// Forgets the oldest change, if its time is over, and old receipts.
+    pub(crate) fn expire(&mut self, now: Millis) {
+        if let Some((id, change)) = self.known.first_key_value()
+            && change.at + CHANGE_KEEP_MS <= now
+            && !self.undoing.contains(id)
+        {
+            self.forget(*id);
+        }
+        self.receipts.expire(now, |receipt| receipt.get().kept_until);
+    }
+
+    pub(crate) fn visit(&self, visitor: &mut impl Visitor) {
+        if !self.known.is_empty() || !self.feeds.is_empty() {
+            visitor.part("changes", &(&self.known, &self.undoing, &self.feeds));
+        }
+        for (n, writes, entries) in self.pieces.buckets() {
+            visitor.bucket("undo", n, writes, &entries);
+        }
+        for (n, writes, entries) in self.receipts.entries().buckets() {
+            visitor.bucket("receipts", n, writes, &entries);
+        }
+        for (n, writes, entries) in self.held.buckets() {
+            visitor.bucket("held files", n, writes, &entries);
+        }
+    }
+}
+
+impl State {
+    /// Carries out a step.
+    pub(crate) fn change_step(&mut self, work: &mut Work, step: ChangeStep) -> Reply {
+        if !self.uses(Feature::Changes) {
+            return Reply::Rejected("not all nodes know changes yet".into());
+        }
+        match step {
+            ChangeStep::Begin(header) => Reply::Begun { change: self.begin(work, header) },
+            ChangeStep::Piece { change, through, rows } => self.piece(work, change, through, rows),
+            ChangeStep::Undo(change) => self.begin_undo(work, change),
+            ChangeStep::Feed(name, event) => self.feed_event(work, name, event),
+        }
+    }
+
+    fn begin(&mut self, work: &mut Work, header: ChangeHeader) -> u64 {
+        let changes = &mut self.data.changes;
+        let last = changes.last_like(&header);
+        if let Some((id, _)) = last.filter(|(_, change)| !change.is_finished())
+            && let Some(change) = changes.get_mut(id)
+        {
+            (change.header.rows, change.through, change.refused) = (header.rows, 0, 0);
+            return id;
+        }
+        if changes.known.len() >= CHANGES_MAX
+            && let Some(oldest) =
+                changes.oldest(|change| change.undo.is_none() || change.pieces == 0)
+        {
+            changes.forget(oldest);
+        }
+        let (id, at) = (work.stamp.index, work.stamp.now);
+        if let Some(why) = header.large.clone() {
+            work.noted.push((String::new(), NoticeEvent::LargeChange { change: id, why }));
+        }
+        let change =
+            Change { header, by: work.token.clone(), at, touched: at, ..Change::default() };
+        Arc::make_mut(&mut changes.known).insert(id, change);
+        id
+    }
+
+    fn piece(&mut self, work: &mut Work, id: u64, through: u64, rows: ChangeRows) -> Reply {
+        match self.data.changes.known.get(&id) {
+            None => return Reply::Rejected(alloc::format!("there is no change {id}")),
+            Some(Change { undo: Some(_), .. }) => {
+                return Reply::Rejected(alloc::format!(
+                    "somebody has undone change {id} meanwhile"
+                ));
+            }
+            Some(_) if rows.len() > CHANGE_ROWS_MAX => {
+                return Reply::Rejected("too many rows in one piece".into());
+            }
+            Some(_) => {}
+        }
+        let mut done = Vec::new();
+        let outcomes = self.carry_out_rows(work, id, rows, &mut done);
+        let changes = &mut self.data.changes;
+        changes.keep(id, &done);
+        if let Some(change) = changes.get_mut(id).filter(|change| change.through < through) {
+            let refused = outcomes.iter().flatten().filter(|outcome| {
+                matches!(outcome, MovementOutcome::Rejected(_) | MovementOutcome::Conflict)
+            });
+            change.refused += u64::try_from(refused.count()).unwrap_or(0);
+            (change.through, change.touched) = (through, work.stamp.now);
+            // A count that agrees with the ledger is news. Other changes without an effect are none.
+            let is_empty = change.pieces == 0 && !change.is_final;
+            if change.is_finished() && is_empty && change.header.kind != ChangeKind::Levels {
+                changes.forget(id);
+            }
+        }
+        let index = work.stamp.index;
+        outcomes.map_or_else(
+            |refusal| *refusal,
+            |outcomes| Reply::Answered { index, answer: AnsweredRequest::Movements(outcomes) },
+        )
+    }
+
+    /// Returns the outcome of each row, or the reply that refuses all. `done` gets what the rows did.
+    fn carry_out_rows(
+        &mut self,
+        work: &mut Work,
+        change: u64,
+        rows: ChangeRows,
+        done: &mut Vec<UndoRow>,
+    ) -> Result<Vec<MovementOutcome>, Box<Reply>> {
+        Ok(match rows {
+            ChangeRows::Levels(rows) => {
+                rows.iter().map(|row| self.count_level(work, change, row, done)).collect()
+            }
+            ChangeRows::Movements(requests) => {
+                let book = |request: &MovementRequest| {
+                    let before = work.effects.movements.len();
+                    let outcome = self.movement(work, request);
+                    done.extend(UndoRow::of_movements(work, before, Some(request.key)));
+                    outcome
+                };
+                requests.iter().map(book).collect()
+            }
+            ChangeRows::Receipt { reference, delivery, lines } => {
+                self.receive(work, change, (&reference, &delivery), &lines, done)
+            }
+            ChangeRows::Listings(rows) => {
+                rows.into_iter().map(|row| self.list_for_change(work, row, done)).collect()
+            }
+            ChangeRows::Policies { policies, replaces } => {
+                let former = self.data.policies.clone();
+                match self.put_policies(work, policies.clone(), replaces) {
+                    Reply::Done => {}
+                    refusal => return Err(Box::new(refusal)),
+                }
+                done.extend((former != policies).then_some(UndoRow::Policies { former, policies }));
+                alloc::vec![MovementOutcome::Applied]
+            }
+        })
+    }
+}
+
+impl Changes {
+    /// The change that one with this header would repeat. It has the same content and is not undone. Levels repeat it only
+    /// if no other file of stock and no undo has followed it; those of a feed, if no other file of the feed has.
+    #[must_use]
+    pub fn last_like(&self, header: &ChangeHeader) -> Option<(u64, &Change)> {
+        let is_same = |change: &Change| change.header.digest == header.digest;
+        let is_stock = |change: &Change| {
+            !matches!(change.header.kind, ChangeKind::Listings | ChangeKind::Policies)
+        };
+        let follows = |change: &Change| match (header.kind, &header.feed) {
+            (ChangeKind::Levels, None) => is_stock(change),
+            (ChangeKind::Levels, feed) => change.header.feed == *feed,
+            _ => is_same(change),
+        };
+        let (id, last) = self.known.iter().rfind(|(_, change)| follows(change))?;
+        let is_undone_since = |change: &Change| {
+            follows(change) && change.undo.as_ref().is_some_and(|undo| undo.index > *id)
+        };
+        (is_same(last) && !self.known.values().any(is_undone_since)).then_some((*id, last))
+    }
+}
+
+impl ChangeRows {
+    fn len(&self) -> usize {
+        match self {
+            Self::Levels(rows) => rows.len(),
+            Self::Movements(rows) => rows.len(),
+            Self::Receipt { lines, .. } => lines.len(),
+            Self::Listings(rows) => rows.len(),
+            Self::Policies { .. } => 1,
+        }
+    }
+}

@@ -1,0 +1,221 @@
+//! Goods that are received against a reference, such as a purchase order. A file gives totals, and only their
+//! difference from the totals so far is booked. Units that are expected and have not arrived are incoming.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::Changes;
+use super::undo::UndoRow;
+use crate::booking::Booking;
+use crate::data::Data;
+use crate::ledger::{BookingRefusal, MovementKind};
+use crate::limits::{QUANTITY_MAX, RECEIPT_KEEP_MS, RECEIPT_LINES_MAX, RECEIPTS_MAX};
+use crate::machine::{State, Work};
+use crate::{Millis, MovementOutcome, Packed};
+
+/// The delivery of the expected units that single movements have received.
+const SINGLE: &str = "without a file";
+
+/// The goods of one reference.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Receipt {
+    /// The newest change of it.
+    pub change: u64,
+    /// When it is forgotten.
+    pub kept_until: Millis,
+    /// Lines by SKU and location.
+    pub lines: BTreeMap<(String, String), ReceiptLine>,
+}
+
+/// The units of a SKU at a location.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReceiptLine {
+    /// The units that were ordered, if that is known.
+    pub expected: Option<i64>,
+    /// The units that have arrived, by the name of their delivery.
+    pub arrived: BTreeMap<String, Arrival>,
+}
+
+/// The units of a line in one delivery.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Arrival {
+    /// The units.
+    pub units: i64,
+    /// When the last of them were booked.
+    pub at: Millis,
+    /// The change of the last file that had them.
+    pub change: u64,
+}
+
+/// A line of a file. `None` leaves a total as it is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReceivedLine {
+    /// The SKU, which may be new.
+    pub sku: String,
+    /// The location.
+    pub location: String,
+    /// The units that were ordered.
+    pub expected: Option<i64>,
+    /// The units of this delivery.
+    pub arrived: Option<i64>,
+}
+
+impl ReceiptLine {
+    /// The units of all deliveries.
+    #[must_use]
+    pub fn total(&self) -> i64 {
+        self.arrived.values().map(|of| of.units).fold(0, i64::saturating_add)
+    }
+
+    /// The units of one delivery.
+    #[must_use]
+    pub fn units(&self, delivery: &str) -> i64 {
+        self.arrived.get(delivery).map_or(0, |of| of.units)
+    }
+}
+
+impl Changes {
+    /// The goods of a reference, as its last file left them.
+    pub(super) fn receipt(&self, reference: &str) -> Option<Receipt> {
+        self.receipts.get(reference).map(Packed::get)
+    }
+
+    /// Returns true if files say what is expected under a reference.
+    pub(crate) fn has_receipt(&self, reference: &str) -> bool {
+        self.receipts.get(reference).is_some()
+    }
+
+    pub(super) fn put_receipt(&mut self, reference: &str, receipt: &Receipt) {
+        if let Some(known) = self.receipts.get_mut(reference) {
+            *known = Packed::new(receipt);
+        } else {
+            let packed = Packed::new(receipt);
+            self.receipts.insert(reference.into(), packed, receipt.kept_until, RECEIPTS_MAX);
+        }
+    }
+}
+
+impl Data {
+    /// The goods of a reference. Expected units that are not incoming any more were received by single movements.
+    #[must_use]
+    pub fn receipt(&self, reference: &str) -> Option<Receipt> {
+        let mut receipt = self.changes.receipt(reference)?;
+        for ((sku, location), line) in &mut receipt.lines {
+            let open = line.expected.unwrap_or(0).saturating_sub(line.total());
+            let units = open - self.incoming(sku, location, reference);
+            if units > 0 {
+                line.arrived.entry(SINGLE.into()).or_default().units += units;
+            }
+        }
+        Some(receipt)
+    }
+
+    /// Returns true if a count has the units of a delivery. To correct the delivery then moves nothing.
+    #[must_use]
+    pub fn has_counted(&self, sku: &str, location: &str, arrival: &Arrival) -> bool {
+        self.standing_count(sku, location).is_some_and(|count| count.at >= arrival.at)
+    }
+
+    /// The units that are on their way under a reference.
+    #[must_use]
+    pub fn incoming(&self, sku: &str, location: &str, reference: &str) -> i64 {
+        let level = self.level(sku, location);
+        level.and_then(|level| level.incoming.get(reference)).copied().unwrap_or(0)
+    }
+}
+
+impl State {
+    pub(super) fn receive(
+        &mut self,
+        work: &mut Work,
+        change: u64,
+        (reference, delivery): (&str, &str),
+        lines: &[ReceivedLine],
+        done: &mut Vec<UndoRow>,
+    ) -> Vec<MovementOutcome> {
+        let former = self.data.receipt(reference).unwrap_or_default();
+        let (mut receipt, before) = (former.clone(), work.effects.movements.len());
+        let cause = alloc::format!("change:{change}");
+        let mut outcomes = Vec::new();
+        for told in lines {
+            let place = (told.sku.clone(), told.location.clone());
+            let known = receipt.lines.remove(&place).unwrap_or_default();
+            let mut line = known.clone();
+            let booked = if receipt.lines.len() < RECEIPT_LINES_MAX {
+                self.receive_line(work, &cause, (reference, delivery), told, &mut line)
+                    .map_err(BookingRefusal::reason)
+            } else {
+                Err("the reference has too many lines")
+            };
+            outcomes.push(match booked {
+                Err(why) => MovementOutcome::Rejected(why.into()),
+                Ok(()) if line == known => MovementOutcome::Duplicate,
+                Ok(()) => MovementOutcome::Applied,
+            });
+            if let Some(arrival) = told.arrived.and(line.arrived.get_mut(delivery)) {
+                arrival.change = change;
+            }
+            if line != ReceiptLine::default() {
+                receipt.lines.insert(place, line);
+            }
+        }
+        if receipt != former {
+            (receipt.change, receipt.kept_until) = (change, work.stamp.now + RECEIPT_KEEP_MS);
+            self.data.changes.put_receipt(reference, &receipt);
+            done.extend(UndoRow::of_movements(work, before, None));
+            done.push(UndoRow::Receipt { reference: reference.into(), former });
+        }
+        outcomes
+    }
+
+    fn receive_line(
+        &mut self,
+        work: &mut Work,
+        cause: &str,
+        (reference, delivery): (&str, &str),
+        told: &ReceivedLine,
+        line: &mut ReceiptLine,
+    ) -> Result<(), BookingRefusal> {
+        let ReceivedLine { sku, location, expected, arrived } = told;
+        if self.data.kits.components(sku).is_some() {
+            return Err(BookingRefusal::Kit);
+        } else if expected.iter().chain(arrived).any(|units| !(0..=QUANTITY_MAX).contains(units)) {
+            return Err(BookingRefusal::Quantity);
+        }
+        let now = work.stamp.now;
+        let mut book = |state: &mut Self, kind, units, reason| {
+            let booking = Booking {
+                reference: Some(reference.into()),
+                reason,
+                ..Booking::new(work, kind, sku, units, location, cause)
+            };
+            if units == 0 { Ok(()) } else { state.book_and_hear(work, &booking) }
+        };
+        // A movement of the kind `incoming` may have said what is expected.
+        let announced = self.data.incoming(sku, location, reference);
+        let announced = (announced > 0).then(|| announced.saturating_add(line.total()));
+        let expected = expected.or(announced).or(line.expected);
+        if let Some(units) = *arrived {
+            let mut arrival = line.arrived.get(delivery).copied().unwrap_or_default();
+            let more = units - arrival.units;
+            if more > 0 {
+                book(self, MovementKind::Receipt, more, None)?;
+                arrival.at = now;
+            } else if !self.data.has_counted(sku, location, &arrival) {
+                book(self, MovementKind::Adjustment, more, Some("the receipt was corrected"))?;
+            }
+            line.arrived.insert(delivery.into(), Arrival { units, ..arrival });
+            line.arrived.retain(|_, arrival| arrival.units > 0);
+        }
+        if let Some(expected) = expected {
+            let open = expected.saturating_sub(line.total()).max(0);
+            let more = open - self.data.incoming(sku, location, reference);
+            book(self, MovementKind::Incoming, more, None)?;
+        }
+        line.expected = expected.filter(|units| *units > 0);
+        Ok(())
+    }
+}
