@@ -73,14 +73,6 @@ pub(super) struct NewPolicies {
     #[serde(default, rename = "preview")]
     #[schema(value_type = Option<Preview>)]
     _preview: serde::de::IgnoredAny,
-    /// Ignored.
-    #[serde(default, rename = "change")]
-    #[schema(value_type = Option<u64>)]
-    _change: serde::de::IgnoredAny,
-    /// Ignored.
-    #[serde(default, rename = "preview")]
-    #[schema(value_type = Option<Preview>)]
-    _preview: serde::de::IgnoredAny,
 }
 
 /// Allocation policies, in order.
@@ -272,7 +264,8 @@ pub(super) async fn rebalance(
         let why = format!("skus: at most {WALKED_SKUS_MAX}; without them all are meant");
         return Err(Problem::unprocessable("too_many", why));
     }
-    let change = RequestedChange::Rebalance(which.skus);
+    let skus = which.skus.map(|skus| skus.iter().map(|sku| admin.sku(sku)).collect());
+    let change = RequestedChange::Rebalance(skus);
     admin.change_once(&headers, &[b"rebalance", &body.0], change).await?;
     let pending = admin.read().state().data().walk.is_some();
     Ok(Json(Rebalanced { pending }))

@@ -64,6 +64,8 @@ pub struct FileOptions<'a> {
     pub encoding: Option<&'a str>,
     /// The zone of times that name none: `Europe/Berlin` or `+01:00`. UTC if not given.
     pub time_zone: Option<&'a str>,
+    /// Returns true for a SKU of the ledger. Its row is no sum, even if it is called `TOTAL`.
+    pub is_sku: Option<&'a dyn Fn(&str) -> bool>,
 }
 
 /// An error in a file, and what to do about it.

@@ -45,7 +45,7 @@ pub fn read(
     columns.settle(&FIELDS, reading)?;
     columns.note_unused(if ordered.is_some() { QUANTITY } else { "" }, reading);
     let numbers = table.numbers(&[Expected, Arrived], reading);
-    let (mut rows, mut sums) = (Vec::new(), Sums::default());
+    let (mut rows, mut sums) = (Vec::new(), Sums::new(options));
     table.rows(reading, |row, reading| {
         let units = |field: Field, cell: Option<&str>| -> Result<Option<i64>, String> {
             let units = cell.map(|cell| numbers.whole(field.name(), cell)).transpose()?;

@@ -150,14 +150,18 @@ fn check_is_no_receipt(columns: &Columns) -> Result<(), LineFault> {
 }
 
 /// Tells rows of sums and remarks from those of SKUs.
-#[derive(Default)]
-pub(crate) struct Sums {
+pub(crate) struct Sums<'a> {
+    options: FileOptions<'a>,
     /// The units of all rows so far, and of those since the last sum.
     all: i64,
     part: i64,
 }
 
-impl Sums {
+impl<'a> Sums<'a> {
+    pub(crate) const fn new(options: FileOptions<'a>) -> Self {
+        Self { options, all: 0, part: 0 }
+    }
+
     /// The SKU of a row with these units; `None` if the row is left out.
     pub(crate) fn sku_of(
         &mut self,
@@ -171,10 +175,14 @@ impl Sums {
         let begins_as_sum = |cell: &str| cell.split([' ', ':']).next().is_some_and(is_word);
         let names_sum =
             |cell: &str| begins_as_sum(cell) || cell.rsplit(' ').next().is_some_and(is_word);
-        // In an export of a ledger, each row is a SKU.
-        let is_ours = row.columns.are_ours();
+        // In an export of a ledger, each row is a SKU. So is each movement.
+        let is_sku = |sku| {
+            row.columns.are_ours()
+                || row.text(Field::Kind).is_some()
+                || self.options.is_sku.is_some_and(|is_sku| is_sku(sku))
+        };
         let what = match &sku {
-            Some(sku) if is_ours || !(is_word(sku) || is_sum && names_sum(sku)) => None,
+            Some(sku) if !(is_word(sku) || is_sum && names_sum(sku)) || is_sku(sku) => None,
             Some(_) => Some("of sums"),
             None if is_sum && self.all != 0 || row.filled().any(begins_as_sum) => Some("of sums"),
             None if row.columns.shop.is_some() || units == Ok(None) => Some("without a SKU"),
@@ -200,7 +208,7 @@ fn levels(
     let (numbers, mut times) = (table.numbers(&[quantity], reading), Times::new(options.time_zone));
     table.survey(&[CountedAt], |cell| times.see(cell));
     let (shop, name) = (table.columns.shop, quantity.name());
-    let (mut rows, mut sums) = (Vec::new(), Sums::default());
+    let (mut rows, mut sums) = (Vec::new(), Sums::new(options));
     table.rows(reading, |row, reading| {
         if let Some(what) = shop.and_then(|shop| (shop.is_no_stock)(row)) {
             reading.leave_out(row.line, what);
@@ -239,7 +247,7 @@ fn movements(
 ) -> Result<Vec<MovementRow>, LineFault> {
     let (numbers, mut times) = (table.numbers(&[Quantity], reading), Times::new(options.time_zone));
     table.survey(&[OccurredAt], |cell| times.see(cell));
-    let (mut rows, mut sums) = (Vec::new(), Sums::default());
+    let (mut rows, mut sums) = (Vec::new(), Sums::new(options));
     table.rows(reading, |row, reading| {
         let units = row.text(Quantity).map(|cell| numbers.whole("quantity", cell)).transpose();
         let kind = row.text(Field::Kind).map(str::to_lowercase);

@@ -113,7 +113,7 @@ pub const UNDONE_PER_COMMAND_MAX: usize = 1_000;
 pub const UNDO_REASONS_MAX: usize = 20;
 /// Lines of one reference that goods are received against.
 pub const RECEIPT_LINES_MAX: usize = 10_000;
-/// Such references. Beyond it the oldest is forgotten.
+/// Such references, and the lines of single receipts. Beyond it the oldest is forgotten.
 pub const RECEIPTS_MAX: usize = 100_000;
 /// How long such a reference is kept after its last file.
 pub const RECEIPT_KEEP_MS: Millis = 365 * DAY_MS;

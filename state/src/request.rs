@@ -207,6 +207,16 @@ impl State {
             self.count_in(work, &request.sku, &request.location);
         }
         let Stamp { index, now } = work.stamp;
+        if let Some(reference) = &request.reference
+            && request.kind == MovementKind::Receipt
+            && self.uses(Feature::Changes)
+        {
+            self.data.changes.note_single(
+                now,
+                [reference, &request.sku, &request.location],
+                quantity,
+            );
+        }
         let seen = Seen { body: request.body, index, time: now };
         let expires = now + limits::MOVEMENT_ID_KEEP_MS;
         self.data.booked.insert(request.key, seen, expires, limits::MOVEMENT_IDS_MAX);

@@ -129,6 +129,29 @@ proptest! {
         prop_assert_eq!(node.check(), Ok(()));
         prop_assert_eq!(stock(&node), stock(&untouched));
     }
+
+    // Some counts agree with the one before. Whatever is undone first, the newest count that is left must hold.
+    #[test]
+    fn counts_are_undone_in_any_order(
+        counts in vec(0..3i64, 5),
+        order in Just((0..5usize).collect::<Vec<_>>()).prop_shuffle(),
+    ) {
+        let (mut node, mut standing) = (ledger(), Vec::new());
+        let level = |node: &Node| node.state.data().level("MUG", "main").unwrap().clone();
+        for (digest, units) in (0..).zip(counts) {
+            let header = ChangeHeader { rows: 1, digest: [digest; 16], ..ChangeHeader::default() };
+            let Reply::Begun { change } = step(&mut node, ChangeStep::Begin(header)) else { panic!("not begun") };
+            let (difference, seen) = (units - level(&node).on_hand, level(&node).count.map_or(0, |of| of.index));
+            let row = CountedLevel { id: "count".into(), sku: "MUG".into(), location: "main".into(), difference, seen, at: None };
+            step(&mut node, ChangeStep::Piece { change, through: 1, rows: ChangeRows::Levels(vec![row]) });
+            standing.push(Some((change, units)));
+        }
+        for n in order {
+            step(&mut node, ChangeStep::Undo(standing[n].take().unwrap().0));
+            let newest = standing.iter().flatten().last().map_or(50, |(_, units)| *units);
+            prop_assert_eq!(level(&node).on_hand, newest);
+        }
+    }
 }
 
 // Orders name a SKU without spaces. They would never sell the stock that release 0.2 has stored with some.

@@ -36,6 +36,12 @@ fn stock(node: &Node) -> String {
         .join(" ")
 }
 
+/// Undoes the change of a command that said this.
+fn undo(node: &Node, said: &str) {
+    let id = said.split("stockraft change undo ").nth(1).unwrap().trim();
+    done(node, &["change", "undo", id, "--yes"]);
+}
+
 fn assert_says(said: &str, words: &[&str]) {
     assert!(words.iter().all(|words| said.contains(words)), "{words:?}: {said}");
 }
@@ -78,6 +84,17 @@ async fn a_wrong_file_is_previewed_and_undone() {
     sent(node, "channel map FILE", "sku,channel,id\nCUPS,shopify,2\n");
     done(node, &["change", "undo", "last", "--yes"]);
     assert_eq!(node.get("/v1/skus/CUPS").await["listings"], json!({}));
+    // A mapping that another has replaced is undone together with that one.
+    let mapped = [7, 8]
+        .map(|id| sent(node, "channel map FILE", &format!("sku,channel,id\nCUPS,shopify,{id}\n")));
+    undo(node, &mapped[0]);
+    assert_eq!(
+        node.get("/v1/skus/CUPS").await["listings"]["shopify"]["id"],
+        "gid://shopify/InventoryItem/8"
+    );
+    undo(node, &mapped[1]);
+    until_true("both are gone", async || node.get("/v1/skus/CUPS").await["listings"] == json!({}))
+        .await;
     seller.has("CUP", "on_hand", 25).await;
     shows(store, &[("MUG", 37), ("CUP", 25)]).await;
 }
@@ -156,13 +173,9 @@ async fn deliveries_counts_and_undos_cross() {
     let receive = |more: &str, text: &str| {
         sent(node, &format!("stock receive --file FILE --new-skus --reference {more}"), text)
     };
-    let undo = |said: &str| {
-        let id = said.split("stockraft change undo ").nth(1).unwrap().trim();
-        done(node, &["change", "undo", id, "--yes"]);
-    };
     receive("PO-1", "sku,expected\nA,5\nB,5\nC,5\nD,50\n");
     receive("PO-1", "sku,arrived\nA,5\n");
-    for text in ["sku,arrived\nB,5\nC,5\n", "sku,arrived\nB,5\nC,5\n", "SKU,arrived\nB,5\nC,5"] {
+    for text in ["sku,arrived\nB,5\nC,5\n", "sku,arrived\nB,5\nC,5\n", "SKU,arrived\nB,5\nC,5\n"] {
         receive("po-1", text);
     }
     done(node, &["stock", "receive", "D", "20", "--reference", "PO-1"]);
@@ -175,20 +188,27 @@ async fn deliveries_counts_and_undos_cross() {
     let received = receive("PO-3", "sku,arrived\nB,20\n");
     sent(node, "stock import FILE", "sku,on_hand\nA,25\nB,25\n");
     assert_says(&receive("PO-2", "sku,arrived\nA,20\n"), &["its correction moves no units"]);
-    undo(&received);
+    undo(node, &received);
     receive("PO-3", "sku,arrived\nB,20\n");
     // A count from before a receipt has not.
     let before = base::clock::rfc3339(base::clock::now_ms());
     let received = receive("PO-4", "sku,arrived\nC,500\n");
     sent(node, &format!("stock import FILE --counted-at {before}"), "sku,on_hand\nC,6\n");
-    undo(&received);
+    undo(node, &received);
     // Two imports are undone in the order in which they were made.
     let imports = ["sku,on_hand\nD,0\n", "sku,on_hand\nD,5\n"]
         .map(|text| sent(node, "stock import FILE", text));
     for said in &imports {
-        undo(said);
+        undo(node, said);
     }
     assert_eq!(stock(node), "A=25 B=25 C=6 D=50");
+    // A single receipt before the first file is part of its total.
+    done(node, &["stock", "receive", "TOTAL", "5", "--reference", "po-5"]);
+    receive("PO-5", "sku,arrived\nTOTAL,100\n");
+    let counted = sent(node, "stock import FILE", "sku,on_hand\nTOTAL,0\n");
+    receive("PO-5 --replace", "sku,arrived\nTOTAL,15\n");
+    undo(node, &counted);
+    assert_eq!(stock(node), "A=25 B=25 C=6 D=50 TOTAL=15");
 }
 
 // Nobody watches a feed at night. A broken file must not close the shops, and must not go unnoticed.

@@ -107,8 +107,8 @@ fn details(id: u64, change: &Change) -> ChangeDetails {
             by: undo.by.clone(),
             time: rfc3339(undo.at),
             parts_left: change.pieces,
-            kept: undo.kept,
-            reasons: undo.reasons.clone(),
+            kept: undo.stays.rows + undo.waits.rows,
+            reasons: [&undo.stays.reasons[..], &undo.waits.reasons].concat(),
         }),
     }
 }
@@ -117,9 +117,7 @@ fn details(id: u64, change: &Change) -> ChangeDetails {
 fn find(data: &Data, id: &str) -> Result<ChangeDetails, Problem> {
     let known = data.changes.known();
     let by_number = || known.get_key_value(&id.parse().ok()?);
-    let is_idle = |of: &Change| {
-        of.header.feed.is_some() && of.pieces == 0 && !of.is_final && of.undo.is_none()
-    };
+    let is_idle = |of: &Change| of.header.feed.is_some() && of.header.is_idle;
     let found = if id == "last" { known.iter().rfind(|(_, of)| !is_idle(of)) } else { by_number() };
     found.map(|(id, change)| details(*id, change)).ok_or_else(|| {
         Problem::missing(format!(

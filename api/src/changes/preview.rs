@@ -128,8 +128,9 @@ struct Sums {
     /// The levels that had stock, and their units.
     stocked: u64,
     units: i64,
-    /// The difference of the units that are on their way.
+    /// The differences of the units that are on their way, and of those that are sold.
     incoming: i64,
+    committed: i64,
     /// The effect on each channel, and its listings that were on sale.
     channels: BTreeMap<String, (ChannelEffect, u64)>,
 }
@@ -167,6 +168,8 @@ impl Sums {
             let former = before.level(sku, location);
             let more = level.incoming() - former.map_or(0, Level::incoming);
             self.incoming = self.incoming.saturating_add(more);
+            let more = level.committed - former.map_or(0, |of| of.committed);
+            self.committed = self.committed.saturating_add(more);
             let (before, after) = (former.map_or(0, |of| of.on_hand), level.on_hand);
             self.stocked += u64::from(before > 0);
             self.units = self.units.saturating_add(before.max(0));
@@ -203,7 +206,7 @@ impl Sums {
     }
 
     fn preview(self, before: &Data, skus: u64) -> Preview {
-        let Self { mut preview, stocked, units, incoming, channels } = self;
+        let Self { mut preview, stocked, units, incoming, committed, channels } = self;
         for new in &mut preview.new_skus {
             new.nearest = nearest(&new.name, before.stock.iter().map(|(sku, _)| sku.as_str()));
         }
@@ -237,11 +240,11 @@ impl Sums {
             let is_concerned = effect.changed + effect.added + effect.removed > 0;
             preview.channels.extend(is_concerned.then_some(ChannelEffect { channel, ..effect }));
         }
-        Preview { summary: summary(&preview, incoming), ..preview }
+        Preview { summary: summary(&preview, incoming, committed), ..preview }
     }
 }
 
-fn summary(preview: &Preview, incoming: i64) -> String {
+fn summary(preview: &Preview, incoming: i64, committed: i64) -> String {
     let levels = |levels: u64, way: &str, units: i64| {
         (levels > 0)
             .then(|| format!("{} {way} by {}", counted(levels, "level"), counted(units, "unit")))
@@ -253,6 +256,7 @@ fn summary(preview: &Preview, incoming: i64) -> String {
     let parts = [
         levels(preview.levels_up, "up", preview.units_up),
         levels(preview.levels_down, "down", preview.units_down),
+        (committed != 0).then(|| format!("{committed:+} committed")),
         (incoming != 0).then(|| format!("{incoming:+} incoming")),
         (preview.new_sku_count > 0).then(|| counted(preview.new_sku_count, "new SKU")),
         listings("added", |of| of.added),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sheets::name::folded;
 use sheets::receipt::ReceiptRow;
-use sheets::{LineFault, Reading};
+use sheets::{FileOptions, LineFault, Reading};
 use state::Data;
 use state::changes::{ChangeKind, Receipt, ReceiptLine, ReceivedLine};
 use state::limits::{NAME_LEN_MAX, RECEIPT_LINES_MAX};
@@ -38,7 +38,9 @@ pub(super) fn plan(
     }
     let mut reading = Reading::default();
     let whole = |why: String| file.refusal(&LineFault { line: 1, why });
-    let rows = sheets::receipt::read(file.document(), file.options(), reference, &mut reading);
+    let is_sku = |sku: &str| data.stock.get(sku).is_some();
+    let form = FileOptions { is_sku: Some(&is_sku), ..file.options() };
+    let rows = sheets::receipt::read(file.document(), form, reference, &mut reading);
     let rows = rows.map_err(|fault| file.refusal(&fault))?;
     let mut locations = Locations::new(data, places, &mut reading)?;
     let mut lines = Lines::new();
@@ -49,9 +51,13 @@ pub(super) fn plan(
         }
     }
     let receipt = data.receipt(reference).unwrap_or_default();
-    for (place, Lined { line, row }) in &mut lines {
-        let Some(known) = receipt.lines.get(place) else { continue };
-        if let Err(why) = compare(data, known, row, delivery, options.replace, &mut reading) {
+    let mut named = receipt.lines.values().flat_map(|line| line.arrived.keys());
+    let delivery =
+        named.find(|name| folded(name).eq(folded(delivery))).map_or(delivery, String::as_str);
+    for (place @ (sku, location), Lined { line, row }) in &mut lines {
+        let mut known = receipt.lines.get(place).cloned().unwrap_or_default();
+        data.changes.add_singles([reference, sku, location], &mut known);
+        if let Err(why) = compare(data, &known, row, delivery, options.replace, &mut reading) {
             reading.fault(*line, why);
         }
     }
@@ -91,8 +97,7 @@ fn known_as<'a>(data: &'a Data, reference: &'a str) -> &'a str {
     known.find(|known| folded(known).eq(folded(reference))).map_or(reference, String::as_str)
 }
 
-/// Turns the units that have arrived so far into those of the delivery without a name, and notes a correction that moves
-/// nothing.
+/// Turns the units that have arrived so far into those of the delivery without a name, and notes a count that came between.
 fn compare(
     data: &Data,
     known: &ReceiptLine,
@@ -103,21 +108,29 @@ fn compare(
 ) -> Result<(), String> {
     let ReceivedLine { sku, location, arrived: Some(units), .. } = row else { return Ok(()) };
     let (own, total) = (known.units(delivery), known.total());
-    if delivery.is_empty() && !replaces && own < total && *units != own {
-        if *units < total {
+    let others = total - own;
+    if delivery.is_empty() && others > 0 {
+        let so_far =
+            format!("{total} of {sku:?} have arrived so far, {others} of them in other deliveries");
+        if *units >= total || replaces && *units >= others {
+            *units -= others;
+        } else if *units == own && !replaces {
+            reading.assume(format!("{so_far}; its line repeats the others, and changes nothing"));
+        } else {
             return Err(format!(
-                "{total} of {sku:?} have arrived so far, {} of them in other deliveries. If this is a further delivery, \
-                 give it a name with --delivery. If it corrects the file without a name, pass --replace",
-                total - own
+                "{so_far}. If this is a further delivery, give it a name with --delivery. If it is the corrected total, \
+                 which cannot be below {others}, pass --replace"
             ));
         }
-        *units -= total - own;
     }
-    let arrival = known.arrived.get(delivery).filter(|_| *units < own);
+    let arrival = known.arrived.get(delivery).filter(|_| *units != own);
     if arrival.is_some_and(|arrival| data.has_counted(sku, location, arrival)) {
-        reading.assume(format!(
-            "{sku:?} was counted since it arrived, so its correction moves no units"
-        ));
+        let effect = if *units < own {
+            "its correction moves no units"
+        } else {
+            "the further units come on top; if that count had them, count again"
+        };
+        reading.assume(format!("{sku:?} was counted since it arrived, so {effect}"));
     }
     Ok(())
 }
@@ -242,7 +255,7 @@ pub(super) fn booked(before: &Receipt, after: &Receipt) -> Vec<ReceiptLineDetail
         line_details(
             place,
             &line,
-            Some(line.total() - before.lines.get(place).map_or(0, ReceiptLine::total)),
+            Some(line.of_files() - before.lines.get(place).map_or(0, ReceiptLine::of_files)),
         )
     };
     places.into_iter().map(line).collect()

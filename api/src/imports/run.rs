@@ -222,6 +222,7 @@ impl Import {
         answer.lines = receipt::booked(&before, &receipt(rehearsal.data()));
         answer.dry_run |= self.query.unless_large && !preview.large.is_empty();
         header.summary.clone_from(&preview.summary);
+        header.is_idle = preview.levels_up + preview.levels_down == 0;
         header.new_skus = preview.new_sku_count;
         header.large = (!preview.large.is_empty()).then(|| preview.large.join("; "));
         // A change without an effect would hide the last one that had some.
@@ -308,11 +309,12 @@ impl Import {
     }
 }
 
-/// Says so if another file has received goods under a reference of this one. Only two receipts know of each other's lines.
+/// Says so if another file has received goods under a reference of this one. A receipt knows of such goods.
 fn received_before(data: &Data, header: &ChangeHeader) -> Option<String> {
     let mut others = data.changes.known().iter().rev().filter(|(_, change)| {
-        let are_receipts = [header.kind, change.header.kind] == [ChangeKind::Receipt; 2];
-        change.undo.is_none() && change.header.digest != header.digest && !are_receipts
+        change.undo.is_none()
+            && change.header.digest != header.digest
+            && header.kind != ChangeKind::Receipt
     });
     others.find_map(|(id, change)| {
         let reference = change.header.references.iter().find(|known| header.references.contains(known))?;

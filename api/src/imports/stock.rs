@@ -7,7 +7,7 @@ use sha2::{Digest as _, Sha256};
 use sheets::name::{is_long, is_rounded};
 use sheets::stock::{LevelRow, Levels, MovementRow, StockRows};
 use sheets::time::Times;
-use sheets::{Document, LineFault, Reading};
+use sheets::{Document, FileOptions, LineFault, Reading};
 use state::Data;
 use state::changes::FeedSettings;
 use state::command::MovementRequest;
@@ -62,7 +62,9 @@ pub(crate) fn plan(
 ) -> Result<Plan, Problem> {
     let mut reading = Reading::default();
     let whole = |why: String| file.refusal(&LineFault { line: 1, why });
-    let rows = sheets::stock::read(file.document(), file.options(), &mut reading);
+    let is_sku = |sku: &str| data.stock.get(sku).is_some();
+    let form = FileOptions { is_sku: Some(&is_sku), ..file.options() };
+    let rows = sheets::stock::read(file.document(), form, &mut reading);
     let rows = rows.map_err(|fault| file.refusal(&fault))?;
     let mut locations = Locations::new(data, places, &mut reading)?;
     let times = Times::new(file.options().time_zone);
@@ -123,13 +125,17 @@ pub(crate) fn plan(
     if feed.is_some_and(|feed| feed.zeroes_missing) {
         add_missing(data, &mut plan.rows, &locations.usual, counted_at, &mut reading);
     }
-    if let PlannedRows::Movements(rows) = &plan.rows {
-        let received = rows.iter().filter(|row| row.row.kind == MovementKind::Receipt);
-        let references: BTreeSet<&String> =
-            received.filter_map(|of| of.row.reference.as_ref()).collect();
-        plan.references = references.into_iter().take(REFERENCES_MAX).cloned().collect();
-    }
-    Ok(Plan { reading, new_locations: locations.new, ..plan })
+    let references = references(&plan.rows);
+    Ok(Plan { reading, references, new_locations: locations.new, ..plan })
+}
+
+/// The first references under which movements receive goods.
+fn references(rows: &PlannedRows) -> Vec<String> {
+    let PlannedRows::Movements(rows) = rows else { return Vec::new() };
+    let received = rows.iter().filter(|row| row.row.kind == MovementKind::Receipt);
+    let references: BTreeSet<&String> =
+        received.filter_map(|of| of.row.reference.as_ref()).collect();
+    references.into_iter().take(REFERENCES_MAX).cloned().collect()
 }
 
 /// An empty location among named ones may mean the one above it, as a merged cell of a workbook does.

@@ -116,7 +116,7 @@ impl Upload {
         let FileQuery { columns, sheet, encoding, time_zone } = &self.query;
         let [columns, sheet, encoding, time_zone] =
             [columns, sheet, encoding, time_zone].map(Option::as_deref);
-        FileOptions { columns, sheet, encoding, time_zone }
+        FileOptions { columns, sheet, encoding, time_zone, is_sku: None }
     }
 
     /// Hash of the file and of all that says what it means.

@@ -165,7 +165,9 @@ impl File {
         }
         let now = std::time::UNIX_EPOCH + Duration::from_millis(base::clock::now_ms());
         if before.is_some_and(|(_, changed)| now < changed + FRESH) {
-            tokio::time::sleep(SETTLE).await;
+            // A text that ends within a line may be cut off.
+            let is_whole = bytes.ends_with(b"\n") || sheets::is_workbook(&bytes);
+            tokio::time::sleep(if is_whole { SETTLE } else { FRESH }).await;
         }
         if state() != before {
             return Err(format!(

@@ -110,8 +110,9 @@ impl State {
             self.stock_mut(sku).levels.entry(location.into()).count = former;
             return MovementOutcome::Rejected(refusal.reason().into());
         }
-        // An undo must bring the time of the former count back.
-        if *difference != 0 || row.at.is_none() && former.is_some_and(|count| count.is_timed) {
+        // An undo must bring the former count back. To keep that for each unchanged row of a feed would take all the room.
+        let feed = |id| self.data.changes.known.get(&id).and_then(|of| of.header.feed.as_ref());
+        if *difference != 0 || feed(change).is_none() || feed(change) != feed(index) {
             let (sku, location) = (sku.clone(), location.clone());
             done.push(UndoRow::Count { sku, location, difference: *difference, at, former });
         }

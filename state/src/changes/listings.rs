@@ -26,13 +26,40 @@ pub struct SkuListings {
 
 /// One listing of a SKU.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct SkuListing {
+struct SkuListing {
     sku: String,
     channel: String,
     spec: ListingSpec,
 }
 
+/// What a row of a mapping did.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Mapped {
+    added: Vec<SkuListing>,
+    /// The listings that it removed or altered, each with the SKU that its id then stood for.
+    removed: Vec<(SkuListing, Option<Id>)>,
+}
+
 impl Data {
+    /// Says so if the listings of a row were changed again.
+    pub(super) fn remapped(&self, Mapped { added, removed }: &Mapped) -> Option<String> {
+        let is_gone = |of: &&SkuListing| {
+            !self.listings_of(&of.channel, &[of.sku.clone()].into()).contains(of)
+        };
+        if let Some(SkuListing { sku, channel, spec }) = added.iter().find(is_gone) {
+            return Some(alloc::format!(
+                "{} of {sku:?} in {channel}: it was changed since",
+                spec.id
+            ));
+        }
+        removed.iter().find_map(|(SkuListing { sku, channel, spec }, holder)| {
+            let other = self.mapped_to(channel, &spec.id)?;
+            (Some(&other) != holder.as_ref() && other != *sku).then(|| {
+                alloc::format!("{} in {channel}: it was mapped to {other:?} since", spec.id)
+            })
+        })
+    }
+
     /// The SKU that a person has set for an id.
     fn mapped_to(&self, channel: &str, id: &str) -> Option<Id> {
         let name = self.names.names().get(&(channel.into(), id.into()))?;
@@ -71,18 +98,31 @@ impl State {
             return MovementOutcome::Rejected(why);
         }
         let after = self.data.listings_of(&channel, &skus);
-        // An undo runs backwards. So a former listing takes its id back before the new one would be lowered to 0.
-        let added = after.iter().filter(|listing| !before.contains(listing));
-        done.extend(added.cloned().map(UndoRow::Listed));
-        done.extend(before.iter().filter(|listing| !after.contains(listing)).map(|listing| {
-            let holder = self.data.mapped_to(&channel, &listing.spec.id);
-            UndoRow::Unlisted { listing: listing.clone(), holder }
-        }));
-        if before == after { MovementOutcome::Duplicate } else { MovementOutcome::Applied }
+        if before == after {
+            return MovementOutcome::Duplicate;
+        }
+        let added = after.iter().filter(|listing| !before.contains(listing)).cloned().collect();
+        let removed = before.iter().filter(|listing| !after.contains(listing));
+        let removed = removed.map(|of| (of.clone(), self.data.mapped_to(&channel, &of.spec.id)));
+        done.push(UndoRow::Mapped(Mapped { added, removed: removed.collect() }));
+        MovementOutcome::Applied
+    }
+
+    /// A former listing takes its id back first, or the new one would be lowered to 0.
+    pub(super) fn undo_mapped(&mut self, work: &mut Work, mapped: Mapped) -> Result<(), String> {
+        for (SkuListing { sku, channel, spec }, _) in mapped.removed.into_iter().rev() {
+            for (place, spec) in self.assign(&sku, &channel, alloc::vec![spec], false, true)? {
+                self.map_one(work, &place, spec);
+            }
+        }
+        for added in mapped.added.iter().rev() {
+            self.undo_listed(work, added);
+        }
+        Ok(())
     }
 
     /// Removes a listing that a change has added. It is lowered to 0 first, unless it never got a quantity from here.
-    pub(super) fn undo_listed(&mut self, work: &mut Work, added: &SkuListing) {
+    fn undo_listed(&mut self, work: &mut Work, added: &SkuListing) {
         let listings = self.data.listed_on(&added.channel, &added.sku);
         let found = listings
             .map(|(key, listing)| (key.clone(), listing.get()))
@@ -96,27 +136,5 @@ impl State {
         self.unlist(work.stamp, &(key, added.sku.as_str().into()), is_untouched || !is_told);
         work.shares.full.insert(added.sku.as_str().into());
         work.touch(&added.sku, None);
-    }
-
-    /// Puts a listing back that a change has removed or altered. `holder` had its id after that change.
-    pub(super) fn undo_unlisted(
-        &mut self,
-        work: &mut Work,
-        SkuListing { sku, channel, spec }: SkuListing,
-        holder: Option<&Id>,
-    ) -> Result<(), String> {
-        if let Some(other) = self.data.mapped_to(&channel, &spec.id)
-            && Some(&other) != holder
-            && other != sku
-        {
-            return Err(alloc::format!(
-                "{} in {channel}: it was mapped to {other:?} since",
-                spec.id
-            ));
-        }
-        for (place, spec) in self.assign(&sku, &channel, alloc::vec![spec], false, true)? {
-            self.map_one(work, &place, spec);
-        }
-        Ok(())
     }
 }

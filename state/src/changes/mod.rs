@@ -29,7 +29,9 @@ use crate::buckets::Buckets;
 use crate::command::MovementRequest;
 use crate::data::Visitor;
 use crate::dedup::Expiring;
-use crate::limits::{CHANGE_KEEP_MS, CHANGE_ROWS_MAX, CHANGES_MAX, UNDO_BYTES_MAX};
+use crate::limits::{
+    CHANGE_KEEP_MS, CHANGE_ROWS_MAX, CHANGES_MAX, UNDO_BYTES_MAX, UNDO_REASONS_MAX,
+};
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
 use crate::policy::Policy;
@@ -40,8 +42,9 @@ use crate::{Id, Key, Millis, MovementOutcome, Packed, Reply};
 pub use counts::{CountedLevel, LevelCount, is_count, later_than};
 pub use feeds::{FeedEvent, FeedSettings, FeedSource, HeldFile, HeldLevels, StockFeed};
 pub use listings::SkuListings;
+use receipts::SingleReceipts;
 pub use receipts::{Arrival, Receipt, ReceiptLine, ReceivedLine};
-use undo::UndoRow;
+use undo::{UndoRow, WAITING};
 
 /// A step of a change or of a feed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -123,6 +126,8 @@ pub struct ChangeHeader {
     pub references: Vec<String>,
     /// Its effect in a sentence, by its preview.
     pub summary: String,
+    /// True if it moves no units.
+    pub is_idle: bool,
     /// The SKUs that it creates. They stay if it is undone.
     pub new_skus: u64,
     /// Why it is large, if it is.
@@ -146,7 +151,9 @@ pub struct Change {
     pub refused: u64,
     /// The pieces that wait to be undone.
     pub pieces: u32,
-    /// Their size.
+    /// The pieces of rows that wait for the undo of a later change.
+    waiting: u32,
+    /// The size of both.
     bytes: u64,
     /// True if the pieces were dropped to make room. Then it cannot be undone.
     pub is_final: bool,
@@ -163,10 +170,26 @@ pub struct Undo {
     pub at: Millis,
     /// The log index of that request.
     pub index: u64,
-    /// The rows that could not be undone.
-    pub kept: u64,
-    /// The first of these, each with its reason.
+    /// The rows that cannot be undone.
+    pub stays: KeptRows,
+    /// Those that can, once the later change that has overruled them is undone.
+    pub waits: KeptRows,
+}
+
+/// Rows that an undo has left as they are.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeptRows {
+    /// Their number.
+    pub rows: u64,
+    /// The first ones, each with its reason.
     pub reasons: Vec<String>,
+}
+
+impl KeptRows {
+    fn add(&mut self, why: String) {
+        self.rows += 1;
+        self.reasons.extend((self.reasons.len() < UNDO_REASONS_MAX).then_some(why));
+    }
 }
 
 impl Change {
@@ -189,6 +212,8 @@ pub struct Changes {
     /// Changes whose undo is not finished.
     undoing: BTreeSet<u64>,
     receipts: Expiring<Id, Packed<Receipt>>,
+    /// The units that requests have received, by reference, SKU and location.
+    singles: Expiring<Id, SingleReceipts>,
     feeds: Arc<BTreeMap<String, StockFeed>>,
     /// The files that wait for a person, by feed.
     held: Buckets<Id, HeldFile>,
@@ -223,7 +248,8 @@ impl Changes {
         (change.pieces, change.bytes) = (change.pieces + 1, change.bytes + bytes);
         self.bytes += bytes;
         while self.bytes > UNDO_BYTES_MAX
-            && let Some(oldest) = self.oldest(|change| change.bytes > 0 && change.undo.is_none())
+            && let Some(oldest) = self
+                .oldest(|change| change.bytes > 0 && (change.undo.is_none() || change.pieces == 0))
         {
             self.make_final(oldest);
         }
@@ -237,7 +263,8 @@ impl Changes {
 
     fn make_final(&mut self, id: u64) {
         let Some(change) = Arc::make_mut(&mut self.known).get_mut(&id) else { return };
-        for piece in 0..core::mem::take(&mut change.pieces) {
+        let waiting = WAITING..WAITING + core::mem::take(&mut change.waiting);
+        for piece in (0..core::mem::take(&mut change.pieces)).chain(waiting) {
             self.pieces.remove(&(id, piece));
         }
         self.bytes -= core::mem::take(&mut change.bytes);
@@ -259,6 +286,7 @@ impl Changes {
             self.forget(*id);
         }
         self.receipts.expire(now, |receipt| receipt.get().kept_until);
+        self.singles.expire(now, |singles| singles.kept_until);
     }
 
     pub(crate) fn visit(&self, visitor: &mut impl Visitor) {
@@ -270,6 +298,9 @@ impl Changes {
         }
         for (n, writes, entries) in self.receipts.entries().buckets() {
             visitor.bucket("receipts", n, writes, &entries);
+        }
+        for (n, writes, entries) in self.singles.entries().buckets() {
+            visitor.bucket("single receipts", n, writes, &entries);
         }
         for (n, writes, entries) in self.held.buckets() {
             visitor.bucket("held files", n, writes, &entries);

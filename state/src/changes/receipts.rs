@@ -14,9 +14,9 @@ use crate::data::Data;
 use crate::ledger::{BookingRefusal, MovementKind};
 use crate::limits::{QUANTITY_MAX, RECEIPT_KEEP_MS, RECEIPT_LINES_MAX, RECEIPTS_MAX};
 use crate::machine::{State, Work};
-use crate::{Millis, MovementOutcome, Packed};
+use crate::{Id, Millis, MovementOutcome, Packed};
 
-/// The delivery of the expected units that single movements have received.
+/// The delivery of the units that single movements have received.
 const SINGLE: &str = "without a file";
 
 /// The goods of one reference.
@@ -46,8 +46,21 @@ pub struct Arrival {
     pub units: i64,
     /// When the last of them were booked.
     pub at: Millis,
+    /// Those of them that were booked after the count which the level had then.
+    pub uncounted: i64,
     /// The change of the last file that had them.
     pub change: u64,
+}
+
+/// The units that single movements have received of a SKU at a location, under one reference.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct SingleReceipts {
+    units: i64,
+    pub(super) kept_until: Millis,
+}
+
+fn single_key([reference, sku, location]: [&str; 3]) -> Id {
+    alloc::format!("{:?}", (reference.trim().to_lowercase(), sku, location)).into()
 }
 
 /// A line of a file. `None` leaves a total as it is.
@@ -70,6 +83,12 @@ impl ReceiptLine {
         self.arrived.values().map(|of| of.units).fold(0, i64::saturating_add)
     }
 
+    /// The units that files have received.
+    #[must_use]
+    pub fn of_files(&self) -> i64 {
+        self.total() - self.units(SINGLE)
+    }
+
     /// The units of one delivery.
     #[must_use]
     pub fn units(&self, delivery: &str) -> i64 {
@@ -88,6 +107,28 @@ impl Changes {
         self.receipts.get(reference).is_some()
     }
 
+    /// Notes units that a single movement has received under a reference, for a SKU at a location.
+    pub(crate) fn note_single(&mut self, now: Millis, place: [&str; 3], units: i64) {
+        let (key, kept_until) = (single_key(place), now + RECEIPT_KEEP_MS);
+        if let Some(known) = self.singles.get_mut(&key) {
+            *known = SingleReceipts { units: known.units.saturating_add(units), kept_until };
+        } else if units > 0 {
+            self.singles.insert(
+                key,
+                SingleReceipts { units, kept_until },
+                kept_until,
+                RECEIPTS_MAX,
+            );
+        }
+    }
+
+    /// Adds such units to the line of a reference, SKU and location.
+    pub fn add_singles(&self, place: [&str; 3], line: &mut ReceiptLine) {
+        let units = self.singles.get(&single_key(place)).map_or(0, |singles| singles.units);
+        line.arrived.insert(SINGLE.into(), Arrival { units, ..Arrival::default() });
+        line.arrived.retain(|_, arrival| arrival.units > 0);
+    }
+
     pub(super) fn put_receipt(&mut self, reference: &str, receipt: &Receipt) {
         if let Some(known) = self.receipts.get_mut(reference) {
             *known = Packed::new(receipt);
@@ -99,16 +140,12 @@ impl Changes {
 }
 
 impl Data {
-    /// The goods of a reference. Expected units that are not incoming any more were received by single movements.
+    /// The goods of a reference. Its lines have the single receipts too.
     #[must_use]
     pub fn receipt(&self, reference: &str) -> Option<Receipt> {
         let mut receipt = self.changes.receipt(reference)?;
         for ((sku, location), line) in &mut receipt.lines {
-            let open = line.expected.unwrap_or(0).saturating_sub(line.total());
-            let units = open - self.incoming(sku, location, reference);
-            if units > 0 {
-                line.arrived.entry(SINGLE.into()).or_default().units += units;
-            }
+            self.changes.add_singles([reference, sku, location], line);
         }
         Some(receipt)
     }
@@ -142,7 +179,8 @@ impl State {
         let mut outcomes = Vec::new();
         for told in lines {
             let place = (told.sku.clone(), told.location.clone());
-            let known = receipt.lines.remove(&place).unwrap_or_default();
+            let mut known = receipt.lines.remove(&place).unwrap_or_default();
+            self.data.changes.add_singles([reference, &told.sku, &told.location], &mut known);
             let mut line = known.clone();
             let booked = if receipt.lines.len() < RECEIPT_LINES_MAX {
                 self.receive_line(work, &cause, (reference, delivery), told, &mut line)
@@ -196,16 +234,29 @@ impl State {
         };
         // A movement of the kind `incoming` may have said what is expected.
         let announced = self.data.incoming(sku, location, reference);
-        let announced = (announced > 0).then(|| announced.saturating_add(line.total()));
+        let is_news = announced > (line.expected.unwrap_or(0) - line.of_files()).max(0);
+        let announced = is_news.then(|| announced.saturating_add(line.total()));
         let expected = expected.or(announced).or(line.expected);
         if let Some(units) = *arrived {
             let mut arrival = line.arrived.get(delivery).copied().unwrap_or_default();
             let more = units - arrival.units;
+            if self.data.has_counted(sku, location, &arrival) {
+                arrival.uncounted = 0;
+            } else if self.data.standing_count(sku, location).is_none() {
+                arrival.uncounted = arrival.units;
+            }
+            let moved = more.max(-arrival.uncounted);
             if more > 0 {
                 book(self, MovementKind::Receipt, more, None)?;
                 arrival.at = now;
-            } else if !self.data.has_counted(sku, location, &arrival) {
-                book(self, MovementKind::Adjustment, more, Some("the receipt was corrected"))?;
+            } else {
+                book(self, MovementKind::Adjustment, moved, Some("the receipt was corrected"))?;
+            }
+            arrival.uncounted += moved;
+            // The count has made the rest of the correction, so its undo must leave that.
+            if let Some(count) = self.data.standing_count(sku, location).filter(|_| moved > more) {
+                let row = UndoRow::adjusted(sku, location, moved - more, arrival.at);
+                self.data.changes.keep(count.index, &alloc::vec![row]);
             }
             line.arrived.insert(delivery.into(), Arrival { units, ..arrival });
             line.arrived.retain(|_, arrival| arrival.units > 0);

@@ -1,20 +1,24 @@
 //! Undoes a change: books the opposite of each of its rows, the last one first. All that happened since stays.
+//!
+//! A row that a later change has overruled waits. It is tried again whenever a later change has been undone.
 
-use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
 use super::counts::{COUNT_UNDONE, WAS_COUNTED};
-use super::listings::SkuListing;
-use super::{ChangeKind, LevelCount, Receipt, Undo};
+use super::listings::Mapped;
+use super::{ChangeKind, Changes, KeptRows, LevelCount, Receipt, Undo};
 use crate::booking::Booking;
 use crate::ledger::{Movement, MovementKind};
-use crate::limits::{UNDO_REASONS_MAX, UNDONE_PER_COMMAND_MAX};
+use crate::limits::UNDONE_PER_COMMAND_MAX;
 use crate::machine::{State, Work};
 use crate::policy::Policy;
-use crate::{Id, Key, Millis, Reply};
+use crate::{Key, Millis, Packed, Reply};
+
+/// The number of a change's first piece of rows that wait.
+pub(super) const WAITING: u32 = 1 << 31;
 
 /// Something that a change did.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -33,12 +37,7 @@ pub(super) enum UndoRow {
         reference: String,
         former: Receipt,
     },
-    Listed(SkuListing),
-    /// It removed or altered a listing, whose id then stood for `holder`.
-    Unlisted {
-        listing: SkuListing,
-        holder: Option<Id>,
-    },
+    Mapped(Mapped),
     Policies {
         former: Vec<Policy>,
         policies: Vec<Policy>,
@@ -62,6 +61,21 @@ pub(super) struct Moved {
 }
 
 impl UndoRow {
+    /// An adjustment that a count has, although it was never booked.
+    pub(super) fn adjusted(sku: &str, location: &str, quantity: i64, at: Millis) -> Self {
+        Self::Moved(Moved {
+            kind: MovementKind::Adjustment,
+            sku: sku.into(),
+            quantity,
+            location: location.into(),
+            to_location: None,
+            reference: None,
+            arrived: 0,
+            at,
+            key: None,
+        })
+    }
+
     pub(super) fn of(movement: &Movement, key: Option<Key>) -> Self {
         Self::Moved(Moved {
             kind: movement.kind,
@@ -81,6 +95,58 @@ impl UndoRow {
         let movements = work.effects.movements.iter().skip(first);
         let own = movements.filter(|movement| movement.reason.as_deref() != Some(WAS_COUNTED));
         own.map(|movement| Self::of(movement, key)).collect()
+    }
+}
+
+impl Changes {
+    /// Takes the next rows of a change that is being undone, and ends its turn if they are the last.
+    fn take_rows(&mut self, id: u64, most: usize) -> Vec<UndoRow> {
+        let mut rows = Vec::new();
+        while rows.len() < most
+            && let Some(number) = self.known.get(&id).and_then(|of| of.pieces.checked_sub(1))
+        {
+            let piece = self.pieces.remove(&(id, number));
+            let bytes = piece.as_ref().map_or(0, Packed::size);
+            if let Some(change) = self.get_mut(id) {
+                (change.pieces, change.bytes) = (number, change.bytes - bytes);
+            }
+            self.bytes -= bytes;
+            rows.extend(piece.iter().flat_map(|piece| piece.get().into_iter().rev()));
+        }
+        if self.known.get(&id).is_none_or(|change| change.pieces == 0) {
+            self.undoing.remove(&id);
+        }
+        rows
+    }
+
+    /// Keeps rows that wait, in the order in which they were tried.
+    fn let_wait(&mut self, id: u64, mut rows: Vec<UndoRow>) {
+        rows.reverse();
+        let Some(change) = self.get_mut(id).filter(|_| !rows.is_empty()) else { return };
+        let piece = Packed::new(&rows);
+        let place = (id, WAITING + change.waiting);
+        (change.waiting, change.bytes) = (change.waiting + 1, change.bytes + piece.size());
+        self.bytes += piece.size();
+        self.pieces.insert(place, piece);
+    }
+
+    /// Gives the waiting rows of the changes before this one another turn.
+    fn wake_before(&mut self, later: u64) {
+        let earlier = self.known.range(..later).filter(|(_, of)| of.waiting > 0);
+        for (id, first, count) in
+            earlier.map(|(id, of)| (*id, of.pieces, of.waiting)).collect::<Vec<_>>()
+        {
+            for n in 0..count {
+                if let Some(piece) = self.pieces.remove(&(id, WAITING + n)) {
+                    self.pieces.insert((id, first + count - 1 - n), piece);
+                }
+            }
+            if let Some(change) = self.get_mut(id) {
+                (change.pieces, change.waiting) = (first + count, 0);
+                change.undo.iter_mut().for_each(|undo| undo.waits = KeptRows::default());
+            }
+            self.undoing.insert(id);
+        }
     }
 }
 
@@ -117,77 +183,68 @@ impl State {
         Reply::Done
     }
 
-    /// Undoes some rows of the newest change that is being undone. Returns false if there is none.
+    /// Undoes some rows, those of the newest change first. Returns false if no change is being undone.
     pub(crate) fn continue_undo(&mut self, work: &mut Work) -> bool {
-        let changes = &mut self.data.changes;
-        let Some(&id) = changes.undoing.last() else { return false };
-        let mut rows = Vec::new();
-        while rows.len() < UNDONE_PER_COMMAND_MAX
-            && let Some(change) = changes.get_mut(id).filter(|change| change.pieces > 0)
+        let (is_undoing, mut left) = (self.data.changes.is_undoing(), UNDONE_PER_COMMAND_MAX);
+        while left > 0
+            && let Some(&id) = self.data.changes.undoing.last()
         {
-            change.pieces -= 1;
-            let place = (id, change.pieces);
-            let piece = changes.pieces.remove(&place);
-            rows.extend(piece.iter().flat_map(|piece| piece.get().into_iter().rev()));
-        }
-        let change = changes.known.get(&id);
-        let by = change.and_then(|change| change.undo.as_ref()?.by.clone());
-        if change.is_none_or(|change| change.pieces == 0) {
-            changes.bytes -= changes.get_mut(id).map_or(0, |of| core::mem::take(&mut of.bytes));
-            changes.undoing.remove(&id);
-        }
-        let reasons = work.with_token(by, |work| self.undo_rows(work, id, rows));
-        if let Some(undo) = self.data.changes.get_mut(id).and_then(|change| change.undo.as_mut()) {
-            undo.kept += u64::try_from(reasons.len()).unwrap_or(0);
-            undo.reasons.extend(reasons);
-            undo.reasons.truncate(UNDO_REASONS_MAX);
-        }
-        true
-    }
-
-    /// Returns why some rows stay. A row that a later count has overruled goes to the change of that count, whose undo
-    /// then takes back both. The goods of a receipt stay for good, because its reference keeps them.
-    fn undo_rows(&mut self, work: &mut Work, id: u64, rows: Vec<UndoRow>) -> Vec<String> {
-        let kind = self.data.changes.known.get(&id).map(|change| change.header.kind);
-        let (mut reasons, mut passed) = (Vec::new(), BTreeMap::<u64, Vec<UndoRow>>::new());
-        for row in rows {
-            let (sku, location, at) = match &row {
-                UndoRow::Count { sku, location, .. } => (sku, location, 0),
-                UndoRow::Moved(of) if of.kind.changes_on_hand() => (&of.sku, &of.location, of.at),
-                _ => {
-                    reasons.extend(self.undo_row(work, id, row).err());
-                    continue;
-                }
-            };
-            match self.overruling(id, sku, location, at) {
-                None => reasons.extend(self.undo_row(work, id, row).err()),
-                Some(later) if self.data.changes.known.contains_key(&later) => {
-                    reasons.push(alloc::format!(
-                        "{sku:?} at {location}: change {later} has counted it since"
-                    ));
-                    if kind != Some(ChangeKind::Receipt) {
-                        passed.entry(later).or_default().push(row);
-                    }
-                }
-                Some(_) => {
-                    reasons.push(alloc::format!("{sku:?} at {location}: it was counted since"));
-                }
+            let rows = self.data.changes.take_rows(id, left);
+            left = left.saturating_sub(rows.len().max(1));
+            let change = self.data.changes.known.get(&id);
+            let by = change.and_then(|change| change.undo.as_ref()?.by.clone());
+            work.with_token(by, |work| self.undo_rows(work, id, rows));
+            if !self.data.changes.undoing.contains(&id) {
+                self.data.changes.wake_before(id);
             }
         }
-        for (later, mut rows) in passed {
-            rows.reverse();
-            self.data.changes.keep(later, &rows);
+        is_undoing
+    }
+
+    fn undo_rows(&mut self, work: &mut Work, id: u64, rows: Vec<UndoRow>) {
+        let Some(change) = self.data.changes.known.get(&id) else { return };
+        let (mut undo, mut waiting) = (change.undo.clone().unwrap_or_default(), Vec::new());
+        // The goods of a receipt stay for good, because its reference keeps them.
+        let may_wait = change.header.kind != ChangeKind::Receipt;
+        for row in rows {
+            match self.obstacle(id, &row) {
+                Some(why) if may_wait => {
+                    undo.waits.add(why);
+                    waiting.push(row);
+                }
+                Some(why) => undo.stays.add(why),
+                None => self.undo_row(work, id, row).unwrap_or_else(|why| undo.stays.add(why)),
+            }
         }
-        reasons
+        self.data.changes.let_wait(id, waiting);
+        if let Some(change) = self.data.changes.get_mut(id) {
+            change.undo = Some(undo);
+        }
+    }
+
+    /// Says what has overruled a row since.
+    fn obstacle(&self, change: u64, row: &UndoRow) -> Option<String> {
+        let (sku, location, at) = match row {
+            UndoRow::Count { sku, location, .. } => (sku, location, 0),
+            UndoRow::Moved(of) if of.kind.changes_on_hand() => (&of.sku, &of.location, of.at),
+            UndoRow::Mapped(mapped) => return self.data.remapped(mapped),
+            UndoRow::Policies { policies, .. } if *policies != self.data.policies => {
+                return Some("the policies were changed again since".into());
+            }
+            _ => return None,
+        };
+        let later = self.overruling(change, sku, location, at)?;
+        Some(if self.data.changes.known.contains_key(&later) {
+            alloc::format!("{sku:?} at {location}: change {later} has counted it since")
+        } else {
+            alloc::format!("{sku:?} at {location}: it was counted since")
+        })
     }
 
     fn undo_row(&mut self, work: &mut Work, change: u64, row: UndoRow) -> Result<(), String> {
         match row {
             UndoRow::Count { sku, location, difference, at, former } => {
-                let count =
-                    self.stock_mut(&sku).levels.entry(location.as_str().into()).count.take();
-                // A row that was passed to this change has put an earlier count back.
-                let former = count.filter(|count| count.index < change).or(former);
+                self.stock_mut(&sku).levels.entry(location.as_str().into()).count = None;
                 let (kind, cause) = (MovementKind::Adjustment, alloc::format!("undo:{change}"));
                 let booking = Booking {
                     reference: Some(alloc::format!("change {change}")),
@@ -216,16 +273,7 @@ impl State {
                 self.data.changes.put_receipt(&reference, &former);
                 Ok(())
             }
-            UndoRow::Listed(listing) => {
-                self.undo_listed(work, &listing);
-                Ok(())
-            }
-            UndoRow::Unlisted { listing, holder } => {
-                self.undo_unlisted(work, listing, holder.as_ref())
-            }
-            UndoRow::Policies { policies, .. } if policies != self.data.policies => {
-                Err("the policies were changed again since".into())
-            }
+            UndoRow::Mapped(mapped) => self.undo_mapped(work, mapped),
             UndoRow::Policies { former, .. } => match self.put_policies(work, former, None) {
                 Reply::Rejected(why) => Err(why),
                 _ => Ok(()),
@@ -235,8 +283,13 @@ impl State {
 
     /// The index of a later count that has what happened at a time. It is right, whatever the ledger had before it.
     fn overruling(&self, change: u64, sku: &str, location: &str, at: Millis) -> Option<u64> {
-        let count = self.data.standing_count(sku, location)?;
-        (count.index > change && (!count.is_timed || at <= count.at)).then_some(count.index)
+        let (count, known) = (self.data.level(sku, location)?.count?, &self.data.changes.known);
+        let feed = |id| known.get(&id).and_then(|of| of.header.feed.as_ref());
+        // The count of an undone file stays at a level where it agreed with the feed's file before it.
+        let is_void = self.data.standing_count(sku, location).is_none()
+            && (feed(count.index).is_none() || feed(count.index) == feed(change));
+        (count.index > change && !is_void && (!count.is_timed || at <= count.at))
+            .then_some(count.index)
     }
 
     fn undo_moved(&mut self, work: &mut Work, change: u64, moved: &Moved) -> Result<(), String> {
@@ -283,6 +336,11 @@ impl State {
         }
         if let Some(key) = &moved.key {
             self.data.booked.remove(key);
+            if let Some(reference) =
+                moved.reference.as_ref().filter(|_| *kind == MovementKind::Receipt)
+            {
+                self.data.changes.note_single(work.stamp.now, [reference, sku, here], -units);
+            }
         }
         Ok(())
     }
