@@ -247,8 +247,8 @@ pub(crate) static BUGS: &[Bug] = &[
     },
     Bug {
         breaks: "stock that the ledger never counted is left alone",
-        file: "state/src/pushes.rs",
-        right: "listing.uncounted = true;",
+        file: "state/src/listing/reading.rs",
+        right: "self.uncounted = true;",
         wrong: "",
         caught_by: Test("state/tests", "scripts", "script::an_opening_count"),
     },

@@ -127,9 +127,12 @@ async fn what_the_description_suggests_ends_no_node() {
         if path.starts_with("/cluster") {
             continue;
         }
-        let with_body = methods.as_object().unwrap().iter();
-        for (method, operation) in with_body.filter(|(_, of)| of["requestBody"].is_object()) {
+        for (method, operation) in methods.as_object().unwrap() {
             let schema = &operation["requestBody"]["content"]["application/json"]["schema"];
+            // Of a file, the description suggests nothing.
+            if !schema.is_object() {
+                continue;
+            }
             for n in 0..EACH {
                 let parts = path.split('/').map(|part| match part {
                     "{topic}" => "jobs".into(),
