@@ -307,7 +307,8 @@ fn about_stock(fact: &Fact) -> Option<DraftMessage<'_>> {
             let key = sku.as_deref().unwrap_or(listing);
             (Lane::Normal, Some(key), id, MessageContent::Shown(fact))
         }
-        Fact::Moved(moved) => {
+        // The sale of a move only prepares its shipment, which is the next fact. One move is one message.
+        Fact::Moved(moved) if moved.kind != MovementKind::Sale => {
             let lane = if takes(moved) { Lane::Urgent } else { Lane::Normal };
             let key = moved.sku.as_deref().or(moved.listing.as_deref());
             (lane, key, moved.id.clone(), MessageContent::Moved(moved))
