@@ -11,6 +11,7 @@
 //! Answers of a channel's API were fetched over TLS and are trusted for that reason. `<channel>::poll` parses them.
 
 pub mod amazon;
+pub mod catalogue;
 pub mod ebay;
 pub mod generic;
 pub mod json;

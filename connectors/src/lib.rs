@@ -6,7 +6,7 @@
 //! | --- | --- |
 //! | `shopify`, `woocommerce`, `amazon`, `ebay`, `walmart`, `odoo`, `generic` | clients, by kind |
 //! | `source`, `target` | a channel of any kind, as a source of orders and as a target of quantities |
-//! | `places` | places that a channel lists by itself, such as its warehouses |
+//! | `places`, `catalogue` | places that a channel lists by itself, such as its warehouses; its listings |
 //! | `outcome`, `compared`, `pushed`, `lagging` | results of pushes, and parts that several clients need for them |
 //! | `api`, `account`, `token` | calls over HTTP, and the tokens that they carry |
 #![forbid(unsafe_code)]
@@ -14,6 +14,7 @@
 pub mod account;
 pub mod amazon;
 pub mod api;
+mod catalogue;
 pub mod compared;
 pub mod ebay;
 pub mod generic;

@@ -21,6 +21,10 @@ pub const QUANTITY_MAX: i64 = 1_000_000_000;
 pub const LEVEL_MAX: i64 = 1 << 53;
 /// Characters of a SKU, a location, a channel's name, a reference, or the id of an order or a line.
 pub const NAME_LEN_MAX: usize = 256;
+/// Bytes of a barcode.
+pub const BARCODE_LEN_MAX: usize = 64;
+/// Bytes of the address of a picture.
+pub const PICTURE_LEN_MAX: usize = 1_024;
 /// Lines of one order.
 pub const ORDER_LINES_MAX: usize = 1_000;
 /// Removals (refund lines) kept for one order line.

@@ -47,13 +47,20 @@ pub enum Feature {
     Erp,
     /// Changes can be undone, a count has a time, and a SKU is found by its trimmed name.
     Changes,
+    /// Listings link themselves, and SKUs can be renamed, merged and without stock.
+    Catalogue,
 }
 
 impl Feature {
     /// The first version that has the rule. It never changes once it is released.
     pub(crate) const fn since(self) -> u32 {
         match self {
-            Self::Bookers | Self::Offers | Self::Orders | Self::Erp | Self::Changes => 2,
+            Self::Bookers
+            | Self::Offers
+            | Self::Orders
+            | Self::Erp
+            | Self::Changes
+            | Self::Catalogue => 2,
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::future::ready;
 
 use bytes::Bytes;
+use channels::catalogue::{CataloguePage, LookedUp};
 use channels::poll::{PolledRecord, RecordsPage};
 use channels::{amazon, ebay, shopify, walmart, woocommerce};
 use state::limits::ORDER_KEEP_MS;
@@ -58,6 +59,19 @@ pub trait OrderSource: Send + Sync + 'static {
         _address_end: &str,
     ) -> impl Future<Output = Result<Vec<String>, ApiError>> + Send {
         ready(Ok(Vec::new()))
+    }
+
+    /// One page of the catalogue; `None` if the channel offers none. `page` is `next` of the previous page.
+    fn catalogue(
+        &self,
+        _page: Option<&str>,
+    ) -> impl Future<Output = Result<Option<CataloguePage>, ApiError>> + Send {
+        ready(Ok(None))
+    }
+
+    /// One listing or product, by any id that an order line, a webhook or the catalogue names.
+    fn look_up(&self, _id: &str) -> impl Future<Output = Result<LookedUp, ApiError>> + Send {
+        ready(Ok(LookedUp::Unknown))
     }
 
     /// Learns what must be known to understand webhooks, also where another node polls.
@@ -243,6 +257,14 @@ impl OrderSource for ChannelSource {
             Self::WooCommerce(orders, _) => orders.silenced(address_end).await,
             _ => Ok(Vec::new()),
         }
+    }
+
+    async fn catalogue(&self, page: Option<&str>) -> Result<Option<CataloguePage>, ApiError> {
+        Box::pin(self.catalogue_page(page)).await
+    }
+
+    async fn look_up(&self, id: &str) -> Result<LookedUp, ApiError> {
+        Box::pin(self.catalogue_item(id)).await
     }
 
     async fn prepare(&self) -> Result<(), ApiError> {

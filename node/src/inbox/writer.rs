@@ -139,6 +139,7 @@ pub(crate) fn size(delivery: &Delivery) -> usize {
             Fact::Dead { reason, body } => reason.len() + body.len(),
             Fact::Image { lines, traits, .. } => image_size(lines, traits.as_deref()),
             Fact::Erp(fact) => erp_size(fact),
+            Fact::Catalogue(fact) => cluster::codec::encode(fact).len(),
             Fact::Remaining { lines, .. } => {
                 lines.iter().map(|of| of.line.len() + LINE_BYTES).sum()
             }

@@ -15,6 +15,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::allocation::Policy;
+use crate::catalogue::CatalogueFact;
 use crate::changes::ChangeStep;
 use crate::channel::Definition;
 use crate::erp::ErpFact;
@@ -521,6 +522,9 @@ pub enum Fact {
     /// An event that only an ERP reports.
     #[serde(rename = "since 3: Erp")]
     Erp(ErpFact),
+    /// News of the channel's catalogue.
+    #[serde(rename = "since 3: Catalogue")]
+    Catalogue(CatalogueFact),
 }
 
 /// Units of a line that are shipped from one place.

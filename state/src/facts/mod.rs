@@ -206,6 +206,7 @@ impl State {
             Fact::Unplaced { order } => self.unplaced(work, cause, order),
             Fact::Held(unpaid) => Ok(self.hold_unpaid(work, cause.channel, unpaid)?),
             Fact::Erp(fact) => self.erp_fact(work, cause, fact),
+            Fact::Catalogue(_) => Ok(()),
         }
     }
 

@@ -1,0 +1,58 @@
+//! What the parsers of all catalogues share.
+//!
+//! Texts for people are cut to their limits, because an odd name must not keep a listing out. Ids and SKUs are never cut.
+
+use state::catalogue::{Description, Product};
+use state::limits::{BARCODE_LEN_MAX, NAME_LEN_MAX, PICTURE_LEN_MAX};
+
+/// One page of a catalogue.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CataloguePage {
+    /// The products. The listings of one product may be spread over several pages.
+    pub products: Vec<Product>,
+    /// Why rows were left out, one text for each. The other rows of their page still count.
+    pub unreadable: Vec<String>,
+    /// The cursor of the next page, if there is one. Its format depends on the kind of channel.
+    pub next: Option<String>,
+    /// The least pause before the next page: the channel prepares a report, or limits such calls.
+    pub wait_ms: u64,
+}
+
+/// A channel's answer to a request for one id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LookedUp {
+    /// The listing with this id, or the listings of the product with this id.
+    Found(Product),
+    /// The channel says for certain that nothing has this id.
+    Deleted,
+    /// The channel cannot be asked for this id.
+    Unknown,
+}
+
+/// A description within the limits. `None` stays `None`, and a text that is of no use becomes empty.
+#[must_use]
+pub fn description(
+    name: Option<&str>,
+    barcode: Option<&str>,
+    picture: Option<&str>,
+) -> Description {
+    let whole = |text: &str, len_max: usize| {
+        let text = text.trim();
+        let is_usable = text.len() <= len_max && !text.contains(char::is_control);
+        if is_usable { text.to_string() } else { String::new() }
+    };
+    let is_web = |url: &String| url.starts_with("https://") || url.starts_with("http://");
+    let picture = picture.map(|url| Some(whole(url, PICTURE_LEN_MAX)).filter(is_web));
+    Description {
+        name: name.map(one_line),
+        barcode: barcode.map(|code| whole(code, BARCODE_LEN_MAX)),
+        picture: picture.map(Option::unwrap_or_default),
+    }
+}
+
+fn one_line(name: &str) -> String {
+    let words = name.split(|c: char| c.is_whitespace() || c.is_control());
+    let mut name = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
+    name.truncate(name.floor_char_boundary(NAME_LEN_MAX));
+    name
+}

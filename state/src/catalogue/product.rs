@@ -1,0 +1,94 @@
+//! Products and their listings, as channels report them.
+//!
+//! Payloads differ in how much they tell. So `None` means that a payload is silent, and what is known stays. An empty
+//! text means that there is none.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::Millis;
+use crate::command::ListingSpec;
+
+/// News of a channel's catalogue.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CatalogueFact {
+    /// A product was made or changed.
+    Changed(Product),
+    /// The channel says that a listing, or a product with all its listings, does not exist any more.
+    Deleted {
+        /// Any id of the listing, or the id of the product.
+        id: String,
+    },
+    /// A product changed, and the delivery does not say how. It must be fetched.
+    Outdated {
+        /// Any id of a listing, or the id of a product.
+        id: String,
+    },
+    /// Products from a reading of the whole catalogue. They are linked by SKU only, until the reading has ended.
+    Page(Vec<Product>),
+    /// These listings are linked now if they can be, by their ids.
+    Review(Vec<String>),
+    /// The channel was asked for these ids. Order lines that waited for them go on.
+    Asked(Vec<String>),
+    /// A reading of the whole catalogue has ended.
+    Read {
+        /// When it began, in cluster time.
+        began: Millis,
+    },
+}
+
+/// Some or all listings of one product.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Product {
+    /// The id that the listings share, if the channel groups them and the payload names it.
+    pub id: Option<String>,
+    /// When it last changed, by the channel's clock; 0 if unknown. An older report does not replace a newer one.
+    pub version: Millis,
+    /// True if these should be all its listings. Known ones that are left out are fetched, and not deleted.
+    pub is_whole: bool,
+    /// The listings.
+    pub items: Vec<CatalogueItem>,
+}
+
+/// One listing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CatalogueItem {
+    /// All ids that a push or an order line needs, as a mapping stores them, without a place.
+    pub spec: ListingSpec,
+    /// Its SKU, as the channel spells it.
+    pub sku: Option<String>,
+    /// Its name, barcode and picture.
+    pub description: Description,
+    /// The channel's ids of the places that stock it; empty if the channel has one place, or does not say.
+    pub places: Vec<String>,
+    /// The units that it shows, over all places.
+    pub quantity: Option<i64>,
+    /// Who counts its stock.
+    pub tracking: Option<Tracking>,
+}
+
+/// The texts by which people know an article.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Description {
+    /// Its name, with that of its variant.
+    pub name: Option<String>,
+    /// Its GTIN, EAN, UPC or ISBN.
+    pub barcode: Option<String>,
+    /// The address of its picture.
+    pub picture: Option<String>,
+}
+
+/// Who counts the stock of a listing.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Tracking {
+    /// It has a quantity of its own.
+    Own,
+    /// It sells the stock of the listing with this id.
+    Parent(String),
+    /// Nobody: it has no quantity.
+    Untracked,
+    /// The marketplace, which ships it from its own warehouse.
+    Marketplace,
+}
