@@ -118,7 +118,7 @@ pub fn shop_target(shop: &SimulatedShop, webhooks: &str) -> String {
 #[must_use]
 pub fn shop_listing(shop: &SimulatedShop, item: &ShopItem) -> (String, Settings) {
     let options = shop.options();
-    let (sku, place) = options.place_of(item);
+    let (sku, place) = (options.label_of(item).sku, options.place_of(item).1);
     match options.kind {
         ShopKind::Shopify => {
             let own = options.location_id.to_string();
@@ -134,10 +134,10 @@ pub fn shop_listing(shop: &SimulatedShop, item: &ShopItem) -> (String, Settings)
         ShopKind::Odoo => (item.listing.to_string(), place_setting(place)),
         ShopKind::Ebay => {
             let offer = ebay::offer_id(item.listing).to_string();
-            (item.sku.clone(), vec![("offer_id", offer)])
+            (sku, vec![("offer_id", offer)])
         }
-        ShopKind::Amazon | ShopKind::Walmart => (sku.to_owned(), place_setting(place)),
-        ShopKind::Generic => (item.sku.clone(), Vec::new()),
+        ShopKind::Amazon | ShopKind::Walmart => (sku, place_setting(place)),
+        ShopKind::Generic => (sku, Vec::new()),
     }
 }
 

@@ -76,10 +76,10 @@ mod wire;
 pub use error::ShopError;
 pub use options::{Costs, Outage};
 pub use shop::{
-    AnswerRate, ComparedRow, MoveKind, OpenOrder, OrderBook, OriginalOrder, Restock, SaleWay,
-    SentWebhook, SetResult, SettingManner, ShopChange, ShopFaults, ShopItem, ShopKind, ShopOptions,
-    ShopOrder, ShopOrderLine, SimulatedShop, Stats, Subscription, Totals, VirtualShop, WalmartAuth,
-    WebhookDraft,
+    AnswerRate, ComparedRow, Label, MoveKind, OpenOrder, OrderBook, OriginalOrder, ProductEvent,
+    Restock, SaleWay, SentWebhook, SetResult, SettingManner, ShopChange, ShopFaults, ShopItem,
+    ShopKind, ShopOptions, ShopOrder, ShopOrderLine, ShopProduct, SimulatedShop, Stats,
+    Subscription, Totals, VirtualShop, WalmartAuth, WebhookDraft,
 };
 pub use warehouse::{Bin, Oversell, Warehouse};
 pub use wire::hex;

@@ -110,6 +110,7 @@ impl Dialect for GenericShop {
             ShopChange::Trashed { .. }
             | ShopChange::Paid { .. }
             | ShopChange::CancelRequested { .. }
+            | ShopChange::Product { .. }
             | ShopChange::QuantitiesSet => return Vec::new(),
             ShopChange::Moved { id } => return moved(book, id).into_iter().collect(),
         };

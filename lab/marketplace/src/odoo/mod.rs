@@ -156,6 +156,7 @@ impl Dialect for OdooWarehouse {
             ShopChange::Trashed { .. }
             | ShopChange::Paid { .. }
             | ShopChange::CancelRequested { .. }
+            | ShopChange::Product { .. }
             | ShopChange::QuantitiesSet => Vec::new(),
         }
     }

@@ -12,6 +12,7 @@
 //! | what a kind must define | `dialect` |
 //! | how a webhook is sent and repeated, and the proof of its address before | `courier`, `handshake` |
 //! | customers, and what follows a sale | `customers` |
+//! | products that are renamed, deleted and made anew | `merchant` |
 //! | unpaid orders, copies of orders, flash sales, a second program | `habits` |
 //! | the server of the API: a call, its tokens, and how many calls are allowed | `server`, `call`, `tokens`, `allowance` |
 //! | answers to repeated calls | `keys` |
@@ -32,6 +33,7 @@ pub(crate) mod customers;
 mod habits;
 mod handshake;
 mod log;
+mod merchant;
 mod options;
 pub(crate) mod places;
 mod push_log;
@@ -50,8 +52,8 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 pub use book::{
-    ComparedRow, MoveKind, OrderBook, OriginalOrder, Restock, SaleWay, SetResult, ShopChange,
-    ShopOrder, ShopOrderLine,
+    ComparedRow, Label, MoveKind, OrderBook, OriginalOrder, ProductEvent, Restock, SaleWay,
+    SetResult, ShopChange, ShopOrder, ShopOrderLine, ShopProduct,
 };
 pub use dialect::WebhookDraft;
 pub use habits::OpenOrder;

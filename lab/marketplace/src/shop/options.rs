@@ -8,7 +8,7 @@ use std::{
 
 use serde::Serialize;
 
-use super::book::BookRules;
+use super::book::{BookRules, Label};
 use crate::{
     ShopError, Warehouse,
     amazon::{self, AmazonFaults, AmazonOptions},
@@ -143,6 +143,8 @@ pub struct ShopOptions {
     pub odoo_version: u16,
     /// The items that it sells.
     pub items: Vec<ShopItem>,
+    /// The texts of listings that show more than their item's SKU, or another one.
+    pub labels: BTreeMap<u64, Label>,
     /// The location of items without a place (Shopify).
     pub location_id: u64,
     /// The subscribed topics (Shopify). [`WebhookTopic::ALL`] has all of them.
@@ -155,7 +157,7 @@ pub struct ShopOptions {
     pub amazon: AmazonOptions,
     /// The parent product of each variation (`WooCommerce`).
     pub parents: BTreeMap<u64, u64>,
-    /// Listings without stock management (`WooCommerce`). Their quantity cannot be set. Such a variation sells the stock
+    /// Listings whose stock is not tracked. Their quantity cannot be set. Such a variation sells the stock
     /// of its parent, if that is an item too.
     pub unmanaged: BTreeSet<u64>,
     /// Listings that sell other listings together, each with its units (`WooCommerce`). A bundle has no stock of its own.
@@ -228,6 +230,7 @@ impl ShopOptions {
             walmart_order_updates: false,
             odoo_version: 19,
             items: Vec::new(),
+            labels: BTreeMap::new(),
             location_id: 24_826_418,
             topics: [
                 WebhookTopic::OrdersCreate,

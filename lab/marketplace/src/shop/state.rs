@@ -147,6 +147,7 @@ impl ShopState {
             ShopChange::Paid { .. }
             | ShopChange::CancelRequested { .. }
             | ShopChange::Trashed { .. }
+            | ShopChange::Product { .. }
             | ShopChange::QuantitiesSet => {}
             ShopChange::Moved { .. } => self.stats.moves += 1,
         }

@@ -216,6 +216,7 @@ impl Dialect for ShopifyDialect {
             | ShopChange::CancelRequested { .. }
             | ShopChange::Trashed { .. }
             | ShopChange::Moved { .. }
+            | ShopChange::Product { .. }
             | ShopChange::QuantitiesSet => Vec::new(),
         };
         bodies.extend(self.level_bodies(book, at));

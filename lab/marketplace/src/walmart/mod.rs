@@ -123,6 +123,7 @@ impl Dialect for WalmartSeller {
             | ShopChange::Moved { .. }
             | ShopChange::Paid { .. }
             | ShopChange::CancelRequested { .. }
+            | ShopChange::Product { .. }
             | ShopChange::QuantitiesSet => return Vec::new(),
         };
         let order = book.orders.get(&id).into_iter();

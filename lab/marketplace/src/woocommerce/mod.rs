@@ -96,6 +96,7 @@ impl Dialect for WoocommerceShop {
             ShopChange::Trashed { order } => ("order.deleted", order),
             ShopChange::Moved { .. }
             | ShopChange::CancelRequested { .. }
+            | ShopChange::Product { .. }
             | ShopChange::QuantitiesSet => return Vec::new(),
         };
         let order = book.orders.get(&id).into_iter();

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::OrderBook;
-use crate::{ShopError, shop::ShopOptions};
+use super::{OrderBook, ShopProduct};
+use crate::{ShopError, ShopItem, ShopOptions, shop::places::split};
 
 /// Separates a SKU from the id of one of its listings.
 const LISTING: char = '#';
@@ -15,9 +15,12 @@ pub(crate) struct Catalogue {
     /// Listings whose units are tenths.
     pub(crate) in_tenths: BTreeSet<u64>,
     /// For each variation without stock of its own, the parent whose stock it sells.
-    stock_owners: BTreeMap<usize, usize>,
+    pub(super) stock_owners: BTreeMap<usize, usize>,
     /// The parts of each bundle, with their units.
     bundles: BTreeMap<usize, Vec<(usize, u32)>>,
+    /// The product of each item.
+    pub(super) products: Vec<ShopProduct>,
+    has_places: bool,
 }
 
 impl Catalogue {
@@ -35,6 +38,23 @@ impl Catalogue {
             in_tenths: options.in_tenths.clone(),
             stock_owners: stock_owners.collect(),
             bundles: bundles.collect(),
+            products: options.items.iter().map(|item| ShopProduct::new(options, item)).collect(),
+            has_places: options.kind.has_places(),
+        }
+    }
+
+    /// The place of an item, if that is not the first.
+    pub(crate) fn place_of<'a>(&self, item: &'a ShopItem) -> Option<&'a str> {
+        split(&item.sku).1.filter(|_| self.has_places)
+    }
+
+    /// Passes the parent and the unit of a listing on to its successor.
+    pub(super) fn replace_listing(&mut self, old: u64, new: u64) {
+        if let Some(parent) = self.parents.remove(&old) {
+            self.parents.insert(new, parent);
+        }
+        if self.in_tenths.remove(&old) {
+            self.in_tenths.insert(new);
         }
     }
 
@@ -69,6 +89,9 @@ impl OrderBook {
     /// The units of an item that a customer can buy.
     #[must_use]
     pub fn on_sale(&self, item: usize) -> i64 {
+        if self.is_deleted(item) {
+            return 0;
+        }
         let stock = |item| self.items.get(self.catalogue.stock_of(item)).map_or(0, |of| of.units);
         let Some(parts) = self.catalogue.bundles.get(&item) else { return stock(item) };
         parts.iter().map(|(part, each)| stock(*part) / i64::from(*each).max(1)).min().unwrap_or(0)

@@ -88,6 +88,9 @@ impl OrderBook {
     }
 
     fn check_shown(&self, basket: &[(usize, u32)]) -> Result<(), ShopError> {
+        if let Some((item, _)) = basket.iter().find(|(item, _)| self.is_deleted(*item)) {
+            return Err(ShopError::UnknownSku(self.sku_text(*item).to_owned()));
+        }
         let lines = basket.iter().flat_map(|(item, units)| self.catalogue.lines_of(*item, *units));
         let taken: Vec<_> =
             lines.map(|(item, units)| (self.catalogue.stock_of(item), units)).collect();
@@ -125,7 +128,7 @@ impl OrderBook {
         let item = self.items.get(index)?;
         Some(SoldBundle {
             id,
-            sku: item.sku.clone(),
+            sku: self.sku_text(index).to_owned(),
             listing: item.listing,
             ordered: quantity.into(),
         })
@@ -139,6 +142,7 @@ impl OrderBook {
             id,
             item: self.catalogue.stock_of(index),
             sku: item.sku.clone(),
+            sku_text: self.sku_text(index).to_owned(),
             listing: item.listing,
             parent: self.catalogue.parents.get(&item.listing).copied(),
             bundle: None,
@@ -204,7 +208,7 @@ impl OrderBook {
         for Pick { line: place, units } in picks {
             let Some(line) = order.lines.get_mut(place) else { continue };
             line.cancelled += units;
-            freed.push((line.item, units));
+            freed.push((line.item, line.id, units));
             if let Some(refund) = refund {
                 line.refunded += units;
                 line.restocked += units;
@@ -218,10 +222,10 @@ impl OrderBook {
             }
         }
         let (is_copy, is_own) = (order.copy_of.is_some(), !order.by_marketplace);
-        for (item, units) in freed {
+        for (item, line_id, units) in freed {
             if is_own {
-                self.put_back(item, units, relists);
-            } else if is_copy {
+                self.put_back(item, line_id, units, relists);
+            } else if is_copy && self.has_product_of(item, line_id) {
                 self.put_on_show(item, units);
             }
         }
@@ -272,7 +276,7 @@ impl OrderBook {
         let Some(line) = order.lines.get_mut(place) else {
             return Err(ShopError::UnknownOrder(id));
         };
-        let item = line.item;
+        let (item, line_id) = (line.item, line.id);
         match how {
             Restock::Cancel => line.cancelled += units,
             Restock::Return => line.returned += units,
@@ -283,7 +287,7 @@ impl OrderBook {
         line.refunded += units;
         if restock {
             line.restocked += units;
-            self.put_back(item, units, true);
+            self.put_back(item, line_id, units, true);
         }
         if let (Restock::Return, Some(extra)) = (how, self.extras.get_mut(item)) {
             extra.delivered -= units;
@@ -327,8 +331,8 @@ impl OrderBook {
         };
         line.cancelled += units;
         line.taken_out += units;
-        let item = line.item;
-        self.put_back(item, units, true);
+        let (item, line_id) = (line.item, line.id);
+        self.put_back(item, line_id, units, true);
         Ok(self.note_edit(id, Pick { line: place, units: -units }, now))
     }
 

@@ -4,6 +4,7 @@
 mod catalogue;
 mod change;
 mod habits;
+mod products;
 mod shelf;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +14,7 @@ use serde::Serialize;
 use catalogue::Catalogue;
 pub use change::Restock;
 pub use habits::OriginalOrder;
+pub use products::{Label, ProductEvent, ShopProduct};
 pub use shelf::{ComparedRow, SetResult};
 
 use super::{
@@ -31,7 +33,7 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(
     missing_docs,
-    reason = "`order` and `id` are ids in the book, and `line` is an index in the order"
+    reason = "`order` and `id` are ids in the book, `line` is an index in the order, `item` one in the book"
 )]
 pub enum ShopChange {
     /// A customer bought something.
@@ -54,6 +56,8 @@ pub enum ShopChange {
     Moved { id: u64 },
     /// Quantities were set by hand or by a call, or an earlier setting took effect.
     QuantitiesSet,
+    /// The merchant changed the product of an item, at all its places.
+    Product { item: usize, event: ProductEvent },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,6 +123,8 @@ pub struct ShopOrderLine {
     pub(crate) item: usize,
     /// The SKU of the sold item, with its place.
     pub sku: String,
+    /// The SKU that the shop showed at the time of the sale, without a place. Payloads have this one.
+    pub sku_text: String,
     pub(crate) listing: u64,
     /// The product that the listing is a variation of.
     pub(crate) parent: Option<u64>,
@@ -424,11 +430,16 @@ impl OrderBook {
         totals
     }
 
-    fn put_back(&mut self, item: usize, units: i64, relists: bool) {
+    fn put_back(&mut self, item: usize, line_id: u64, units: i64, relists: bool) {
         if let (Some(warehouse), Some(item)) = (&self.warehouse, self.items.get(item)) {
             warehouse.restock(&item.sku, u32::try_from(units).unwrap_or(0));
         }
-        if relists {
+        if !self.has_product_of(item, line_id) {
+            // The units are on the shelf, but no listing gets them.
+            if let Some(extra) = self.extras.get_mut(item) {
+                extra.allotted -= units;
+            }
+        } else if relists {
             self.put_on_show(item, units);
         }
     }

@@ -46,6 +46,9 @@ impl OrderBook {
 
     /// Sets the shown quantity of an item.
     pub fn set(&mut self, index: usize, units: i64, now: Millis) {
+        if self.is_deleted(index) {
+            return self.refuse(index, units, now);
+        }
         let Some(item) = self.items.get_mut(index) else { return };
         let from = std::mem::replace(&mut item.units, units);
         self.push_log.note(now, &item.sku, (from, units), true);
@@ -96,7 +99,10 @@ impl OrderBook {
         let mut is_due = false;
         while let Some(entry) = self.due.first_entry().filter(|entry| entry.key().0 <= now) {
             is_due = true;
-            let Some((index, units)) = entry.remove() else { continue };
+            let Some((index, units)) = entry.remove().filter(|(item, _)| !self.is_deleted(*item))
+            else {
+                continue;
+            };
             let (Some(item), Some(extra)) = (self.items.get_mut(index), self.extras.get_mut(index))
             else {
                 continue;
@@ -112,6 +118,9 @@ impl OrderBook {
     pub(crate) fn resell(&mut self, order: u64) {
         let lines = self.orders.get(&order).map_or(&[][..], |order| &order.lines);
         for line in lines {
+            if !self.has_product_of(line.item, line.id) {
+                continue;
+            }
             if let (Some(item), Some(extra)) =
                 (self.items.get_mut(line.item), self.extras.get_mut(line.item))
             {
