@@ -155,7 +155,7 @@ pub struct ShopOptions {
     pub queue: Option<SimulatedQueue>,
     /// Options that only Amazon accounts have.
     pub amazon: AmazonOptions,
-    /// The parent product of each variation (`WooCommerce`).
+    /// The parent product of each variation (Shopify, `WooCommerce`).
     pub parents: BTreeMap<u64, u64>,
     /// Listings whose stock is not tracked. Their quantity cannot be set. Such a variation sells the stock
     /// of its parent, if that is an item too.
@@ -172,7 +172,7 @@ pub struct ShopOptions {
     pub warehouse: Option<Warehouse>,
     /// The rate limit of its API. `None` is no limit.
     pub rate: Option<AnswerRate>,
-    /// The time until a feed is processed (Amazon, Walmart). It is not scaled.
+    /// The time until a feed (Amazon, Walmart) or a bulk operation (Shopify) is processed. It is not scaled.
     pub feed_after: Duration,
     /// How long readings keep the quantity from before a setting (Amazon, Walmart). It is not scaled.
     pub reading_lag: Duration,

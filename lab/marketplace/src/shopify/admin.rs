@@ -6,20 +6,18 @@ use serde_json::{Map, Value, json};
 use super::{
     access::AppAccess,
     bucket::CostBucket,
+    bulk::BulkOperation,
     graphql::{self, Field, Operation},
     inventory::{self, AnsweredMutations},
     locations::fulfillment_orders,
     orders,
     payload::{gid, level_gid, parse_gid},
+    products,
     schema::{self, FieldType},
     select::{Selected, select},
     stock::StoreStock,
 };
-use crate::{
-    clock::Millis,
-    options::Costs,
-    shop::{ShopOptions, places::split},
-};
+use crate::{clock::Millis, options::Costs, shop::ShopOptions};
 
 /// The state of the API between calls.
 pub(crate) struct ShopifyDesk {
@@ -27,6 +25,9 @@ pub(crate) struct ShopifyDesk {
     costs: Costs,
     bucket: CostBucket,
     keys: AnsweredMutations,
+    pub(super) bulk: BulkOperation,
+    /// The time that a bulk operation takes.
+    bulk_ms: Millis,
 }
 
 #[derive(Deserialize)]
@@ -40,7 +41,15 @@ impl ShopifyDesk {
     pub(crate) fn new(options: &ShopOptions) -> Self {
         let (access, costs) = (AppAccess::new(options), options.costs.clone());
         let bucket = CostBucket::full(&costs);
-        Self { access, costs, bucket, keys: AnsweredMutations::default() }
+        let bulk_ms = Millis::try_from(options.feed_after.as_millis()).unwrap_or(Millis::MAX);
+        Self {
+            access,
+            costs,
+            bucket,
+            keys: AnsweredMutations::default(),
+            bulk: BulkOperation::default(),
+            bulk_ms,
+        }
     }
 
     /// Answers one call. `None` if the body is not a call.
@@ -120,8 +129,8 @@ impl ShopifyDesk {
                 let ids = u32::try_from(ids).unwrap_or(u32::MAX);
                 Some(self.costs.item_read.saturating_mul(ids))
             }
-            "inventoryItem" => Some(self.costs.item_read),
-            "inventorySetQuantities" => Some(self.costs.mutation),
+            "inventoryItem" if !has_variants(field) => Some(self.costs.item_read),
+            "inventorySetQuantities" | "bulkOperationRunQuery" => Some(self.costs.mutation),
             _ => None,
         }
     }
@@ -139,7 +148,11 @@ impl ShopifyDesk {
             // `__typename`. The schema allows no other name here.
             return Ok((json!(root.name()), 0));
         };
-        let (value, cost) = if operation.mutation {
+        let (value, cost) = if field.name == "bulkOperationRunQuery" {
+            select(&self.bulk.start(field, stock, now.saturating_add(self.bulk_ms)), kind, field)?
+        } else if field.name == "bulkOperation" {
+            select(&self.bulk.document(id_in(field), stock.origin, now), kind, field)?
+        } else if operation.mutation {
             let payload = inventory::set_quantities(field, stock, &mut self.keys, now)?;
             select(&payload, kind, field)?
         } else {
@@ -165,6 +178,17 @@ fn read(field: &Field, kind: FieldType, stock: &StoreStock<'_>) -> Selected {
         "orders" => orders::orders(field, kind, stock),
         "refund" | "fulfillment" | "fulfillmentOrder" => orders::part(field, kind, stock),
         "locations" => select(&stock.locations.list(), kind, field),
+        "productVariant" => {
+            select(products::by_id(id_in(field), stock).get(0).unwrap_or(&Value::Null), kind, field)
+        }
+        "product" | "inventoryItem" if has_variants(field) => {
+            let variants = products::by_id(id_in(field), stock);
+            let found = variants
+                .get(0)
+                .is_some()
+                .then(|| json!({"id": id_in(field), "variants": variants}));
+            select(&found.unwrap_or_default(), kind, field)
+        }
         "inventoryItem" => {
             let id = field.arguments.get("id").unwrap_or(&Value::Null);
             select(&item_by_id(id, field, stock), kind, field)
@@ -177,6 +201,14 @@ fn read(field: &Field, kind: FieldType, stock: &StoreStock<'_>) -> Selected {
             select(&nodes, kind, field)
         }
     }
+}
+
+fn id_in(field: &Field) -> &str {
+    field.arguments.get("id").and_then(Value::as_str).unwrap_or_default()
+}
+
+fn has_variants(field: &Field) -> bool {
+    field.fields.iter().any(|inner| inner.name == "variants")
 }
 
 /// The fulfillment orders of an order, if the id is that of an order.
@@ -207,8 +239,8 @@ pub(super) fn item_document(place: usize, stock: &StoreStock<'_>) -> Value {
         .map(|name| json!({"name": name, "quantity": stock.quantity(place, name)}));
     json!({
         "id": gid("InventoryItem", item.listing),
-        "sku": split(&item.sku).0,
-        "tracked": true,
+        "sku": products::some(stock.book.sku_text(place)),
+        "tracked": stock.book.product(place).map(|product| product.is_tracked),
         "inventoryLevel": {
             "id": level_gid(item.listing, location),
             "location": {"id": gid("Location", location)},

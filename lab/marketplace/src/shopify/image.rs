@@ -9,6 +9,7 @@ use super::{
         EditPayload, FulfillmentPayload, InventoryLevel, LineItem, OrderPayload, ProductVariant,
         RefundLine, RefundPayload,
     },
+    products::product_id,
     variant_id,
 };
 use crate::{
@@ -119,13 +120,15 @@ pub(super) fn order_image(order: &book::ShopOrder, locations: &StoreLocations) -
 
 fn line_item(line: &ShopOrderLine) -> LineItem {
     let variant = ProductVariant {
-        sku: split(&line.sku).0.to_owned(),
+        sku: line.sku_text.clone(),
         variant_id: variant_id(line.listing),
         inventory_item_id: line.listing,
         available: 0,
     };
     let status = if line.unshipped() > 0 { "partial" } else { "fulfilled" };
     LineItem {
+        product_id: product_id(line.listing, line.parent),
+        variant_inventory_management: line.is_tracked.then_some("shopify"),
         current_quantity: count(line.current()),
         fulfillable_quantity: count(line.unshipped()),
         fulfillment_status: (line.fulfilled > 0).then_some(status),

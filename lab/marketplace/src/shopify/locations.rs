@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{payload::gid, stock::StoreStock};
 use crate::shop::{
-    ShopOptions,
+    ShopItem, ShopOptions,
     book::{ShopOrder, ShopOrderStatus},
     places::split,
 };
@@ -22,10 +22,19 @@ pub(super) struct StoreLocations {
 impl StoreLocations {
     pub(super) fn new(options: &ShopOptions) -> Self {
         let mut locations = Self { own: options.location_id, items: BTreeMap::new() };
-        let items = options.items.iter().enumerate();
-        let items = items.map(|(index, item)| ((item.listing, locations.of(&item.sku)), index));
-        locations.items = items.collect();
+        locations.stock(options.items.iter().enumerate());
         locations
+    }
+
+    /// Replaces the items that exist.
+    pub(super) fn stock<'a>(&mut self, items: impl Iterator<Item = (usize, &'a ShopItem)>) {
+        self.items =
+            items.map(|(index, item)| ((item.listing, self.of(&item.sku)), index)).collect();
+    }
+
+    /// The locations that stock an inventory item, each with its item.
+    pub(super) fn places_of(&self, id: u64) -> impl Iterator<Item = (u64, usize)> + Clone {
+        self.items.range((id, 0)..=(id, u64::MAX)).map(|((_, location), item)| (*location, *item))
     }
 
     /// The location of an item.

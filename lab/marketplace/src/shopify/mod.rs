@@ -16,11 +16,13 @@ pub mod sign;
 mod access;
 mod admin;
 mod bucket;
+mod bulk;
 mod graphql;
 mod image;
 mod inventory;
 mod locations;
 mod orders;
+mod products;
 mod schema;
 mod search;
 mod select;
@@ -189,7 +191,8 @@ impl ShopifyDialect {
             return Vec::new();
         }
         let changed = self.levels.changed(book).into_iter();
-        let bodies = changed.map(|item| {
+        let listed = changed.filter(|item| self.locations.item_of(item.listing).is_some());
+        let bodies = listed.map(|item| {
             (
                 WebhookTopic::InventoryLevelsUpdate,
                 item.listing,
@@ -212,11 +215,14 @@ impl Dialect for ShopifyDialect {
             | ShopChange::Reduced { order, .. }
             | ShopChange::Edited { order }
             | ShopChange::Shipped { order } => self.order_bodies(book, order, change),
+            ShopChange::Product { item, event } => {
+                self.locations.stock(book.listed().map(|(index, item, _)| (index, item)));
+                products::bodies(book, item, event)
+            }
             ShopChange::Paid { .. }
             | ShopChange::CancelRequested { .. }
             | ShopChange::Trashed { .. }
             | ShopChange::Moved { .. }
-            | ShopChange::Product { .. }
             | ShopChange::QuantitiesSet => Vec::new(),
         };
         bodies.extend(self.level_bodies(book, at));
@@ -254,6 +260,9 @@ impl Dialect for ShopifyDialect {
         if call.method == Method::POST && call.path == access::TOKEN_PATH {
             return self.desk.access.issue(call, now);
         }
+        if call.path.starts_with(bulk::FILES_PATH) {
+            return self.desk.bulk.download(call);
+        }
         let path = format!("/admin/api/{API_VERSION}/graphql.json");
         if call.method != Method::POST || call.path != path {
             return errors(404, "Not Found");
@@ -264,7 +273,7 @@ impl Dialect for ShopifyDialect {
             return errors(401, message);
         }
         let Self { desk, locations, .. } = self;
-        let mut stock = StoreStock { book, locations };
+        let mut stock = StoreStock { book, locations, origin: &call.origin };
         match desk.answer(&call.body, &mut stock, now) {
             Some(answer) => {
                 let mut answer = call::json(200, &answer);

@@ -85,7 +85,15 @@ pub(super) fn orders(field: &Field, kind: FieldType, stock: &StoreStock<'_>) -> 
 /// All fields of an order. Connections are arrays here.
 fn document(placed: &ShopOrder, stock: &StoreStock<'_>) -> Value {
     let order = order_image(placed, stock.locations);
-    let items = placed.lines.iter().map(|line| item_document(line.item, stock));
+    let items = placed.lines.iter().map(|line| {
+        // A line keeps the id and the tracking of its sale.
+        let mut item = item_document(line.item, stock);
+        if let Some(fields) = item.as_object_mut() {
+            fields.insert("id".to_owned(), json!(gid("InventoryItem", line.listing)));
+            fields.insert("tracked".to_owned(), json!(line.is_tracked));
+        }
+        item
+    });
     let lines: Vec<Value> = order
         .line_items
         .iter()

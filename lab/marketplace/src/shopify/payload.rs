@@ -129,8 +129,8 @@ pub struct LineItem {
     pub fulfillment_status: Option<&'static str>,
     /// The fulfillment service.
     pub fulfillment_service: &'static str,
-    /// The service that counts the stock.
-    pub variant_inventory_management: &'static str,
+    /// The service that counts the stock; null if none does.
+    pub variant_inventory_management: Option<&'static str>,
     /// True for goods.
     pub requires_shipping: bool,
     /// Always false here.
@@ -157,7 +157,7 @@ impl LineItem {
             fulfillable_quantity: quantity,
             fulfillment_status: None,
             fulfillment_service: "manual",
-            variant_inventory_management: "shopify",
+            variant_inventory_management: Some("shopify"),
             requires_shipping: true,
             gift_card: false,
             price: format!("{}.{:02}", cents / 100, cents % 100),

@@ -6,21 +6,36 @@ use serde_json::{Value, json};
 use super::graphql::{Field, Operation};
 
 /// Most elements of one page.
-const FIRST_MAX: u64 = 250;
+pub(super) const FIRST_MAX: u64 = 250;
 /// The assumed length of a list without `first`, for its cost.
 const LIST_USUAL: u64 = 10;
 
 /// Types and their fields: `name(arguments):Type`. A field without a type is a scalar, `[Type]` is a list, and a
 /// `TypeConnection` has pages.
-const SCHEMA: [(&str, &str); 23] = [
+const SCHEMA: [(&str, &str); 29] = [
     (
         "QueryRoot",
         "inventoryItem(id):InventoryItem nodes(ids):[Node] order(id):Order \
          orders(first,after,sortKey,reverse,query):OrderConnection \
          locations(first,after,includeInactive,includeLegacy):LocationConnection \
+         product(id):Product productVariant(id):ProductVariant bulkOperation(id):BulkOperation \
+         productVariants(first):ProductVariantConnection \
          refund(id):Refund fulfillment(id):Fulfillment fulfillmentOrder(id):FulfillmentOrder",
     ),
-    ("Mutation", "inventorySetQuantities(input):InventorySetQuantitiesPayload"),
+    (
+        "Mutation",
+        "inventorySetQuantities(input):InventorySetQuantitiesPayload \
+         bulkOperationRunQuery(query,groupObjects):BulkOperationRunQueryPayload",
+    ),
+    ("BulkOperationRunQueryPayload", "bulkOperation:BulkOperation userErrors:[UserError]"),
+    ("BulkOperation", "id status errorCode url"),
+    (
+        "Product",
+        "id title updatedAt featuredMedia:Media variants(first,after):ProductVariantConnection",
+    ),
+    ("Media", "id preview:MediaPreviewImage"),
+    ("MediaPreviewImage", "image:Image"),
+    ("Image", "url"),
     (
         "InventorySetQuantitiesPayload",
         "inventoryAdjustmentGroup:InventoryAdjustmentGroup userErrors:[UserError]",
@@ -49,7 +64,11 @@ const SCHEMA: [(&str, &str); 23] = [
     ),
     ("AssignedLocation", "location:Reference"),
     ("FulfillmentOrderLineItem", "id totalQuantity remainingQuantity lineItem:Reference"),
-    ("InventoryItem", "id sku tracked inventoryLevel(locationId):InventoryLevel"),
+    (
+        "InventoryItem",
+        "id sku tracked updatedAt inventoryLevel(locationId):InventoryLevel \
+         inventoryLevels(first):InventoryLevelConnection variants(first):ProductVariantConnection",
+    ),
     ("InventoryLevel", "id location:Reference quantities(names):[InventoryQuantity]"),
     ("InventoryQuantity", "name quantity"),
     ("Attribute", "key value"),
@@ -67,7 +86,11 @@ const SCHEMA: [(&str, &str); 23] = [
         "id name title sku quantity currentQuantity unfulfilledQuantity isGiftCard requiresShipping \
          variant:ProductVariant",
     ),
-    ("ProductVariant", "id sku inventoryItem:InventoryItem"),
+    (
+        "ProductVariant",
+        "id sku barcode title updatedAt inventoryQuantity requiresComponents product:Product \
+         media(first):MediaConnection inventoryItem:InventoryItem",
+    ),
     ("Refund", "id createdAt updatedAt note refundLineItems(first,after):RefundLineItemConnection"),
     ("RefundLineItem", "id quantity restockType restocked lineItem:LineItem location:Reference"),
     (

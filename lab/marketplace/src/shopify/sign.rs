@@ -43,11 +43,29 @@ pub enum WebhookTopic {
     /// The shown quantity of an item changed.
     #[serde(rename = "inventory_levels/update")]
     InventoryLevelsUpdate,
+    /// A new product.
+    #[serde(rename = "products/create")]
+    ProductsCreate,
+    /// A product or its variants changed.
+    #[serde(rename = "products/update")]
+    ProductsUpdate,
+    /// A product was deleted.
+    #[serde(rename = "products/delete")]
+    ProductsDelete,
+    /// A new inventory item.
+    #[serde(rename = "inventory_items/create")]
+    InventoryItemsCreate,
+    /// The SKU or the tracking of an inventory item changed.
+    #[serde(rename = "inventory_items/update")]
+    InventoryItemsUpdate,
+    /// An inventory item was deleted.
+    #[serde(rename = "inventory_items/delete")]
+    InventoryItemsDelete,
 }
 
 impl WebhookTopic {
     /// All topics that a store has.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 15] = [
         Self::OrdersCreate,
         Self::OrdersCancelled,
         Self::RefundsCreate,
@@ -57,6 +75,12 @@ impl WebhookTopic {
         Self::OrdersPartiallyFulfilled,
         Self::FulfillmentsCreate,
         Self::InventoryLevelsUpdate,
+        Self::ProductsCreate,
+        Self::ProductsUpdate,
+        Self::ProductsDelete,
+        Self::InventoryItemsCreate,
+        Self::InventoryItemsUpdate,
+        Self::InventoryItemsDelete,
     ];
 
     /// The topic's name in the `X-Shopify-Topic` header.
@@ -72,6 +96,12 @@ impl WebhookTopic {
             Self::OrdersPartiallyFulfilled => "orders/partially_fulfilled",
             Self::FulfillmentsCreate => "fulfillments/create",
             Self::InventoryLevelsUpdate => "inventory_levels/update",
+            Self::ProductsCreate => "products/create",
+            Self::ProductsUpdate => "products/update",
+            Self::ProductsDelete => "products/delete",
+            Self::InventoryItemsCreate => "inventory_items/create",
+            Self::InventoryItemsUpdate => "inventory_items/update",
+            Self::InventoryItemsDelete => "inventory_items/delete",
         }
     }
 }

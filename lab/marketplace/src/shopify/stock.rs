@@ -7,6 +7,8 @@ use crate::shop::book::OrderBook;
 pub(super) struct StoreStock<'a> {
     pub(super) book: &'a mut OrderBook,
     pub(super) locations: &'a StoreLocations,
+    /// The address at which the store was called.
+    pub(super) origin: &'a str,
 }
 
 impl StoreStock<'_> {

@@ -5,7 +5,7 @@
 //! have the same id. Before a hook is active, it sends a form with its own number, and the answer must have the status
 //! 200.
 //!
-//! A real shop has a hook for each topic. In this simulation, the three hooks share one state: they are active, fail
+//! A real shop has a hook for each topic. In this simulation, all hooks share one state: they are active, fail
 //! and are disabled together.
 //!
 //! Quantities are set by `products/batch` and by `products/{parent}/variations/batch`. There is no comparison, so the
@@ -17,10 +17,11 @@
 //! controllers of products.
 
 mod api;
+mod catalogue;
 mod payload;
 mod products;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::Full;
@@ -35,7 +36,7 @@ use crate::{
     clock::Millis,
     shop::{
         ShopOptions,
-        book::{OrderBook, ShopChange},
+        book::{OrderBook, ProductEvent, ShopChange},
         call::{Answer, ShopCall},
         dialect::{Dialect, Handshake, Partial, SendingRules, Try, WebhookDraft, WireMessage},
     },
@@ -65,8 +66,6 @@ pub(crate) struct WoocommerceShop {
     secret: String,
     key: String,
     key_secret: String,
-    /// Listings without stock management.
-    unmanaged: BTreeSet<u64>,
 }
 
 impl WoocommerceShop {
@@ -75,7 +74,6 @@ impl WoocommerceShop {
             secret: unescaped(&options.secret),
             key: options.api_id.clone(),
             key_secret: options.api_secret.clone(),
-            unmanaged: options.unmanaged.iter().chain(options.bundles.keys()).copied().collect(),
         }
     }
 }
@@ -85,7 +83,7 @@ impl Dialect for WoocommerceShop {
         &MANNER
     }
 
-    fn tell(&mut self, book: &OrderBook, change: ShopChange, _now: Millis) -> Vec<WebhookDraft> {
+    fn tell(&mut self, book: &OrderBook, change: ShopChange, now: Millis) -> Vec<WebhookDraft> {
         let (topic, id) = match change {
             ShopChange::Placed { order } => ("order.created", order),
             ShopChange::Paid { order }
@@ -94,9 +92,9 @@ impl Dialect for WoocommerceShop {
             | ShopChange::Edited { order }
             | ShopChange::Shipped { order } => ("order.updated", order),
             ShopChange::Trashed { order } => ("order.deleted", order),
+            ShopChange::Product { item, event } => return product_webhooks(book, item, event, now),
             ShopChange::Moved { .. }
             | ShopChange::CancelRequested { .. }
-            | ShopChange::Product { .. }
             | ShopChange::QuantitiesSet => return Vec::new(),
         };
         let order = book.orders.get(&id).into_iter();
@@ -104,13 +102,21 @@ impl Dialect for WoocommerceShop {
     }
 
     fn compose(&mut self, book: &OrderBook, notice: &WebhookDraft, try_: &Try<'_>) -> WireMessage {
-        let body = match book.orders.get(&notice.subject) {
-            Some(order) if notice.topic != "order.deleted" => payload::order(order),
-            _ => json!({"id": notice.subject}),
-        };
-        let body = Bytes::from(payload::php_json(&body));
         let (resource, event) = notice.topic.split_once('.').unwrap_or(("", ""));
+        let id = notice.subject;
+        let body = match (resource, event) {
+            (_, "deleted") => None,
+            ("order", _) => book.orders.get(&id).map(payload::order),
+            // A product that was deleted since is in the trash.
+            _ => catalogue::Posts::of(book, &[id]).document(id).or_else(|| {
+                let at = payload::time(try_.now, 0);
+                Some(json!({"id": id, "status": "trash", "manage_stock": false, "date_modified_gmt": at}))
+            }),
+        };
+        let body = body.unwrap_or_else(|| json!({"id": id}));
+        let body = Bytes::from(payload::php_json(&body));
         let hook = HOOK_ID
+            + if resource == "order" { 0 } else { 3 }
             + match event {
                 "created" => 0,
                 "updated" => 1,
@@ -153,10 +159,35 @@ impl Dialect for WoocommerceShop {
         let user = call.basic().or_else(by_query);
         let known = user.is_some_and(|(key, secret)| key == self.key && secret == self.key_secret);
         if products::are_asked(call) {
-            return products::answer(self, book, call, (known, now));
+            return products::answer(book, call, (known, now));
         }
         api::answer(book, call, known)
     }
+}
+
+/// The webhooks for a change of a product. That of a variation also saves its parent. A variation is deleted without the
+/// trash, which no topic reports.
+fn product_webhooks(
+    book: &OrderBook,
+    item: usize,
+    event: ProductEvent,
+    now: Millis,
+) -> Vec<WebhookDraft> {
+    let Some((item, product)) = book.items.get(item).zip(book.product(item)) else {
+        return Vec::new();
+    };
+    let parent = book.catalogue.parents.get(&item.listing);
+    let topic = match event {
+        ProductEvent::Created => Some("product.created"),
+        ProductEvent::Relabelled | ProductEvent::Tracking => Some("product.updated"),
+        ProductEvent::Deleted => parent.is_none().then_some("product.deleted"),
+    };
+    let own = topic.map(|topic| WebhookDraft::new(topic, item.listing, product.version, now));
+    let of_parent = parent.map(|parent| WebhookDraft {
+        key: format!("parent of {} {}", item.listing, product.version),
+        ..WebhookDraft::new("product.updated", *parent, 0, now)
+    });
+    own.into_iter().chain(of_parent).collect()
 }
 
 /// `wp_hash` of the hook and the second. Two deliveries of one hook in the same second have the same id.

@@ -121,14 +121,14 @@ fn line(line: &ShopOrderLine, is_paid: bool) -> Value {
     }
     json!({
         "id": line.id,
-        "name": format!("{} – schön", line.sku),
+        "name": format!("{} – schön", line.sku_text),
         "product_id": line.parent.unwrap_or(line.listing),
         "variation_id": if line.parent.is_some() { line.listing } else { 0 },
         "quantity": quantity(line.ordered),
         "tax_class": "",
         "subtotal": money(line.ordered),
         "total": money(line.ordered),
-        "sku": line.sku,
+        "sku": line.sku_text,
         "price": 19.9,
         "meta_data": meta,
         "parent_name": null,
@@ -144,11 +144,11 @@ fn meta(id: u64, key: &str, value: &Value) -> Value {
 pub(super) fn refund(order: &ShopOrder, refund: &ShopRefund) -> Value {
     let lines: Vec<Value> = order.lines.get(refund.line).into_iter().map(|line| json!({
         "id": refund.id * 10,
-        "name": format!("{} – schön", line.sku),
+        "name": format!("{} – schön", line.sku_text),
         "product_id": line.parent.unwrap_or(line.listing),
         "variation_id": if line.parent.is_some() { line.listing } else { 0 },
         "quantity": quantity(-refund.quantity, line.in_tenths),
-        "sku": line.sku,
+        "sku": line.sku_text,
         "meta_data": [{"id": refund.id * 10, "key": "_refunded_item_id", "value": line.id.to_string()}],
     })).collect();
     json!({

@@ -4,8 +4,8 @@ use hyper::Method;
 use serde_json::{Value, json};
 
 use super::{
-    WoocommerceShop,
     api::{error, found_fields},
+    catalogue::Posts,
     payload,
 };
 use crate::{
@@ -17,6 +17,7 @@ use crate::{
 };
 
 const BASE: &str = "/wp-json/wc/v3/products";
+const VARIATIONS: &str = "/wp-json/wc/v3/variations";
 const PER_PAGE_MAX: usize = 100;
 /// Most products that one call can create, update and delete together.
 const BATCH_MAX: usize = 100;
@@ -24,38 +25,40 @@ const BATCH_MAX: usize = 100;
 /// Whether a call is about products.
 pub(super) fn are_asked(call: &ShopCall) -> bool {
     let rest = call.path.strip_prefix(BASE);
-    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/')) || call.path == VARIATIONS
 }
 
 pub(super) fn answer(
-    shop: &WoocommerceShop,
     book: &mut OrderBook,
     call: &ShopCall,
     (known, now): (bool, Millis),
 ) -> Answer {
     let rest = call.path.strip_prefix(BASE).unwrap_or_default();
     let parts: Vec<&str> = rest.split('/').filter(|part| !part.is_empty()).collect();
-    let (parent, batch) = match parts.as_slice() {
+    let (id, batch) = match parts.as_slice() {
         [] => (None, false),
         ["batch"] => (None, true),
-        [parent, "variations"] => (parent.parse().ok(), false),
-        [parent, "variations", "batch"] => (parent.parse().ok(), true),
+        [id] | [id, "variations"] => (Some(id.parse().unwrap_or(0)), false),
+        [id, "variations", "batch"] => (Some(id.parse().unwrap_or(0)), true),
         _ => return no_route(),
     };
-    let is_child = parts.len() > 1;
     if !known {
         let code = if batch { "cannot_batch" } else { "cannot_view" };
         let message = "Sorry, you are not allowed to do that.";
         return error(401, &format!("woocommerce_rest_{code}"), message);
     }
-    if is_child
-        && !parent.is_some_and(|id| book.catalogue.parents.values().any(|known| *known == id))
-    {
+    if parts.len() > 1 && !book.catalogue.parents.values().any(|known| Some(*known) == id) {
         return error(404, "woocommerce_rest_product_invalid_id", "Invalid parent ID.");
     }
-    match (&call.method, batch) {
-        (&Method::GET, false) => list(shop, book, call, parent),
-        (&Method::POST, true) => set(shop, book, call, (parent, now)),
+    match (&call.method, batch, id) {
+        (&Method::GET, false, Some(id)) if parts.len() == 1 => {
+            match Posts::of(book, &[id]).document(id) {
+                Some(product) => found_fields(call, product),
+                None => error(404, "woocommerce_rest_product_invalid_id", "Invalid ID."),
+            }
+        }
+        (&Method::GET, false, parent) => list(book, call, parent),
+        (&Method::POST, true, parent) => set(book, call, (parent, now)),
         _ => no_route(),
     }
 }
@@ -64,35 +67,31 @@ fn no_route() -> Answer {
     error(404, "rest_no_route", "No route was found matching the URL and request method.")
 }
 
-fn list(
-    shop: &WoocommerceShop,
-    book: &mut OrderBook,
-    call: &ShopCall,
-    parent: Option<u64>,
-) -> Answer {
+/// Products, the variations of one, or all variations, sorted by id.
+fn list(book: &mut OrderBook, call: &ShopCall, parent: Option<u64>) -> Answer {
     let per_page = match call.count("per_page", 10, PER_PAGE_MAX) {
         Ok(count) => count,
         Err(message) => return error(400, "rest_invalid_param", &message),
     };
+    let offset = call.param("offset").and_then(|offset| offset.parse().ok()).unwrap_or(0);
     let wanted: Vec<u64> = call.list("include").iter().filter_map(|id| id.parse().ok()).collect();
     book.push_log.counts.reads += 1;
-    let found = (0..book.items.len()).filter(|item| {
-        let item = book.items.get(*item);
-        item.is_some_and(|item| {
-            let named = wanted.is_empty() || wanted.contains(&item.listing);
-            named && book.catalogue.parents.get(&item.listing).copied() == parent
-        })
+    let posts = Posts::of(book, &wanted);
+    let (are_variations, are_variable) =
+        (call.path == VARIATIONS, call.param("type") == Some("variable"));
+    let found = posts.items.keys().filter(|id| {
+        let own = book.catalogue.parents.get(id).copied();
+        (if are_variations { own.is_some() } else { own == parent })
+            && (wanted.is_empty() || wanted.contains(id))
+            && (!are_variable || posts.variable.contains(id))
     });
-    let page: Vec<Value> = found.take(per_page).map(|item| shown(shop, book, item)).collect();
-    found_fields(call, Value::Array(page))
+    let page = found.clone().skip(offset).take(per_page).filter_map(|id| posts.document(*id));
+    let mut answer = found_fields(call, page.collect());
+    answer.headers_mut().insert("x-wp-total", found.count().into());
+    answer
 }
 
-fn set(
-    shop: &WoocommerceShop,
-    book: &mut OrderBook,
-    call: &ShopCall,
-    (parent, now): (Option<u64>, Millis),
-) -> Answer {
+fn set(book: &mut OrderBook, call: &ShopCall, (parent, now): (Option<u64>, Millis)) -> Answer {
     let Ok(body) = serde_json::from_slice::<Value>(&call.body) else {
         return error(400, "rest_invalid_json", "Invalid JSON body passed.");
     };
@@ -106,17 +105,11 @@ fn set(
         return error(501, "not_simulated", "Products are neither made nor deleted here.");
     }
     book.push_log.counts.pushes += 1;
-    let rows: Vec<Value> =
-        update.iter().map(|row| set_one(shop, book, row, (parent, now))).collect();
+    let rows: Vec<Value> = update.iter().map(|row| set_one(book, row, (parent, now))).collect();
     call::json(200, &json!({"update": rows}))
 }
 
-fn set_one(
-    shop: &WoocommerceShop,
-    book: &mut OrderBook,
-    row: &Value,
-    (parent, now): (Option<u64>, Millis),
-) -> Value {
+fn set_one(book: &mut OrderBook, row: &Value, (parent, now): (Option<u64>, Millis)) -> Value {
     let id = row.get("id").and_then(Value::as_u64).unwrap_or(0);
     let refused = |code: &str, message: &str, status: u16| {
         let error = json!({"code": code, "message": message, "data": {"status": status}});
@@ -124,8 +117,9 @@ fn set_one(
     };
     let of_parent =
         |listing: u64, book: &OrderBook| book.catalogue.parents.get(&listing).copied() == parent;
-    let item = book.items.iter().position(|item| item.listing == id && of_parent(id, book));
-    let Some(item) = item else {
+    let item = book.listed().find(|(_, item, _)| item.listing == id && of_parent(id, book));
+    let Some((item, is_tracked)) = item.map(|(index, _, product)| (index, product.is_tracked))
+    else {
         let kind = if parent.is_some() { "product_variation" } else { "product" };
         return refused(&format!("woocommerce_rest_{kind}_invalid_id"), "Invalid ID.", 400);
     };
@@ -143,40 +137,9 @@ fn set_one(
             return refused("internal_server_error", "The product could not be saved.", 500);
         }
         // A quantity for a product without stock management is ignored silently.
-        Ok(Some(units)) if shop.unmanaged.contains(&id) => book.refuse(item, units, now),
+        Ok(Some(units)) if !is_tracked => book.refuse(item, units, now),
         Ok(Some(units)) => book.set(item, units - book.unpaid(item), now),
         Ok(None) => {}
     }
-    shown(shop, book, item)
-}
-
-/// The fields of a product that concern its stock.
-fn shown(shop: &WoocommerceShop, book: &OrderBook, index: usize) -> Value {
-    let Some(item) = book.items.get(index) else { return Value::Null };
-    let parent = book.catalogue.parents.get(&item.listing).copied();
-    let managed = !shop.unmanaged.contains(&item.listing);
-    // Source: `WC_Product_Variation::get_manage_stock` and `get_stock_quantity`, which fall back on the parent.
-    let by_parent = book.catalogue.stock_of(index) != index;
-    let units = book.on_sale(index) + book.unpaid(index);
-    let quantity = payload::quantity(units, book.catalogue.in_tenths.contains(&item.listing));
-    let kind = match parent {
-        Some(_) => "variation",
-        None if book.catalogue.is_bundle(index) => "bundle",
-        None if book.catalogue.parents.values().any(|parent| *parent == item.listing) => "variable",
-        None => "simple",
-    };
-    json!({
-        "id": item.listing,
-        "name": item.sku,
-        "slug": item.sku.to_lowercase(),
-        "type": kind,
-        "status": "publish",
-        "sku": item.sku,
-        "manage_stock": if by_parent { json!("parent") } else { json!(managed) },
-        "stock_quantity": (managed || by_parent).then_some(quantity),
-        "backorders": "no",
-        "stock_status": if units > 0 { "instock" } else { "outofstock" },
-        "parent_id": parent.unwrap_or(0),
-        "meta_data": [],
-    })
+    Posts::of(book, &[id]).document(id).unwrap_or_default()
 }

@@ -125,6 +125,8 @@ pub struct ShopOrderLine {
     pub sku: String,
     /// The SKU that the shop showed at the time of the sale, without a place. Payloads have this one.
     pub sku_text: String,
+    /// True if the shop kept a quantity of the item at the time of the sale.
+    pub(crate) is_tracked: bool,
     pub(crate) listing: u64,
     /// The product that the listing is a variation of.
     pub(crate) parent: Option<u64>,

@@ -93,6 +93,17 @@ impl OrderBook {
         self.product(item).map_or("", |product| &product.label.sku)
     }
 
+    /// Like [`sku_text`](Self::sku_text), but a variation without a SKU has that of its parent, if that is an item.
+    pub(crate) fn sku_text_or_parents(&self, item: usize) -> &str {
+        let own = self.sku_text(item);
+        self.sku_text(if own.is_empty() { self.parent_item(item).unwrap_or(item) } else { item })
+    }
+
+    fn parent_item(&self, item: usize) -> Option<usize> {
+        let parent = self.catalogue.parents.get(&self.items.get(item)?.listing)?;
+        self.items.iter().position(|other| other.listing == *parent)
+    }
+
     /// The items that are not deleted, at all places, with their indexes.
     pub fn listed(&self) -> impl Iterator<Item = (usize, &ShopItem, &ShopProduct)> {
         let all = self.items.iter().zip(&self.catalogue.products).enumerate();
@@ -128,8 +139,7 @@ impl OrderBook {
         now: Millis,
     ) -> Result<ShopChange, ShopError> {
         let item = self.listed_item(name)?;
-        let parent = self.items.get(item).and_then(|own| self.catalogue.parents.get(&own.listing));
-        match self.items.iter().position(|other| Some(&other.listing) == parent) {
+        match self.parent_item(item) {
             Some(owner) if !is_tracked => self.catalogue.stock_owners.insert(item, owner),
             _ => self.catalogue.stock_owners.remove(&item),
         };

@@ -1,0 +1,150 @@
+//! The store's products, in the shapes of the Admin API and of webhooks.
+//!
+//! An item is a variant. Items with one parent are one product, and any other is a product of its own.
+
+use serde_json::{Value, json};
+
+use super::{
+    UTC_OFFSET_MINUTES,
+    payload::{gid, level_gid, parse_gid},
+    sign::WebhookTopic,
+    stock::StoreStock,
+    variant_id,
+};
+use crate::{
+    ProductEvent,
+    clock::{self, Millis},
+    shop::book::OrderBook,
+};
+
+const NO_OPTIONS: &str = "Default Title";
+
+/// The id of a listing's product.
+pub(super) fn product_id(listing: u64, parent: Option<u64>) -> u64 {
+    parent.unwrap_or(variant_id(variant_id(listing)))
+}
+
+fn product_of(book: &OrderBook, listing: u64) -> u64 {
+    product_id(listing, book.catalogue.parents.get(&listing).copied())
+}
+
+/// The items at the first location whose listing passes a test.
+pub(super) fn variants(book: &OrderBook, is_wanted: impl Fn(u64) -> bool) -> Vec<usize> {
+    let first = book.listed().filter(|(_, item, _)| book.catalogue.place_of(item).is_none());
+    first.filter(|(_, item, _)| is_wanted(item.listing)).map(|(index, ..)| index).collect()
+}
+
+/// Shopify has `null` for an empty text.
+pub(super) fn some(text: &str) -> Option<&str> {
+    Some(text).filter(|text| !text.is_empty())
+}
+
+/// The answer to `product`, `productVariant`, or `variants` of an inventory item.
+pub(super) fn by_id(id: &str, stock: &StoreStock<'_>) -> Value {
+    let is_named = |listing| {
+        parse_gid("InventoryItem", id) == Some(listing)
+            || parse_gid("ProductVariant", id) == Some(variant_id(listing))
+            || parse_gid("Product", id) == Some(product_of(stock.book, listing))
+    };
+    let found = variants(stock.book, is_named).into_iter();
+    found.filter_map(|item| variant_document(item, stock)).collect()
+}
+
+/// All fields of a variant.
+pub(super) fn variant_document(index: usize, stock: &StoreStock<'_>) -> Option<Value> {
+    let (listing, product) = (stock.book.items.get(index)?.listing, stock.book.product(index)?);
+    let (label, at) = (&product.label, clock::utc_time(product.changed_ms));
+    let places = stock.locations.places_of(listing);
+    let levels = places.clone().map(|(location, _)| {
+        json!({"id": level_gid(listing, location), "location": {"id": gid("Location", location)}})
+    });
+    let media = some(&label.picture)
+        .map(|url| json!({"id": gid("MediaImage", listing), "preview": {"image": {"url": url}}}));
+    Some(json!({
+        "id": gid("ProductVariant", variant_id(listing)),
+        "sku": some(&label.sku),
+        "barcode": some(&label.barcode),
+        "title": NO_OPTIONS,
+        "updatedAt": at,
+        "inventoryQuantity": places.map(|(_, item)| stock.book.on_sale(item)).sum::<i64>(),
+        "requiresComponents": false,
+        "media": media.as_slice(),
+        "product": {
+            "id": gid("Product", product_of(stock.book, listing)),
+            "title": label.name,
+            "updatedAt": at,
+            "featuredMedia": null,
+        },
+        "inventoryItem": {
+            "id": gid("InventoryItem", listing),
+            "tracked": product.is_tracked,
+            "updatedAt": at,
+            "inventoryLevels": levels.collect::<Vec<_>>(),
+        },
+    }))
+}
+
+/// The topics and bodies for a change of a product. Only the inventory item says whether it is tracked.
+pub(super) fn bodies(
+    book: &OrderBook,
+    index: usize,
+    event: ProductEvent,
+) -> Vec<(WebhookTopic, u64, Value)> {
+    let Some((item, product)) = book.items.get(index).zip(book.product(index)) else {
+        return Vec::new();
+    };
+    let (listing, id) = (item.listing, product_of(book, item.listing));
+    let variants = variants(book, |other| product_of(book, other) == id);
+    let mut inventory = json!({
+        "id": listing,
+        "admin_graphql_api_id": gid("InventoryItem", listing),
+        "sku": some(&product.label.sku),
+        "tracked": product.is_tracked,
+        "updated_at": time(product.changed_ms),
+    });
+    let topic = match event {
+        ProductEvent::Created => WebhookTopic::InventoryItemsCreate,
+        ProductEvent::Relabelled | ProductEvent::Tracking => WebhookTopic::InventoryItemsUpdate,
+        ProductEvent::Deleted => {
+            inventory = json!({"id": listing});
+            WebhookTopic::InventoryItemsDelete
+        }
+    };
+    let whole = || product_body(book, id, &variants, product.changed_ms);
+    let (of_product, body) = match (event, variants.len()) {
+        (_, 0) => (WebhookTopic::ProductsDelete, json!({"id": id})),
+        (ProductEvent::Created, 1) => (WebhookTopic::ProductsCreate, whole()),
+        _ => (WebhookTopic::ProductsUpdate, whole()),
+    };
+    vec![(of_product, id, body), (topic, listing, inventory)]
+}
+
+fn product_body(book: &OrderBook, id: u64, variants: &[usize], at: Millis) -> Value {
+    let listed = variants.iter().filter_map(|at| Some((book.items.get(*at)?, book.product(*at)?)));
+    let pictured = listed.clone().filter(|(_, of)| !of.label.picture.is_empty());
+    let images = pictured.map(|(item, of)| json!({"id": item.listing, "src": of.label.picture}));
+    let variants = listed.clone().map(|(item, of)| {
+        json!({
+            "id": variant_id(item.listing),
+            "product_id": id,
+            "inventory_item_id": item.listing,
+            "title": NO_OPTIONS,
+            "sku": some(&of.label.sku),
+            "barcode": some(&of.label.barcode),
+            "image_id": some(&of.label.picture).map(|_| item.listing),
+            "updated_at": time(of.changed_ms),
+        })
+    });
+    json!({
+        "id": id,
+        "admin_graphql_api_id": gid("Product", id),
+        "title": listed.clone().next().map(|(_, of)| &of.label.name),
+        "updated_at": time(at),
+        "variants": variants.collect::<Vec<_>>(),
+        "images": images.collect::<Vec<_>>(),
+    })
+}
+
+fn time(at: Millis) -> String {
+    clock::shop_time(at, UTC_OFFSET_MINUTES)
+}
