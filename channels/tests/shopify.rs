@@ -6,6 +6,7 @@ use channels::shopify::parse;
 use channels::{Parsed, Understood};
 use proptest::prelude::*;
 use serde_json::{Value, json};
+use state::catalogue::CatalogueFact;
 use state::command::Fact;
 use state::order::{LineImage, Removal};
 
@@ -356,8 +357,9 @@ fn a_quantity_that_is_shown_moves_nothing() {
 #[test]
 fn a_product_teaches_both_ids_of_a_variant() {
     let facts = of_sample("products/update", "products_update.json");
-    let learned = facts.iter().map(|fact| match fact {
-        Fact::Listed { listing, sku, .. } => (listing.as_str(), sku.as_str()),
+    let learned = facts.iter().filter_map(|fact| match fact {
+        Fact::Listed { listing, sku, .. } => Some((listing.as_str(), sku.as_str())),
+        Fact::Catalogue(_) => None,
         other => panic!("{other:?}: a sum over places is no observation of any"),
     });
     let expected = [
@@ -365,6 +367,30 @@ fn a_product_teaches_both_ids_of_a_variant() {
         ("gid://shopify/InventoryItem/271878346596884015", "TEE-M"),
     ];
     assert!(learned.eq(expected));
+}
+
+// A subscription may leave out fields, and a large product has only its first variants. Silence must erase nothing.
+#[test]
+fn a_product_tells_only_what_its_body_has() {
+    let news = |body: Value| -> Vec<_> {
+        let news = |fact| if let Fact::Catalogue(news) = fact { Some(news) } else { None };
+        facts(said("products/update", &body)).into_iter().filter_map(news).collect()
+    };
+    let variant = json!({"id": 102, "sku": "MUG-01", "inventory_item_id": 12});
+    let bare = news(json!({"id": 2, "variants": [variant]}));
+    let [CatalogueFact::Changed(product)] = &bare[..] else { panic!("{bare:?}") };
+    let item = &product.items[0];
+    assert!(product.is_whole && item.tracking.is_none() && item.description.name.is_none());
+    assert!(
+        item.spec.ids().eq(["gid://shopify/InventoryItem/12", "gid://shopify/ProductVariant/102"])
+    );
+    let outdated = CatalogueFact::Outdated { id: "gid://shopify/Product/2".into() };
+    assert_eq!(news(json!({"id": 2, "variants": [{"id": 102}]})), std::slice::from_ref(&outdated));
+    let cut = news(json!({"id": 2, "variants": [variant], "variant_gids": [{}, {}]}));
+    assert!(
+        matches!(&cut[..], [CatalogueFact::Changed(part), rest] if !part.is_whole && *rest == outdated)
+    );
+    assert_dead(&said("products/delete", &json!({"id": 2, "variants": []})), "does not belong");
 }
 
 // An edit names lines without SKUs. A guess would move the wrong stock, and ignoring the edit would lose a change by
@@ -392,7 +418,10 @@ fn a_body_under_another_topic_says_nothing() {
                 continue;
             }
             let understood = said(topic, &body);
-            let harmless = matches!(understood, Understood::Dead(_) | Understood::Ignored(_));
+            // The bodies of deletions are alike. No object of another kind has their number.
+            let are_deletions = own.ends_with("/delete") && topic.ends_with("/delete");
+            let harmless =
+                are_deletions || matches!(understood, Understood::Dead(_) | Understood::Ignored(_));
             assert!(harmless, "{own} as {topic}: {understood:?}");
         }
         // Without the global id, the shape of the body must be enough to tell the topics apart.

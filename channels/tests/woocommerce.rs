@@ -8,6 +8,7 @@ use channels::Understood;
 use channels::woocommerce::{OrderSettings, poll};
 use proptest::prelude::*;
 use serde_json::{Value, json};
+use state::catalogue::{CatalogueFact, Tracking};
 use state::command::Fact;
 use state::order::{LineImage, OrderLine, Removal};
 
@@ -302,6 +303,31 @@ fn an_order_can_be_put_into_the_trash_twice() {
     assert_eq!(parsed(parse, &headers, order.as_bytes()).id, None, "two orders may share it");
 }
 
+// A variation shows its parent's SKU if it has none. Taken for its own, it would link all sizes to one SKU.
+#[test]
+fn a_product_is_news_for_the_catalogue() {
+    let news = |mut body: Value| -> Vec<_> {
+        body["date_modified_gmt"] = "2026-11-20T15:00:00".into();
+        let news = |fact| if let Fact::Catalogue(news) = fact { Some(news) } else { None };
+        facts(said("product.updated", &body)).into_iter().filter_map(news).collect()
+    };
+    let ebook =
+        news(json!({"id": 80, "sku": "EBOOK", "manage_stock": false, "stock_quantity": null}));
+    assert!(
+        matches!(&ebook[..], [CatalogueFact::Changed(of)] if of.items[0].tracking == Some(Tracking::Untracked))
+    );
+    let outdated = CatalogueFact::Outdated { id: "7".into() };
+    let size = news(json!({"id": 8, "parent_id": 7, "sku": "TEE", "manage_stock": "parent"}));
+    let [CatalogueFact::Changed(of), rest] = &size[..] else { panic!("{size:?}") };
+    assert_eq!(
+        (&of.items[0].sku, &of.items[0].tracking, rest),
+        (&None, &Some(Tracking::Parent("7".into())), &outdated)
+    );
+    assert_eq!(news(json!({"id": 7, "type": "variable", "manage_stock": false})), [outdated]);
+    let trashed = news(json!({"id": 7, "status": "trash", "manage_stock": true}));
+    assert_eq!(trashed, [CatalogueFact::Deleted { id: "7".into() }]);
+}
+
 // The quantity of a product must be ignored if the product sells its parent's stock or is not counted.
 #[test]
 fn a_product_shows_only_a_stock_of_its_own() {
@@ -325,8 +351,7 @@ fn a_product_shows_only_a_stock_of_its_own() {
     assert_eq!(shown(product(json!(true), json!(null), "TEE")), None);
     assert_eq!(shown(product(json!(false), json!(17), "TEE")), None);
     assert_eq!(shown(product(json!("parent"), json!(17), "TEE")), None);
-    let nothing = product(json!("parent"), json!(17), "");
-    assert!(matches!(nothing, Understood::Ignored(_)), "{nothing:?}");
+    assert_eq!(shown(product(json!("parent"), json!(17), "")), None);
     assert_eq!(
         shown(product(json!(true), json!(98.5), "ROPE")),
         of_93(98),

@@ -11,9 +11,9 @@ impl ChannelSource {
         &self,
         page: Option<&str>,
     ) -> Result<Option<CataloguePage>, ApiError> {
-        let _ = page;
         match self {
-            Self::Shopify(_) | Self::WooCommerce(..) => Ok(None),
+            Self::Shopify(store) => store.catalogue_page(page).await.map(Some),
+            Self::WooCommerce(store, _) => store.catalogue_page(page).await.map(Some),
 
             Self::Ebay(_) => Ok(None),
 
@@ -23,9 +23,9 @@ impl ChannelSource {
 
     /// One listing or product, by any id that an order line, a webhook or the catalogue names.
     pub(crate) async fn catalogue_item(&self, id: &str) -> Result<LookedUp, ApiError> {
-        let _ = id;
         match self {
-            Self::Shopify(_) | Self::WooCommerce(..) => Ok(LookedUp::Unknown),
+            Self::Shopify(store) => store.catalogue_item(id).await,
+            Self::WooCommerce(store, _) => store.catalogue_item(id).await,
 
             Self::Ebay(_) => Ok(LookedUp::Unknown),
 

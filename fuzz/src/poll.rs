@@ -77,6 +77,18 @@ pub(crate) fn woocommerce(input: &[u8]) {
     let order =
         |body: &[u8]| woocommerce::poll::order(body, &woocommerce::OrderSettings::default());
     orders(input, page, order, ("", ""));
+    let catalogue = |body: &[u8]| {
+        let list = woocommerce::catalogue::rows(body).unwrap_or_default();
+        let one = woocommerce::catalogue::row(body).ok();
+        let products =
+            list.rows.iter().take(4).chain(&one).map(|row| row.with(&list.rows)).collect();
+        Ok(channels::catalogue::CataloguePage {
+            products,
+            unreadable: list.unreadable,
+            ..Default::default()
+        })
+    };
+    twice(&stretched(input), catalogue, |page, _| sound::catalogue(page));
 }
 
 /// A single order may be larger than one on a page, so the two are not compared.
@@ -84,6 +96,12 @@ pub(crate) fn shopify(input: &[u8]) {
     let body = stretched(input);
     twice(&body, shopify::poll::orders, sound::page);
     twice(&body, shopify::poll::order, sound::order);
+    twice(&body, shopify::catalogue::found, |_, _| {});
+    for is_end in [false, true] {
+        let (page, taken) = shopify::catalogue::lines(&body, is_end);
+        assert!(taken <= body.len());
+        sound::catalogue(&page);
+    }
 }
 
 /// Parses the input as four lists, separated by empty lines: as those of moves, of stock, of sales, of deliveries and of

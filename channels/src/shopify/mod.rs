@@ -26,10 +26,12 @@
 //! Sources: shopify.dev, "Webhooks" (topics, `include_fields`), the Order, Refund, Fulfillment and
 //! `InventoryLevel` resources; "GraphQL Admin API", version 2026-04 and later.
 
+pub mod catalogue;
 mod marks;
 mod order;
 mod parse;
 pub mod poll;
+mod product;
 
 use http::HeaderMap;
 

@@ -12,12 +12,9 @@ use state::order::Removal;
 
 use super::marks::Marks;
 use super::order::{self, Fulfillment, Item, Line, Order, Refund};
-use super::{gid, id_of};
+use super::{gid, id_of, product};
 use crate::json::{self, dead, shortened};
 use crate::{Understood, Verified, time};
-
-/// The most variants that a product may have. This is Shopify's own limit (shopify.dev, "Shopify API limits").
-const PRODUCT_VARIANTS_MAX: usize = 2_048;
 
 /// Parses a delivery of this topic.
 #[must_use]
@@ -35,15 +32,15 @@ pub(super) fn parse(topic: &str, body: Verified<'_>) -> Understood {
         "fulfillments/create" | "fulfillments/update" => fulfillment(body),
         "fulfillment_orders/order_routing_complete" | "fulfillment_orders/moved" => routed(body),
         "inventory_levels/update" | "inventory_levels/connect" => level(body),
-        "inventory_items/create" | "inventory_items/update" => item(body),
-        "products/create" | "products/update" => product(body),
+        "inventory_items/create" => product::item(body, true),
+        "inventory_items/update" => product::item(body, false),
+        "inventory_items/delete" => product::deleted("InventoryItem", body),
+        "products/create" | "products/update" => product::product(body),
+        "products/delete" => product::deleted("Product", body),
         // Only archived, cancelled and test orders can be deleted. A cancelled order has already reported what went
         // back to stock, and the body holds only the id.
         "orders/delete" => ignored("a deleted order changes no stock"),
         "inventory_levels/disconnect" => ignored("a place stopped stocking an item"),
-        "inventory_items/delete" | "products/delete" => {
-            ignored("a listing went away, stock did not")
-        }
         "app/uninstalled" | "customers/data_request" | "customers/redact" | "shop/redact" => {
             ignored("this topic changes no stock")
         }
@@ -59,7 +56,7 @@ fn ignored(why: &str) -> Result<Understood, String> {
 }
 
 /// Checks that the body is of the topic's kind. Someone who has a signed body could send it under another topic.
-fn check(kind: &str, named: Option<&str>) -> Result<(), String> {
+pub(super) fn check(kind: &str, named: Option<&str>) -> Result<(), String> {
     named.map_or(Ok(()), |named| id_of(kind, named).map(|_| ()))
 }
 
@@ -68,7 +65,7 @@ fn when(what: &str, text: &str) -> Result<u64, String> {
 }
 
 /// The time of a change that moves no stock. If the subscription leaves it out it is 0, older than all others.
-fn when_said(what: &str, text: Option<&str>) -> Result<u64, String> {
+pub(super) fn when_said(what: &str, text: Option<&str>) -> Result<u64, String> {
     text.map_or(Ok(0), |text| when(what, text))
 }
 
@@ -367,60 +364,4 @@ fn level(body: &[u8]) -> Result<Understood, String> {
         quantity: json::level(quantity)?,
         version,
     }]))
-}
-
-fn item(body: &[u8]) -> Result<Understood, String> {
-    #[derive(Deserialize)]
-    #[expect(clippy::option_option, reason = "absent, null and present are three things")]
-    struct Body {
-        id: u64,
-        admin_graphql_api_id: Option<String>,
-        /// `null` if the item has no SKU. Other resources with an id and a time do not have this member at all.
-        #[serde(default, deserialize_with = "json::present")]
-        sku: Option<Option<String>>,
-        updated_at: Option<String>,
-    }
-    let item: Body = json::read(body)?;
-    check("InventoryItem", item.admin_graphql_api_id.as_deref())?;
-    let sku = item.sku.ok_or("the body names no SKU, not even none")?;
-    let version = when_said("updated_at", item.updated_at.as_deref())?;
-    match json::sku(sku.as_deref())? {
-        Some(sku) => {
-            let listing = gid("InventoryItem", item.id);
-            Ok(Understood::Facts(vec![Fact::Listed { listing, sku, version }]))
-        }
-        None => ignored("an item without a SKU"),
-    }
-}
-
-/// The SKUs of a product's variants. Their `inventory_quantity` is a sum over all places, so it cannot be used as the
-/// quantity of any place.
-fn product(body: &[u8]) -> Result<Understood, String> {
-    #[derive(Deserialize)]
-    struct Body {
-        admin_graphql_api_id: Option<String>,
-        updated_at: Option<String>,
-        variants: Vec<Variant>,
-    }
-    #[derive(Deserialize)]
-    struct Variant {
-        id: u64,
-        sku: Option<String>,
-        inventory_item_id: Option<u64>,
-    }
-    let product: Body = json::read(body)?;
-    check("Product", product.admin_graphql_api_id.as_deref())?;
-    if product.variants.len() > PRODUCT_VARIANTS_MAX {
-        return Err(format!("the product has more than {PRODUCT_VARIANTS_MAX} variants"));
-    }
-    let version = when_said("updated_at", product.updated_at.as_deref())?;
-    let mut facts = Vec::new();
-    for variant in product.variants {
-        let Some(sku) = json::sku(variant.sku.as_deref())? else { continue };
-        let item = variant.inventory_item_id.map(|item| gid("InventoryItem", item));
-        for listing in [Some(gid("ProductVariant", variant.id)), item].into_iter().flatten() {
-            facts.push(Fact::Listed { listing, sku: sku.clone(), version });
-        }
-    }
-    if facts.is_empty() { ignored("a product without SKUs") } else { Ok(Understood::Facts(facts)) }
 }

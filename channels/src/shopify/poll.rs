@@ -276,7 +276,7 @@ fn changed_ms(order: &Value) -> Option<u64> {
 }
 
 /// The data of an answer. Errors arrive with status 200, and data beside them is incomplete.
-fn data<T: for<'de> Deserialize<'de>>(body: &[u8]) -> Result<T, String> {
+pub(super) fn data<T: for<'de> Deserialize<'de>>(body: &[u8]) -> Result<T, String> {
     #[derive(Deserialize)]
     struct Answer<T> {
         data: Option<T>,

@@ -1,6 +1,7 @@
 //! Parses `WooCommerce`'s webhooks.
 
 mod bundle;
+pub mod catalogue;
 mod order;
 pub mod poll;
 mod product;
@@ -9,6 +10,7 @@ mod settings;
 use http::HeaderMap;
 use serde::Deserialize;
 use serde_json::Value;
+use state::catalogue::CatalogueFact;
 use state::command::Fact;
 
 use crate::json::{self, shortened};
@@ -20,8 +22,8 @@ pub use settings::OrderSettings;
 /// Takes a verified webhook apart. The topic is not signed, so it is checked against the body's shape.
 ///
 /// Webhooks have no usable delivery id. `X-WC-Webhook-Delivery-ID` is a hash of the webhook's number and the second
-/// in which it is sent, so two orders that are sent in one second have the same. It is needed only for orders that
-/// were moved to the trash. Their webhook holds nothing but the order's number, which is the same every time.
+/// in which it is sent, so two orders that are sent in one second have the same. It is needed only for orders and
+/// products that were moved to the trash. Their webhook holds nothing but their number, which is the same every time.
 ///
 /// Source: `class-wc-webhook.php` and `wc-webhook-functions.php` of the plugin. A body is what the REST API shows at
 /// the time of sending. Its version is 3, unless the webhook is set to another. Version 2 is parsed in the same way.
@@ -33,7 +35,10 @@ pub fn parse(headers: &HeaderMap, body: Verified<'_>, settings: &OrderSettings) 
         understand(topic, body.bytes(), settings).unwrap_or_else(|why| json::dead(&why));
     let id = match &understood {
         Understood::Facts(facts) => match facts.as_slice() {
-            [Fact::Reload { order, version: 0 }] => delivery_id(headers, order),
+            [
+                Fact::Reload { order: id, version: 0 }
+                | Fact::Catalogue(CatalogueFact::Deleted { id }),
+            ] => delivery_id(headers, id),
             _ => None,
         },
         _ => None,
@@ -41,10 +46,10 @@ pub fn parse(headers: &HeaderMap, body: Verified<'_>, settings: &OrderSettings) 
     Parsed { id, ..Parsed::new(topic, understood) }
 }
 
-/// An id for the webhook about an order in the trash: the order's number and the header's hash.
-fn delivery_id(headers: &HeaderMap, order: &str) -> Option<String> {
+/// An id for the webhook about an order or a product in the trash: its number and the header's hash.
+fn delivery_id(headers: &HeaderMap, number: &str) -> Option<String> {
     let sent = headers.get("x-wc-webhook-delivery-id")?.to_str().ok()?;
-    crate::plain_id(&format!("{order}/{sent}"))
+    crate::plain_id(&format!("{number}/{sent}"))
 }
 
 fn understand(topic: &str, body: &[u8], settings: &OrderSettings) -> Result<Understood, String> {
@@ -60,8 +65,8 @@ fn understand(topic: &str, body: &[u8], settings: &OrderSettings) -> Result<Unde
             product::understand(&resource_of(body)?)
         }
         ("product", "deleted") => {
-            bare(body)?;
-            Ok(Understood::Ignored("a product that is gone moves no stock".into()))
+            let id = bare(body)?.id.to_string();
+            Ok(Understood::Facts(vec![Fact::Catalogue(CatalogueFact::Deleted { id })]))
         }
         ("coupon" | "customer", _) => other(&resource_of(body)?),
         ("action", "woocommerce_product_set_stock" | "woocommerce_variation_set_stock") => {

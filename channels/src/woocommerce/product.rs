@@ -5,6 +5,7 @@ use serde_json::Value;
 use state::command::Fact;
 
 use super::bundle::is_bundle_type;
+use super::catalogue::ProductRow;
 use super::order::modified_ms;
 use crate::Understood;
 use crate::json::{self, Measure, Scalar};
@@ -22,9 +23,14 @@ struct Product {
     stock_quantity: Option<Scalar>,
 }
 
-/// Returns the product's SKU, and the quantity that it shows if it has its own stock. A negative quantity counts
-/// units that were sold on backorder, and 0 are shown. A remaining part of a unit, as of a roll or a sack, cannot be
-/// sold as a whole one.
+/// The whole units of a `stock_quantity`. A negative quantity counts units that were sold on backorder, and 0 are shown.
+/// A remaining part of a unit, as of a roll or a sack, cannot be sold as a whole one.
+pub(super) fn shown_units(shown: &Scalar) -> Result<i64, String> {
+    let is_owed = shown.text().trim().starts_with('-');
+    if is_owed { Ok(0) } else { shown.measure().map(Measure::whole) }
+}
+
+/// Returns the product's SKU, the quantity that it shows if it has its own stock, and its news for the catalogue.
 pub(super) fn understand(product: &Value) -> Result<Understood, String> {
     if product.get("date_modified_gmt").is_none() && product.get("in_stock").is_some() {
         return Err(
@@ -32,6 +38,7 @@ pub(super) fn understand(product: &Value) -> Result<Understood, String> {
                 .into(),
         );
     }
+    let news = ProductRow::of(product).map(|row| row.news()).unwrap_or_default();
     let product: Product = json::shaped(product)?;
     if product.kind.as_deref().is_some_and(is_bundle_type) {
         return Ok(Understood::Ignored("a bundle has no stock of its own: its parts do".into()));
@@ -44,11 +51,10 @@ pub(super) fn understand(product: &Value) -> Result<Understood, String> {
         facts.push(Fact::Listed { listing: listing.clone(), sku, version });
     }
     if let (Value::Bool(true), Some(shown)) = (&product.manage_stock, &product.stock_quantity) {
-        let is_owed = shown.text().trim().starts_with('-');
-        let shown = if is_owed { Ok(Measure::default()) } else { shown.measure() };
-        let quantity = shown.map_err(|why| format!("stock_quantity: {why}"))?.whole();
+        let quantity = shown_units(shown).map_err(|why| format!("stock_quantity: {why}"))?;
         facts.push(Fact::Shown { listing, sku, location: None, quantity, version });
     }
+    facts.extend(news.into_iter().map(Fact::Catalogue));
     if facts.is_empty() {
         return Ok(Understood::Ignored("it names no SKU and has no stock of its own".into()));
     }

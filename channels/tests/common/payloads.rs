@@ -7,6 +7,7 @@ use channels::Understood;
 use channels::poll::RecordsPage;
 use proptest::prelude::*;
 use serde_json::Value;
+use state::catalogue::CatalogueFact;
 use state::command::Fact;
 use state::limits::{NAME_LEN_MAX, ORDER_LINES_MAX, QUANTITY_MAX};
 
@@ -190,6 +191,15 @@ pub fn assert_sound(understood: &Understood) {
                     assert!(is_optional_name(&line.listing), "{fact:?}");
                     assert!(is_optional_name(&line.sku) && is_quantity(line.quantity), "{fact:?}");
                 }
+            }
+            Fact::Catalogue(CatalogueFact::Changed(product)) => {
+                for item in &product.items {
+                    assert!(item.spec.ids().all(is_name), "{fact:?}");
+                    assert!(item.sku.iter().all(|sku| sku.is_empty() || is_name(sku)), "{fact:?}");
+                }
+            }
+            Fact::Catalogue(CatalogueFact::Deleted { id } | CatalogueFact::Outdated { id }) => {
+                assert!(is_name(id), "{fact:?}");
             }
             other => panic!("these channels say no such thing: {other:?}"),
         }

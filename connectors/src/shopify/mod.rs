@@ -1,7 +1,9 @@
 //! Shopify. `store` makes the calls, with the token that they need. `orders` reads orders, and `client` sets and reads
-//! quantities.
+//! quantities. `catalogue` reads listings, with `download`.
 
+mod catalogue;
 pub mod client;
+mod download;
 pub mod orders;
 mod places;
 mod store;

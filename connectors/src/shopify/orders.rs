@@ -17,6 +17,7 @@ use channels::shopify::poll::{
 use serde_json::{Value, json};
 
 use super::ShopifySettings;
+use super::catalogue::PausedDownload;
 use super::client::GraphQl;
 use super::store::ShopifyStore;
 use super::whole::OrderCalls;
@@ -47,12 +48,17 @@ pub struct ShopifyOrders {
     unplaced: Mutex<Option<String>>,
     /// How often each order was found not routed yet.
     unrouted: Mutex<BTreeMap<String, u32>>,
+    pub(super) download: PausedDownload,
+    /// True if the store has http, which only a store on loopback may.
+    pub(super) is_on_loopback: bool,
 }
 
 impl ShopifyOrders {
     /// Creates the client without a call. The error says what is wrong with the URL.
     pub fn new(settings: ShopifySettings) -> Result<Self, String> {
         Ok(Self {
+            download: PausedDownload::default(),
+            is_on_loopback: settings.base_url.starts_with("http://"),
             store: ShopifyStore::new(settings)?,
             page: AtomicU32::new(ORDERS_MAX),
             has_places: Arc::new(|| false),

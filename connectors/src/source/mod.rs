@@ -304,4 +304,6 @@ pub fn since(state: &State, channel: &str) -> Millis {
 }
 
 #[cfg(test)]
+mod shop_catalogues;
+#[cfg(test)]
 mod tests;

@@ -1,5 +1,6 @@
-//! `WooCommerce`. `orders` reads orders, and `quantities` sets and reads quantities.
+//! `WooCommerce`. `orders` reads orders, `catalogue` reads listings, and `quantities` sets and reads quantities.
 
+mod catalogue;
 mod orders;
 pub mod quantities;
 

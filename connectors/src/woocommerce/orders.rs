@@ -128,7 +128,7 @@ impl WoocommerceOrders {
         Ok(own.map(|one| one.topic).collect())
     }
 
-    async fn send(&self, call: ApiCall) -> Result<ApiAnswer, ApiError> {
+    pub(super) async fn send(&self, call: ApiCall) -> Result<ApiAnswer, ApiError> {
         let of = &self.settings;
         let call = uncached(call).basic(of.consumer_key.expose(), of.consumer_secret.expose());
         let answer = self.api.send(call).await?;

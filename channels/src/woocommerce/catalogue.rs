@@ -1,0 +1,206 @@
+//! Parses products and variations of the REST API v3 as listings.
+//!
+//! A variation without a SKU shows that of its parent. No two products may have one SKU or one barcode, so a variation
+//! that shows its parent's has none. Only the parent tells which case it is.
+//!
+//! Source: answers of `WooCommerce` 10.5.
+
+use serde::Deserialize;
+use serde_json::Value;
+use state::catalogue::{CatalogueFact, CatalogueItem, Description, Product, Tracking};
+use state::command::ListingSpec;
+
+use super::{is_bundle_type, product::shown_units, refuse_error};
+use crate::catalogue::description;
+use crate::json::{self, Scalar};
+use crate::time;
+
+/// The fields of [`ProductRow`], for `_fields`.
+pub const FIELDS: &str = "id,parent_id,type,status,name,sku,global_unique_id,manage_stock,stock_quantity,\
+    variations,images,image,date_modified_gmt";
+
+/// A product or a variation.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+pub struct ProductRow {
+    /// Its id.
+    pub id: u64,
+    #[serde(default, deserialize_with = "json::or_default")]
+    parent_id: u64,
+    #[serde(rename = "type")]
+    kind: Option<String>,
+    status: Option<String>,
+    name: Option<String>,
+    sku: Option<String>,
+    global_unique_id: Option<String>,
+    /// `true`, `false`, or `"parent"`.
+    #[serde(deserialize_with = "Value::deserialize")]
+    manage_stock: Value,
+    #[serde(default)]
+    stock_quantity: Value,
+    #[serde(default)]
+    variations: Value,
+    /// The pictures of a product.
+    images: Option<Value>,
+    /// The picture of a variation.
+    #[serde(default)]
+    image: Value,
+    date_modified_gmt: Option<String>,
+}
+
+/// The answer to a request for a list.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ProductRows {
+    /// The usable rows.
+    pub rows: Vec<ProductRow>,
+    /// Why each of the others was left out.
+    pub unreadable: Vec<String>,
+}
+
+/// Parses a list of products or variations. The error says why the answer is no list.
+pub fn rows(body: &[u8]) -> Result<ProductRows, String> {
+    let answer: Value = json::read(body)?;
+    refuse_error(&answer)?;
+    let mut list = ProductRows::default();
+    for row in answer.as_array().ok_or("unexpected shape: no list of products")? {
+        let id = row.get("id").and_then(Value::as_u64).unwrap_or(0);
+        match ProductRow::of(row) {
+            Ok(row) => list.rows.push(row),
+            Err(why) => list.unreadable.push(format!("product {id}: {}", json::shortened(&why))),
+        }
+    }
+    Ok(list)
+}
+
+/// Parses one product or variation that was requested by id.
+pub fn row(body: &[u8]) -> Result<ProductRow, String> {
+    let answer: Value = json::read(body)?;
+    refuse_error(&answer)?;
+    ProductRow::of(&answer)
+}
+
+impl ProductRow {
+    pub(super) fn of(value: &Value) -> Result<Self, String> {
+        let mut row: Self = json::shaped(value)?;
+        row.sku =
+            row.sku.map(|text| json::sku(Some(&text))).transpose()?.map(Option::unwrap_or_default);
+        Ok(row)
+    }
+
+    /// The id of its product, if it is a variation. Other products can have a parent in `WordPress` too.
+    #[must_use]
+    pub fn parent(&self) -> Option<u64> {
+        let is_variation = self.kind.as_ref().is_none_or(|kind| kind.ends_with("variation"));
+        (is_variation && self.parent_id != 0).then_some(self.parent_id)
+    }
+
+    /// Returns true if it is sold by its variations.
+    #[must_use]
+    pub fn is_variable(&self) -> bool {
+        self.kind.as_ref().is_some_and(|kind| kind.starts_with("variable"))
+            || self.variations.as_array().is_some_and(|ids| !ids.is_empty())
+    }
+
+    /// Returns true if it is in the trash.
+    #[must_use]
+    pub fn is_trashed(&self) -> bool {
+        self.status.as_deref() == Some("trash")
+    }
+
+    /// The product with these of its variations.
+    #[must_use]
+    pub fn with(&self, variations: &[Self]) -> Product {
+        let variations =
+            variations.iter().filter(|row| row.parent().is_none_or(|id| id == self.id));
+        let listings = variations.clone().filter_map(|variation| variation.listing_of(self));
+        Product {
+            id: Some(self.id.to_string()),
+            version: variations.map(Self::version).fold(self.version(), u64::max),
+            is_whole: !self.is_variable(),
+            items: self.listing(None).into_iter().chain(listings).collect(),
+        }
+    }
+
+    /// The news in a webhook. A variation's texts may be its parent's, and a parent's change may change its
+    /// variations. So their product is fetched.
+    pub(super) fn news(&self) -> Vec<CatalogueFact> {
+        if self.is_trashed() {
+            return vec![CatalogueFact::Deleted { id: self.id.to_string() }];
+        }
+        let id = self.parent().unwrap_or(self.id).to_string();
+        let product = self.parent().map_or_else(
+            || self.with(&[]),
+            |parent| {
+                let silent =
+                    |item| CatalogueItem { sku: None, description: Description::default(), ..item };
+                let items = self.listing(Some(parent)).map(silent).into_iter().collect();
+                Product { id: Some(id.clone()), version: self.version(), is_whole: false, items }
+            },
+        );
+        let outdated = (!product.is_whole).then_some(CatalogueFact::Outdated { id });
+        let changed = (!product.items.is_empty()).then_some(CatalogueFact::Changed(product));
+        changed.into_iter().chain(outdated).collect()
+    }
+
+    fn version(&self) -> u64 {
+        self.date_modified_gmt.as_ref().and_then(|at| time::utc(at).ok()).unwrap_or(0)
+    }
+
+    fn picture(&self) -> Option<&str> {
+        let image = self.images.as_ref().map_or(Some(&self.image), |images| images.get(0));
+        let address = image.and_then(|image| image.get("src")?.as_str());
+        address.or(self.images.as_ref().map(|_| ""))
+    }
+
+    /// Its listing; `None` if it neither has stock nor is sold by itself, or is only a placeholder.
+    fn listing(&self, parent: Option<u64>) -> Option<CatalogueItem> {
+        let kind = self.kind.as_deref().unwrap_or_default();
+        let is_placeholder =
+            matches!(self.status.as_deref(), Some("trash" | "auto-draft" | "importing"));
+        if is_placeholder || matches!(kind, "grouped" | "external") || is_bundle_type(kind) {
+            return None;
+        }
+        let tracking = match (&self.manage_stock, parent) {
+            (Value::Bool(true), _) => Some(Tracking::Own),
+            (_, None) if self.is_variable() => return None,
+            (Value::Bool(false), _) => Some(Tracking::Untracked),
+            (by, Some(parent)) if by == "parent" => Some(Tracking::Parent(parent.to_string())),
+            _ => None,
+        };
+        let shown =
+            json::shaped::<Scalar>(&self.stock_quantity).and_then(|shown| shown_units(&shown));
+        let settings = parent.map(|id| ("parent_id".to_string(), id.to_string()));
+        Some(CatalogueItem {
+            spec: ListingSpec { id: self.id.to_string(), settings: settings.into_iter().collect() },
+            sku: self.sku.clone(),
+            description: description(
+                self.name.as_deref(),
+                self.global_unique_id.as_deref(),
+                self.picture(),
+            ),
+            places: Vec::new(),
+            quantity: shown.ok().filter(|_| tracking == Some(Tracking::Own)),
+            tracking,
+        })
+    }
+
+    /// The listing of a variation. Lists of variations name only its options, and others its product too.
+    fn listing_of(&self, parent: &Self) -> Option<CatalogueItem> {
+        let own = |text: Option<&String>, parents: Option<&String>| {
+            text.map(|text| if Some(text) == parents { String::new() } else { text.clone() })
+        };
+        let name = parent.name.as_ref().map(|product| match self.name.as_deref() {
+            Some(name) if name.starts_with(&format!("{product} - ")) => name.to_string(),
+            Some(options) if !options.is_empty() && options != product => {
+                format!("{product} - {options}")
+            }
+            _ => product.clone(),
+        });
+        let barcode = own(self.global_unique_id.as_ref(), parent.global_unique_id.as_ref());
+        let picture = self.picture().filter(|own| !own.is_empty()).or(parent.picture());
+        Some(CatalogueItem {
+            sku: own(self.sku.as_ref(), parent.sku.as_ref()),
+            description: description(name.as_deref(), barcode.as_deref(), picture),
+            ..self.listing(Some(parent.id))?
+        })
+    }
+}

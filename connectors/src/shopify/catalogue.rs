@@ -1,0 +1,136 @@
+//! The catalogue of a Shopify store.
+//!
+//! A reading starts a bulk operation, waits for it, and downloads its file. That takes 10 points of the store's call
+//! limit, and 1 a second while it waits. A cursor is a position in the file and the operation's id: `0 gid://…`.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use channels::catalogue::{CataloguePage, LookedUp};
+use channels::shopify::catalogue::{self, BULK_QUERY, PROGRESS_QUERY, START_MUTATION};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::download::Download;
+use super::orders::ShopifyOrders;
+use crate::api::{ApiError, quoted};
+
+/// The pause between two checks of an operation.
+const PROGRESS_WAIT_MS: u64 = 1_000;
+/// The pause if the app runs too many operations.
+const BUSY_WAIT_MS: u64 = 60_000;
+/// Most pages of a product's variants: it has up to 2,048.
+const PRODUCT_PAGES_MAX: usize = 21;
+/// The pause between two of them, in which the smallest plan regains the points of one.
+const PRODUCT_PAGE_WAIT: Duration = Duration::from_secs(3);
+
+/// The download that goes on at a cursor.
+#[derive(Default)]
+pub(super) struct PausedDownload(Mutex<Option<(String, Download)>>);
+
+impl PausedDownload {
+    fn lock(&self) -> MutexGuard<'_, Option<(String, Download)>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Progress {
+    status: String,
+    error_code: Option<String>,
+    /// `None` until the operation is complete, and if it found nothing.
+    url: Option<String>,
+}
+
+impl ShopifyOrders {
+    /// One page of the catalogue. `cursor` is `next` of the previous page.
+    pub async fn catalogue_page(&self, cursor: Option<&str>) -> Result<CataloguePage, ApiError> {
+        let paused = self.download.lock().take().filter(|(at, _)| Some(at.as_str()) == cursor);
+        let Some(cursor) = cursor else { return self.start_operation().await };
+        let parts = cursor.split_once(' ').and_then(|(at, id)| Some((at.parse().ok()?, id)));
+        let (offset, id) = parts.ok_or_else(|| ApiError::Refused("no such page".into()))?;
+        let mut download = if let Some((_, download)) = paused {
+            download
+        } else {
+            let Progress { status, error_code, url } = self.progress(id).await?;
+            match (status.as_str(), url) {
+                ("CREATED" | "RUNNING", _) => return Ok(waiting(cursor.into())),
+                ("COMPLETED", None) => return Ok(CataloguePage::default()),
+                ("COMPLETED", Some(url)) => {
+                    Download::open(&url, offset, self.is_on_loopback).await?
+                }
+                _ => return Err(failure(error_code.as_deref().unwrap_or(&status))),
+            }
+        };
+        let is_end = download.fill().await?;
+        let (mut page, taken) = catalogue::lines(&download.part, is_end);
+        if taken == 0 && !is_end {
+            return Err(ApiError::Unreadable(
+                "a line of the catalogue is longer than 1 MiB".into(),
+            ));
+        }
+        download.take(taken);
+        if !(is_end && download.part.is_empty()) {
+            let next = format!("{} {id}", download.offset);
+            page.next = Some(next.clone());
+            *self.download.lock() = Some((next, download));
+        }
+        Ok(page)
+    }
+
+    async fn start_operation(&self) -> Result<CataloguePage, ApiError> {
+        let answer = self.answer(START_MUTATION, &json!({ "query": BULK_QUERY })).await?;
+        let text =
+            |path: &str| answer.pointer(&format!("/data/bulkOperationRunQuery/{path}"))?.as_str();
+        match (text("bulkOperation/id"), text("userErrors/0/code"), text("userErrors/0/message")) {
+            (_, Some("OPERATION_IN_PROGRESS" | "LIMIT_REACHED"), _) => {
+                Err(ApiError::Limited { wait_ms: BUSY_WAIT_MS })
+            }
+            (Some(id), _, None) => Ok(waiting(format!("0 {id}"))),
+            (.., why) => Err(failure(why.unwrap_or("it was not started"))),
+        }
+    }
+
+    async fn progress(&self, id: &str) -> Result<Progress, ApiError> {
+        let answer = self.answer(PROGRESS_QUERY, &json!({ "id": id })).await?;
+        match answer.pointer("/data/bulkOperation") {
+            None | Some(Value::Null) => Err(failure("the store does not know it")),
+            Some(progress) => channels::json::shaped(progress).map_err(ApiError::Unreadable),
+        }
+    }
+
+    /// A variant, an inventory item or a product, by its global id.
+    pub async fn catalogue_item(&self, id: &str) -> Result<LookedUp, ApiError> {
+        let Some(query) = catalogue::query_for(id) else { return Ok(LookedUp::Unknown) };
+        let mut variables = json!({ "id": id });
+        let mut items = Vec::new();
+        for nth in 1..=PRODUCT_PAGES_MAX {
+            let body = self.body(query, &variables).await?;
+            let page = catalogue::found(&body).map_err(ApiError::Unreadable)?;
+            let LookedUp::Found(mut product) = page.found else { return Ok(page.found) };
+            items.append(&mut product.items);
+            if page.next.is_none() || nth == PRODUCT_PAGES_MAX {
+                product.is_whole = page.next.is_none() && product.id.as_deref() == Some(id);
+                product.items = items;
+                return Ok(LookedUp::Found(product));
+            }
+            variables = json!({ "id": id, "after": page.next });
+            tokio::time::sleep(PRODUCT_PAGE_WAIT).await;
+        }
+        Ok(LookedUp::Unknown)
+    }
+}
+
+fn waiting(cursor: String) -> CataloguePage {
+    CataloguePage { next: Some(cursor), wait_ms: PROGRESS_WAIT_MS, ..CataloguePage::default() }
+}
+
+fn failure(why: &str) -> ApiError {
+    if why == "ACCESS_DENIED" {
+        return ApiError::Unauthorised(
+            "the catalogue needs the rights read_products and read_inventory".into(),
+        );
+    }
+    ApiError::Refused(format!("the bulk operation for the catalogue has failed: {}", quoted(why)))
+}

@@ -1,0 +1,186 @@
+//! The catalogue of a `WooCommerce` store: first its products, then all variations with their parents.
+//!
+//! Lists are sorted by id, and a page is found by counting from the front. A deletion moves all later rows forward. So
+//! each page begins with the last row of the previous one. If that row is missing, the reading steps back.
+
+use channels::catalogue::{CataloguePage, LookedUp};
+use channels::woocommerce::catalogue::{self, FIELDS, ProductRow, ProductRows};
+use serde::{Deserialize, Serialize};
+use state::catalogue::Product;
+
+use super::WoocommerceOrders;
+use crate::api::{ApiCall, ApiError, check_page};
+
+const PRODUCTS: &str = "/wp-json/wc/v3/products";
+/// The variations of all products, since `WooCommerce` 10.3.
+const VARIATIONS: &str = "/wp-json/wc/v3/variations";
+/// Most rows on one page, as the API allows.
+const PAGE: usize = 100;
+/// Most variations that are read of one product.
+const VARIATIONS_MAX: usize = 5_000;
+
+#[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+enum CatalogueList {
+    #[default]
+    Products,
+    Variations,
+    /// Variable products, each with a call for its variations. Only for stores without [`VARIATIONS`].
+    Parents,
+}
+
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+struct CatalogueCursor {
+    list: CatalogueList,
+    offset: usize,
+    /// The greatest id that was reported.
+    last_id: u64,
+    /// True if the previous page had nothing new. A row that a plugin hides must not make the reading step back forever.
+    has_returned: bool,
+}
+
+/// One page of a list.
+struct ListPage {
+    list: ProductRows,
+    is_last: bool,
+}
+
+impl WoocommerceOrders {
+    /// One page of the catalogue. `cursor` is `next` of the previous page.
+    pub async fn catalogue_page(&self, cursor: Option<&str>) -> Result<CataloguePage, ApiError> {
+        let at: CatalogueCursor = cursor
+            .map_or_else(|| Ok(CatalogueCursor::default()), serde_json::from_str)
+            .map_err(|_| ApiError::Refused("no such page".into()))?;
+        let start_of = |list| CatalogueCursor { list, ..CatalogueCursor::default() };
+        let (call, size) = match at.list {
+            CatalogueList::Products => (ApiCall::get(PRODUCTS), PAGE),
+            CatalogueList::Variations => (ApiCall::get(VARIATIONS), PAGE),
+            CatalogueList::Parents => (ApiCall::get(PRODUCTS).query("type", "variable"), PAGE / 10),
+        };
+        let ListPage { list, is_last } = match self.list(call, at.offset, size).await {
+            Err(ApiError::NotFound) if at.list == CatalogueList::Variations => {
+                return Ok(leading_to(Some(start_of(CatalogueList::Parents))));
+            }
+            page => page?,
+        };
+        let ProductRows { mut rows, mut unreadable } = list;
+        let is_joined = rows.first().is_some_and(|first| first.id <= at.last_id);
+        if at.offset > 0 && !is_joined && !at.has_returned && unreadable.is_empty() {
+            let offset = at.offset.saturating_sub(size - 1);
+            return Ok(leading_to(Some(CatalogueCursor { offset, ..at })));
+        }
+        rows.retain(|row| row.id > at.last_id);
+        let last_id = rows.iter().map(|row| row.id).max();
+        if is_joined && last_id.is_none() && at.has_returned && !is_last {
+            return Err(ApiError::Unusable(
+                "the store repeats a page of products. A plugin or a cache may ignore `offset`"
+                    .into(),
+            ));
+        }
+        let mut products = Vec::new();
+        match at.list {
+            CatalogueList::Products => products.extend(rows.iter().map(|row| row.with(&[]))),
+            CatalogueList::Variations => products = self.with_parents(rows).await?,
+            CatalogueList::Parents => {
+                for row in &rows {
+                    products.push(self.with_variations(row, &mut unreadable).await?);
+                }
+            }
+        }
+        products.retain(|product| !product.items.is_empty());
+        let next = if is_last {
+            (at.list == CatalogueList::Products).then(|| start_of(CatalogueList::Variations))
+        } else {
+            let (offset, has_returned) = (at.offset + size - 1, last_id.is_none());
+            Some(CatalogueCursor {
+                offset,
+                last_id: last_id.unwrap_or(at.last_id),
+                has_returned,
+                ..at
+            })
+        };
+        Ok(CataloguePage { products, unreadable, ..leading_to(next) })
+    }
+
+    /// A product with its variations, or a variation with its parent.
+    pub async fn catalogue_item(&self, id: &str) -> Result<LookedUp, ApiError> {
+        if id.parse::<u64>().is_err() {
+            return Ok(LookedUp::Unknown);
+        }
+        let answer = self.send(ApiCall::get(PRODUCTS).segment(id).query("_fields", FIELDS)).await?;
+        // Any other 404 means that the API itself is missing.
+        let error: serde_json::Value = serde_json::from_slice(&answer.body).unwrap_or_default();
+        if error.get("code").is_some_and(|code| code == "woocommerce_rest_product_invalid_id") {
+            return Ok(LookedUp::Deleted);
+        }
+        let row = catalogue::row(&answer.success()?).map_err(ApiError::Unreadable)?;
+        Ok(if row.is_trashed() {
+            LookedUp::Deleted
+        } else if row.parent().is_some() {
+            self.with_parents(vec![row]).await?.pop().map_or(LookedUp::Unknown, LookedUp::Found)
+        } else if row.is_variable() {
+            LookedUp::Found(self.with_variations(&row, &mut Vec::new()).await?)
+        } else {
+            LookedUp::Found(row.with(&[]))
+        })
+    }
+
+    /// The products of these variations. One whose parent is gone is left out.
+    async fn with_parents(&self, mut rows: Vec<ProductRow>) -> Result<Vec<Product>, ApiError> {
+        rows.sort_by_key(ProductRow::parent);
+        let families = || rows.chunk_by(|one, next| one.parent() == next.parent());
+        let ids: Vec<String> =
+            families().filter_map(|of| Some(of.first()?.parent()?.to_string())).collect();
+        if ids.is_empty() {
+            return Ok(Vec::new());
+        }
+        let call = ApiCall::get(PRODUCTS).query("include", &ids.join(","));
+        let parents = self.list(call, 0, PAGE).await?.list.rows;
+        let product = |variations: &[ProductRow]| {
+            let id = variations.first()?.parent()?;
+            Some(parents.iter().find(|parent| parent.id == id)?.with(variations))
+        };
+        Ok(families().filter_map(product).collect())
+    }
+
+    async fn with_variations(
+        &self,
+        parent: &ProductRow,
+        unreadable: &mut Vec<String>,
+    ) -> Result<Product, ApiError> {
+        let (mut rows, mut is_whole) = (Vec::new(), false);
+        for offset in (0..VARIATIONS_MAX).step_by(PAGE) {
+            let call = ApiCall::get(PRODUCTS).segment(&parent.id.to_string()).segment("variations");
+            let mut page = self.list(call, offset, PAGE).await?;
+            rows.append(&mut page.list.rows);
+            unreadable.append(&mut page.list.unreadable);
+            is_whole = page.is_last;
+            if is_whole {
+                break;
+            }
+        }
+        Ok(Product { is_whole, ..parent.with(&rows) })
+    }
+
+    /// Rows of any status but the trash. A plugin may hide some, so a short page is the last only if no total is named.
+    async fn list(&self, call: ApiCall, offset: usize, size: usize) -> Result<ListPage, ApiError> {
+        let call = call
+            .query("status", "any")
+            .query("orderby", "id")
+            .query("order", "asc")
+            .query("per_page", &size.to_string())
+            .query("offset", &offset.to_string())
+            .query("_fields", FIELDS);
+        let answer = self.send(call).await?;
+        let total = answer.headers.get("x-wp-total");
+        let total: Option<usize> = total.and_then(|total| total.to_str().ok()?.parse().ok());
+        let list = catalogue::rows(&answer.success()?).map_err(ApiError::Unreadable)?;
+        let count = list.rows.len() + list.unreadable.len();
+        check_page(count, size)?;
+        Ok(ListPage { list, is_last: total.map_or(count < size, |total| offset + size >= total) })
+    }
+}
+
+fn leading_to(next: Option<CatalogueCursor>) -> CataloguePage {
+    let next = next.and_then(|next| serde_json::to_string(&next).ok());
+    CataloguePage { next, ..CataloguePage::default() }
+}
