@@ -20,7 +20,9 @@ use super::{
     listings::{self, Plans},
     notification,
     options::UsagePlan,
-    order_id, order_number, sources,
+    order_id, order_number,
+    reports::{self, AmazonReports},
+    sources,
 };
 use crate::{
     clock::{self, Millis},
@@ -29,7 +31,6 @@ use crate::{
         ShopFaults, ShopOptions,
         book::{OrderBook, ShopOrder},
         call::{Answer, ShopCall, json as answer},
-        places::split,
         tokens::IssuedTokens,
     },
 };
@@ -103,6 +104,7 @@ pub(crate) struct AmazonDesk {
     pub(crate) revoked: bool,
     listings: Plans,
     pub(super) feeds: AmazonFeeds,
+    reports: AmazonReports,
     search: UsageBucket,
     order: UsageBucket,
 }
@@ -118,6 +120,7 @@ impl AmazonDesk {
             revoked: false,
             listings: Plans::new(options),
             feeds: AmazonFeeds::new(options),
+            reports: AmazonReports::new(options),
             search: UsageBucket::full(plans.search, options.time_scale),
             order: UsageBucket::full(plans.order, options.time_scale),
         }
@@ -134,11 +137,15 @@ impl AmazonDesk {
             return self.feeds.storage(visit);
         }
         let (is_listings, is_sources) = (path.starts_with(listings::PATH), path == sources::PATH);
-        if !is_listings && !is_sources && !AmazonFeeds::is_feeds(path) {
+        let is_reports = path.starts_with(reports::PATH);
+        if !is_listings && !is_sources && !is_reports && !AmazonFeeds::is_feeds(path) {
             return self.orders(visit);
         }
         if let Some(refusal) = self.refuse_token(visit.call, visit.now) {
             return refusal;
+        }
+        if is_reports {
+            return self.reports.answer(visit, &mut self.feeds);
         }
         if is_sources {
             return sources::list(visit.book);
@@ -326,7 +333,7 @@ fn wire(options: &ShopOptions, call: &ShopCall, order: &ShopOrder) -> Value {
             let mut item = json!({
                 "orderItemId": line.id.to_string(),
                 "quantityOrdered": line.ordered,
-                "product": {"sellerSku": split(&line.sku).0, "title": line.sku},
+                "product": {"sellerSku": line.sku_text, "title": line.sku_text},
             });
             extend(&mut item, full.then_some(("fulfillment", fulfillment)));
             item

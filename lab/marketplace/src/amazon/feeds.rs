@@ -206,20 +206,27 @@ impl AmazonFeeds {
             .and_then(|id| self.made.get(&id))
             .filter(|feed| feed.ends == "DONE" && feed.ends_at.is_some_and(|at| visit.now >= at));
         let Some(feed) = done else { return missing() };
-        let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
         let text = feed.report.to_string();
-        let Ok(body) = packed.write_all(text.as_bytes()).and_then(|()| packed.finish()) else {
-            return missing();
-        };
+        let Some(url) = self.offer(visit, document, &text) else { return missing() };
+        let body = json!({"feedDocumentId": document, "url": url, "compressionAlgorithm": "GZIP"});
+        AmazonReply::new(200, body)
+    }
+
+    /// Puts a text into the storage as a gzip file, and returns its URL.
+    pub(super) fn offer(
+        &mut self,
+        visit: &mut Visit<'_>,
+        document: &str,
+        text: &str,
+    ) -> Option<String> {
+        let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
+        let body = packed.write_all(text.as_bytes()).and_then(|()| packed.finish()).ok()?;
         let (url, signature) = url_of(visit, document);
         let until = visit.now + URL_LIFE_MS;
         let (content_type, body) = (String::new(), Some(body.into()));
         let known = FeedDocument { content_type, signature, until, body };
         self.documents.insert(document.to_owned(), known);
-        let algorithm = "GZIP";
-        let body =
-            json!({"feedDocumentId": document, "url": url, "compressionAlgorithm": algorithm});
-        AmazonReply::new(200, body)
+        Some(url)
     }
 
     /// Returns feeds that are done and not reported yet, with their status.
@@ -346,7 +353,7 @@ fn judge(
     sku: &str,
 ) -> Result<Vec<PatchedItem>, (&'static str, String)> {
     let wrong = |text: &str| ("90041", text.to_owned());
-    if visit.book.item_of(sku).is_err() {
+    if visit.book.item_by_text(sku, None).is_none() {
         return Err(("13013", format!("SKU '{sku}' does not exist.")));
     }
     if message.get("productType").and_then(Value::as_str)

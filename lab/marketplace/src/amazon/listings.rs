@@ -8,10 +8,11 @@ use serde_json::{Value, json};
 
 use super::{
     api::{AmazonReply, UsageBucket, Visit, over_quota, refusal},
+    reports::asin,
     sources::{availability, quantities},
 };
 use crate::{
-    clock::Millis,
+    clock::{Millis, utc_time},
     shop::{
         ShopOptions,
         call::{ShopCall, decoded},
@@ -83,7 +84,7 @@ fn no_listing(sku: &str) -> AmazonReply {
 
 fn patch(visit: &mut Visit<'_>, sku: &str) -> AmazonReply {
     visit.book.push_log.counts.pushes += 1;
-    if visit.book.item_of(sku).is_err() {
+    if visit.book.item_by_text(sku, None).is_none() {
         return no_listing(sku);
     }
     let Ok(body) = serde_json::from_slice::<Value>(&visit.call.body) else {
@@ -135,7 +136,7 @@ fn issue(code: &str, text: &str) -> Value {
 
 fn item(visit: &mut Visit<'_>, sku: &str) -> AmazonReply {
     visit.book.push_log.counts.reads += 1;
-    let Ok(index) = visit.book.item_of(sku) else { return no_listing(sku) };
+    let Some(index) = visit.book.item_by_text(sku, None) else { return no_listing(sku) };
     AmazonReply::new(200, wire(visit, index))
 }
 
@@ -153,7 +154,7 @@ fn search(visit: &mut Visit<'_>) -> AmazonReply {
         Ok(max) => max,
         Err(text) => return invalid(&text),
     };
-    let found = wanted.iter().filter_map(|sku| visit.book.item_of(sku).ok());
+    let found = wanted.iter().filter_map(|sku| visit.book.item_by_text(sku, None));
     let found: Vec<usize> = found.collect();
     let items: Vec<Value> = found.iter().take(max).map(|index| wire(visit, *index)).collect();
     AmazonReply::new(200, json!({"numberOfResults": found.len(), "items": items}))
@@ -161,16 +162,34 @@ fn search(visit: &mut Visit<'_>) -> AmazonReply {
 
 /// A listing, with the parts that the call asks for.
 fn wire(visit: &Visit<'_>, index: usize) -> Value {
-    let Some(listed) = visit.book.items.get(index) else { return Value::Null };
+    let Some((listed, product)) = visit.book.items.get(index).zip(visit.book.product(index)) else {
+        return Value::Null;
+    };
+    let (label, options) = (&product.label, &visit.options.amazon);
     let included = included(visit.call);
-    let mut item = json!({"sku": listed.sku});
+    let mut item = json!({"sku": label.sku});
     let Some(members) = item.as_object_mut() else { return item };
     if included.contains(&"fulfillmentAvailability") {
-        let own = availability(visit.book, &listed.sku, visit.now);
+        let own = availability(visit.book, index, visit.now);
         members.insert("fulfillmentAvailability".to_owned(), own);
     }
+    if included.contains(&"summaries") {
+        let changed = utc_time(product.changed_ms);
+        let mut own = json!({"marketplaceId": options.marketplace_id, "asin": asin(listed.listing),
+            "productType": options.product_type, "status": ["BUYABLE", "DISCOVERABLE"],
+            "itemName": label.name, "createdDate": utc_time(0), "lastUpdatedDate": changed});
+        if let Some(own) = own.as_object_mut().filter(|_| !label.picture.is_empty()) {
+            let image = json!({"link": label.picture, "height": 500, "width": 500});
+            own.insert("mainImage".to_owned(), image);
+        }
+        members.insert("summaries".to_owned(), json!([own]));
+    }
+    if included.contains(&"attributes") && !label.barcode.is_empty() {
+        let code = json!({"type": "ean", "value": label.barcode, "marketplace_id": options.marketplace_id});
+        let own = json!({"externally_assigned_product_identifier": [code]});
+        members.insert("attributes".to_owned(), own);
+    }
     if included.contains(&"productTypes") {
-        let options = &visit.options.amazon;
         let own = json!([
             {"marketplaceId": options.marketplace_id, "productType": options.product_type}
         ]);

@@ -6,6 +6,7 @@
 //! - The API answers within its usage plans: Login with Amazon issues access tokens, and `searchOrders` and `getOrder`
 //!   of the orders API 2026-01-01 list the orders.
 //! - Quantities are set by patches of listings and by feeds.
+//! - A report lists the listings. Amazon fulfils those that are not tracked.
 //!
 //! [`sns`] creates signed SNS deliveries for separate tests.
 //!
@@ -18,6 +19,7 @@ mod feeds;
 mod listings;
 mod notification;
 mod options;
+mod reports;
 mod sources;
 
 use std::time::Duration;
@@ -42,7 +44,7 @@ use crate::{
         book::{BookRules, OrderBook, ShopChange, ShopOrder},
         call::{Answer, ShopCall},
         dialect::{Dialect, LevelsTold, Partial, SendingRules, Try, WebhookDraft, WireMessage},
-        places::split,
+        seller_skus::SkusTold,
     },
 };
 
@@ -91,6 +93,7 @@ pub(crate) struct AmazonDialect {
     faults: ShopFaults,
     desk: AmazonDesk,
     levels: LevelsTold,
+    skus: SkusTold,
     /// Chooses the faults of calls.
     calls: Random,
     /// Chooses the envelopes of notifications.
@@ -105,6 +108,7 @@ impl AmazonDialect {
             faults: options.faults.clone(),
             desk: AmazonDesk::new(options),
             levels: LevelsTold::new(&options.items),
+            skus: SkusTold::new(options),
             calls: stream("calls"),
             envelopes: stream("envelopes"),
             notified: 0,
@@ -164,11 +168,19 @@ impl Dialect for AmazonDialect {
         if let Some(order) = order {
             notices = self.order_changes(order, change);
         }
+        if let ShopChange::Product { item, .. } = change {
+            for changed in self.skus.changed(book, item) {
+                let payload = notification::status_change(&self.options.amazon, &changed);
+                notices.push(self.notice(NotificationKind::StatusChange, 0, now, payload));
+            }
+        }
         for item in self.levels.changed(book) {
+            let listed = book.listed().find(|(_, listed, _)| *listed == item);
+            let Some((.., product)) = listed else { continue };
             let payload = json!({
                 "SellerId": self.options.amazon.seller_id,
                 "FulfillmentChannelCode": sources::code(&item.sku),
-                "Sku": split(&item.sku).0,
+                "Sku": product.label.sku,
                 "Quantity": item.units,
             });
             notices.push(self.notice(NotificationKind::QuantityChange, item.listing, now, payload));

@@ -13,6 +13,7 @@ use crate::{
         book::{ShopChange, ShopOrder, ShopOrderLine, ShopOrderStatus},
         dialect::WebhookDraft,
         places::split,
+        seller_skus::SkuStatus,
     },
 };
 
@@ -25,6 +26,8 @@ pub enum NotificationKind {
     QuantityChange,
     /// A feed was processed.
     FeedFinished,
+    /// A listing was made or deleted, or its status changed.
+    StatusChange,
 }
 
 impl NotificationKind {
@@ -35,6 +38,7 @@ impl NotificationKind {
             Self::OrderChange => "ORDER_CHANGE",
             Self::QuantityChange => "LISTINGS_ITEM_MFN_QUANTITY_CHANGE",
             Self::FeedFinished => "FEED_PROCESSING_FINISHED",
+            Self::StatusChange => "LISTINGS_ITEM_STATUS_CHANGE",
         }
     }
 }
@@ -84,7 +88,7 @@ fn summary(options: &AmazonOptions, order: &ShopOrder, line: Option<usize>) -> V
     let items = lines.map(|(_, line)| {
         let mut item = json!({
             "OrderItemId": line.id.to_string(),
-            "SellerSKU": split(&line.sku).0,
+            "SellerSKU": line.sku_text,
             "SupplySourceId": split(&line.sku).1,
             "Quantity": line.ordered,
             "QuantityShipped": line.fulfilled,
@@ -125,6 +129,14 @@ pub(super) fn feed_finished(options: &AmazonOptions, feed_id: &str, status: &str
     json!({"feedProcessingFinishedNotification": finished})
 }
 
+/// The payload of a `LISTINGS_ITEM_STATUS_CHANGE`.
+pub(super) fn status_change(options: &AmazonOptions, changed: &SkuStatus) -> Value {
+    let status: &[&str] =
+        if changed.is_listed { &["BUYABLE", "DISCOVERABLE"] } else { &["DELETED"] };
+    json!({"SellerId": options.seller_id, "MarketplaceId": options.marketplace_id,
+        "Sku": changed.sku, "Status": status})
+}
+
 /// The application and the subscription that notifications are sent for.
 pub(super) struct NotificationWriter<'a> {
     pub(super) options: &'a AmazonOptions,
@@ -136,13 +148,13 @@ impl NotificationWriter<'_> {
     /// A notification in its envelope, if its kind has one.
     pub(super) fn write(&self, notice: &WebhookDraft, random: &mut Random) -> Value {
         let (at, payload) = (notice.at_ms, &notice.data);
-        match notice.topic {
-            topic if topic == NotificationKind::FeedFinished.as_str() => self.camel(at, payload),
-            topic if topic == NotificationKind::QuantityChange.as_str() => {
-                let detail = self.pascal(NotificationKind::QuantityChange, at, payload);
-                self.event_bridge(NotificationKind::QuantityChange, &random.uuid(), &detail)
+        let bridged = [NotificationKind::QuantityChange, NotificationKind::StatusChange];
+        match bridged.into_iter().find(|kind| kind.as_str() == notice.topic) {
+            Some(kind) => self.event_bridge(kind, &random.uuid(), &self.pascal(kind, at, payload)),
+            None if notice.topic == NotificationKind::FeedFinished.as_str() => {
+                self.camel(at, payload)
             }
-            _ => self.pascal(NotificationKind::OrderChange, at, payload),
+            None => self.pascal(NotificationKind::OrderChange, at, payload),
         }
     }
 
@@ -201,5 +213,6 @@ fn subscription(kind: NotificationKind) -> &'static str {
         NotificationKind::OrderChange => "5b7c1b1e-6d0a-4b7e-9f9b-000000000001",
         NotificationKind::QuantityChange => "5b7c1b1e-6d0a-4b7e-9f9b-000000000002",
         NotificationKind::FeedFinished => "5b7c1b1e-6d0a-4b7e-9f9b-000000000003",
+        NotificationKind::StatusChange => "5b7c1b1e-6d0a-4b7e-9f9b-000000000004",
     }
 }

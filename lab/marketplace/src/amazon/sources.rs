@@ -14,6 +14,8 @@ use crate::{
 pub(super) const PATH: &str = "/supplySources/2020-07-01/supplySources";
 /// The code of the quantity without a place.
 pub(super) const DEFAULT: &str = "DEFAULT";
+/// The code of Amazon's own warehouses.
+pub(super) const WAREHOUSES: &str = "AMAZON_NA";
 
 /// Lists all supply sources.
 pub(super) fn list(book: &OrderBook) -> AmazonReply {
@@ -30,8 +32,11 @@ pub(super) fn code(item: &str) -> &str {
 }
 
 /// The quantities that a listing shows, by place.
-pub(super) fn availability(book: &OrderBook, sku: &str, now: Millis) -> Value {
-    let items = book.items_of(sku).filter_map(|index| {
+pub(super) fn availability(book: &OrderBook, item: usize, now: Millis) -> Value {
+    if book.product(item).is_some_and(|product| !product.is_tracked) {
+        return json!([{"fulfillmentChannelCode": WAREHOUSES}]);
+    }
+    let items = book.places_of(item).filter_map(|index| {
         let code = code(&book.items.get(index)?.sku);
         Some(json!({"fulfillmentChannelCode": code, "quantity": book.reading(index, now)}))
     });
@@ -72,7 +77,7 @@ pub(super) fn quantities(
     let set = |value: &Value| {
         let code = value.get("fulfillment_channel_code").and_then(Value::as_str);
         let place = code.filter(|code| *code != DEFAULT);
-        let item = code.and_then(|_| book.item_at(sku, place).ok());
+        let item = code.and_then(|_| book.item_by_text(sku, place));
         let item = item.ok_or("fulfillment_channel_code is missing, or no place of the seller.")?;
         let quantity = value.get("quantity").and_then(Value::as_i64);
         let quantity = quantity.filter(|quantity| *quantity >= 0);

@@ -3,7 +3,8 @@
 //! All tries of a webhook have the same id, and each has its own timestamp. The signature covers id, timestamp and
 //! body. There are ten tries in three days. The status 410 ends the subscription.
 //!
-//! An adapter at `/stockraft` sets and reads quantities, and lists changes.
+//! An adapter at `/stockraft` sets and reads quantities, and lists changes and listings. The id of a listing is the SKU
+//! that it had at the start. Payloads name it only if it is not the SKU any more.
 //!
 //! Bodies are `{"type": …, "timestamp": RFC 3339, "data": …}`:
 //!
@@ -12,6 +13,7 @@
 //! | `order.created`, `.updated`, `.cancelled`, `.fulfilled` | `{order, version, whole: true, lines: [{id, sku, quantity, fulfilled?}]}` |
 //! | `stock.moved` | `{id, kind: "receipt", sku, quantity}` |
 //! | `stock.changed` | `{sku, available, revision}` |
+//! | `product.changed`, `.deleted` | `{listing, sku, name, barcode, picture, quantity, tracked}`, `{listing}` |
 //!
 //! `version` is in milliseconds and grows with each change of an order. `revision` grows with each change of a SKU.
 //!
@@ -19,7 +21,7 @@
 
 mod api;
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
@@ -31,7 +33,7 @@ use crate::{
     ShopError,
     clock::{Millis, utc_time},
     shop::{
-        MoveKind, ShopOptions,
+        MoveKind, ShopItem, ShopOptions,
         book::{OrderBook, ShopChange, ShopOrder},
         call::{Answer, ShopCall},
         dialect::{Dialect, Partial, SendingRules, Try, WebhookDraft, WireMessage},
@@ -67,6 +69,8 @@ pub(crate) struct GenericShop {
     key: Vec<u8>,
     /// The revision of each item.
     revisions: Vec<u32>,
+    /// The items at the start, with the ids that they got: their SKU, or an empty text if that was taken.
+    firsts: Vec<ShopItem>,
 }
 
 impl GenericShop {
@@ -78,7 +82,50 @@ impl GenericShop {
             field: "secret",
             reason: "must be whsec_ and base64".to_owned(),
         })?;
-        Ok(Self { key, revisions: vec![0; options.items.len()] })
+        let mut known = BTreeSet::new();
+        let firsts = options.items.iter().map(|item| {
+            let sku = Some(options.label_of(item).sku).filter(|sku| known.insert(sku.clone()));
+            ShopItem { sku: sku.unwrap_or_default(), ..item.clone() }
+        });
+        Ok(Self { key, revisions: vec![0; options.items.len()], firsts: firsts.collect() })
+    }
+
+    /// The id of a listing in payloads.
+    fn id(&self, item: usize, listing: u64) -> String {
+        let first =
+            self.firsts.get(item).filter(|first| first.listing == listing && !first.sku.is_empty());
+        first.map_or_else(|| format!("P{listing}"), |first| first.sku.clone())
+    }
+
+    /// Adds the SKU to an object, and the id of the listing if that is another text.
+    fn named(&self, mut data: Value, item: usize, listing: u64, sku: &str) -> Value {
+        if let Some(members) = data.as_object_mut() {
+            members.insert("sku".to_owned(), sku.into());
+            let id = Some(self.id(item, listing)).filter(|id| id != sku);
+            members.extend(id.map(|id| ("listing".to_owned(), id.into())));
+        }
+        data
+    }
+
+    /// An item as the catalogue shows it.
+    fn listing(&self, book: &OrderBook, index: usize) -> Option<Value> {
+        let (item, product) = book.items.get(index).zip(book.product(index))?;
+        let label = &product.label;
+        Some(json!({"listing": self.id(index, item.listing), "sku": label.sku, "name": label.name,
+            "barcode": label.barcode, "picture": label.picture, "tracked": product.is_tracked,
+            "quantity": product.is_tracked.then_some(item.units.max(0)),
+            "changed_at": utc_time(product.changed_ms)}))
+    }
+
+    /// The webhook of a changed or deleted product.
+    fn product(&self, book: &OrderBook, index: usize) -> Option<WebhookDraft> {
+        let (item, product) = book.items.get(index).zip(book.product(index))?;
+        let (topic, data) = if product.is_deleted {
+            ("product.deleted", json!({"listing": self.id(index, item.listing)}))
+        } else {
+            ("product.changed", self.listing(book, index)?)
+        };
+        Some(notice(topic, item.listing, product.version, product.changed_ms, &data))
     }
 
     /// A webhook with the shown quantity of an item.
@@ -86,9 +133,11 @@ impl GenericShop {
         let revision = self.revisions.get_mut(item)?;
         *revision += 1;
         let shown = book.items.get(item)?;
-        let data = json!({"sku": shown.sku, "available": shown.units, "revision": *revision});
+        let data = json!({"available": shown.units, "revision": *revision});
+        let (revision, product) = (*revision, book.product(item).filter(|own| !own.is_deleted)?);
+        let data = self.named(data, item, shown.listing, &product.label.sku);
         let listing = u64::try_from(item).unwrap_or(0);
-        let mut notice = notice("stock.changed", listing, *revision, at, &data);
+        let mut notice = notice("stock.changed", listing, revision, at, &data);
         notice.reference.clone_from(&shown.sku);
         Some(notice)
     }
@@ -110,13 +159,15 @@ impl Dialect for GenericShop {
             ShopChange::Trashed { .. }
             | ShopChange::Paid { .. }
             | ShopChange::CancelRequested { .. }
-            | ShopChange::Product { .. }
             | ShopChange::QuantitiesSet => return Vec::new(),
-            ShopChange::Moved { id } => return moved(book, id).into_iter().collect(),
+            ShopChange::Moved { id } => return moved(self, book, id).into_iter().collect(),
+            ShopChange::Product { item, .. } => {
+                return self.product(book, item).into_iter().collect();
+            }
         };
         let Some(order) = book.orders.get(&id) else { return Vec::new() };
         let at = order.modified_ms;
-        let mut notices = vec![notice(topic, id, order.version, at, &image(order))];
+        let mut notices = vec![notice(topic, id, order.version, at, &image(self, order))];
         if !matches!(change, ShopChange::Shipped { .. }) {
             let items = order.lines.iter().map(|line| line.item);
             notices.extend(items.filter_map(|item| self.shown(book, item, at)));
@@ -169,10 +220,10 @@ fn notice(
     notice
 }
 
-fn image(order: &ShopOrder) -> Value {
+fn image(shop: &GenericShop, order: &ShopOrder) -> Value {
     let line = |line: &crate::shop::book::ShopOrderLine| {
-        let mut image =
-            json!({"id": line.id.to_string(), "sku": line.sku, "quantity": line.wanted()});
+        let image = json!({"id": line.id.to_string(), "quantity": line.wanted()});
+        let mut image = shop.named(image, line.item, line.listing, &line.sku_text);
         if line.fulfilled > 0
             && let Some(fields) = image.as_object_mut()
         {
@@ -185,10 +236,11 @@ fn image(order: &ShopOrder) -> Value {
     json!({"order": id, "version": order.modified_ms, "whole": true, "lines": lines})
 }
 
-fn moved(book: &OrderBook, id: u64) -> Option<WebhookDraft> {
+fn moved(shop: &GenericShop, book: &OrderBook, id: u64) -> Option<WebhookDraft> {
     let receipt = book.moves.get(&id)?;
-    let sku = &book.items.get(receipt.item)?.sku;
+    let listing = book.items.get(receipt.item)?.listing;
     let (id_text, quantity) = (id.to_string(), receipt.quantity);
-    let data = json!({"id": id_text, "kind": receipt.kind, "sku": sku, "quantity": quantity});
+    let data = json!({"id": id_text, "kind": receipt.kind, "quantity": quantity});
+    let data = shop.named(data, receipt.item, listing, book.sku_text(receipt.item));
     Some(notice("stock.moved", id, 1, receipt.at_ms, &data))
 }

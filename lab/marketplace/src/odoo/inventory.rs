@@ -87,7 +87,7 @@ pub(super) fn user_error(message: &str) -> Said {
 /// The first product of these rows that is not there.
 fn missing(book: &OrderBook, rows: &[Value]) -> Option<u64> {
     let mut named = rows.iter().filter_map(|row| row.get("product_id")?.as_u64());
-    named.find(|product| !book.items.iter().any(|item| item.listing == *product))
+    named.find(|product| !book.listed().any(|(_, item, _)| item.listing == *product))
 }
 
 fn no_record(product: u64) -> Said {
@@ -111,6 +111,9 @@ fn count(warehouse: &mut OdooWarehouse, book: &OrderBook, rows: &[Value]) -> Res
             |item: &ShopItem| item.listing == product && Some(lies_at(&item.sku)) == location;
         let item = book.items.iter().position(is_there);
         let item = item.ok_or("You can only adjust the stock of shelves that are sold from.")?;
+        if book.product(item).is_some_and(|product| !product.is_tracked) {
+            return Err("Quants cannot be created for consumables or services.".to_owned());
+        }
         let units = row.get("inventory_quantity").and_then(whole);
         let units = units.ok_or("inventory_quantity must be a whole number here")?;
         counted.push((item, units, number("user_id").unwrap_or(USER)));

@@ -185,7 +185,7 @@ impl FieldNames<'_> {
                 fields.insert(older.to_owned(), value);
             }
         }
-        if self.version < 18 && self.model == "product.product" && fields.contains_key("type") {
+        if self.version < 18 && fields.get("type").is_some_and(|kind| kind == "consu") {
             fields.insert("type".to_owned(), json!("product"));
         }
         Value::Object(fields)

@@ -1,7 +1,7 @@
 //! Odoo: a warehouse that sends each webhook once, without a signature, and waits a second for the answer.
 //!
 //! Automation rules post chosen fields of a record when a sales order is confirmed or cancelled, when a stock move is
-//! done, and when a quant changes. The path of the target contains the secret. There are no retries. JSON-2 can read
+//! done, and when a quant or a product changes. The path of the target contains the secret. There are no retries. JSON-2 can read
 //! everything, as can the JSON-RPC of Odoo 15 to 18: `search_read` with a domain over stock moves, quants, sales orders
 //! and their lines, products and locations.
 //!
@@ -133,7 +133,7 @@ impl Dialect for OdooWarehouse {
             ShopChange::Shipped { order } => {
                 let Some(order) = book.orders.get(&order) else { return Vec::new() };
                 let at = order.modified_ms;
-                let moves = order.lines.iter().map(|line| records::delivery(order, line));
+                let moves = order.lines.iter().map(|line| records::delivery(book, order, line));
                 let mut notices: Vec<WebhookDraft> =
                     moves.map(|delivery| notice(&delivery, order.version, at, &MOVE)).collect();
                 for line in &order.lines {
@@ -153,10 +153,15 @@ impl Dialect for OdooWarehouse {
                 }
                 notices
             }
+            ShopChange::Product { item, .. } => {
+                let changed = book.items.get(item).zip(book.product(item)).map(|(item, own)| {
+                    notice(&records::product(item, own), own.version, own.changed_ms, &PRODUCT)
+                });
+                changed.into_iter().collect()
+            }
             ShopChange::Trashed { .. }
             | ShopChange::Paid { .. }
             | ShopChange::CancelRequested { .. }
-            | ShopChange::Product { .. }
             | ShopChange::QuantitiesSet => Vec::new(),
         }
     }
@@ -189,6 +194,11 @@ const SALE_ORDER: Rule = Rule {
     model: "sale.order",
     action: "Notify stock sync(#412)",
     fields: &["id", "name", "state", "client_order_ref", "write_date"],
+};
+const PRODUCT: Rule = Rule {
+    model: "product.product",
+    action: "Product changed(#415)",
+    fields: &["id", "write_date"],
 };
 const QUANT: Rule = Rule {
     model: "stock.quant",

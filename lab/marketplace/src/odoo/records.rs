@@ -11,7 +11,7 @@ use crate::{
     clock::Millis,
     shop::{
         MoveKind, ShopItem,
-        book::{Move, OrderBook, ShopOrder, ShopOrderLine, ShopOrderStatus},
+        book::{Label, Move, OrderBook, ShopOrder, ShopOrderLine, ShopOrderStatus, ShopProduct},
         places::split,
     },
 };
@@ -50,11 +50,25 @@ impl OdooRecord {
         self
     }
 
-    fn with_product(mut self, listing: u64, item: &str) -> Self {
-        let (sku, _) = split(item);
-        self.fields.insert("product_id", many2one(listing, &format!("[{sku}] {sku}")));
-        self.hidden.insert("product_id.default_code", json!(sku));
+    fn with_product(mut self, listing: u64, label: &Label) -> Self {
+        self.fields.insert("product_id", many2one(listing, &display_name(label)));
+        self.hidden.insert("product_id.default_code", or_false(&label.sku));
         self
+    }
+
+    fn with_item(self, book: &OrderBook, item: usize) -> Self {
+        match book.items.get(item).zip(book.product(item)) {
+            Some((item, product)) => self.with_product(item.listing, &product.label),
+            None => self,
+        }
+    }
+
+    /// Adds the product of a line. Odoo shows its current name, also in old records.
+    fn with_line(self, book: &OrderBook, line: &ShopOrderLine) -> Self {
+        if book.items.get(line.item).is_some_and(|item| item.listing == line.listing) {
+            return self.with_item(book, line.item);
+        }
+        self.with_product(line.listing, &Label::new(&line.sku_text))
     }
 
     /// Adds the destination of a move, and the fields that most moves leave empty.
@@ -81,10 +95,11 @@ pub(super) fn of(book: &OrderBook, doubles: &DoubleQuants, model: &str) -> Optio
     Some(match model {
         "sale.order" => orders.map(sale_order).collect(),
         "sale.order.line" => {
-            orders.flat_map(|o| o.lines.iter().map(|line| sale_line(o, line))).collect()
+            orders.flat_map(|o| o.lines.iter().map(|line| sale_line(book, o, line))).collect()
         }
         "stock.move" => {
-            let deliveries = orders.flat_map(|o| o.lines.iter().map(|line| delivery(o, line)));
+            let deliveries =
+                orders.flat_map(|o| o.lines.iter().map(|line| delivery(book, o, line)));
             let moves = book.moves.values().filter_map(|own| moved(book, own));
             let mut all: Vec<OdooRecord> = deliveries.chain(moves).collect();
             all.sort_by_key(|record| record.id);
@@ -97,7 +112,8 @@ pub(super) fn of(book: &OrderBook, doubles: &DoubleQuants, model: &str) -> Optio
             (0..book.items.len()).flat_map(|item| doubles.quants(book, item)).collect()
         }
         "product.product" => {
-            book.items.iter().filter(|item| split(&item.sku).1.is_none()).map(product).collect()
+            let firsts = book.listed().filter(|(_, item, _)| split(&item.sku).1.is_none());
+            firsts.map(|(_, item, own)| product(item, own)).collect()
         }
         "uom.uom" => {
             vec![OdooRecord::new(UNITS, 0, [("name", json!("Units")), ("factor", float(1))])]
@@ -135,7 +151,7 @@ pub(super) fn sale_order(order: &ShopOrder) -> OdooRecord {
     record
 }
 
-fn sale_line(order: &ShopOrder, line: &ShopOrderLine) -> OdooRecord {
+fn sale_line(book: &OrderBook, order: &ShopOrder, line: &ShopOrderLine) -> OdooRecord {
     let fields = [
         ("order_id", many2one(order.id, &name(order))),
         ("product_uom_id", many2one(UNITS, "Units")),
@@ -146,11 +162,11 @@ fn sale_line(order: &ShopOrder, line: &ShopOrderLine) -> OdooRecord {
     let mut record = OdooRecord::new(line.id, order.modified_ms, fields);
     record.hidden.insert("order_id.state", json!(sale_state(order)));
     record.hidden.insert("order_id.client_order_ref", json!(false));
-    record.with_product(line.listing, &line.sku)
+    record.with_line(book, line)
 }
 
 /// The stock move that delivers a line of an order. It has the same id as the line, because models have separate ids.
-pub(super) fn delivery(order: &ShopOrder, line: &ShopOrderLine) -> OdooRecord {
+pub(super) fn delivery(book: &OrderBook, order: &ShopOrder, line: &ShopOrderLine) -> OdooRecord {
     let state = match order.status {
         ShopOrderStatus::Open => "assigned",
         ShopOrderStatus::Shipped => "done",
@@ -169,10 +185,7 @@ pub(super) fn delivery(order: &ShopOrder, line: &ShopOrderLine) -> OdooRecord {
         ("location_final_id", many2one(CUSTOMERS, &location(CUSTOMERS).0)),
     ];
     let record = OdooRecord::new(line.id, order.modified_ms, fields);
-    record
-        .with_product(line.listing, &line.sku)
-        .with_location(lies_at(&line.sku))
-        .with_dest(CUSTOMERS)
+    record.with_line(book, line).with_location(lies_at(&line.sku)).with_dest(CUSTOMERS)
 }
 
 /// A stock move without an order.
@@ -198,7 +211,7 @@ pub(super) fn moved(book: &OrderBook, moved: &Move) -> Option<OdooRecord> {
         ("date", json!(time(moved.at_ms))),
     ];
     let record = OdooRecord::new(moved.id, moved.at_ms, fields);
-    Some(record.with_product(item.listing, &item.sku).with_location(from).with_dest(to))
+    Some(record.with_item(book, moved.item).with_location(from).with_dest(to))
 }
 
 /// A transfer that was made through the API.
@@ -215,6 +228,7 @@ pub(super) fn transfer(id: u64, transfer: &Transfer, state: &str) -> OdooRecord 
 
 /// A move of such a transfer.
 pub(super) fn transfer_move(
+    book: &OrderBook,
     id: u64,
     one: &TransferMove,
     of: &Transfer,
@@ -231,7 +245,7 @@ pub(super) fn transfer_move(
         ("is_inventory", json!(false)),
         ("date", json!(time(one.changed_ms))),
     ];
-    let record = OdooRecord::new(id, one.changed_ms, fields).with_product(item.listing, &item.sku);
+    let record = OdooRecord::new(id, one.changed_ms, fields).with_item(book, one.item);
     record.with_location(lies_at(&item.sku)).with_dest(CUSTOMERS)
 }
 
@@ -259,6 +273,9 @@ pub(super) fn quants(book: &OrderBook, item: usize) -> Vec<OdooRecord> {
     let (Some(sold), Some(extra)) = (book.items.get(item), book.extras.get(item)) else {
         return Vec::new();
     };
+    if book.product(item).is_none_or(|product| product.is_deleted || !product.is_tracked) {
+        return Vec::new();
+    }
     let quant = |id: u64, location: u64, quantity: i64, reserved: i64| {
         let fields = [
             ("lot_id", json!(false)),
@@ -272,7 +289,7 @@ pub(super) fn quants(book: &OrderBook, item: usize) -> Vec<OdooRecord> {
             ("user_id", json!(false)),
         ];
         let record = OdooRecord::new(id, extra.changed_ms, fields);
-        record.with_product(sold.listing, &sold.sku).with_location(location)
+        record.with_item(book, item).with_location(location)
     };
     // Units that are neither shown nor delivered are reserved, for a customer or for manufacturing.
     let (on_hand, reserved) = book.shelf(item).unwrap_or_default();
@@ -314,17 +331,36 @@ pub(super) fn quant_id(item: usize) -> u64 {
     900 + 2 * u64::try_from(item).unwrap_or(0)
 }
 
-fn product(item: &ShopItem) -> OdooRecord {
+/// A product. One that is not tracked is a service.
+pub(super) fn product(item: &ShopItem, product: &ShopProduct) -> OdooRecord {
+    let label = &product.label;
     let fields = [
-        ("default_code", json!(item.sku)),
-        ("display_name", json!(item.sku)),
+        ("default_code", or_false(&label.sku)),
+        ("display_name", json!(display_name(label))),
+        ("barcode", or_false(&label.barcode)),
         ("active", json!(true)),
-        ("type", json!("consu")),
-        ("is_storable", json!(true)),
+        ("type", json!(if product.is_tracked { "consu" } else { "service" })),
+        ("is_storable", json!(product.is_tracked)),
         ("tracking", json!(if item.sku.starts_with(TRACKED) { "lot" } else { "none" })),
         ("uom_id", many2one(UNITS, "Units")),
     ];
-    OdooRecord::new(item.listing, 0, fields)
+    let mut record = OdooRecord::new(item.listing, product.changed_ms, fields);
+    record.hidden.insert("image_variant_1920", json!(false));
+    record.hidden.insert("product_tmpl_id.image_1920", or_false(&label.picture));
+    record
+}
+
+fn display_name(label: &Label) -> String {
+    if label.sku.is_empty() {
+        label.name.clone()
+    } else {
+        format!("[{}] {}", label.sku, label.name)
+    }
+}
+
+/// Odoo writes an empty text as `false`.
+fn or_false(text: &str) -> Value {
+    if text.is_empty() { json!(false) } else { json!(text) }
 }
 
 fn place(id: u64) -> OdooRecord {

@@ -72,6 +72,7 @@ impl Transfers {
             "stock.move" => {
                 let record = |(id, one): (&u64, &TransferMove)| {
                     Some(transfer_move(
+                        book,
                         *id,
                         one,
                         self.by_id.get(&one.transfer)?,
@@ -154,7 +155,8 @@ impl Transfers {
             let mut id = command.get(1).and_then(Value::as_u64).unwrap_or(0);
             if id == 0 {
                 let product = field("product_id").and_then(Value::as_u64);
-                let item = book.items.iter().position(|item| Some(item.listing) == product);
+                let item = book.listed().find(|(_, item, _)| Some(item.listing) == product);
+                let item = item.map(|(index, ..)| index);
                 let (item, origin) = (item.ok_or("no such product")?, field("origin").cloned());
                 let (origin, state) = (origin.unwrap_or(json!(false)), "draft");
                 id = self.next_id();

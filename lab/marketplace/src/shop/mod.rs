@@ -15,6 +15,7 @@
 //! | products that are renamed, deleted and made anew | `merchant` |
 //! | unpaid orders, copies of orders, flash sales, a second program | `habits` |
 //! | the server of the API: a call, its tokens, and how many calls are allowed | `server`, `call`, `tokens`, `allowance` |
+//! | listings whose id is their SKU | `seller_skus` |
 //! | answers to repeated calls | `keys` |
 //! | the same shop in virtual time | `virtual_shop` |
 //! | options, state, and the record of what was sent | `options`, `state`, `log` |
@@ -37,6 +38,7 @@ mod merchant;
 mod options;
 pub(crate) mod places;
 mod push_log;
+pub(crate) mod seller_skus;
 mod server;
 mod state;
 mod totals;

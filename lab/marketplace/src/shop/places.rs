@@ -118,11 +118,6 @@ impl OrderBook {
         basket.retain(|(index, _)| place(*index) == first);
     }
 
-    /// The item of a SKU at a place. `None` is the first place.
-    pub(crate) fn item_at(&self, sku: &str, place: Option<&str>) -> Result<usize, ShopError> {
-        self.item_of(&item_at(sku, place))
-    }
-
     /// The items of a SKU at all places.
     pub(crate) fn items_of<'a>(&'a self, sku: &'a str) -> impl Iterator<Item = usize> + 'a {
         let items = self.items.iter().enumerate();

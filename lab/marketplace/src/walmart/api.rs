@@ -5,7 +5,7 @@ use jiff::{Timestamp, civil::Date, tz::TimeZone};
 use serde_json::{Value, json};
 
 use super::{
-    DAY_MS, ORDER_BASE, WalmartSeller, customer_order, feed::FEEDS, inventory, nodes, parts,
+    DAY_MS, ORDER_BASE, WalmartSeller, customer_order, feed::FEEDS, inventory, items, nodes, parts,
 };
 use crate::{
     clock::Millis,
@@ -13,7 +13,6 @@ use crate::{
         book::{OrderBook, ShopOrder, ShopOrderLine},
         call::{self, Answer, ShopCall},
         dialect::Dialect,
-        places::split,
     },
 };
 
@@ -37,6 +36,9 @@ pub(super) fn answer(
     if call.method == Method::POST && path == TOKEN {
         return token(seller, call, now);
     }
+    if path.starts_with(items::FILES) {
+        return items::report(seller, book, call, now);
+    }
     let token = call.header("wm_sec.access_token");
     if token.and_then(|token| seller.tokens.grant(token, now)).is_none() {
         return error(401, "UNAUTHORIZED.GMP_GATEWAY_API", "Unauthorized");
@@ -47,6 +49,12 @@ pub(super) fn answer(
     }
     if path.starts_with(FEEDS) {
         return seller.feeds.answer(book, call, now);
+    }
+    if path.starts_with(items::REPORTS) {
+        return items::report(seller, book, call, now);
+    }
+    if path.starts_with(items::ITEMS) && call.method == Method::GET {
+        return items::answer(book, call, now);
     }
     if path == nodes::PATH {
         return call::json(200, &nodes::list(book));
@@ -171,7 +179,7 @@ fn line_image(order: &ShopOrder, index: usize, line: &ShopOrderLine) -> Value {
         .collect();
     json!({
         "lineNumber": (index + 1).to_string(),
-        "item": {"productName": format!("{} of a seller", line.sku), "sku": split(&line.sku).0},
+        "item": {"productName": format!("{} of a seller", line.sku_text), "sku": line.sku_text},
         "orderLineQuantity": each(line.ordered),
         "statusDate": order.modified_ms,
         "orderLineStatuses": {"orderLineStatus": statuses},

@@ -153,10 +153,10 @@ fn rows(
 }
 
 fn carry_out(book: &mut OrderBook, row: &FeedItem, arrived: Millis) -> Result<(), &'static str> {
-    book.item_of(&row.sku).map_err(|_| "the sku is not known")?;
+    book.item_by_text(&row.sku, None).ok_or("the sku is not known")?;
     let amount = row.amount.ok_or("the quantity is not valid")?;
     let index = nodes::item(book, &row.sku, row.node.as_deref());
-    let index = index.map_err(|_| "the item is not at this ship node")?;
+    let index = index.ok_or("the item is not at this ship node")?;
     let shown = amount - reserved(book, index);
     if book.push_log.row_fails() {
         book.refuse(index, shown, arrived);

@@ -12,7 +12,6 @@ use crate::{
     shop::{
         book::OrderBook,
         call::{self, Answer, ShopCall, decoded},
-        places::split,
     },
 };
 
@@ -34,16 +33,16 @@ pub(super) fn answer(book: &mut OrderBook, call: &ShopCall, now: Millis) -> Answ
         (&Method::GET, true, _) => {
             book.push_log.counts.reads += 1;
             let index = nodes::item(book, call.param("sku").unwrap_or_default(), node);
-            index.map_or_else(
-                |_| nothing(),
-                |index| call::json(200, &wire(book, index, input(book, index, now))),
-            )
+            index.map_or_else(nothing, |index| {
+                call::json(200, &wire(book, index, input(book, index, now)))
+            })
         }
         (&Method::GET, false, Some("")) => list(book, call, now),
         (&Method::GET, false, Some(sku)) => {
             book.push_log.counts.reads += 1;
-            let index = book.item_of(&decoded(sku.strip_prefix('/').unwrap_or_default()));
-            index.map_or_else(|_| nothing(), |index| call::json(200, &stock(book, index, now)))
+            let index =
+                book.item_by_text(&decoded(sku.strip_prefix('/').unwrap_or_default()), None);
+            index.map_or_else(nothing, |index| call::json(200, &stock(book, index, now)))
         }
         _ => nothing(),
     }
@@ -64,7 +63,7 @@ fn set(book: &mut OrderBook, call: &ShopCall, now: Millis) -> Answer {
     if body.get("sku").and_then(Value::as_str) != Some(sku) {
         return invalid("sku", "invalid sku");
     }
-    let Ok(index) = nodes::item(book, sku, call.param("shipNode")) else { return nothing() };
+    let Some(index) = nodes::item(book, sku, call.param("shipNode")) else { return nothing() };
     let Some(amount) = amount(&body) else { return invalid("quantity", "invalid quantity") };
     tell(book, index, amount, now);
     call::json(200, &wire(book, index, amount))
@@ -96,14 +95,13 @@ fn each(amount: i64) -> Value {
 }
 
 fn wire(book: &OrderBook, index: usize, amount: i64) -> Value {
-    json!({"sku": book.items.get(index).map(|item| split(&item.sku).0), "quantity": each(amount)})
+    json!({"sku": book.sku_text(index), "quantity": each(amount)})
 }
 
 /// The quantities of an item at all ship nodes.
 fn stock(book: &OrderBook, index: usize, now: Millis) -> Value {
-    let Some(item) = book.items.get(index) else { return Value::Null };
-    let (sku, _) = split(&item.sku);
-    let items = book.items_of(sku).filter_map(|index| Some((index, book.items.get(index)?)));
+    let sku = book.sku_text(index);
+    let items = book.places_of(index).filter_map(|index| Some((index, book.items.get(index)?)));
     let nodes = items.map(|(index, item)| {
         json!({
             "shipNode": nodes::of_item(&item.sku),
@@ -127,9 +125,7 @@ fn list(book: &mut OrderBook, call: &ShopCall, now: Millis) -> Answer {
     else {
         return invalid("nextCursor", "invalid cursor");
     };
-    let items = book.items.iter().enumerate();
-    let skus = items.filter(|(_, item)| split(&item.sku).1.is_none()).map(|(index, _)| index);
-    let skus: Vec<usize> = skus.collect();
+    let skus: Vec<usize> = book.seller_skus().map(|(index, _)| index).collect();
     let total = skus.len();
     let mut page: Vec<usize> = skus.into_iter().skip(place).take(limit).collect();
     let next = place + page.len();

@@ -13,6 +13,7 @@
 mod api;
 mod feed;
 mod inventory;
+mod items;
 mod nodes;
 
 use std::time::Duration;
@@ -30,7 +31,7 @@ use crate::{
         book::{OrderBook, ShopChange, ShopOrder, ShopOrderLine, ShopOrderStatus},
         call::{Answer, ShopCall, basic},
         dialect::{Dialect, Partial, SendingRules, Try, WebhookDraft, WireMessage},
-        places::split,
+        seller_skus::SkusTold,
         tokens::IssuedTokens,
     },
     shopify::sign,
@@ -63,6 +64,8 @@ pub(crate) struct WalmartSeller {
     options: ShopOptions,
     tokens: IssuedTokens<()>,
     feeds: feed::WalmartFeeds,
+    reports: Vec<items::ItemReport>,
+    skus: SkusTold,
 }
 
 impl WalmartSeller {
@@ -73,7 +76,31 @@ impl WalmartSeller {
             options: options.clone(),
             tokens: IssuedTokens::new(life, seed),
             feeds: feed::WalmartFeeds::new(seed ^ name_hash("feeds"), options.feed_after),
+            reports: Vec::new(),
+            skus: SkusTold::new(options),
         }
+    }
+
+    /// The events of a changed product: one for each SKU that it had or has.
+    fn offers(&mut self, book: &OrderBook, item: usize, now: Millis) -> Vec<WebhookDraft> {
+        let version = book.product(item).map_or(0, |product| product.version);
+        let notices = self.skus.changed(book, item).into_iter().map(|changed| {
+            let (topic, status, lifecycle) = if changed.is_listed {
+                ("OFFER_PUBLISHED", "PUBLISHED", "ACTIVE")
+            } else {
+                ("OFFER_UNPUBLISHED", "UNPUBLISHED", "RETIRED")
+            };
+            let data = json!({"partnerId": "10001124691", "sku": changed.sku,
+                "publishStatus": status, "lifecycleStatus": lifecycle});
+            let key = format!("{topic} {item} {version} {}", changed.sku);
+            WebhookDraft {
+                key,
+                data,
+                reference: changed.sku,
+                ..WebhookDraft::new(topic, 0, 0, now)
+            }
+        });
+        notices.collect()
     }
 
     /// The payload of an event with these lines of an order.
@@ -112,18 +139,18 @@ impl Dialect for WalmartSeller {
         &MANNER
     }
 
-    fn tell(&mut self, book: &OrderBook, change: ShopChange, _now: Millis) -> Vec<WebhookDraft> {
+    fn tell(&mut self, book: &OrderBook, change: ShopChange, now: Millis) -> Vec<WebhookDraft> {
         let (event, id, line) = match change {
             ShopChange::Placed { order } => ("PO_CREATED", order, None),
             ShopChange::Cancelled { order } => ("PO_LINE_AUTOCANCELLED", order, None),
             ShopChange::Reduced { order, line } => ("PO_LINE_AUTOCANCELLED", order, Some(line)),
+            ShopChange::Product { item, .. } => return self.offers(book, item, now),
             ShopChange::Edited { .. }
             | ShopChange::Shipped { .. }
             | ShopChange::Trashed { .. }
             | ShopChange::Moved { .. }
             | ShopChange::Paid { .. }
             | ShopChange::CancelRequested { .. }
-            | ShopChange::Product { .. }
             | ShopChange::QuantitiesSet => return Vec::new(),
         };
         let order = book.orders.get(&id).into_iter();
@@ -210,8 +237,8 @@ fn line_image(index: usize, line: &ShopOrderLine, at: Millis) -> Value {
     let status = if line.wanted() == 0 { "CANCELLED" } else { "CREATED" };
     json!({
         "lineNumber": (index + 1).to_string(),
-        "sku": split(&line.sku).0,
-        "productName": format!("{} of a seller", line.sku),
+        "sku": line.sku_text,
+        "productName": format!("{} of a seller", line.sku_text),
         "quantity": {"unitOfMeasure": "EACH", "measurementValue": line.ordered.to_string()},
         "status": status,
         "statusDate": utc_time(at),

@@ -3,12 +3,9 @@
 use serde_json::{Value, json};
 
 use super::inventory::SHIP_NODE;
-use crate::{
-    ShopError,
-    shop::{
-        book::{OrderBook, ShopOrder},
-        places::split,
-    },
+use crate::shop::{
+    book::{OrderBook, ShopOrder},
+    places::split,
 };
 
 pub(super) const PATH: &str = "/v3/settings/shipping/shipnodes";
@@ -19,8 +16,8 @@ pub(super) fn is_known(book: &OrderBook, node: Option<&str>) -> bool {
 }
 
 /// The item of a SKU at a ship node.
-pub(super) fn item(book: &OrderBook, sku: &str, node: Option<&str>) -> Result<usize, ShopError> {
-    book.item_at(sku, node.filter(|node| *node != SHIP_NODE))
+pub(super) fn item(book: &OrderBook, sku: &str, node: Option<&str>) -> Option<usize> {
+    book.item_by_text(sku, node.filter(|node| *node != SHIP_NODE))
 }
 
 /// The ship node of an item.

@@ -164,7 +164,7 @@ async fn the_api_wants_a_token_and_its_headers() {
         ("/v3/orders/1", 404),
         ("/v3/orders?limit=201", 400),
         ("/v3/orders?createdStartDate=soon", 400),
-        ("/v3/items", 404),
+        ("/v3/items/NONE", 404),
     ] {
         let refused = get(&sender, &token, path).await;
         assert_eq!((refused.status, refused.body["errors"][0]["code"].is_string()), (status, true));
