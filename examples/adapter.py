@@ -2,8 +2,8 @@
 """An adapter: the page through which stockraft reads and sets the quantities of any shop, and asks for its orders.
 
 It is also a small shop of its own, which keeps products and orders in SQLite. To connect your shop, write
-`set_quantity`, `get_quantity` and `list_changes` anew, and send its orders as `tell_orders` does. docs/channels/generic.md has
-the protocol.
+`set_quantity`, `get_quantity`, `list_changes` and `find_listings` anew, and send its orders as `tell_orders` does.
+docs/channels/generic.md has the protocol.
 
     export ADAPTER_SECRET=whsec_...                  # `secrets` of the channel in the node's config
     export ADAPTER_WEBHOOKS=http://127.0.0.1:8080/webhooks/webshop
@@ -57,14 +57,14 @@ def is_signed(headers, body):
 def set_quantity(shop, row):
     """Sets a quantity only in place of the one that stockraft knows: a sale meanwhile must not be overwritten."""
     change = "UPDATE products SET units = ? WHERE sku = ? AND units = ?"
-    if shop.execute(change, (row["quantity"], row["sku"], row["shown"])).rowcount:
+    if shop.execute(change, (row["quantity"], row["listing"], row["shown"])).rowcount:
         return {"sku": row["sku"], "status": "done"}
     found = get_quantity(shop, row)
     return {"status": "differs", **found}
 
 
 def get_quantity(shop, row):
-    found = shop.execute("SELECT units FROM products WHERE sku = ?", (row["sku"],)).fetchone()
+    found = shop.execute("SELECT units FROM products WHERE sku = ?", (row["listing"],)).fetchone()
     return {"sku": row["sku"], "shown": found[0]} if found else {"sku": row["sku"], "status": "not_found"}
 
 
@@ -75,6 +75,13 @@ def list_changes(shop, data):
     found = shop.execute(query, (changed, int(after), PAGE)).fetchall()
     following = f"{found[-1][3]} {found[-1][0]}" if len(found) == PAGE else None
     return {"deliveries": [delivery(order) for order in found], "next": following}
+
+
+def find_listings(shop, condition, value):
+    """The catalogue, which is optional. The id of a listing is its SKU in this shop."""
+    found = shop.execute(f"SELECT sku, units FROM products WHERE {condition} ORDER BY sku LIMIT ?", (value, PAGE))
+    listings = [{"listing": sku, "sku": sku, "quantity": units, "tracked": True} for sku, units in found]
+    return {"listings": listings, "next": listings[-1]["sku"] if len(listings) == PAGE else None}
 
 
 def delivery(order):
@@ -122,6 +129,11 @@ def respond(shop, path, asked):
         return 200, {"rows": [get_quantity(shop, row) for row in data["rows"]]}
     if kind == "changes.list":
         return 200, list_changes(shop, data)
+    if kind == "catalogue.list":
+        return 200, find_listings(shop, "sku > ?", data.get("page") or "")
+    if kind == "catalogue.get":
+        found = find_listings(shop, "sku = ?", data["id"])
+        return 200, found if found["listings"] else {"deleted": data["id"]}
     return 400, {"error": f"the type {kind} is unknown"}
 
 

@@ -12,6 +12,7 @@ mod amazon;
 mod ebay;
 mod generic;
 mod json;
+mod listings;
 mod odoo;
 mod odoo_and_generic;
 mod odoo_kits;

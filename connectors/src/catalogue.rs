@@ -11,27 +11,29 @@ impl ChannelSource {
         &self,
         page: Option<&str>,
     ) -> Result<Option<CataloguePage>, ApiError> {
-        let _ = page;
         match self {
             Self::Shopify(_) | Self::WooCommerce(..) => Ok(None),
 
             Self::Ebay(_) => Ok(None),
 
-            Self::Amazon(_) | Self::Walmart(_) | Self::Odoo(_) | Self::Generic(_) => Ok(None),
+            Self::Amazon(orders) => orders.catalogue(page).await.map(Some),
+            Self::Walmart(orders) => orders.catalogue(page).await.map(Some),
+            Self::Odoo(erp) => erp.odoo.catalogue(page).await.map(Some),
+            Self::Generic(orders) => orders.catalogue(page).await,
         }
     }
 
     /// One listing or product, by any id that an order line, a webhook or the catalogue names.
     pub(crate) async fn catalogue_item(&self, id: &str) -> Result<LookedUp, ApiError> {
-        let _ = id;
         match self {
             Self::Shopify(_) | Self::WooCommerce(..) => Ok(LookedUp::Unknown),
 
             Self::Ebay(_) => Ok(LookedUp::Unknown),
 
-            Self::Amazon(_) | Self::Walmart(_) | Self::Odoo(_) | Self::Generic(_) => {
-                Ok(LookedUp::Unknown)
-            }
+            Self::Amazon(orders) => orders.listing(id).await,
+            Self::Walmart(orders) => orders.listing(id).await,
+            Self::Odoo(erp) => erp.odoo.listing(id).await,
+            Self::Generic(orders) => orders.listing(id).await,
         }
     }
 }

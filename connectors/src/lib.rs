@@ -7,6 +7,7 @@
 //! | `shopify`, `woocommerce`, `amazon`, `ebay`, `walmart`, `odoo`, `generic` | clients, by kind |
 //! | `source`, `target` | a channel of any kind, as a source of orders and as a target of quantities |
 //! | `places`, `catalogue` | places that a channel lists by itself, such as its warehouses; its listings |
+//! | `report` | catalogues that a marketplace prepares as a file |
 //! | `outcome`, `compared`, `pushed`, `lagging` | results of pushes, and parts that several clients need for them |
 //! | `api`, `account`, `token` | calls over HTTP, and the tokens that they carry |
 #![forbid(unsafe_code)]
@@ -23,6 +24,7 @@ pub mod odoo;
 pub mod outcome;
 pub mod places;
 pub mod pushed;
+mod report;
 pub mod shopify;
 pub mod source;
 pub mod target;

@@ -1,7 +1,9 @@
 //! Parsers of API answers: any bytes, parsed twice. An order on a page and the same order alone must give the same
 //! facts.
 
+use channels::catalogue::{CataloguePage, LookedUp};
 use channels::poll::{PolledRecord, RecordsPage};
+use channels::report::{ListingReport, ReportLayout};
 use channels::{Understood, amazon, ebay, generic, odoo, shopify, walmart, woocommerce};
 
 use crate::parse::odoo_settings;
@@ -53,14 +55,36 @@ fn twice<T: PartialEq + std::fmt::Debug>(
     }
 }
 
+/// Parses a page of listings.
+fn listings(input: &[u8], read: impl Fn(&[u8]) -> Result<CataloguePage, String>) {
+    twice(&stretched(input), read, |page, _| sound::catalogue(page));
+}
+
+/// Parses the first page of a report of listings.
+fn report(input: &[u8], layout: &'static ReportLayout) {
+    listings(input, |body| {
+        ListingReport::open(Box::new(std::io::Cursor::new(body.to_vec())), layout, "")?.page()
+    });
+}
+
+/// The answer to a look-up as a page.
+fn found(answer: LookedUp) -> CataloguePage {
+    let products = if let LookedUp::Found(product) = answer { vec![product] } else { Vec::new() };
+    CataloguePage { products, ..CataloguePage::default() }
+}
+
 pub(crate) fn amazon(input: &[u8]) {
     orders(input, amazon::poll::orders, amazon::poll::order, ("{\"order\":", "}"));
+    report(input, &amazon::catalogue::REPORT);
+    listings(input, |body| amazon::catalogue::listing(body).map(|one| found(LookedUp::Found(one))));
 }
 
 pub(crate) fn generic(input: &[u8]) {
     let settings = generic::SenderSettings::default();
     let read = |body: &[u8]| generic::poll::deliveries(body, &settings);
     twice(&stretched(input), read, sound::page);
+    listings(input, |body| generic::catalogue::listings(body).map(Option::unwrap_or_default));
+    listings(input, |body| generic::catalogue::listing(body, "A").map(found));
 }
 
 pub(crate) fn ebay(input: &[u8]) {
@@ -69,6 +93,9 @@ pub(crate) fn ebay(input: &[u8]) {
 
 pub(crate) fn walmart(input: &[u8]) {
     orders(input, walmart::poll::orders, walmart::poll::order, ("{\"order\":", "}"));
+    report(input, &walmart::catalogue::REPORT);
+    listings(input, |body| walmart::catalogue::items(body).map(|items| items.page));
+    listings(input, |body| walmart::catalogue::item(body, "A").map(found));
 }
 
 pub(crate) fn woocommerce(input: &[u8]) {
@@ -89,6 +116,7 @@ pub(crate) fn shopify(input: &[u8]) {
 /// Parses the input as four lists, separated by empty lines: as those of moves, of stock, of sales, of deliveries and of
 /// kits.
 pub(crate) fn odoo(input: &[u8]) {
+    listings(input, |body| odoo::catalogue::products(body, |_| None));
     let settings = odoo_settings();
     let body = stretched(input);
     let mut rest = &body[..];

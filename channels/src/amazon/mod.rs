@@ -9,10 +9,12 @@
 //! Sources: the JSON schemas of notifications and `orders_2026-01-01.json` in Amazon's
 //! `selling-partner-api-models`; developer-docs.amazon.com, "Notification Type Values".
 
+pub mod catalogue;
 pub mod poll;
 
 use serde::Deserialize;
 use serde_json::Value;
+use state::catalogue::CatalogueFact;
 use state::command::{AssignedUnits, Fact};
 use state::order::LineImage;
 
@@ -22,7 +24,7 @@ use crate::signature::sns;
 use crate::{Parsed, Understood, Verified, plain_id, time};
 
 /// Notification types that say nothing about the merchant's own stock.
-const NO_STOCK: [&str; 22] = [
+const NO_STOCK: [&str; 21] = [
     "ACCOUNT_STATUS_CHANGED",
     "ANY_OFFER_CHANGED",
     "B2B_ANY_OFFER_CHANGED",
@@ -40,7 +42,6 @@ const NO_STOCK: [&str; 22] = [
     "ITEM_PRODUCT_TYPE_CHANGE",
     "ITEM_SALES_EVENT_CHANGE",
     "LISTINGS_ITEM_ISSUES_CHANGE",
-    "LISTINGS_ITEM_STATUS_CHANGE",
     "PRICING_HEALTH",
     "PRODUCT_TYPE_DEFINITIONS_CHANGE",
     "REPORT_PROCESSING_FINISHED",
@@ -140,6 +141,7 @@ fn understood(read: &Notification) -> Result<Understood, String> {
     match read.kind.as_str() {
         "ORDER_CHANGE" => order(&read.payload, version()?),
         "LISTINGS_ITEM_MFN_QUANTITY_CHANGE" => shown(&read.payload, version()?),
+        "LISTINGS_ITEM_STATUS_CHANGE" => outdated(&read.payload),
         kind if NO_STOCK.contains(&kind) => {
             Ok(Understood::Ignored("this notification changes no stock of the merchant's".into()))
         }
@@ -234,6 +236,18 @@ fn counts(ordered: i64, shipped: i64, cancelled: bool) -> (i64, i64) {
 /// The status is `Canceled` in notifications and in the old orders API, and `CANCELLED` in the new one.
 fn is_cancelled(status: &str) -> bool {
     status.eq_ignore_ascii_case("canceled") || status.eq_ignore_ascii_case("cancelled")
+}
+
+/// A listing was made or deleted, or its status changed. It is fetched in each case, because another marketplace may
+/// still have it.
+fn outdated(payload: &Value) -> Result<Understood, String> {
+    #[derive(Deserialize)]
+    struct StatusChange {
+        #[serde(rename = "Sku", alias = "sku")]
+        sku: Scalar,
+    }
+    let id = crate::listings::named_by_sku(&shaped::<StatusChange>(payload)?.sku.text())?.spec.id;
+    Ok(Understood::Facts(vec![Fact::Catalogue(CatalogueFact::Outdated { id })]))
 }
 
 /// Parses a report of the quantity that Amazon shows. Our own updates are reported too.

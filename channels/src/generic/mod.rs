@@ -1,10 +1,12 @@
 //! Parses deliveries in this project's own format: `{"type", "id", "timestamp", "data"}`.
 
+pub mod catalogue;
 pub mod poll;
 
 use http::HeaderMap;
 use serde::Deserialize;
 use serde_json::Value;
+use state::catalogue::CatalogueFact;
 use state::command::{Fact, StockMove};
 use state::ledger::{self, MovementKind};
 use state::limits::TIME_MAX;
@@ -72,6 +74,9 @@ impl Envelope {
             "stock.changed" => self.shown(),
             "stock.moved" => self.moved(),
             "listing.changed" => self.listed(),
+            "product.changed" => catalogue::product(&self.data, self.timestamp_ms()?)
+                .map(|product| Fact::Catalogue(CatalogueFact::Changed(product))),
+            "product.deleted" => self.deleted(),
             "order.created" | "order.updated" => return self.image(true),
             "order.cancelled" => return self.image(false),
             "order.fulfilled" if self.is_image() => return self.image(true),
@@ -108,6 +113,7 @@ impl Envelope {
         #[derive(Deserialize)]
         struct Data {
             sku: String,
+            listing: Option<Scalar>,
             location: Option<Scalar>,
             available: Scalar,
             revision: Option<Scalar>,
@@ -118,10 +124,11 @@ impl Envelope {
             (None, Some(revision)) => count("revision", revision)?,
             (None, None) => return Err("timestamp is missing".into()),
         };
-        let sku = required_sku(&data.sku)?;
+        let sku = json::sku(Some(&data.sku))?;
+        let listing = named("listing", data.listing.as_ref())?.or_else(|| sku.clone());
         Ok(Fact::Shown {
-            listing: sku.clone(),
-            sku: Some(sku),
+            listing: listing.ok_or("sku is empty")?,
+            sku,
             location: named("location", data.location.as_ref())?,
             quantity: data.available.units().map_err(|why| format!("available: {why}"))?,
             version,
@@ -134,6 +141,7 @@ impl Envelope {
             id: Scalar,
             kind: String,
             sku: String,
+            listing: Option<Scalar>,
             quantity: Scalar,
             location: Option<Scalar>,
             to_location: Option<Scalar>,
@@ -154,11 +162,16 @@ impl Envelope {
             None => self.timestamp_ms()?,
         };
         let reference = data.reference.as_deref().filter(|text| !text.is_empty());
+        let listing = named("listing", data.listing.as_ref())?;
+        let sku = json::sku(Some(&data.sku))?;
+        if listing.is_none() && sku.is_none() {
+            return Err("sku is empty".into());
+        }
         Ok(Fact::Moved(StockMove {
             id: data.id.id("id")?,
             kind,
-            listing: None,
-            sku: Some(required_sku(&data.sku)?),
+            listing,
+            sku,
             quantity,
             location: named("location", data.location.as_ref())?,
             to_location: named("to_location", data.to_location.as_ref())?,
@@ -178,6 +191,15 @@ impl Envelope {
         let data: Data = json::shaped(&self.data)?;
         let listing = data.listing.id("listing")?;
         Ok(Fact::Listed { listing, sku: required_sku(&data.sku)?, version: self.timestamp_ms()? })
+    }
+
+    fn deleted(&self) -> Result<Fact, String> {
+        #[derive(Deserialize)]
+        struct Data {
+            listing: Scalar,
+        }
+        let id = json::shaped::<Data>(&self.data)?.listing.id("listing")?;
+        Ok(Fact::Catalogue(CatalogueFact::Deleted { id }))
     }
 
     /// Returns true if the data shows the current state of lines, and not what was done to them.

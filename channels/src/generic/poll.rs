@@ -8,7 +8,7 @@ use crate::json::{self, Scalar};
 use crate::poll::{PolledRecord, RecordsPage};
 
 /// The topics of known deliveries, which are the same as for webhooks.
-const TOPICS: [&str; 8] = [
+const TOPICS: [&str; 10] = [
     "order.created",
     "order.updated",
     "order.cancelled",
@@ -17,6 +17,8 @@ const TOPICS: [&str; 8] = [
     "stock.moved",
     "stock.changed",
     "listing.changed",
+    "product.changed",
+    "product.deleted",
 ];
 /// The topic of deliveries of unknown types.
 const OTHER: &str = "poll/delivery";

@@ -4,9 +4,10 @@
 //! | --- | --- |
 //! | `poll` | moves without an order, and stock |
 //! | `sales`, `deliveries`, `order` | Odoo's sales, the deliveries of other channels' orders, and what both share |
-//! | `kits` | bills of materials |
+//! | `catalogue`, `kits` | products; bills of materials |
 //! | `tree` | the locations within others |
 
+pub mod catalogue;
 pub mod deliveries;
 pub mod kits;
 mod order;
@@ -18,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use http::HeaderMap;
 use serde_json::Value;
+use state::catalogue::CatalogueFact;
 use state::command::{Fact, StockMove};
 use state::erp::OrderDelivery;
 use state::ledger::MovementKind;
@@ -87,6 +89,10 @@ pub fn parse(_headers: &HeaderMap, body: Verified<'_>, settings: &MoveSettings) 
     let understood = match model {
         "" => Err("_model is missing".into()),
         "sale.order" => reload(&record),
+        // The rule chooses the fields, and is the same for a deletion. So the product is fetched.
+        "product.product" => id(&record).map(|id| {
+            Understood::Facts(vec![Fact::Catalogue(CatalogueFact::Outdated { id: id.to_string() })])
+        }),
         "stock.move" if settings.deliveries && record.get("origin").is_none() => {
             Ok(Understood::Ignored("without its origin, only polling tells whose it is".into()))
         }

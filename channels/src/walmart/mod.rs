@@ -1,5 +1,6 @@
 //! Parses notifications of Walmart Marketplace (US).
 
+pub mod catalogue;
 mod order;
 pub mod poll;
 mod webhook;
@@ -7,6 +8,7 @@ mod webhook;
 use http::HeaderMap;
 use serde::Deserialize;
 use serde_json::Value;
+use state::catalogue::CatalogueFact;
 use state::command::Fact;
 
 use crate::json::{self, Scalar, shortened};
@@ -76,13 +78,22 @@ fn understand(
             Ok(Understood::Ignored("this event changes no stock".into()))
         }
         (event, _) if event.starts_with("OFFER_") || event.starts_with("ITEM_") => {
-            Ok(Understood::Ignored("this event changes no stock".into()))
+            Ok(outdated(event, payload)
+                .unwrap_or_else(|| Understood::Ignored("this event changes no stock".into())))
         }
         (event, _) if event.starts_with("RETURN_") => Ok(Understood::Ignored(
             "what comes back is counted where it arrives, not where it is announced".into(),
         )),
         (event, _) => Err(format!("the event {:?} is unknown", shortened(event))),
     }
+}
+
+/// An item was published or unpublished. It is fetched, because the event has no barcode.
+fn outdated(event: &str, payload: &Value) -> Option<Understood> {
+    let is_status = matches!(event, "OFFER_PUBLISHED" | "OFFER_UNPUBLISHED");
+    let sku = payload.get("sku").filter(|_| is_status)?.as_str()?;
+    let id = crate::listings::named_by_sku(sku).ok()?.spec.id;
+    Some(Understood::Facts(vec![Fact::Catalogue(CatalogueFact::Outdated { id })]))
 }
 
 /// This event is sent when Walmart shows no units. Its fields are not documented. Without a SKU it is of no use.

@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use flate2::read::MultiGzDecoder;
-use hyper::Uri;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -341,26 +340,9 @@ fn message(id: usize, row: &QuantityRow, product_type: &str) -> Value {
     })
 }
 
-/// Splits a document's URL into its origin and its path with query. It must be Amazon's storage by https or, for an API
-/// on loopback, the same host. Errors do not contain the URL, since it is a credential.
+/// Splits a document's URL, which must be one of Amazon's storage.
 fn place_of(url: &str, base_url: &str) -> Result<(String, String), String> {
-    let foreign =
-        || "a document's URL is not one of Amazon's storage (*.amazonaws.com)".to_string();
-    let uri: Uri = url.parse().map_err(|_| foreign())?;
-    let base: Uri = base_url.parse().map_err(|_| foreign())?;
-    let (scheme, authority) = (uri.scheme_str(), uri.authority().ok_or_else(foreign)?);
-    let is_storage = scheme == Some("https")
-        && authority.port().is_none()
-        && authority.host().to_ascii_lowercase().ends_with(".amazonaws.com");
-    // The config allows http on loopback only.
-    let is_own = base.scheme_str() == Some("http")
-        && scheme == Some("http")
-        && base.host() == Some(authority.host());
-    if authority.as_str().contains('@') || !(is_storage || is_own) {
-        return Err(foreign());
-    }
-    let target = uri.path_and_query().map_or("/", |target| target.as_str());
-    Ok((format!("{}://{authority}", scheme.unwrap_or("https")), target.into()))
+    crate::report::place_of(url, base_url, super::STORAGE)
 }
 
 /// Unpacks a gzip file, up to a limit.

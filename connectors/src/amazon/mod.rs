@@ -1,9 +1,10 @@
 //! Amazon's Selling Partner API. `orders` reads orders. `quantities` sets quantities by single calls, and `feed` many
-//! at once.
+//! at once. `catalogue` reads listings.
 
 pub mod orders;
 pub mod quantities;
 
+mod catalogue;
 mod feed;
 mod places;
 
@@ -13,6 +14,9 @@ use super::token::{self, ClientIn, TokenGrant};
 
 /// The user agent, in Amazon's format. Calls without one are refused.
 const USER_AGENT: &str = concat!("stockraft/", env!("CARGO_PKG_VERSION"), " (Language=Rust)");
+
+/// The domain of the storage that documents are uploaded to and downloaded from.
+const STORAGE: &str = ".amazonaws.com";
 
 /// The address and credentials of a seller at Amazon.
 #[derive(Clone, Debug)]

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use channels::amazon::poll::INCLUDED_DATA;
 
+use super::catalogue::AmazonCatalogue;
 use super::{AmazonSettings, account};
 use crate::account::Account;
 use crate::api::{ApiAnswer, ApiCall, ApiError};
@@ -16,13 +17,18 @@ pub(crate) const PAGE: usize = 100;
 pub struct AmazonOrders {
     pub(super) account: Account,
     marketplaces: String,
+    pub(super) catalogue: AmazonCatalogue,
 }
 
 impl AmazonOrders {
     /// Creates the client without a call. The error says what is wrong with a URL.
     pub fn new(settings: &AmazonSettings) -> Result<Self, String> {
         let marketplaces = settings.marketplaces.join(",");
-        Ok(Self { account: account(settings)?, marketplaces })
+        Ok(Self {
+            account: account(settings)?,
+            marketplaces,
+            catalogue: AmazonCatalogue::new(settings),
+        })
     }
 
     /// One order; `None` if Amazon does not know it. Two calls a second are allowed.

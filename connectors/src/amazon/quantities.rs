@@ -22,7 +22,7 @@ use crate::outcome::{
 };
 use crate::pushed::{FEED_ROWS_MIN, FeedPatience, NO_ID, OneByOne, is_id, read};
 
-const ITEMS: &str = "/listings/2021-08-01/items";
+pub(super) const ITEMS: &str = "/listings/2021-08-01/items";
 const AVAILABILITY: &str = "/attributes/fulfillment_availability";
 /// Most listings in one search, as the API allows.
 const READS_MAX: usize = 20;

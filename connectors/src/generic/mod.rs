@@ -5,10 +5,13 @@
 //! | `quantities.set` | sets quantities, each only if the shop still shows the expected one |
 //! | `quantities.get` | reads the quantities that the shop shows |
 //! | `changes.list` | lists what changed since a time: deliveries, as the shop would send them by webhook |
+//! | `catalogue.list`, `catalogue.get` | optional: lists all listings, or one |
 //!
-//! `quantities` sends the first two, and `orders` the third. Each request is a POST that is signed with the channel's own secrets. Adapters run behind proxies, logins and
-//! frameworks that print warnings. So the error for an answer without the expected JSON names what came instead.
+//! `quantities`, `orders` and `catalogue` send them. Each request is a POST that is signed with the channel's own secrets.
+//! Adapters run behind proxies, logins and frameworks that print warnings. So the error for an answer without the
+//! expected JSON names what came instead.
 
+mod catalogue;
 mod orders;
 pub mod quantities;
 

@@ -4,11 +4,13 @@
 //! | --- | --- |
 //! | `client`, `version` | calls to a database, and the differences between versions of Odoo |
 //! | `records` | reads the lists of sales, deliveries, moves, stock and kits |
+//! | `catalogue` | reads products |
 //! | `erp` | makes polls of these lists |
 //! | `deliveries` | makes and changes the deliveries of other channels' orders |
 //! | `quantities`, `quants` | set quantities by inventory adjustments |
 //! | `locations`, `places` | check the locations that the config names; list those of an Odoo |
 
+mod catalogue;
 mod client;
 mod deliveries;
 mod erp;

@@ -228,7 +228,7 @@ impl Odoo {
     }
 
     /// Records in the order of their ids. A page is named by the last id before it.
-    async fn page(
+    pub(super) async fn page(
         &self,
         model: &str,
         domain: &[Value],

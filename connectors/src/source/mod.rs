@@ -304,4 +304,6 @@ pub fn since(state: &State, channel: &str) -> Millis {
 }
 
 #[cfg(test)]
+pub(crate) mod listing_tests;
+#[cfg(test)]
 mod tests;

@@ -17,7 +17,7 @@ fn shopify(fake: &Fake) -> ChannelSource {
     ChannelSource::Shopify(orders::ShopifyOrders::new(settings).unwrap())
 }
 
-fn odoo(fake: &Fake) -> ChannelSource {
+pub(super) fn odoo(fake: &Fake) -> ChannelSource {
     let (base_url, key) = (fake.url.clone(), "key".into());
     let settings = odoo_api::OdooSettings { base_url, key, database: None, login: None };
     let api = Odoo::of_version(settings, 19);

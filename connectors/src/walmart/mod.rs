@@ -1,8 +1,10 @@
 //! Walmart's marketplace. `orders` reads orders. `quantities` sets quantities by single calls, and `feed` many at once.
+//! `catalogue` reads items.
 
 pub mod orders;
 pub mod quantities;
 
+mod catalogue;
 mod feed;
 mod places;
 

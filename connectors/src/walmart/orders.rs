@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::{WalmartSettings, seller};
 use crate::account::Account;
 use crate::api::{ApiAnswer, ApiCall, ApiError, ChangesPage};
+use crate::report::ReportReader;
 use base::clock;
 
 const PATH: &str = "/v3/orders";
@@ -25,12 +26,15 @@ const SPAN_MS_MIN: u64 = 60_000;
 /// A seller's orders.
 pub struct WalmartOrders {
     seller: Account,
+    pub(super) base_url: String,
+    pub(super) reader: ReportReader,
 }
 
 impl WalmartOrders {
     /// Creates the client without a call. The error says what is wrong with a URL.
     pub fn new(settings: &WalmartSettings) -> Result<Self, String> {
-        Ok(Self { seller: seller(settings)? })
+        let base_url = settings.base_url.clone();
+        Ok(Self { seller: seller(settings)?, base_url, reader: ReportReader::default() })
     }
 
     /// One order by the id of its purchase order; `None` if Walmart does not know it.

@@ -52,7 +52,7 @@ impl OdooSettings {
 /// A client of a database's API.
 pub struct Odoo {
     api: ChannelApi,
-    settings: OdooSettings,
+    pub(super) settings: OdooSettings,
     session: Mutex<Option<OdooSession>>,
     pub(super) checked: KnownLocations,
 }

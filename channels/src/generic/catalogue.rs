@@ -1,0 +1,69 @@
+//! Parses an adapter's listings: its answers to `catalogue.list` and `catalogue.get`, and the data of `product.changed`.
+
+use serde::Deserialize;
+use serde_json::Value;
+use state::catalogue::{CatalogueItem, Product, Tracking};
+
+use crate::catalogue::{CataloguePage, LookedUp, description};
+use crate::json::{self, Scalar};
+use crate::listings::{alone, page_of, with_id};
+use crate::time;
+
+/// Parses one page: `{"listings": […], "next": …}`. `None` is an answer without listings, as of an adapter that does not
+/// know the request.
+pub fn listings(body: &[u8]) -> Result<Option<CataloguePage>, String> {
+    let answer: Value = json::read(body)?;
+    let Some(records) = answer.get("listings").and_then(Value::as_array) else { return Ok(None) };
+    let next: Option<Scalar> = json::shaped(answer.get("next").unwrap_or(&Value::Null))?;
+    let next = next.filter(|next| !next.text().is_empty()).map(|next| next.id("next"));
+    let page = page_of(records, |record| product(record, 0).map(Some));
+    Ok(Some(CataloguePage { next: next.transpose()?, ..page }))
+}
+
+/// Parses the answer to a request for `id`: `{"listings": […]}`, or `{"deleted": id}`. Listings that have neither this id
+/// nor this SKU do not count.
+pub fn listing(body: &[u8], id: &str) -> Result<LookedUp, String> {
+    let answer: Value = json::read(body)?;
+    let is_asked = |object: &Value, member: &str| {
+        let named = object.get(member).and_then(|named| json::shaped::<Scalar>(named).ok());
+        named.is_some_and(|named| named.text().trim() == id)
+    };
+    let records = || answer.get("listings").and_then(Value::as_array).into_iter().flatten();
+    let named = |member| records().find(|record| is_asked(record, member));
+    Ok(match named("listing").or_else(|| named("sku")) {
+        Some(record) => LookedUp::Found(product(record, 0)?),
+        None if is_asked(&answer, "deleted") => LookedUp::Deleted,
+        None => LookedUp::Unknown,
+    })
+}
+
+/// Parses a listing. `sent_ms` is its version, unless it has `changed_at`.
+pub(super) fn product(record: &Value, sent_ms: u64) -> Result<Product, String> {
+    #[derive(Deserialize)]
+    struct Listing {
+        listing: Scalar,
+        sku: Option<Scalar>,
+        name: Option<String>,
+        barcode: Option<Scalar>,
+        picture: Option<String>,
+        quantity: Option<Scalar>,
+        tracked: Option<bool>,
+        #[serde(default)]
+        locations: Vec<Scalar>,
+        changed_at: Option<String>,
+    }
+    let read: Listing = json::shaped(record)?;
+    let sku = read.sku.map(|sku| json::sku(Some(&sku.text()))).transpose()?;
+    let barcode = read.barcode.as_ref().map(Scalar::text);
+    let places = read.locations.iter().map(|place| place.id("a location"));
+    let item = CatalogueItem {
+        sku: sku.map(Option::unwrap_or_default),
+        description: description(read.name.as_deref(), barcode.as_deref(), read.picture.as_deref()),
+        places: places.collect::<Result<_, _>>()?,
+        quantity: read.quantity.and_then(|units| units.whole().and_then(json::level).ok()),
+        tracking: read.tracked.map(|is| if is { Tracking::Own } else { Tracking::Untracked }),
+        ..with_id(read.listing.id("listing")?)
+    };
+    let version = read.changed_at.as_deref().map_or(Ok(sent_ms), time::rfc3339);
+    Ok(Product { version: version.map_err(|why| format!("changed_at: {why}"))?, ..alone(item) })
+}

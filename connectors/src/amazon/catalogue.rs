@@ -1,0 +1,168 @@
+//! A seller's listings: all by the Reports API, version 2021-06-30, with one report for each marketplace, and single ones
+//! by the Listings Items API. Reports have rate limits of their own.
+//!
+//! A SKU that is listed in several marketplaces is one listing, that of the first of them in the config.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
+use channels::amazon::catalogue::{INCLUDED_DATA, REPORT, listing};
+use channels::catalogue::{CataloguePage, LookedUp};
+use channels::report::ListingReport;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use state::Key;
+use state::catalogue::Product;
+
+use super::orders::AmazonOrders;
+use super::quantities::{ITEMS, complaint};
+use super::{AmazonSettings, STORAGE};
+use crate::api::{ApiCall, ApiError};
+use crate::pushed::is_id;
+use crate::report::{
+    ReportApi, ReportProgress, ReportReader, ReportStatus, ReportStep, download, parsed,
+    read_cursor, with_cursor,
+};
+
+const REPORTS: &str = "/reports/2021-06-30/reports";
+const DOCUMENTS: &str = "/reports/2021-06-30/documents";
+
+/// The settings for listings, and the state of a reading.
+pub(super) struct AmazonCatalogue {
+    settings: AmazonSettings,
+    reader: ReportReader,
+    /// The first marketplace of each SKU that was read, by its hash; `None` if this client began no reading.
+    seen: Mutex<Option<BTreeMap<Key, usize>>>,
+}
+
+impl AmazonCatalogue {
+    pub(super) fn new(settings: &AmazonSettings) -> Self {
+        Self { settings: settings.clone(), reader: ReportReader::default(), seen: Mutex::default() }
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Cursor {
+    /// An index of the configured marketplaces.
+    marketplace: usize,
+    step: ReportStep,
+}
+
+impl AmazonOrders {
+    /// One step of a reading of all listings.
+    pub(crate) async fn catalogue(&self, page: Option<&str>) -> Result<CataloguePage, ApiError> {
+        let AmazonCatalogue { settings, reader, seen } = &self.catalogue;
+        let seen = || seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cursor: Cursor = read_cursor(page)?;
+        if page.is_none() || (settings.marketplaces.len() > 1 && seen().is_none()) {
+            (cursor, *seen()) = (Cursor::default(), Some(BTreeMap::new()));
+        }
+        let Cursor { marketplace: index, step } = cursor;
+        let Some(marketplace) = settings.marketplaces.get(index) else {
+            return Ok(CataloguePage::default());
+        };
+        let api = MarketplaceReports { orders: self, marketplace };
+        let ReportProgress { mut page, next } = reader.advance(&api, &step).await?;
+        let mut seen = seen();
+        if let Some(seen) = seen.as_mut().filter(|_| settings.marketplaces.len() > 1) {
+            page.products.retain_mut(|product| {
+                self.set_marketplace(product, marketplace);
+                product.items.iter().all(|item| {
+                    *seen.entry(crate::key(item.spec.id.as_bytes())).or_insert(index) == index
+                })
+            });
+        }
+        let following = Cursor { marketplace: index + 1, step: ReportStep::Request };
+        let following = Some(following).filter(|_| index + 1 < settings.marketplaces.len());
+        let next = next.map(|step| Cursor { marketplace: index, step }).or(following);
+        seen.take_if(|_| next.is_none());
+        Ok(with_cursor(page, next))
+    }
+
+    /// One listing by its seller SKU. It is deleted if no marketplace has it.
+    pub(crate) async fn listing(&self, sku: &str) -> Result<LookedUp, ApiError> {
+        let settings = &self.catalogue.settings;
+        let mut missing = LookedUp::Unknown;
+        for marketplace in settings.marketplaces.iter().filter(|_| is_id(sku)) {
+            let call = || {
+                let call = ApiCall::get(ITEMS).segment(&settings.seller_id).segment(sku);
+                call.query("marketplaceIds", marketplace).query("includedData", INCLUDED_DATA)
+            };
+            let answer = self.account.send(call).await?;
+            match (answer.status.as_u16(), complaint(&answer)) {
+                (404, Some(why)) if why.contains("SKU") => missing = LookedUp::Deleted,
+                (400 | 404, Some(_)) => return Ok(LookedUp::Unknown),
+                _ => {
+                    let mut product = listing(&answer.success()?).map_err(ApiError::Unreadable)?;
+                    self.set_marketplace(&mut product, marketplace);
+                    return Ok(LookedUp::Found(product));
+                }
+            }
+        }
+        Ok(missing)
+    }
+
+    /// Names the marketplace in a listing's mapping, unless pushes go there anyway.
+    fn set_marketplace(&self, product: &mut Product, marketplace: &String) {
+        if self.catalogue.settings.marketplaces.first() != Some(marketplace) {
+            for item in &mut product.items {
+                item.spec.settings.insert("marketplace".into(), marketplace.clone());
+            }
+        }
+    }
+}
+
+/// The reports of one marketplace.
+struct MarketplaceReports<'a> {
+    orders: &'a AmazonOrders,
+    marketplace: &'a str,
+}
+
+impl ReportApi for MarketplaceReports<'_> {
+    fn pause_ms(waited_ms: u64) -> u64 {
+        (waited_ms / 2).clamp(500, 60_000)
+    }
+
+    async fn request(&self) -> Result<String, ApiError> {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Created {
+            report_id: String,
+        }
+        let asked = json!({
+            "reportType": "GET_MERCHANT_LISTINGS_ALL_DATA",
+            "marketplaceIds": [self.marketplace],
+            "reportOptions": { "preferredReportDocumentLocale": "en_US" },
+        });
+        let answer = self.orders.account.send(|| ApiCall::post(REPORTS).json(&asked)).await?;
+        Ok(parsed::<Created>(answer)?.report_id)
+    }
+
+    async fn status(&self, report: &str) -> Result<ReportStatus, ApiError> {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Report {
+            processing_status: String,
+            report_document_id: Option<String>,
+        }
+        let answer = self.orders.account.send(|| ApiCall::get(REPORTS).segment(report)).await?;
+        let report: Report = parsed(answer)?;
+        Ok(match (report.processing_status.as_str(), report.report_document_id) {
+            ("DONE", Some(document)) => ReportStatus::Ready(document),
+            // Amazon cancels a report that would have no rows.
+            ("CANCELLED", _) => ReportStatus::Empty,
+            ("DONE" | "FATAL", _) => ReportStatus::Failed,
+            _ => ReportStatus::Pending,
+        })
+    }
+
+    async fn open(&self, document: &str) -> Result<ListingReport, ApiError> {
+        #[derive(Deserialize)]
+        struct Document {
+            url: String,
+        }
+        let answer = self.orders.account.send(|| ApiCall::get(DOCUMENTS).segment(document)).await?;
+        let Document { url } = parsed(answer)?;
+        download(&url, &self.orders.catalogue.settings.base_url, STORAGE, &REPORT).await
+    }
+}

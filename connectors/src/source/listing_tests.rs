@@ -1,0 +1,276 @@
+//! The catalogues of Amazon, Walmart, Odoo and adapters.
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
+
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::time::Duration;
+
+use marketplace::connect::shop_config;
+use marketplace::fake::{Fake, FakeRequest, reply_with};
+use marketplace::{Label, ShopItem, ShopKind, ShopOptions, SimulatedShop};
+use serde_json::json;
+use state::catalogue::{CatalogueFact, CatalogueItem, Tracking};
+use state::command::Fact;
+
+use super::*;
+use crate::{OfferAddress, PushTarget, QuantityApi as _, QuantityRow};
+
+const NAME: &str = "<b>Tasse</b>, \"groß\" 杯";
+const PICTURE: &str = "https://shop.example/mug.jpg";
+
+pub(crate) fn channel(config: &str) -> ChannelConfig {
+    let text = format!("[node]\nid = 1\nregion = 'eu'\ndata_dir = 'data'\n[[channel]]\n{config}");
+    // Secrets may only stand in a file that nobody else can read.
+    let name = format!("stockraft-{}-{:?}.toml", std::process::id(), std::thread::current().id());
+    let path = std::env::temp_dir().join(name);
+    let mut file =
+        std::fs::File::options().write(true).create_new(true).mode(0o600).open(&path).unwrap();
+    file.write_all(text.as_bytes()).unwrap();
+    let config = config::Config::load(&path);
+    std::fs::remove_file(path).unwrap();
+    config.unwrap().channels.remove(0)
+}
+
+/// All listings, without the pauses that the channel asks for.
+pub(crate) async fn read_all(source: &ChannelSource) -> Vec<CatalogueItem> {
+    let (mut items, mut cursor) = (Vec::new(), None);
+    loop {
+        let page = source.catalogue(cursor.as_deref()).await.unwrap().unwrap();
+        assert!(page.unreadable.is_empty() && page.products.len() <= 1_000, "{page:?}");
+        tokio::time::sleep(Duration::from_millis(page.wait_ms.min(20))).await;
+        items.extend(page.products.into_iter().flat_map(|product| product.items));
+        cursor = page.next;
+        if cursor.is_none() {
+            return items;
+        }
+    }
+}
+
+/// A shop whose first item shows another SKU, and whose second is not tracked.
+async fn untidy(kind: ShopKind, odoo_version: u16, items: u64) -> (SimulatedShop, ChannelConfig) {
+    let mut options = ShopOptions::new("shop", kind);
+    let item = |n| ShopItem { sku: format!("S{n}"), listing: n, units: 3 };
+    options.items = (1..=items).map(item).collect();
+    let (sku, barcode) = ("mug/ä 1".into(), "04012345678901".into());
+    options.labels.insert(1, Label { sku, name: NAME.into(), barcode, picture: PICTURE.into() });
+    options.unmanaged.insert(2);
+    (options.odoo_version, options.feed_after) = (odoo_version, Duration::from_millis(50));
+    options.amazon.applied_after = Duration::ZERO;
+    let shop = SimulatedShop::start(options).await.unwrap();
+    let channel = channel(&shop_config(&shop, "http://127.0.0.1/webhooks/"));
+    (shop, channel)
+}
+
+async fn found(source: &ChannelSource, id: &str) -> CatalogueItem {
+    match source.look_up(id).await.unwrap() {
+        LookedUp::Found(mut product) => product.items.remove(0),
+        other => panic!("{id}: {other:?}"),
+    }
+}
+
+/// Returns the first two listings, after the shop has shown that their ids work.
+async fn follow(kind: ShopKind, odoo_version: u16, count: u64) -> [CatalogueItem; 2] {
+    let (shop, channel) = untidy(kind, odoo_version, count).await;
+    let source = ChannelSource::new(&channel).unwrap();
+    let items = read_all(&source).await;
+    let ids: std::collections::BTreeSet<_> = items.iter().map(|item| &item.spec.id).collect();
+    assert_eq!([ids.len(), items.len()], [usize::try_from(count).unwrap(); 2]);
+    let mug = &items[0];
+    for item in [mug, &found(&source, &mug.spec.id).await] {
+        assert_eq!((&item.spec, item.sku.as_deref()), (&mug.spec, Some("mug/ä 1")));
+        assert_eq!(item.description.name.as_deref(), Some(NAME));
+        assert_eq!(item.description.barcode.as_deref(), Some("04012345678901"));
+    }
+    let place = OfferAddress {
+        sku: "MUG".into(),
+        listing: mug.spec.id.clone(),
+        location: channel.api.as_ref().unwrap().location_id.clone().unwrap_or_default(),
+        settings: mug.spec.settings.clone(),
+    };
+    let row = QuantityRow { place, quantity: 9, from: 3 };
+    PushTarget::new(&channel).unwrap().set(&[row], "key").await.unwrap();
+    let shown = found(&source, &mug.spec.id).await.quantity;
+    assert_eq!((shop.available("S1"), shown.unwrap_or(9)), (Some(9), 9));
+
+    shop.delete_product("S3").unwrap();
+    assert_eq!(source.look_up(&items[2].spec.id).await, Ok(LookedUp::Deleted));
+    shop.remake("S3", 1).unwrap();
+    shop.rename("S4", "NEW").unwrap();
+    let after = read_all(&source).await;
+    let has_ids = matches!(kind, ShopKind::Odoo | ShopKind::Generic);
+    let id_of = |sku| &after.iter().find(|item| item.sku.as_deref() == Some(sku)).unwrap().spec.id;
+    assert_eq!(*id_of("S3") != items[2].spec.id, has_ids);
+    assert_eq!(*id_of("NEW") == items[3].spec.id, has_ids);
+    assert_eq!(found(&source, id_of("NEW")).await.sku.as_deref(), Some("NEW"));
+    shop.shutdown().await;
+    [items[0].clone(), items[1].clone()]
+}
+
+#[tokio::test]
+async fn amazons_catalogue_is_followed() {
+    let [mug, fulfilled] = follow(ShopKind::Amazon, 19, 1_200).await;
+    assert_eq!((mug.quantity, mug.tracking), (Some(3), Some(Tracking::Own)));
+    assert_eq!((fulfilled.quantity, fulfilled.tracking), (None, Some(Tracking::Marketplace)));
+}
+
+#[tokio::test]
+async fn walmarts_catalogue_is_followed() {
+    let [_, fulfilled] = follow(ShopKind::Walmart, 19, 1_200).await;
+    assert_eq!(fulfilled.tracking, None, "the list does not say it");
+}
+
+/// The list would leave out all items after the first 10,000.
+#[tokio::test]
+async fn a_large_seller_at_walmart_is_read_by_a_report() {
+    let (_shop, channel) = untidy(ShopKind::Walmart, 19, 11_001).await;
+    let items = read_all(&ChannelSource::new(&channel).unwrap()).await;
+    let reported = &items[1_000..];
+    assert_eq!(reported.len(), 11_001);
+    assert_eq!(reported[0].description.name.as_deref(), Some(NAME));
+    assert_eq!(reported[0].description.picture.as_deref(), Some(PICTURE));
+    assert_eq!(reported[1].tracking, Some(Tracking::Marketplace));
+}
+
+#[tokio::test]
+async fn odoos_catalogue_is_followed() {
+    for (version, count) in [(16, 5), (18, 5), (19, 501)] {
+        let [mug, service] = follow(ShopKind::Odoo, version, count).await;
+        assert!(
+            mug.description.picture.unwrap().ends_with("/web/image/product.product/1/image_512")
+        );
+        assert_eq!(service.description.picture.as_deref(), Some(""));
+        assert_eq!(
+            [mug.tracking, service.tracking],
+            [Tracking::Own, Tracking::Untracked].map(Some)
+        );
+    }
+}
+
+#[tokio::test]
+async fn an_adapters_catalogue_is_followed() {
+    let [mug, service] = follow(ShopKind::Generic, 19, 250).await;
+    assert_eq!(mug.description.picture.as_deref(), Some(PICTURE));
+    assert_eq!((mug.quantity, service.tracking), (Some(3), Some(Tracking::Untracked)));
+}
+
+/// Without its webhooks, a deleted product would be pushed to for a day. A sale must name the listing as the catalogue does.
+#[tokio::test]
+async fn sales_and_webhooks_name_the_listings_of_the_catalogue() {
+    for kind in [ShopKind::Walmart, ShopKind::Odoo, ShopKind::Generic, ShopKind::Amazon] {
+        let (shop, channel) = untidy(kind, 19, 3).await;
+        let source = ChannelSource::new(&channel).unwrap();
+        shop.rename("S1", "NEW").unwrap();
+        let items = read_all(&source).await;
+        let order = shop.order_name(shop.sell_one("S1", 1).unwrap()).unwrap();
+        let record = match kind {
+            ShopKind::Generic => source.changes(0, None).await.unwrap().records.remove(0),
+            _ => source.order(&order).await.unwrap().unwrap(),
+        };
+        let channels::Understood::Facts(facts) = record.understood else { panic!("{kind:?}") };
+        let mut named = facts.iter().filter_map(|fact| match fact {
+            Fact::Image { lines, .. } => lines[0].listing.as_ref().or(lines[0].sku.as_ref()),
+            _ => None,
+        });
+        assert_eq!(named.next(), Some(&items[0].spec.id), "{kind:?}");
+        if kind == ShopKind::Amazon {
+            // They go to its queue: one for the old SKU, and one for the new.
+            let sent = shop
+                .webhooks()
+                .into_iter()
+                .filter(|sent| sent.topic == "LISTINGS_ITEM_STATUS_CHANGE");
+            assert_eq!(sent.count(), 2);
+            continue;
+        }
+        let node = Fake::always(200, "").await;
+        shop.set_targets(std::slice::from_ref(&node.url)).unwrap();
+        shop.delete_product("S3").unwrap();
+        shop.drained().await;
+        let bodies = node.asked().into_iter().map(|sent| sent.json().to_string());
+        let mut told =
+            bodies.filter_map(|body| crate::parse_again(&channel, "", body.as_bytes())).flatten();
+        let is_told = told.any(|fact| matches!(fact,
+            Fact::Catalogue(CatalogueFact::Outdated { id } | CatalogueFact::Deleted { id }) if id == items[2].spec.id));
+        assert!(is_told, "{kind:?}");
+    }
+}
+
+/// Adapters are older than these requests. A refusal must neither be a fault of the channel nor remove a listing.
+#[tokio::test]
+async fn an_adapter_need_not_have_a_catalogue() {
+    let error = r#"{"error":"the type is unknown"}"#;
+    let others = [
+        r#"{"rows":[{"sku":"A","status":"not_found"}]}"#,
+        r#"{"deleted":"B"}"#,
+        "[]",
+        "ok",
+        "",
+        error,
+    ];
+    let refusals = [(400, error), (404, error), (404, "<html>"), (405, ""), (501, "")];
+    for (status, body) in others.map(|body| (200, body)).into_iter().chain(refusals) {
+        let fake = Fake::always(status, body).await;
+        let config = format!(
+            "name = 'a'\nkind = 'generic'\nsecrets = ['whsec_c2ltdWxhdGVkLXNlY3JldC1vZi0yNC1ieXRlcw==']\n\
+             api = {{ base_url = '{}' }}",
+            fake.url
+        );
+        let source = ChannelSource::new(&channel(&config)).unwrap();
+        assert_eq!(source.catalogue(None).await, Ok(None), "{status} {body}");
+        assert_eq!(source.look_up("A").await, Ok(LookedUp::Unknown), "{status} {body}");
+        assert!(source.catalogue(Some("2")).await.is_err(), "a reading would seem to be whole");
+    }
+}
+
+/// A product of another company is hidden from searches, and its listing must stay.
+#[tokio::test]
+async fn only_an_archived_or_missing_product_of_odoo_is_deleted() {
+    let fake = Fake::start(|asked: FakeRequest| async move {
+        match (asked.json()["ids"][0].as_u64(), asked.json()["domain"][0][2][0].as_u64()) {
+            (Some(1), _) => reply_with(403, r#"{"name":"odoo.exceptions.AccessError"}"#),
+            (Some(2), _) => reply_with(404, r#"{"name":"odoo.exceptions.MissingError"}"#),
+            (_, Some(3)) => reply_with(200, r#"[{"id":3,"active":false}]"#),
+            _ => reply_with(200, "[]"),
+        }
+    })
+    .await;
+    let source = super::tests::odoo(&fake);
+    for (id, is_deleted) in [("1", false), ("2", true), ("3", true), ("MUG", false)] {
+        let expected = if is_deleted { LookedUp::Deleted } else { LookedUp::Unknown };
+        assert_eq!(source.look_up(id).await, Ok(expected), "{id}");
+    }
+}
+
+/// Walmart's cursor lasts two minutes, and the node may pause for longer. A 404 of its gateway deletes nothing.
+#[tokio::test]
+async fn walmarts_list_goes_on_after_its_cursor_has_ended() {
+    let fake = Fake::start(|asked: FakeRequest| async move {
+        let page = |sku, total| json!({ "ItemResponse": [{ "sku": sku }], "totalItems": total, "nextCursor": "c" });
+        let (status, body) = match asked.target.as_str() {
+            "/v3/token" => (200, json!({ "access_token": "t" })),
+            "/v3/items?nextCursor=%2A&offset=0&limit=1000" => (200, page("A", 2)),
+            "/v3/items?nextCursor=c&offset=1&limit=1000" => (400, json!({})),
+            "/v3/items?nextCursor=%2A&offset=1&limit=1000" => (200, page("B", 10_001)),
+            "/v3/reports/reportRequests?reportType=ITEM&reportVersion=v4" => (200, json!({ "requestId": "r" })),
+            "/v3/reports/reportRequests/r" => (200, json!({ "requestStatus": "READY" })),
+            "/v3/reports/downloadReport?requestId=r" => {
+                (200, json!({ "downloadURL": format!("http://{}/file", asked.header("host")) }))
+            }
+            "/file" if asked.header("wm_sec.access_token").is_empty() => return reply_with(200, "SKU\nC"),
+            "/v3/items/count?productIdType=SKU" => (200, json!({ "count": 3 })),
+            _ => (404, json!({ "error": [{ "code": "CONTENT_NOT_FOUND.GMP_GATEWAY_API" }] })),
+        };
+        reply_with(status, body.to_string())
+    })
+    .await;
+    let config = format!(
+        "name = 'a'\nkind = 'walmart'\nsecrets = ['a-secret-of-some-length']\nverify = {{ scheme = 'basic', user = 'a' }}\n\
+         api = {{ base_url = '{}', client_id = 'c', client_secret = 'a-secret' }}",
+        fake.url
+    );
+    let source = ChannelSource::new(&channel(&config)).unwrap();
+    let ids: Vec<String> = read_all(&source).await.into_iter().map(|item| item.spec.id).collect();
+    assert_eq!(ids, ["A", "B", "C"]);
+    for sku in ["count", "A", ".."] {
+        assert_eq!(source.look_up(sku).await, Ok(LookedUp::Unknown), "{sku}");
+    }
+}
