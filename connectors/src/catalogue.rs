@@ -17,7 +17,10 @@ impl ChannelSource {
 
             Self::Ebay(_) => Ok(None),
 
-            Self::Amazon(_) | Self::Walmart(_) | Self::Odoo(_) | Self::Generic(_) => Ok(None),
+            Self::Amazon(orders) => orders.catalogue(page).await.map(Some),
+            Self::Walmart(orders) => orders.catalogue(page).await.map(Some),
+            Self::Odoo(erp) => erp.odoo.catalogue(page).await.map(Some),
+            Self::Generic(orders) => orders.catalogue(page).await,
         }
     }
 
@@ -29,9 +32,10 @@ impl ChannelSource {
 
             Self::Ebay(_) => Ok(LookedUp::Unknown),
 
-            Self::Amazon(_) | Self::Walmart(_) | Self::Odoo(_) | Self::Generic(_) => {
-                Ok(LookedUp::Unknown)
-            }
+            Self::Amazon(orders) => orders.listing(id).await,
+            Self::Walmart(orders) => orders.listing(id).await,
+            Self::Odoo(erp) => erp.odoo.listing(id).await,
+            Self::Generic(orders) => orders.listing(id).await,
         }
     }
 }

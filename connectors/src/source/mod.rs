@@ -306,4 +306,6 @@ pub fn since(state: &State, channel: &str) -> Millis {
 #[cfg(test)]
 mod shop_catalogues;
 #[cfg(test)]
+pub(crate) mod listing_tests;
+#[cfg(test)]
 mod tests;
