@@ -2,7 +2,8 @@
 
 use crate::common::{golden, parsed};
 use crate::payloads::{assert_dead, assert_sound, facts, sample, sample_json};
-use channels::ebay::{parse, poll};
+use channels::ebay::trading::TradingAnswer;
+use channels::ebay::{catalogue, parse, poll};
 use channels::{Parsed, Understood};
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -154,6 +155,42 @@ fn shipped_is_what_is_fulfilled_in_full() {
     };
     let of = ["NOT_STARTED", "IN_PROGRESS", "FULFILLED", "UNHEARD_OF"].map(shipped);
     assert_eq!(of, [0, 0, 2, 0]);
+}
+
+// The catalogue knows a variation only by its specifics. Their order is not fixed, and they may be longer than an id.
+#[test]
+fn a_line_and_the_catalogue_name_a_variation_alike() {
+    for (colour, expected) in
+        [("R&B".into(), Some("110000000001[Colour=R&B|Size=M]")), ("é".repeat(200), None)]
+    {
+        let line = line_of(&order_with(|order| {
+            order["lineItems"][0]["variationAspects"] =
+                json!([{"name": "Colour", "value": colour}, {"name": "Size", "value": "M"}]);
+        }));
+        let xml = format!(
+            "<e:R xmlns:e='x'><e:Ack>Success</e:Ack><Item><ItemID>110000000001</ItemID><Variations><Variation>\
+             <Quantity>18</Quantity><SellingStatus><QuantitySold>8</QuantitySold></SellingStatus><VariationSpecifics>\
+             <NameValueList><Name>Size</Name><Value>&#77;</Value></NameValueList><NameValueList><Name>Colour</Name>\
+             <Value><![CDATA[{colour}]]></Value></NameValueList></VariationSpecifics></Variation></Variations></Item></e:R>"
+        );
+        let listing =
+            TradingAnswer::parse(xml.as_bytes()).unwrap().listings().next().unwrap().unwrap();
+        let item = catalogue::product(&listing, None).items.remove(0);
+        assert!(expected.is_none_or(|id| id == item.spec.id), "{item:?}");
+        assert_eq!((Some(item.spec.id), item.quantity), (line.listing, Some(10)));
+    }
+}
+
+// An answer that was cut off would count as a whole one, and a deep tree would overflow the stack when it is dropped.
+#[test]
+fn odd_xml_is_refused() {
+    let with = |inner: &str| format!("<R><Ack>Success</Ack>{inner}</R>");
+    assert!(TradingAnswer::parse(with("<a/>").as_bytes()).is_ok());
+    let deep = with(&("<a>".repeat(40) + &"</a>".repeat(40)));
+    let typed = format!("<!DOCTYPE R [<!ENTITY a 'b'>]>{}", with("&a;"));
+    for odd in [&deep, &typed, &with("<a>"), "<R><Ack>Success</Ack>", "<html></html>", "{}"] {
+        assert!(TradingAnswer::parse(odd.as_bytes()).is_err(), "{odd}");
+    }
 }
 
 // Variations of an item are different goods under the same item id.

@@ -15,7 +15,7 @@ impl ChannelSource {
         match self {
             Self::Shopify(_) | Self::WooCommerce(..) => Ok(None),
 
-            Self::Ebay(_) => Ok(None),
+            Self::Ebay(ebay) => ebay.catalogue_page(page).await.map(Some),
 
             Self::Amazon(_) | Self::Walmart(_) | Self::Odoo(_) | Self::Generic(_) => Ok(None),
         }
@@ -27,7 +27,7 @@ impl ChannelSource {
         match self {
             Self::Shopify(_) | Self::WooCommerce(..) => Ok(LookedUp::Unknown),
 
-            Self::Ebay(_) => Ok(LookedUp::Unknown),
+            Self::Ebay(ebay) => ebay.catalogue_item(id).await,
 
             Self::Amazon(_) | Self::Walmart(_) | Self::Odoo(_) | Self::Generic(_) => {
                 Ok(LookedUp::Unknown)

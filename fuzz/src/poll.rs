@@ -65,6 +65,21 @@ pub(crate) fn generic(input: &[u8]) {
 
 pub(crate) fn ebay(input: &[u8]) {
     orders(input, ebay::poll::orders, ebay::poll::order, ("", ""));
+    let body = stretched(input);
+    let listings = |body: &[u8]| {
+        let mut page = channels::catalogue::CataloguePage::default();
+        for listing in ebay::trading::TradingAnswer::parse(body)?.listings() {
+            match listing {
+                Ok(listing) => page.products.push(ebay::catalogue::product(&listing, None)),
+                Err(why) => page.unreadable.push(why),
+            }
+        }
+        Ok(page)
+    };
+    twice(&body, listings, |page, _| sound::catalogue(page));
+    twice(&body, ebay::catalogue::total, |_, _| ());
+    twice(&body, ebay::catalogue::barcodes, |_, _| ());
+    twice(&body, ebay::catalogue::offers, |_, _| ());
 }
 
 pub(crate) fn walmart(input: &[u8]) {

@@ -1,6 +1,9 @@
 //! Parses eBay's notifications.
 
+pub mod catalogue;
 pub mod poll;
+pub mod trading;
+pub mod xml;
 
 use http::HeaderMap;
 use serde::Deserialize;

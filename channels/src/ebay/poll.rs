@@ -5,6 +5,7 @@ use serde_json::Value;
 use state::command::Fact;
 use state::order::LineImage;
 
+use super::trading::{Specific, article_id};
 use crate::json::{self, Scalar};
 use crate::lines::OddLines;
 use crate::poll::{PolledRecord, RecordsPage};
@@ -61,6 +62,8 @@ struct Line {
     id: Scalar,
     legacy_item_id: Option<Scalar>,
     legacy_variation_id: Option<Scalar>,
+    #[serde(default)]
+    variation_aspects: Value,
     sku: Option<String>,
     quantity: Scalar,
     #[serde(rename = "lineItemFulfillmentStatus")]
@@ -105,13 +108,15 @@ impl Line {
         })
     }
 
-    /// The item's id, followed by that of the variation if the item has variations.
+    /// The id that the catalogue has for the article. A variation without readable aspects is named by its number.
     fn listing(&self) -> Result<Option<String>, String> {
         let id = |id: &Option<Scalar>| -> Result<Option<String>, String> {
             let named = id.as_ref().filter(|id| !matches!(id.text().trim(), "" | "0"));
             named.map(|id| id.id("legacyItemId")).transpose()
         };
+        let aspects: Vec<Specific> = json::shaped(&self.variation_aspects).unwrap_or_default();
         let listing = match (id(&self.legacy_item_id)?, id(&self.legacy_variation_id)?) {
+            (Some(item), _) if !aspects.is_empty() => Some(article_id(&item, &aspects)),
             (Some(item), Some(variation)) => Some(format!("{item}/{variation}")),
             (item, _) => item,
         };

@@ -6,6 +6,7 @@ use crate::PushError;
 use crate::api::{ApiAnswer, ApiCall, ApiError, ChangesPage, ChannelApi, Credential};
 use crate::token::{self, ApiToken, ClientIn, TokenGrant};
 
+use super::catalogue::CatalogueCache;
 use super::span::Span;
 
 const PATH: &str = "/sell/fulfillment/v1/order";
@@ -46,6 +47,9 @@ impl EbaySettings {
 /// A client of eBay's API.
 pub struct Ebay {
     api: ChannelApi,
+    /// The same address, for answers in XML.
+    pub(super) trading: ChannelApi,
+    pub(super) cache: CatalogueCache,
     application: ApiToken,
     seller: Option<ApiToken>,
 }
@@ -67,6 +71,8 @@ impl Ebay {
         let grant = |token| TokenGrant::RefreshToken { token, scope: None };
         Ok(Self {
             api: ChannelApi::of_json(&settings.base_url)?,
+            trading: ChannelApi::new(&settings.base_url)?,
+            cache: CatalogueCache::default(),
             application: token(TokenGrant::ClientCredentials { scope: Some(SCOPE.into()) })?,
             seller: settings.refresh_token.clone().map(grant).map(token).transpose()?,
         })
@@ -106,7 +112,7 @@ impl Ebay {
         self.application.call(&self.api, |token| call().bearer(token)).await?.known()
     }
 
-    async fn of_seller(
+    pub(super) async fn of_seller(
         &self,
         call: impl Fn() -> ApiCall + Send + Sync,
     ) -> Result<ApiAnswer, ApiError> {
@@ -121,7 +127,7 @@ impl Ebay {
         self.seller()?.change(&self.api, |token| call().bearer(token)).await
     }
 
-    fn seller(&self) -> Result<&ApiToken, ApiError> {
+    pub(super) fn seller(&self) -> Result<&ApiToken, ApiError> {
         let missing = || ApiError::Unauthorised("no seller granted a refresh token".into());
         self.seller.as_ref().ok_or_else(missing)
     }

@@ -134,9 +134,19 @@ impl ApiToken {
         api: &ChannelApi,
         make: impl Fn(&str) -> ApiCall + Send + Sync,
     ) -> Result<ApiAnswer, E> {
+        self.send_checked(api, make, |answer| matches!(answer.status.as_u16(), 401 | 403)).await
+    }
+
+    /// Like [`call`](Self::call), for an API that has its own way to refuse a token.
+    pub(crate) async fn send_checked<E: From<ApiError> + From<NoAnswer>>(
+        &self,
+        api: &ChannelApi,
+        make: impl Fn(&str) -> ApiCall + Send + Sync,
+        is_refused: fn(&ApiAnswer) -> bool,
+    ) -> Result<ApiAnswer, E> {
         let token = self.current(None).await?;
         let answer = api.send(make(token.expose())).await?;
-        if !matches!(answer.status.as_u16(), 401 | 403) {
+        if !is_refused(&answer) {
             return Ok(answer);
         }
         match self.current(Some(&token)).await {

@@ -132,10 +132,10 @@ pub fn shop_listing(shop: &SimulatedShop, item: &ShopItem) -> (String, Settings)
             (item.listing.to_string(), parent.into_iter().collect())
         }
         ShopKind::Odoo => (item.listing.to_string(), place_setting(place)),
-        ShopKind::Ebay => {
-            let offer = ebay::offer_id(item.listing).to_string();
-            (sku, vec![("offer_id", offer)])
-        }
+        ShopKind::Ebay => ebay::hub_id(options, item).map_or_else(
+            || (sku, vec![("offer_id", ebay::offer_id(item.listing).to_string())]),
+            |id| (id, vec![("api", "trading".into())]),
+        ),
         ShopKind::Amazon | ShopKind::Walmart => (sku, place_setting(place)),
         ShopKind::Generic => (sku, Vec::new()),
     }

@@ -1,8 +1,13 @@
-//! Sets and reads eBay's quantities with bulk calls of its Inventory API.
+//! Sets and reads eBay's quantities: with bulk calls of its Inventory API, and through `seller_hub` for other listings.
 //!
 //! A listing shows the smaller of two numbers: the total of its inventory item, and the limit of its offer. Both are
 //! set, so a listing's mapping should name its offer. Bulk calls are answered 200 or 207, with a result for each row. A
 //! 400 may also have results if no row was accepted. eBay compares nothing: the last call wins.
+
+mod seller_hub;
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use channels::json;
 use hyper::StatusCode;
@@ -17,9 +22,9 @@ use crate::outcome::{
 };
 
 /// Most rows of a bulk call.
-const ROWS_MAX: usize = 25;
+pub(super) const ROWS_MAX: usize = 25;
 const SET: &str = "/sell/inventory/v1/bulk_update_price_quantity";
-const GET: &str = "/sell/inventory/v1/bulk_get_inventory_item";
+pub(super) const GET: &str = "/sell/inventory/v1/bulk_get_inventory_item";
 /// The error of a fault at eBay.
 const SYSTEM: u64 = 25_001;
 /// Errors that may not occur again at the next try.
@@ -36,6 +41,8 @@ pub struct EbayClient {
     ebay: Ebay,
     rows_max: usize,
     compared: Compared,
+    /// True if the last push had listings of Seller Hub.
+    is_trading: AtomicBool,
 }
 
 #[derive(Deserialize)]
@@ -77,7 +84,49 @@ impl EbayClient {
         let api = channel.api.as_ref()?;
         api.refresh_token.as_ref()?;
         let ebay = Ebay::new(&EbaySettings::of(api)?).ok()?;
-        Some(Self { ebay, rows_max: api.rows_max(ROWS_MAX), compared: Compared::default() })
+        Some(Self::of(ebay, api.rows_max(ROWS_MAX)))
+    }
+
+    pub(super) fn of(ebay: Ebay, rows_max: usize) -> Self {
+        Self { ebay, rows_max, compared: Compared::default(), is_trading: AtomicBool::new(false) }
+    }
+
+    /// Sets rows of both APIs in groups, each right after its own reading. An error of the first group is that of the
+    /// push. After a later one, the other rows stay untouched.
+    async fn set_groups(
+        &self,
+        rows: &[QuantityRow],
+        key: &str,
+    ) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
+        let (mut hub, inventory): (Vec<_>, Vec<_>) =
+            rows.iter().enumerate().partition(|(_, row)| seller_hub::is_of(&row.place));
+        // The variations of a listing share a reading.
+        hub.sort_by_key(|(_, row)| &row.place.listing);
+        let groups = inventory.chunks(rows.len()).chain(hub.chunks(seller_hub::ROWS_MAX));
+        let mut outcomes = vec![RowOutcome::Untouched; rows.len()];
+        for (nth, group) in groups.enumerate() {
+            let part: Vec<QuantityRow> = group.iter().map(|(_, row)| (*row).clone()).collect();
+            let set = if part.iter().any(|row| seller_hub::is_of(&row.place)) {
+                seller_hub::set(&self.ebay, &part).await
+            } else {
+                compared::set(self, &part, key).await.map(|answer| answer.value)
+            };
+            let (value, wait) = match set {
+                Ok(value) => (value, None),
+                Err(PushError::Unknown(_)) => {
+                    (vec![RowOutcome::Unknown; part.len()], Some(Duration::ZERO))
+                }
+                Err(error) if nth == 0 => return Err(error),
+                Err(error) => (Vec::new(), Some(crate::pushed::wait_of(&error))),
+            };
+            for ((index, _), outcome) in group.iter().zip(value) {
+                compared::put(&mut outcomes, *index, outcome);
+            }
+            if let Some(wait) = wait {
+                return Ok(TimedAnswer { value: outcomes, wait });
+            }
+        }
+        Ok(TimedAnswer::now(outcomes))
     }
 
     async fn call(&self, path: &str, requests: Vec<Value>) -> Result<Vec<Response>, PushError> {
@@ -100,9 +149,18 @@ impl ReadFirst for EbayClient {
     }
 
     async fn shown(&self, places: &[OfferAddress]) -> Result<Vec<Shown>, PushError> {
-        let asked = places.iter().map(|place| json!({ "sku": place.listing })).collect();
-        let results = self.call(GET, asked).await.map_err(compared::unset)?;
+        let (hub, inventory): (Vec<_>, Vec<_>) =
+            places.iter().partition(|one| seller_hub::is_of(one));
+        let mut results = Vec::new();
+        if !inventory.is_empty() {
+            let asked = inventory.iter().map(|place| json!({ "sku": place.listing })).collect();
+            results = self.call(GET, asked).await.map_err(compared::unset)?;
+        }
+        let listings = seller_hub::Listings::read(&self.ebay, &hub).await?;
         let shown = |place: &OfferAddress| {
+            if seller_hub::is_of(place) {
+                return listings.shown(place);
+            }
             let one = results.iter().find(|one| one.sku == place.listing);
             one.map_or_else(|| Err(NotShown::Now(LEFT_OUT.into())), Response::shown)
         };
@@ -150,11 +208,13 @@ impl ReadFirst for EbayClient {
 
 impl QuantityApi for EbayClient {
     fn calls(&self) -> Calls {
-        let rows_max = self.rows_max;
+        // Each listing of Seller Hub may need a reading of its own, so further rows are not free.
+        let is_trading = self.is_trading.load(Ordering::Relaxed);
+        let rows_max = self.rows_max.min(if is_trading { seller_hub::ROWS_MAX } else { ROWS_MAX });
         Calls {
             rows_max,
-            calls_a_set: 2,
-            reads_max: rows_max,
+            calls_a_set: 1 + if is_trading { rows_max } else { 1 },
+            reads_max: self.rows_max,
             feed_rows_max: 0,
             feed_rows_min: 0,
             located: false,
@@ -166,7 +226,13 @@ impl QuantityApi for EbayClient {
         rows: &[QuantityRow],
         key: &str,
     ) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
-        compared::set(self, rows, key).await
+        let is_trading = rows.iter().any(|row| seller_hub::is_of(&row.place));
+        self.is_trading.store(is_trading, Ordering::Relaxed);
+        if is_trading {
+            self.set_groups(rows, key).await
+        } else {
+            compared::set(self, rows, key).await
+        }
     }
 
     async fn read(
@@ -228,7 +294,7 @@ impl Response {
         let Some(error) = self.errors.first() else { return self.status_code.to_string() };
         let cure = match error.error_id {
             25_702 | 25_707 | 25_710 => {
-                ": the listing's id must be the SKU of an inventory item of the Inventory API"
+                ": the listing's id must be the SKU of an inventory item of the Inventory API, or its api must be trading"
             }
             25_026 => ": ask eBay for a higher selling limit, or set `max` in the policy",
             25_713 => ": offer_id must be of a published offer of this SKU",

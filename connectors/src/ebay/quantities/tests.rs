@@ -10,7 +10,7 @@ fn client(fake: &Fake) -> EbayClient {
         client_secret: "secret".into(),
         refresh_token: Some("refresh".into()),
     });
-    EbayClient { ebay: ebay.unwrap(), rows_max: ROWS_MAX, compared: Compared::default() }
+    EbayClient::of(ebay.unwrap(), ROWS_MAX)
 }
 
 /// A seller whose items all have five units, with this answer to a bulk update.

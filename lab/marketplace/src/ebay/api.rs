@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::{
     EbaySeller, inventory,
     token::{self, SellerGrant, error},
+    trading,
 };
 use crate::{
     clock::{Millis, utc_time},
@@ -33,7 +34,10 @@ pub(super) fn answer(
     if call.method == Method::POST && path == TOKEN {
         return token::issue(seller, call, now);
     }
-    if call.method == Method::POST && path.starts_with(inventory::BASE) {
+    if call.method == Method::POST && path == trading::PATH {
+        return trading::answer(seller, book, call, now);
+    }
+    if path.starts_with(inventory::BASE) {
         let refused = token::refused(seller, SellerGrant::Seller, call, now);
         return refused.unwrap_or_else(|| inventory::answer(seller, book, call, now));
     }
@@ -156,12 +160,15 @@ fn image(seller: &EbaySeller, order: &ShopOrder, alone: bool) -> Value {
         || json!({"cancelReason": "BUYER_ASKED_CANCEL", "cancelRequestState": "COMPLETED"});
     let requests: Vec<Value> = (cancelled && alone).then(request).into_iter().collect();
     let line = |line: &ShopOrderLine| {
+        let variation = line.parent.map(|_| line.listing.to_string());
+        let aspects = variation.iter().map(|id| json!({"name": trading::SPECIFIC, "value": id}));
         json!({
             "lineItemId": line.id.to_string(),
-            "legacyItemId": line.listing.to_string(),
-            "legacyVariationId": null,
-            "sku": line.sku,
-            "title": format!("{} of a seller", line.sku),
+            "legacyItemId": line.parent.unwrap_or(line.listing).to_string(),
+            "legacyVariationId": variation,
+            "variationAspects": aspects.collect::<Vec<_>>(),
+            "sku": Some(&line.sku_text).filter(|sku| !sku.is_empty()),
+            "title": format!("{} of a seller", line.sku_text),
             "quantity": line.ordered,
             "lineItemFulfillmentStatus": shipped,
         })

@@ -1,8 +1,9 @@
-//! The part of the Inventory API that reads and sets quantities in bulk.
+//! The part of the Inventory API that reads and sets quantities in bulk, and lists items and offers.
 //!
 //! A listing shows the smaller of two numbers: the total quantity of its inventory item, and the quantity of its offer.
 //! If a row raises only one of them, buyers see no change.
 
+use hyper::Method;
 use serde_json::{Value, json};
 
 use super::{EbaySeller, api::nothing, token::error};
@@ -33,6 +34,9 @@ pub(super) fn answer(
     now: Millis,
 ) -> Answer {
     let set = match call.path.strip_prefix(BASE) {
+        Some("inventory_item") if call.method == Method::GET => return items(seller, book, call),
+        Some("offer") if call.method == Method::GET => return offers(seller, book, call),
+        _ if call.method != Method::POST => return nothing(),
         Some("bulk_update_price_quantity") => true,
         Some("bulk_get_inventory_item") => false,
         _ => return nothing(),
@@ -53,6 +57,64 @@ pub(super) fn answer(
     call::json(if failed { 207 } else { 200 }, &json!({"responses": responses}))
 }
 
+/// The inventory item with this SKU. Listings of Seller Hub have none.
+fn find(seller: &EbaySeller, book: &OrderBook, sku: &str) -> Option<usize> {
+    let mut named = book.listed().filter(|(.., product)| product.label.sku == sku);
+    named.find(|(index, ..)| !seller.is_of_hub(book, *index)).map(|(index, ..)| index)
+}
+
+/// `getInventoryItems`. Its `offset` counts pages.
+fn items(seller: &EbaySeller, book: &OrderBook, call: &ShopCall) -> Answer {
+    let offset = call.param("offset").unwrap_or("0").parse::<usize>();
+    let (Ok(limit), Ok(offset)) = (call.count("limit", 25, 200), offset) else {
+        return error(400, 25_706, "API_INVENTORY", "You have provided invalid pagination values.");
+    };
+    let all =
+        || book.listed().map(|(index, ..)| index).filter(|index| !seller.is_of_hub(book, *index));
+    let page = all().skip(offset.saturating_mul(limit)).take(limit);
+    let page: Vec<Value> = page.map(|index| image(seller, book, index)).collect();
+    let total = all().count();
+    call::json(
+        200,
+        &json!({"total": total, "size": page.len(), "limit": limit, "inventoryItems": page}),
+    )
+}
+
+/// `getOffers`, for one SKU.
+fn offers(seller: &EbaySeller, book: &OrderBook, call: &ShopCall) -> Answer {
+    let sku = call.param("sku").unwrap_or_default();
+    let found = find(seller, book, sku).and_then(|index| Some((index, book.items.get(index)?)));
+    let Some((index, item)) = found else {
+        return error(404, 25_713, "API_INVENTORY", "This Offer is not available.");
+    };
+    let offer = json!({
+        "offerId": offer_id(item.listing).to_string(), "sku": sku, "marketplaceId": "EBAY_US",
+        "format": "FIXED_PRICE", "availableQuantity": item.units, "status": "PUBLISHED",
+        "listing": {
+            "listingId": super::item_number(book, item.listing).to_string(),
+            "listingStatus": if seller.ended.contains(&index) { "ENDED" } else { "ACTIVE" },
+        },
+    });
+    call::json(200, &json!({"total": 1, "size": 1, "limit": 100, "offers": [offer]}))
+}
+
+fn image(seller: &EbaySeller, book: &OrderBook, item: usize) -> Value {
+    let hidden = seller.hidden.get(&item).copied().unwrap_or(0);
+    let quantity = book.items.get(item).map_or(0, |item| item.units) + hidden;
+    let label = book.product(item).map(|product| product.label.clone()).unwrap_or_default();
+    let list = |text: String| if text.is_empty() { Vec::new() } else { vec![text] };
+    json!({
+        "sku": label.sku,
+        "locale": "en_US",
+        "condition": "NEW",
+        "product": {"title": label.name, "ean": list(label.barcode), "imageUrls": list(label.picture)},
+        "availability": {"shipToLocationAvailability": {
+            "quantity": quantity,
+            "allocationByFormat": {"auction": 0, "fixedPrice": quantity},
+        }},
+    })
+}
+
 fn sku(row: &Value) -> &str {
     row.get("sku").and_then(Value::as_str).unwrap_or_default()
 }
@@ -71,31 +133,16 @@ fn refused(sku: &str, status: u16, id: u32, message: &str) -> Value {
 
 fn get_one(seller: &EbaySeller, book: &OrderBook, row: &Value) -> Value {
     let sku = sku(row);
-    let Ok(item) = book.item_of(sku) else {
+    let Some(item) = find(seller, book, sku) else {
         return refused(sku, 404, 25_710, "We didn't find the entity you are requesting.");
     };
-    let hidden = seller.hidden.get(&item).copied().unwrap_or(0);
-    let quantity = book.items.get(item).map_or(0, |item| item.units) + hidden;
-    json!({
-        "statusCode": 200,
-        "sku": sku,
-        "inventoryItem": {
-            "sku": sku,
-            "locale": "en_US",
-            "condition": "NEW",
-            "availability": {"shipToLocationAvailability": {
-                "quantity": quantity,
-                "allocationByFormat": {"auction": 0, "fixedPrice": quantity},
-            }},
-        },
-        "errors": [],
-        "warnings": [],
-    })
+    let item = image(seller, book, item);
+    json!({"statusCode": 200, "sku": sku, "inventoryItem": item, "errors": [], "warnings": []})
 }
 
 fn set_one(seller: &mut EbaySeller, book: &mut OrderBook, row: &Value, now: Millis) -> Value {
     let sku = sku(row);
-    let Ok(item) = book.item_of(sku) else {
+    let Some(item) = find(seller, book, sku) else {
         return refused(sku, 404, 25_702, "The SKU could not be found or is not available.");
     };
     let (listing, shown) = book.items.get(item).map_or((0, 0), |item| (item.listing, item.units));

@@ -5,7 +5,8 @@
 //! count and date, so its body differs. Later changes of an order are only visible in the API.
 //!
 //! Quantities are set by `bulk_update_price_quantity`: the total of an inventory item, and the quantity of each of its
-//! offers. The smaller one is shown.
+//! offers. The smaller one is shown. Listings of Seller Hub are set by the Trading API, which also lists all others.
+//! No notification tells of a product.
 //!
 //! Source: eBay's event notification SDK, the `AsyncAPI` document of `ORDER_CONFIRMATION`, and the OAS documents of the
 //! Notification, Fulfillment and Inventory APIs. eBay does not publish the times of its retries, so these are invented.
@@ -13,6 +14,7 @@
 mod api;
 mod inventory;
 mod token;
+mod trading;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -35,8 +37,8 @@ use crate::{
     door::CallRefusal,
     random::{Random, name_hash},
     shop::{
-        ShopOptions,
-        book::{OrderBook, ShopChange, ShopOrder, ShopOrderLine},
+        ShopItem, ShopOptions,
+        book::{OrderBook, ProductEvent, ShopChange, ShopOrder, ShopOrderLine},
         call::{Answer, ShopCall},
         dialect::{Dialect, Handshake, Partial, SendingRules, Try, WebhookDraft, WireMessage},
         tokens::IssuedTokens,
@@ -72,7 +74,7 @@ const MANNER: SendingRules = SendingRules {
 };
 
 /// The settings of a seller that concern stock. Both are on by default, as the guide for eBay asks.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct EbayOptions {
     /// Listings stay alive without stock. If not, a quantity of 0 is refused, and a listing ends with its last unit.
     ///
@@ -87,11 +89,19 @@ pub struct EbayOptions {
     ///
     /// Source: error 25026 in the Inventory API.
     pub selling_limit: Option<i64>,
+    /// The item numbers of the listings that were made in Seller Hub. So were those that the Inventory API cannot have:
+    /// with an article without a SKU, or with the SKU of an earlier one.
+    pub seller_hub: BTreeSet<u64>,
 }
 
 impl Default for EbayOptions {
     fn default() -> Self {
-        Self { out_of_stock_control: true, immediate_payment: true, selling_limit: None }
+        Self {
+            out_of_stock_control: true,
+            immediate_payment: true,
+            selling_limit: None,
+            seller_hub: BTreeSet::new(),
+        }
     }
 }
 
@@ -104,6 +114,43 @@ pub(crate) struct EbaySeller {
     hidden: BTreeMap<usize, i64>,
     /// Items whose listing ended with its last unit.
     ended: BTreeSet<usize>,
+    /// Items whose listing was made in Seller Hub.
+    hub: BTreeSet<usize>,
+    /// The revisions by the Trading API, by day and item number.
+    revisions: BTreeMap<(Millis, u64), u32>,
+}
+
+/// The item number of a listing id: that of its parent, for a variation.
+fn item_number(book: &OrderBook, listing: u64) -> u64 {
+    book.catalogue.parents.get(&listing).copied().unwrap_or(listing)
+}
+
+/// The indexes of the items whose listing was made in Seller Hub.
+fn hub_items(options: &ShopOptions) -> BTreeSet<usize> {
+    let number =
+        |item: &ShopItem| options.parents.get(&item.listing).copied().unwrap_or(item.listing);
+    let (mut numbers, mut skus) =
+        (options.ebay.seller_hub.clone(), BTreeSet::from([String::new()]));
+    for item in &options.items {
+        if !numbers.contains(&number(item)) && !skus.insert(options.label_of(item).sku) {
+            numbers.insert(number(item));
+        }
+    }
+    let items = options.items.iter().enumerate();
+    items.filter(|(_, item)| numbers.contains(&number(item))).map(|(index, _)| index).collect()
+}
+
+/// The id by which a mapping names an item of Seller Hub; `None` for an item of the Inventory API.
+pub(crate) fn hub_id(options: &ShopOptions, item: &ShopItem) -> Option<String> {
+    let is_plain = options.ebay.seller_hub.is_empty() && options.labels.is_empty();
+    let index = options.items.iter().position(|other| other.listing == item.listing)?;
+    let is_first = || options.items.iter().position(|other| other.sku == item.sku) == Some(index);
+    if is_plain && options.parents.is_empty() && is_first() || !hub_items(options).contains(&index)
+    {
+        return None;
+    }
+    let variation = |parent| format!("{parent}[{}={}]", trading::SPECIFIC, item.listing);
+    Some(options.parents.get(&item.listing).map_or_else(|| item.listing.to_string(), variation))
 }
 
 impl EbaySeller {
@@ -119,7 +166,13 @@ impl EbaySeller {
             ),
             hidden: BTreeMap::new(),
             ended: BTreeSet::new(),
+            hub: hub_items(options),
+            revisions: BTreeMap::new(),
         }
+    }
+
+    fn is_of_hub(&self, book: &OrderBook, item: usize) -> bool {
+        self.hub.contains(&item) || book.sku_text(item).is_empty()
     }
 
     /// The value of `X-EBAY-SIGNATURE` for a body.
@@ -147,6 +200,10 @@ impl Dialect for EbaySeller {
     }
 
     fn tell(&mut self, book: &OrderBook, change: ShopChange, _now: Millis) -> Vec<WebhookDraft> {
+        if let ShopChange::Product { item, event: ProductEvent::Created } = change {
+            self.ended.remove(&item);
+            self.hidden.remove(&item);
+        }
         let (ShopChange::Placed { order } | ShopChange::Paid { order }) = change else {
             return Vec::new();
         };
@@ -166,7 +223,7 @@ impl Dialect for EbaySeller {
                 "orderId": notice.reference,
                 "orderLineItems": [{
                     "orderLineItemId": line.id.to_string(),
-                    "listingId": line.listing.to_string(),
+                    "listingId": line.parent.unwrap_or(line.listing).to_string(),
                     "quantity": line.ordered,
                 }],
             }});

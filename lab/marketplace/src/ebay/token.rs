@@ -64,6 +64,12 @@ pub(super) fn refused(
     }
 }
 
+/// Returns true if the token in a header of the Trading API is the seller's.
+pub(super) fn is_of_seller(seller: &EbaySeller, token: Option<&str>, now: Millis) -> bool {
+    let token = token.and_then(|token| token.strip_prefix(PREFIX));
+    token.and_then(|token| seller.tokens.grant(token, now)) == Some(SellerGrant::Seller)
+}
+
 /// An error as eBay's REST APIs write it.
 pub(super) fn error(status: u16, id: u32, domain: &str, message: &str) -> Answer {
     let error: Value = json!({

@@ -1,0 +1,306 @@
+//! Reads the catalogue of both APIs.
+//!
+//! `GetSellerList` of the Trading API has all active listings, and does not say which belong to the Inventory API. Those
+//! are the listings whose SKU is an inventory item with an offer for them. Offers can only be read for one SKU a call, so
+//! they are remembered for the next reading.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use channels::catalogue::{CataloguePage, LookedUp};
+use channels::ebay::catalogue::{self, InventoryItem, Offer};
+use channels::ebay::trading::{ListingState, TradingListing, item_of};
+use hyper::StatusCode;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use state::catalogue::Product;
+use tokio::sync::OnceCell;
+
+use super::Ebay;
+use super::quantities::{GET, ROWS_MAX};
+use super::trading::{ListPage, PAGE, only_listing};
+use crate::api::{ApiCall, ApiError};
+
+/// The size of pages once one was too large: a listing may have 250 variations. It divides [`PAGE`].
+const SMALL_PAGE: usize = 25;
+/// A part of a page ends once it has this many articles, if the Inventory API need not be asked.
+const PART: usize = 1_000;
+/// Calls of the Trading API that a reading makes without a pause: a tenth of a day's.
+const QUICK_CALLS: u32 = 500;
+/// The pause after each further one, which leaves most calls of a day to pushes.
+const SLOW_WAIT_MS: u64 = 60_000;
+/// Most SKUs whose offer is remembered, in about 40 MB.
+const OFFERS_MAX: usize = 200_000;
+/// Most characters of a SKU in the Inventory API.
+const SKU_LEN_MAX: usize = 50;
+
+/// What readings of the catalogue keep between calls. All of it can be fetched again.
+#[derive(Default)]
+pub(super) struct CatalogueCache {
+    /// The page whose parts are being handed out.
+    page: Mutex<Option<Arc<FetchedPage>>>,
+    /// The offer of each SKU that has just one. It stays the same as long as its listing is active.
+    offers: Mutex<BTreeMap<String, Offer>>,
+    user: OnceCell<String>,
+}
+
+struct FetchedPage {
+    page: ListPage,
+    /// Listings at a fixed price.
+    listings: Vec<TradingListing>,
+    unreadable: Vec<String>,
+    next: Option<ListPage>,
+}
+
+/// The place of a reading.
+#[derive(Clone, Copy, Deserialize, Serialize)]
+struct Cursor {
+    #[serde(flatten)]
+    page: ListPage,
+    /// The listings of the page that were handed out.
+    done: usize,
+    /// The pages before this one.
+    calls: u32,
+    has_inventory: bool,
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Ebay {
+    /// One page of the catalogue. `cursor` is `next` of the previous one.
+    pub(crate) async fn catalogue_page(
+        &self,
+        cursor: Option<&str>,
+    ) -> Result<CataloguePage, ApiError> {
+        let cursor = match cursor.map(serde_json::from_str) {
+            Some(cursor) => cursor.map_err(|_| ApiError::Refused("no such page".into()))?,
+            None => {
+                let call = || ApiCall::get("/sell/inventory/v1/inventory_item").query("limit", "1");
+                let total = catalogue::total(&self.of_seller(call).await?.success()?);
+                let has_inventory = total.map_err(ApiError::Unreadable)? > 0;
+                Cursor { page: ListPage::first(), done: 0, calls: 0, has_inventory }
+            }
+        };
+        let kept = locked(&self.cache.page).clone().filter(|kept| kept.page == cursor.page);
+        let fetched = match kept {
+            Some(kept) => kept,
+            None => Arc::new(self.fetch(cursor.page).await?),
+        };
+        *locked(&self.cache.page) = Some(Arc::clone(&fetched));
+        let rest = fetched.listings.get(cursor.done..).unwrap_or_default();
+        let (mut articles, articles_max) = (0, if cursor.has_inventory { ROWS_MAX } else { PART });
+        let fits = |listing: &&TradingListing| {
+            articles += listing.articles.len();
+            articles - listing.articles.len() < articles_max
+        };
+        let part: Vec<&TradingListing> = rest.iter().take_while(fits).collect();
+        let mut page = CataloguePage::default();
+        if cursor.done == 0 {
+            page.unreadable.clone_from(&fetched.unreadable);
+        }
+        let skus = part.iter().filter(|_| cursor.has_inventory).map(|listing| first_sku(listing));
+        let barcodes = self.barcodes(skus).await?;
+        for listing in &part {
+            let product = if cursor.has_inventory {
+                self.product(listing, &barcodes, true).await
+            } else {
+                Ok(catalogue::product(listing, None))
+            };
+            match product {
+                Ok(product) => page.products.push(product),
+                Err(ApiError::Refused(why) | ApiError::Unreadable(why)) => {
+                    page.unreadable.push(format!("the item {:?}: {why}", listing.item));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        let next = if part.len() < rest.len() {
+            Some(Cursor { page: fetched.page, done: cursor.done + part.len(), ..cursor })
+        } else {
+            *locked(&self.cache.page) = None;
+            let calls = cursor.calls.saturating_add(1);
+            page.wait_ms = if calls < QUICK_CALLS { 0 } else { SLOW_WAIT_MS };
+            fetched.next.map(|page| Cursor { page, done: 0, calls, ..cursor })
+        };
+        page.next = next.map(|next| json!(next).to_string());
+        Ok(page)
+    }
+
+    /// Fetches a page, or a smaller one from the same place.
+    ///
+    /// A listing that renews itself moves to the end of the list, and a page that is found by counting would skip another.
+    /// So the next page begins at the last end time of this one, and gets all listings of that time.
+    async fn fetch(&self, mut page: ListPage) -> Result<FetchedPage, ApiError> {
+        let answer = match self.list(page, &[]).await {
+            Err(ApiError::Unreadable(_)) if page.size == PAGE => {
+                let before = page.number.saturating_sub(1).saturating_mul(PAGE / SMALL_PAGE);
+                page = ListPage { size: SMALL_PAGE, number: before.saturating_add(1), ..page };
+                self.list(page, &[]).await?
+            }
+            answer => answer?,
+        };
+        let (mut listings, mut unreadable) = (Vec::new(), Vec::new());
+        for listing in answer.listings() {
+            match listing {
+                Ok(listing) => listings.push(listing),
+                Err(why) => unreadable.push(why),
+            }
+        }
+        let ends: Vec<u64> = listings.iter().map(|listing| listing.ends_ms).collect();
+        let next = match ends[..] {
+            _ if !answer.has_more() || ends.len() + unreadable.len() == 0 => None,
+            [first, .., last] if page.from_ms <= first && first < last && ends.is_sorted() => {
+                listings.retain(|listing| listing.ends_ms < last);
+                Some(ListPage { from_ms: last, number: 1, ..page })
+            }
+            _ => Some(ListPage { number: page.number.saturating_add(1), ..page }),
+        };
+        listings.retain(|listing| listing.state == ListingState::FixedPrice);
+        Ok(FetchedPage { page, listings, unreadable, next })
+    }
+
+    /// One listing or product, by the SKU of an inventory item, an item number or the id of a variation.
+    pub(crate) async fn catalogue_item(&self, id: &str) -> Result<LookedUp, ApiError> {
+        // A SKU may look like an item number.
+        if inventory_barcode(&self.barcodes([id]).await?, id)?.is_some() {
+            let offers = self.offers(id, None).await?;
+            let Some(offer) = offers.iter().find(|offer| offer.is_live) else {
+                return Ok(LookedUp::Unknown);
+            };
+            return Ok(match self.look_up(&offer.item, Wanted::Sku(id)).await? {
+                LookedUp::Deleted => LookedUp::Unknown,
+                found => found,
+            });
+        }
+        let found = match item_of(id) {
+            Some(item) if id.ends_with(']') => self.look_up(item, Wanted::Id(id)).await?,
+            Some(item) => self.look_up(item, Wanted::All).await?,
+            None => LookedUp::Deleted,
+        };
+        // A person may have mapped a listing of Seller Hub by its label, only to name its order lines.
+        let may_be_label = found == LookedUp::Deleted && is_sku(id) && !id.ends_with(']');
+        let is_label = may_be_label && !self.labelled(&[id]).await?.is_empty();
+        Ok(if is_label { LookedUp::Unknown } else { found })
+    }
+
+    async fn look_up(&self, item: &str, wanted: Wanted<'_>) -> Result<LookedUp, ApiError> {
+        let Some(answer) = self.item(item).await? else { return Ok(LookedUp::Deleted) };
+        // `GetItem` answers for the listings of all sellers.
+        if answer.user() != self.cache.user.get_or_try_init(|| self.user()).await? {
+            return Ok(LookedUp::Unknown);
+        }
+        let mut listing = only_listing(&answer)?;
+        let count = listing.articles.len();
+        listing.articles.retain(|article| match wanted {
+            Wanted::All => true,
+            Wanted::Id(id) => article.id == id,
+            Wanted::Sku(sku) => article.sku == sku,
+        });
+        if listing.articles.is_empty() {
+            return Ok(LookedUp::Deleted);
+        }
+        let barcodes = self.barcodes([first_sku(&listing)]).await?;
+        let product = self.product(&listing, &barcodes, false).await?;
+        let is_of_hub = |product: &Product| {
+            product.items.iter().any(|item| item.spec.settings.contains_key(catalogue::API))
+        };
+        Ok(match listing.state {
+            ListingState::Ended if is_of_hub(&product) => LookedUp::Deleted,
+            // An inventory item outlives its listing, and may be published again.
+            _ if product.items.is_empty() => LookedUp::Unknown,
+            ListingState::Auction => LookedUp::Unknown,
+            _ => LookedUp::Found(Product { is_whole: listing.articles.len() == count, ..product }),
+        })
+    }
+
+    /// The product of a listing. `barcodes` has the answer for its first SKU: all variations belong to one API.
+    async fn product(
+        &self,
+        listing: &TradingListing,
+        barcodes: &Barcodes,
+        may_remember: bool,
+    ) -> Result<Product, ApiError> {
+        if inventory_barcode(barcodes, first_sku(listing))?.is_none() {
+            return Ok(catalogue::product(listing, None));
+        }
+        let mut inventory = BTreeMap::new();
+        for sku in listing.articles.iter().map(|article| &article.sku) {
+            let offers = self.offers(sku, may_remember.then_some(&listing.item)).await?;
+            if inventory.is_empty() && offers.iter().all(|offer| offer.item != listing.item) {
+                return Ok(catalogue::product(listing, None));
+            }
+            let barcode = barcodes.get(sku).cloned().flatten().unwrap_or_default();
+            inventory.insert(sku.clone(), InventoryItem { barcode, offers });
+        }
+        Ok(catalogue::product(listing, Some(&inventory)))
+    }
+
+    /// Asks the Inventory API for up to [`ROWS_MAX`] SKUs.
+    async fn barcodes(&self, skus: impl IntoIterator<Item = &str>) -> Result<Barcodes, ApiError> {
+        let mut skus: Vec<&str> = skus.into_iter().filter(|sku| is_sku(sku)).collect();
+        skus.sort_unstable();
+        skus.dedup();
+        if skus.is_empty() {
+            return Ok(Barcodes::new());
+        }
+        let requests: Vec<Value> = skus.iter().map(|sku| json!({ "sku": sku })).collect();
+        let body = json!({ "requests": requests });
+        let answer = self.of_seller(|| ApiCall::post(GET).json(&body)).await?;
+        // If no SKU is known, the results may come with an error's status.
+        let has_rows = matches!(answer.status, StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND);
+        match catalogue::barcodes(&answer.body) {
+            Ok(barcodes) if has_rows => Ok(barcodes),
+            parsed => answer.success().and_then(|_| parsed.map_err(ApiError::Unreadable)),
+        }
+    }
+
+    /// The offers of an inventory item. If a remembered one is of the listing `item`, no call is made.
+    async fn offers(&self, sku: &str, item: Option<&String>) -> Result<Vec<Offer>, ApiError> {
+        let kept = locked(&self.cache.offers).get(sku).cloned();
+        if let Some(offer) = kept.filter(|offer| Some(&offer.item) == item) {
+            return Ok(vec![offer]);
+        }
+        let call = || ApiCall::get("/sell/inventory/v1/offer").query("sku", sku);
+        let offers = self.of_seller(call).await?.known()?.map(|body| catalogue::offers(&body));
+        let offers = offers.transpose().map_err(ApiError::Unreadable)?.unwrap_or_default();
+        let mut kept = locked(&self.cache.offers);
+        match &offers[..] {
+            [only] if only.is_live && kept.len() < OFFERS_MAX => {
+                kept.insert(sku.into(), only.clone())
+            }
+            _ => kept.remove(sku),
+        };
+        drop(kept);
+        Ok(offers)
+    }
+}
+
+/// The articles of a listing that a look-up asks for.
+#[derive(Clone, Copy)]
+enum Wanted<'a> {
+    All,
+    Id(&'a str),
+    Sku(&'a str),
+}
+
+/// See [`catalogue::barcodes`].
+type Barcodes = BTreeMap<String, Option<String>>;
+
+/// The barcode of an inventory item; `None` if the SKU is none. Without an answer, a listing must not be taken for one of
+/// Seller Hub.
+fn inventory_barcode<'a>(barcodes: &'a Barcodes, sku: &str) -> Result<Option<&'a str>, ApiError> {
+    match barcodes.get(sku) {
+        None if is_sku(sku) => Err(ApiError::Refused("eBay could not look up the SKU".into())),
+        known => Ok(known.and_then(Option::as_deref)),
+    }
+}
+
+fn is_sku(text: &str) -> bool {
+    (1..=SKU_LEN_MAX).contains(&text.chars().count())
+}
+
+fn first_sku(listing: &TradingListing) -> &str {
+    listing.articles.first().map_or("", |article| &article.sku)
+}

@@ -1,0 +1,282 @@
+//! Sets and reads the quantities of listings of Seller Hub, by the Trading API.
+//!
+//! The reading before a push also finds today's SKU of each variation, by which `ReviseInventoryStatus` names it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use channels::ebay::catalogue::{API, LABEL, TRADING};
+use channels::ebay::trading::{Article, ListingState, TradingFault, TradingListing, item_of};
+
+use super::NO_ZERO;
+use crate::api::ApiError;
+use crate::compared::{self, NotShown, Shown, UNKNOWN};
+use crate::ebay::Ebay;
+use crate::ebay::trading::{NO_ITEM, TOO_MANY, TradingCall, element, only_listing, words};
+use crate::outcome::{OfferAddress, PushError, QuantityRow, RowOutcome};
+
+/// Most rows of `ReviseInventoryStatus`.
+pub(super) const ROWS_MAX: usize = 4;
+/// Errors for a listing that has ended.
+const ENDED: [u64; 3] = [NO_ITEM, 291, 21_916_750];
+/// The error for a SKU that the listing does not have: it was renamed since the reading.
+const OTHER_SKU: u64 = 21_916_799;
+/// The error for a listing of the Inventory API.
+const OF_INVENTORY: u64 = 21_919_474;
+/// The error for a raise above the seller's selling limit.
+const SELLING_LIMIT: u64 = 21_919_188;
+/// The error for an invalid quantity.
+const INVALID_QUANTITY: u64 = 515;
+const NO_CALLS: &str = "eBay's limit on calls of the Trading API is reached. Set rate.per_day to the application's \
+    limit, or ask eBay for a higher one";
+const NO_PRICE: &str = "a variation without a SKU can only be set together with its price, and this listing is in a \
+    markdown sale. Give the variation a SKU at eBay";
+
+/// Returns true if a mapping is of a listing of Seller Hub.
+pub(super) fn is_of(place: &OfferAddress) -> bool {
+    place.settings.get(API).is_some_and(|api| api.eq_ignore_ascii_case(TRADING))
+}
+
+/// The listings that were read, by their numbers.
+pub(super) struct Listings(BTreeMap<String, Result<TradingListing, NotShown>>);
+
+/// A row to send, with its reading.
+#[derive(Clone)]
+struct Revision<'a> {
+    /// The position among the rows.
+    index: usize,
+    listing: &'a TradingListing,
+    article: &'a Article,
+    /// The row, adapted to the reading.
+    row: QuantityRow,
+}
+
+/// What became of a revision.
+struct Sent {
+    outcome: RowOutcome,
+    /// The units that were sold between the reading and the revision.
+    overwritten: i64,
+}
+
+impl Listings {
+    /// Reads listings: those with a label in one call, and each other one in a call of its own.
+    pub(super) async fn read(ebay: &Ebay, places: &[&OfferAddress]) -> Result<Self, PushError> {
+        let items: BTreeSet<&str> = places.iter().filter_map(|one| item_of(&one.listing)).collect();
+        let labels = places.iter().filter_map(|place| place.settings.get(LABEL));
+        let labels: BTreeSet<&str> = labels.map(String::as_str).collect();
+        let mut read = BTreeMap::new();
+        if items.len() > 1 && !labels.is_empty() {
+            // After an error, the single calls say what it means.
+            let found = ebay.labelled(&Vec::from_iter(labels)).await.unwrap_or_default();
+            read.extend(found.into_iter().map(|listing| (listing.item.clone(), Ok(listing))));
+        }
+        let mut is_limited = false;
+        for item in items {
+            if read.contains_key(item) {
+                continue;
+            }
+            let answer = if is_limited {
+                Err(ApiError::Limited { wait_ms: 0 })
+            } else {
+                ebay.item(item).await
+            };
+            let listing = match answer
+                .and_then(|found| found.as_ref().map(only_listing).transpose())
+            {
+                Ok(listing) => listing.ok_or_else(|| UNKNOWN.into()),
+                // The Inventory API has a limit of its own, and its listings must not wait.
+                Err(ApiError::Limited { .. }) => {
+                    is_limited = true;
+                    Err(NotShown::Now(NO_CALLS.into()))
+                }
+                Err(ApiError::Refused(why) | ApiError::Unreadable(why)) => Err(NotShown::Now(why)),
+                Err(error) => return Err(error.into()),
+            };
+            read.insert(item.into(), listing);
+        }
+        Ok(Self(read))
+    }
+
+    /// The units on sale.
+    pub(super) fn shown(&self, place: &OfferAddress) -> Shown {
+        self.find(place).map(|(_, article)| article.available)
+    }
+
+    fn find(&self, place: &OfferAddress) -> Result<(&TradingListing, &Article), NotShown> {
+        let listing = item_of(&place.listing).and_then(|item| self.0.get(item));
+        let listing = listing.ok_or("with api = trading, the id must begin with an item number")?;
+        let listing = listing.as_ref().map_err(Clone::clone)?;
+        let article = listing.articles.iter().find(|article| article.id == place.listing);
+        match (listing.state, article, listing.articles.first()) {
+            (ListingState::FixedPrice, Some(article), _) => Ok((listing, article)),
+            (ListingState::FixedPrice, None, Some(first)) if listing.item == place.listing => {
+                Err(format!("the listing has variations: map each, such as {}", first.id).into())
+            }
+            (ListingState::Auction, ..) => Err("the quantity of an auction cannot be set".into()),
+            _ => Err(UNKNOWN.into()),
+        }
+    }
+}
+
+impl Revision<'_> {
+    /// Returns true for a variation without a SKU. Only `ReviseFixedPriceItem` can name it.
+    const fn is_unnamed(&self) -> bool {
+        self.article.sku.is_empty() && !self.article.specifics.is_empty()
+    }
+
+    /// The SKU, if the item number is not enough.
+    fn sku(&self) -> Option<&str> {
+        let is_needed = self.listing.is_tracked_by_sku || !self.article.specifics.is_empty();
+        is_needed.then_some(&self.article.sku)
+    }
+
+    /// Its part of the request. eBay wants the price of a variation with its quantity, and gets the one that was read.
+    fn fields(&self) -> String {
+        let item = element("ItemID", &self.listing.item);
+        let quantity = element("Quantity", &self.row.quantity.to_string());
+        if !self.is_unnamed() {
+            let sku = self.sku().map(|sku| element("SKU", sku)).unwrap_or_default();
+            return format!("<InventoryStatus>{sku}{item}{quantity}</InventoryStatus>");
+        }
+        let specifics = self.article.specifics.iter().map(|one| {
+            let (name, value) = (element("Name", &one.name), element("Value", &one.value));
+            format!("<NameValueList>{name}{value}</NameValueList>")
+        });
+        format!(
+            "<Item>{item}<Variations><Variation><StartPrice currencyID=\"{}\">{}</StartPrice>{quantity}\
+             <VariationSpecifics>{}</VariationSpecifics></Variation></Variations></Item>",
+            channels::ebay::xml::escape(&self.listing.currency),
+            channels::ebay::xml::escape(&self.article.price),
+            specifics.collect::<Vec<_>>().concat(),
+        )
+    }
+}
+
+/// Reads and sets up to [`ROWS_MAX`] rows. After an error, none of them is known to be set.
+pub(super) async fn set(ebay: &Ebay, rows: &[QuantityRow]) -> Result<Vec<RowOutcome>, PushError> {
+    let places: Vec<&OfferAddress> = rows.iter().map(|row| &row.place).collect();
+    let listings = Listings::read(ebay, &places).await?;
+    let mut outcomes = Vec::new();
+    let mut calls: Vec<Vec<Revision<'_>>> = Vec::new();
+    for (index, intended) in rows.iter().enumerate() {
+        outcomes.push(match listings.find(&intended.place) {
+            Err(NotShown::Never(why)) => RowOutcome::Failed(why),
+            Err(NotShown::Now(why)) => RowOutcome::Held(why),
+            Ok((listing, article)) => {
+                let row = compared::followed(intended, article.available);
+                let revision = Revision { index, listing, article, row };
+                if revision.row.quantity == article.available {
+                    // eBay would count the call, and answer that it is redundant.
+                    RowOutcome::Confirmed.instead_of(intended, &revision.row)
+                } else if revision.is_unnamed() && listing.is_marked_down {
+                    RowOutcome::Held(NO_PRICE.into())
+                } else {
+                    let fits = |other: &Revision<'_>| {
+                        !other.is_unnamed()
+                            && !revision.is_unnamed()
+                            && other.listing.site == listing.site
+                    };
+                    match calls.iter_mut().find(|call| call.iter().all(fits)) {
+                        Some(call) => call.push(revision),
+                        None => calls.push(vec![revision]),
+                    }
+                    RowOutcome::Untouched
+                }
+            }
+        });
+    }
+    let mut is_first = true;
+    while let Some(call) = calls.pop() {
+        let answered = match send(ebay, &call).await {
+            Ok(answered) => answered,
+            Err(error) if is_first => return Err(error),
+            // These rows may have been set, by this call or by an earlier one.
+            Err(_) => {
+                for revision in calls.iter().flatten().chain(&call) {
+                    compared::put(&mut outcomes, revision.index, RowOutcome::Unknown);
+                }
+                break;
+            }
+        };
+        is_first = false;
+        for (mut revision, sent) in call.into_iter().zip(answered) {
+            // The same quantity is sent again without a new reading, which would take it for a sale.
+            let Some(Sent { mut outcome, overwritten }) = sent else {
+                calls.push(vec![revision]);
+                continue;
+            };
+            if overwritten > 0 {
+                outcome = lower(ebay, &mut revision, overwritten).await;
+            }
+            if let Some(intended) = rows.get(revision.index) {
+                let outcome = outcome.instead_of(intended, &revision.row);
+                compared::put(&mut outcomes, revision.index, outcome);
+            }
+        }
+    }
+    Ok(outcomes)
+}
+
+/// Takes units off again that were sold between the reading and the revision.
+async fn lower(ebay: &Ebay, revision: &mut Revision<'_>, sold: i64) -> RowOutcome {
+    let before = revision.row.quantity;
+    revision.row = compared::followed(&revision.row, (revision.row.from - sold).max(0));
+    if revision.row.quantity == before {
+        return RowOutcome::Confirmed;
+    }
+    match send(ebay, std::slice::from_ref(revision)).await.as_deref() {
+        Ok([Some(Sent { outcome: RowOutcome::Confirmed, overwritten })])
+            if *overwritten <= sold =>
+        {
+            RowOutcome::Confirmed
+        }
+        _ => RowOutcome::Unknown,
+    }
+}
+
+/// Makes one call. The answer has the rows that were set, but its errors do not say which row they mean. So if several
+/// rows failed, each of them gets `None`.
+async fn send(ebay: &Ebay, revisions: &[Revision<'_>]) -> Result<Vec<Option<Sent>>, PushError> {
+    let Some(first) = revisions.first() else { return Ok(Vec::new()) };
+    let name = if first.is_unnamed() { "ReviseFixedPriceItem" } else { "ReviseInventoryStatus" };
+    let fields: String = revisions.iter().map(Revision::fields).collect();
+    let answer =
+        ebay.revise(TradingCall { name, site: &first.listing.site, fields: &fields }).await?;
+    let revised = |revision: &Revision<'_>| {
+        let mut rows = answer.revised().filter(|row| row.item == revision.listing.item);
+        rows.find(|row| revision.sku().is_none_or(|sku| sku == row.sku))
+    };
+    let failed = revisions.iter().filter(|revision| revised(revision).is_none()).count();
+    let sent = revisions.iter().map(|revision| {
+        let row = revised(revision);
+        let expected = revision.row.quantity + revision.article.sold;
+        let overwritten = row.as_ref().and_then(|row| row.total).map_or(0, |all| all - expected);
+        let outcome = match answer.faults.first().filter(|_| row.is_none()) {
+            None => RowOutcome::Confirmed,
+            Some(_) if answer.faults.iter().any(|fault| fault.is_system) => RowOutcome::Unknown,
+            Some(fault) if TOO_MANY.contains(&fault.code) => RowOutcome::Held(NO_CALLS.into()),
+            Some(_) if failed > 1 => return None,
+            Some(fault) => refused(fault, revision.row.quantity),
+        };
+        Some(Sent { outcome, overwritten })
+    });
+    Ok(sent.collect())
+}
+
+/// The result of a row that eBay refused. A refused 0 is tried again, because the listing goes on selling.
+fn refused(fault: &TradingFault, quantity: i64) -> RowOutcome {
+    let why = words(fault);
+    match fault.code {
+        code if ENDED.contains(&code) => RowOutcome::Failed(format!("{UNKNOWN} ({why})")),
+        OTHER_SKU => RowOutcome::Refused,
+        OF_INVENTORY => {
+            RowOutcome::Failed(format!("{why}: map it by its SKU and offer_id, without api"))
+        }
+        INVALID_QUANTITY if quantity == 0 => RowOutcome::Held(format!("{NO_ZERO} ({why})")),
+        SELLING_LIMIT if quantity > 0 => RowOutcome::Failed(format!(
+            "{why}: ask eBay for a higher selling limit, or set `max` in the policy"
+        )),
+        // A listing may be revised 250 times a day, and not while it is on hold.
+        _ if quantity == 0 || fault.message.contains("revis") => RowOutcome::Held(why),
+        _ => RowOutcome::Failed(why),
+    }
+}

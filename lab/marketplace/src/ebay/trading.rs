@@ -1,0 +1,300 @@
+//! The part of the Trading API that reads all listings, and sets the quantities of those of Seller Hub.
+//!
+//! Every answer has the status 200. `Quantity` in an answer includes the units that were ever sold. A deleted product is a
+//! listing that eBay no longer knows. `OutputSelector` is ignored.
+//!
+//! Source: eBay's reference of the Trading API. The numbers of errors are those that public clients handle.
+
+use std::collections::BTreeMap;
+
+use http_body_util::Full;
+use hyper::{Response, header::CONTENT_TYPE};
+use jiff::Timestamp;
+
+use super::{EbaySeller, token};
+use crate::{
+    clock::{Millis, utc_time},
+    shop::{
+        book::OrderBook,
+        call::{Answer, ShopCall},
+    },
+};
+
+pub(super) const PATH: &str = "/ws/api.dll";
+/// The name of the specific that tells variations apart. Its value is the variation's listing id.
+pub(super) const SPECIFIC: &str = "Style";
+const USER: &str = "<UserID>simulated-seller</UserID>";
+const DAY_MS: Millis = 86_400_000;
+/// Most revisions of a listing in a day.
+const REVISIONS_MAX: u32 = 250;
+const ESCAPES: [(&str, &str); 5] =
+    [("&", "&amp;"), ("<", "&lt;"), (">", "&gt;"), ("\"", "&quot;"), ("'", "&apos;")];
+
+/// An entry of `Errors`.
+struct Fault(u32, &'static str);
+
+const NO_ITEM: Fault = Fault(17, "This item cannot be accessed: the listing has been deleted.");
+const INVALID: Fault = Fault(37, "Input data is invalid or missing.");
+const OTHER_SKU: Fault = Fault(21_916_799, "SKU does not exist in the item specified by ItemID.");
+const REDUNDANT: Fault = Fault(21_917_092, "Requested Quantity revision is redundant.");
+const SYSTEM: Fault = Fault(10_007, "Internal error to the application.");
+
+/// The items of each listing by its number, and the units that each of them has ever sold.
+struct Listings {
+    items: BTreeMap<u64, Vec<usize>>,
+    sold: BTreeMap<u64, i64>,
+}
+
+pub(super) fn answer(
+    seller: &mut EbaySeller,
+    book: &mut OrderBook,
+    call: &ShopCall,
+    now: Millis,
+) -> Answer {
+    let name = call.header("x-ebay-api-call-name").unwrap_or_default();
+    let body = String::from_utf8_lossy(&call.body);
+    let headers = ["x-ebay-api-siteid", "x-ebay-api-compatibility-level"];
+    let root = format!("<{name}Request xmlns=\"urn:ebay:apis:eBLBaseComponents\">");
+    let is_whole = body.contains(&root) && headers.iter().all(|name| call.header(name).is_some());
+    let listings = Listings::of(book);
+    let mut faults = Vec::new();
+    let fields = match name {
+        _ if !token::is_of_seller(seller, call.header("x-ebay-api-iaf-token"), now) => {
+            Err(Fault(21_917_053, "IAF token supplied is expired."))
+        }
+        _ if !is_whole => Err(INVALID),
+        "GetUser" => Ok(format!("<User>{USER}</User>")),
+        "GetItem" => {
+            book.push_log.counts.reads += 1;
+            let number = text(&body, "ItemID").parse().ok();
+            number.and_then(|number| listings.item(seller, book, number, now)).ok_or(NO_ITEM)
+        }
+        "GetSellerList" => listings.list(seller, book, &body, now),
+        "ReviseInventoryStatus" | "ReviseFixedPriceItem" => {
+            listings.revise(seller, book, &body, now, &mut faults)
+        }
+        _ => Err(Fault(2, "Unsupported API call.")),
+    };
+    let fields = fields.map_err(|fault| faults.push(fault)).unwrap_or_default();
+    let ack = match (fields.is_empty(), faults.is_empty()) {
+        (true, _) => "Failure",
+        (false, true) => "Success",
+        (false, false) => "Warning",
+    };
+    let errors = faults.iter().map(|Fault(code, message)| {
+        let severity = if *code == REDUNDANT.0 { "Warning" } else { "Error" };
+        let class = if *code == SYSTEM.0 { "SystemError" } else { "RequestError" };
+        format!(
+            "<Errors><LongMessage>{message}</LongMessage><ErrorCode>{code}</ErrorCode><SeverityCode>\
+             {severity}</SeverityCode><ErrorClassification>{class}</ErrorClassification></Errors>"
+        )
+    });
+    let mut answer = Response::new(Full::from(format!(
+        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<{name}Response xmlns=\"urn:ebay:apis:eBLBaseComponents\">\
+         <Timestamp>{}</Timestamp><Ack>{ack}</Ack>{}{fields}</{name}Response>",
+        utc_time(now),
+        errors.collect::<Vec<_>>().concat(),
+    )));
+    answer.headers_mut().insert(CONTENT_TYPE, hyper::header::HeaderValue::from_static("text/xml"));
+    answer
+}
+
+/// The contents of the elements with this name.
+fn contents<'a>(xml: &'a str, name: &str) -> Vec<&'a str> {
+    let (start, end) = (format!("<{name}>"), format!("</{name}>"));
+    xml.split(&start).skip(1).filter_map(|rest| Some(rest.split_once(&end)?.0)).collect()
+}
+
+fn text(xml: &str, name: &str) -> String {
+    let content = contents(xml, name).first().copied().unwrap_or_default().to_owned();
+    ESCAPES.iter().rev().fold(content, |text, (plain, escaped)| text.replace(escaped, plain))
+}
+
+/// An element with a text. eBay leaves out an empty one.
+fn element(name: &str, text: &str) -> String {
+    let text =
+        ESCAPES.iter().fold(text.to_owned(), |text, (plain, escaped)| text.replace(plain, escaped));
+    if text.is_empty() { text } else { format!("<{name}>{text}</{name}>") }
+}
+
+/// When a listing renews itself next: every 30 days, at a second that it shares with a few others.
+const fn ends_ms(number: u64, now: Millis) -> Millis {
+    let second = (number / 3 % 2_592_000).cast_signed();
+    now + 30 * DAY_MS - (now - second * 1_000).rem_euclid(30 * DAY_MS)
+}
+
+impl Listings {
+    fn of(book: &OrderBook) -> Self {
+        let (mut items, mut sold) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::new());
+        for (index, item, _) in book.listed() {
+            items.entry(super::item_number(book, item.listing)).or_default().push(index);
+        }
+        for line in book.orders.values().flat_map(|order| &order.lines) {
+            *sold.entry(line.listing).or_default() += line.ordered;
+        }
+        Self { items, sold }
+    }
+
+    fn sold(&self, listing: u64) -> i64 {
+        self.sold.get(&listing).copied().unwrap_or(0)
+    }
+
+    fn item(
+        &self,
+        seller: &EbaySeller,
+        book: &OrderBook,
+        number: u64,
+        now: Millis,
+    ) -> Option<String> {
+        let indexes = self.items.get(&number)?;
+        let label = &book.product(*indexes.first()?)?.label;
+        let (mut own, mut variations, mut total, mut total_sold) =
+            (String::new(), Vec::new(), 0, 0);
+        for index in indexes {
+            let (item, label) = (book.items.get(*index)?, &book.product(*index)?.label);
+            let (sku, sold) = (element("SKU", &label.sku), self.sold(item.listing));
+            let code = if label.barcode.is_empty() { "Does not apply" } else { &label.barcode };
+            let code = element("EAN", code);
+            (total, total_sold) = (total + item.units + sold, total_sold + sold);
+            if item.listing == number {
+                own = format!("<ProductListingDetails>{code}</ProductListingDetails>{sku}");
+                continue;
+            }
+            variations.push(format!(
+                "<Variation>{sku}<StartPrice currencyID=\"USD\">9.5</StartPrice><Quantity>{}</Quantity>\
+                 <VariationSpecifics><NameValueList><Name>{SPECIFIC}</Name><Value>{}</Value></NameValueList>\
+                 </VariationSpecifics><SellingStatus><QuantitySold>{sold}</QuantitySold></SellingStatus>\
+                 <VariationProductListingDetails>{code}</VariationProductListingDetails></Variation>",
+                item.units + sold,
+                item.listing,
+            ));
+        }
+        if !variations.is_empty() {
+            own = format!("<Variations>{}</Variations>", variations.concat());
+        }
+        let is_ended = indexes.iter().all(|index| seller.ended.contains(index));
+        Some(format!(
+            "<Item><Currency>USD</Currency><ItemID>{number}</ItemID><ListingDetails><EndTime>{}</EndTime>\
+             </ListingDetails><ListingType>FixedPriceItem</ListingType><Quantity>{total}</Quantity>\
+             <Seller>{USER}</Seller><SellingStatus><QuantitySold>{total_sold}</QuantitySold><ListingStatus>{}\
+             </ListingStatus></SellingStatus><Site>US</Site>{}<PictureDetails>{}</PictureDetails>{own}</Item>",
+            utc_time(ends_ms(number, now)),
+            if is_ended { "Completed" } else { "Active" },
+            element("Title", &label.name),
+            element("PictureURL", &label.picture),
+        ))
+    }
+
+    /// `GetSellerList`. Only a listing's own SKU matches `SKUArray`, not those of its variations.
+    fn list(
+        &self,
+        seller: &EbaySeller,
+        book: &OrderBook,
+        body: &str,
+        now: Millis,
+    ) -> Result<String, Fault> {
+        let time =
+            |name| text(body, name).parse().map(Timestamp::as_millisecond).map_err(|_| INVALID);
+        let count = |name| text(body, name).parse::<usize>().map_err(|_| INVALID);
+        let (span, size) = (time("EndTimeFrom")?..=time("EndTimeTo")?, count("EntriesPerPage")?);
+        if span.end() - span.start() >= 120 * DAY_MS || !(1..=200).contains(&size) {
+            return Err(INVALID);
+        }
+        let skus = contents(body, "SKUArray");
+        let is_wanted = |number: u64, index: &usize| {
+            let is_own = book.items.get(*index).is_some_and(|item| item.listing == number);
+            let sku = || element("SKU", book.sku_text(*index));
+            let is_named = |skus: &&str| is_own && !sku().is_empty() && skus.contains(&sku());
+            !seller.ended.contains(index) && skus.iter().all(is_named)
+        };
+        let found = self.items.iter().filter(|(number, indexes)| {
+            span.contains(&ends_ms(**number, now))
+                && indexes.iter().any(|index| is_wanted(**number, index))
+        });
+        let mut found: Vec<u64> = found.map(|(number, _)| *number).collect();
+        if text(body, "Sort") == "2" {
+            found.sort_by_key(|number| ends_ms(*number, now));
+        }
+        let before = count("PageNumber")?.checked_sub(1).ok_or(INVALID)?.saturating_mul(size);
+        let page = found.iter().skip(before).take(size);
+        let page: String =
+            page.filter_map(|number| self.item(seller, book, *number, now)).collect();
+        let has_more = before.saturating_add(size) < found.len();
+        Ok(format!("<HasMoreItems>{has_more}</HasMoreItems><ItemArray>{page}</ItemArray>"))
+    }
+
+    /// Sets up to four rows of `InventoryStatus`, or the one `Item` of `ReviseFixedPriceItem`.
+    fn revise(
+        &self,
+        seller: &mut EbaySeller,
+        book: &mut OrderBook,
+        body: &str,
+        now: Millis,
+        faults: &mut Vec<Fault>,
+    ) -> Result<String, Fault> {
+        let rows = [contents(body, "InventoryStatus"), contents(body, "Item")].concat();
+        if !(1..=4).contains(&rows.len()) {
+            return Err(INVALID);
+        }
+        book.push_log.counts.pushes += 1;
+        let mut revised = Vec::new();
+        for row in rows {
+            match self.revise_one(seller, book, row, now, faults) {
+                Ok(fields) => revised.push(fields),
+                Err(fault) => faults.push(fault),
+            }
+        }
+        Ok(revised.concat())
+    }
+
+    fn revise_one(
+        &self,
+        seller: &mut EbaySeller,
+        book: &mut OrderBook,
+        row: &str,
+        now: Millis,
+        warnings: &mut Vec<Fault>,
+    ) -> Result<String, Fault> {
+        let number: u64 = text(row, "ItemID").parse().map_err(|_| INVALID)?;
+        let units = i64::from(text(row, "Quantity").parse::<u32>().map_err(|_| INVALID)?);
+        let (sku, is_priced) =
+            (text(row, "SKU"), row.contains("<StartPrice currencyID=\"USD\">9.5<"));
+        let indexes = self.items.get(&number).ok_or(NO_ITEM)?.iter();
+        let mut items = indexes.filter_map(|index| Some((*index, book.items.get(*index)?)));
+        let meant = items.find(|(index, item)| {
+            item.listing == number
+                || !sku.is_empty() && book.sku_text(*index) == sku
+                || is_priced && text(row, "Value") == item.listing.to_string()
+        });
+        let (index, item) = meant.ok_or(OTHER_SKU)?;
+        let (listing, shown, options) = (item.listing, item.units, &seller.options.ebay);
+        let is_of_hub = seller.is_of_hub(book, index);
+        let revisions = seller.revisions.entry((now / DAY_MS, number)).or_default();
+        let fault = if !is_of_hub {
+            Fault(21_919_474, "Inventory-based listing management is not supported by this tool.")
+        } else if seller.ended.contains(&index) {
+            Fault(21_916_750, "You are not allowed to revise an ended item.")
+        } else if units == 0 && !options.out_of_stock_control {
+            Fault(515, "The quantity must be a valid number greater than 0.")
+        } else if units > shown && options.selling_limit.is_some_and(|most| units > most) {
+            Fault(21_919_188, "This listing would exceed the number of items you can list.")
+        } else if *revisions >= REVISIONS_MAX {
+            Fault(21_919_165, "This listing cannot be revised more than 250 times a day.")
+        } else if book.push_log.row_fails() {
+            SYSTEM
+        } else {
+            *revisions += 1;
+            warnings.extend((units == shown).then_some(REDUNDANT));
+            book.set(index, units, now);
+            let (item, total) =
+                (element("ItemID", &number.to_string()), units + self.sold(listing));
+            let sku = element("SKU", book.sku_text(index));
+            let status = format!(
+                "<InventoryStatus>{item}<Quantity>{total}</Quantity>{sku}</InventoryStatus>"
+            );
+            return Ok(if is_priced { item } else { status });
+        };
+        book.refuse(index, units, now);
+        Err(fault)
+    }
+}
