@@ -47,6 +47,28 @@ pub struct InventoryItem {
     pub offers: Vec<Offer>,
 }
 
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Fault {
+    error_id: Option<u64>,
+}
+
+impl Fault {
+    fn is_no_item(&self) -> bool {
+        self.error_id.is_some_and(|id| NO_ITEM.contains(&id))
+    }
+}
+
+/// Returns true if a whole call was refused because a SKU is no inventory item.
+#[must_use]
+pub fn is_no_item(body: &[u8]) -> bool {
+    #[derive(Deserialize)]
+    struct Refusal {
+        errors: Vec<Fault>,
+    }
+    json::read(body).is_ok_and(|Refusal { errors }| errors.iter().any(Fault::is_no_item))
+}
+
 /// Parses the number of inventory items in an answer of `getInventoryItems`.
 pub fn total(body: &[u8]) -> Result<u64, String> {
     #[derive(Deserialize)]
@@ -73,11 +95,6 @@ pub fn barcodes(body: &[u8]) -> Result<BTreeMap<String, Option<String>>, String>
         errors: Vec<Fault>,
     }
     #[derive(Deserialize)]
-    #[serde(rename_all = "camelCase")]
-    struct Fault {
-        error_id: Option<u64>,
-    }
-    #[derive(Deserialize)]
     struct Item {
         product: Option<Codes>,
     }
@@ -92,10 +109,9 @@ pub fn barcodes(body: &[u8]) -> Result<BTreeMap<String, Option<String>>, String>
     let known = responses.into_iter().filter_map(|one| {
         let codes = one.inventory_item.and_then(|item| item.product).unwrap_or_default();
         let codes = codes.ean.iter().chain(&codes.upc).chain(&codes.isbn).map(String::as_str);
-        let is_unknown = |fault: &Fault| fault.error_id.is_some_and(|id| NO_ITEM.contains(&id));
         match one.status_code {
             200..300 => Some((one.sku?, Some(barcode(codes).into()))),
-            400..500 if one.errors.iter().any(is_unknown) => Some((one.sku?, None)),
+            400..500 if one.errors.iter().any(Fault::is_no_item) => Some((one.sku?, None)),
             _ => None,
         }
     });

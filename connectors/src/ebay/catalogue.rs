@@ -242,18 +242,29 @@ impl Ebay {
         let mut skus: Vec<&str> = skus.into_iter().filter(|sku| is_sku(sku)).collect();
         skus.sort_unstable();
         skus.dedup();
-        if skus.is_empty() {
-            return Ok(Barcodes::new());
+        let mut barcodes = Barcodes::new();
+        let mut parts = vec![&skus[..]];
+        while let Some(part) = parts.pop().filter(|part| !part.is_empty()) {
+            let requests: Vec<Value> = part.iter().map(|sku| json!({ "sku": sku })).collect();
+            let body = json!({ "requests": requests });
+            let answer = self.of_seller(|| ApiCall::post(GET).json(&body)).await?;
+            // If no SKU is known, the results may come with an error's status.
+            let is_refused =
+                matches!(answer.status, StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND);
+            match (catalogue::barcodes(&answer.body), part) {
+                (Ok(rows), _) if is_refused => barcodes.extend(rows),
+                // Seller Hub allows labels for which the Inventory API may refuse the whole call.
+                (_, [alone]) if is_refused && catalogue::is_no_item(&answer.body) => {
+                    barcodes.insert((*alone).into(), None);
+                }
+                (_, [_, _, ..]) if is_refused => parts.extend(part.chunks(part.len() / 2)),
+                (rows, _) => {
+                    answer.success()?;
+                    barcodes.extend(rows.map_err(ApiError::Unreadable)?);
+                }
+            }
         }
-        let requests: Vec<Value> = skus.iter().map(|sku| json!({ "sku": sku })).collect();
-        let body = json!({ "requests": requests });
-        let answer = self.of_seller(|| ApiCall::post(GET).json(&body)).await?;
-        // If no SKU is known, the results may come with an error's status.
-        let has_rows = matches!(answer.status, StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND);
-        match catalogue::barcodes(&answer.body) {
-            Ok(barcodes) if has_rows => Ok(barcodes),
-            parsed => answer.success().and_then(|_| parsed.map_err(ApiError::Unreadable)),
-        }
+        Ok(barcodes)
     }
 
     /// The offers of an inventory item. If a remembered one is of the listing `item`, no call is made.

@@ -10,7 +10,7 @@ use marketplace::{Label, ShopItem, ShopKind, ShopOptions, SimulatedShop};
 use state::catalogue::CatalogueItem;
 use state::command::{Fact, ListingSpec};
 
-use super::quantities::EbayClient;
+use super::quantities::{EbayClient, GET};
 use super::{Ebay, EbaySettings};
 use crate::source::{ChannelSource, OrderSource as _};
 use crate::{OfferAddress, PushError, QuantityApi as _, QuantityRow, RowOutcome};
@@ -191,24 +191,31 @@ async fn each_row_of_seller_hub_has_its_own_outcome() {
         assert!(outcome.starts_with(kind) && outcome.contains(why), "{outcome}");
     }
     assert_eq!(["G2", "G4", "G100"].map(|sku| shop.available(sku).unwrap()), [3, 9, 1]);
-    // eBay refuses a token with the status 200.
+    // eBay refuses a token with the status 200. Only one that is not new is replaced.
     shop.expire_tokens();
-    assert!(matches!(
-        client.set(&rows.map(|(id, _)| hub(id, 9, 1)), "b").await,
-        Err(PushError::Unauthorised(_))
-    ));
+    let rows = [hub("100", 1, 2)];
+    assert!(matches!(client.set(&rows, "b").await, Err(PushError::Unauthorised(_))));
+    tokio::time::pause();
+    tokio::time::advance(std::time::Duration::from_secs(61)).await;
+    tokio::time::resume();
+    // The shop closes idle connections meanwhile.
+    tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    assert_eq!(client.set(&rows, "c").await.unwrap().value, [RowOutcome::Confirmed]);
 }
 
-/// An eBay that answers a call of the Trading API with these elements.
+/// An eBay that answers a call of the Trading API with these elements. Its Inventory API refuses all SKUs.
 async fn answering(
     answer: impl Fn(&str, &str) -> String + Clone + Send + 'static,
 ) -> (Fake, ChannelSource, EbayClient) {
     let fake = Fake::start(move |asked: FakeRequest| {
-        let body = match asked.header("x-ebay-api-call-name") {
-            "" => r#"{"access_token":"t","total":0,"responses":[{"statusCode":404,"sku":"7","errors":[{"errorId":25710}]}]}"#.into(),
-            name => format!("<R>{}</R>", answer(name, &String::from_utf8_lossy(&asked.body))),
-        };
-        std::future::ready(reply_with(200, body))
+        std::future::ready(match asked.header("x-ebay-api-call-name") {
+            "" if asked.target == GET => reply_with(400, r#"{"errors":[{"errorId":25707}]}"#),
+            "" => reply_with(200, r#"{"access_token":"t","total":1}"#),
+            name => {
+                let fields = answer(name, &String::from_utf8_lossy(&asked.body));
+                reply_with(200, format!("<R>{fields}</R>"))
+            }
+        })
     })
     .await;
     let (source, client) = clients(&fake.url, &ShopOptions::new("ebay", ShopKind::Ebay));
@@ -277,12 +284,16 @@ async fn a_page_that_is_too_large_is_read_in_smaller_ones() {
             return "<a/>".repeat(200_000);
         }
         let auction = ITEM.replace("<Site>", "<ListingType>Chinese</ListingType><Site>");
+        let other = ITEM.replace(">7<", ">8<").replace(">S<", ">T<");
         let has_more = body.contains("<PageNumber>1<");
-        format!("<Ack>Success</Ack><HasMoreItems>{has_more}</HasMoreItems><ItemArray><Item/>{auction}{ITEM}</ItemArray>")
+        format!(
+            "<Ack>Success</Ack><HasMoreItems>{has_more}</HasMoreItems>\
+             <ItemArray><Item/>{auction}{ITEM}{other}</ItemArray>"
+        )
     })
     .await;
     let page = source.catalogue(None).await.unwrap().unwrap();
-    assert_eq!((page.products.len(), page.unreadable.len()), (1, 1));
+    assert_eq!((page.products.len(), page.unreadable.len()), (2, 1));
     assert_eq!(page.products[0].items[0].quantity, Some(5));
     assert_eq!(source.catalogue(Some(&page.next.unwrap())).await.unwrap().unwrap().next, None);
 }

@@ -22,6 +22,8 @@ pub(super) const PAGE: usize = 200;
 const BAD_TOKEN: [u64; 5] = [930, 931, 932, 21_916_984, 21_917_053];
 /// Errors for too many calls: in a day, and in 15 seconds.
 pub(super) const TOO_MANY: [u64; 2] = [518, 21_919_144];
+/// The wait after one of them.
+pub(super) const LIMIT_WAIT_MS: u64 = 60_000;
 /// The error for a listing that was deleted, or never existed.
 pub(super) const NO_ITEM: u64 = 17;
 /// The sites by their names in listings.
@@ -113,7 +115,9 @@ fn parsed(body: &[u8]) -> Result<TradingAnswer, ApiError> {
 fn succeeded(answer: TradingAnswer) -> Result<TradingAnswer, ApiError> {
     match answer.faults.first() {
         None => Ok(answer),
-        Some(fault) if TOO_MANY.contains(&fault.code) => Err(ApiError::Limited { wait_ms: 60_000 }),
+        Some(fault) if TOO_MANY.contains(&fault.code) => {
+            Err(ApiError::Limited { wait_ms: LIMIT_WAIT_MS })
+        }
         Some(fault) if fault.is_system => Err(ApiError::Unreachable(words(fault))),
         Some(fault) => Err(ApiError::Refused(words(fault))),
     }

@@ -11,7 +11,9 @@ use super::NO_ZERO;
 use crate::api::ApiError;
 use crate::compared::{self, NotShown, Shown, UNKNOWN};
 use crate::ebay::Ebay;
-use crate::ebay::trading::{NO_ITEM, TOO_MANY, TradingCall, element, only_listing, words};
+use crate::ebay::trading::{
+    LIMIT_WAIT_MS, NO_ITEM, TOO_MANY, TradingCall, element, only_listing, words,
+};
 use crate::outcome::{OfferAddress, PushError, QuantityRow, RowOutcome};
 
 /// Most rows of `ReviseInventoryStatus`.
@@ -75,7 +77,7 @@ impl Listings {
                 continue;
             }
             let answer = if is_limited {
-                Err(ApiError::Limited { wait_ms: 0 })
+                Err(ApiError::Limited { wait_ms: LIMIT_WAIT_MS })
             } else {
                 ebay.item(item).await
             };
@@ -84,7 +86,7 @@ impl Listings {
             {
                 Ok(listing) => listing.ok_or_else(|| UNKNOWN.into()),
                 // The Inventory API has a limit of its own, and its listings must not wait.
-                Err(ApiError::Limited { .. }) => {
+                Err(ApiError::Limited { wait_ms: LIMIT_WAIT_MS.. }) => {
                     is_limited = true;
                     Err(NotShown::Now(NO_CALLS.into()))
                 }
