@@ -15,7 +15,7 @@ impl ChannelSource {
             Self::Shopify(store) => store.catalogue_page(page).await.map(Some),
             Self::WooCommerce(store, _) => store.catalogue_page(page).await.map(Some),
 
-            Self::Ebay(_) => Ok(None),
+            Self::Ebay(ebay) => ebay.catalogue_page(page).await.map(Some),
 
             Self::Amazon(orders) => orders.catalogue(page).await.map(Some),
             Self::Walmart(orders) => orders.catalogue(page).await.map(Some),
@@ -30,7 +30,7 @@ impl ChannelSource {
             Self::Shopify(store) => store.catalogue_item(id).await,
             Self::WooCommerce(store, _) => store.catalogue_item(id).await,
 
-            Self::Ebay(_) => Ok(LookedUp::Unknown),
+            Self::Ebay(ebay) => ebay.catalogue_item(id).await,
 
             Self::Amazon(orders) => orders.listing(id).await,
             Self::Walmart(orders) => orders.listing(id).await,
