@@ -2,7 +2,7 @@
 //!
 //! | modules | hold |
 //! | --- | --- |
-//! | `stock`, `stock_at`, `movements`, `skus`, `locations`, `reservations`, `shortfalls` | stock |
+//! | `stock`, `stock_at`, `movements`, `skus`, `lifecycle`, `locations`, `reservations`, `shortfalls` | stock |
 //! | `channels`, `places`, `listings`, `allocation`, `pushes`, `drifts`, `explain` | channels and what they show |
 //! | `imports`, `changes`, `feeds` | files, their previews and their undo |
 //! | `topics`, `messages`, `bodies`, `dead_letters`, `schedules` | the queue |
@@ -32,6 +32,7 @@ mod extract;
 pub mod feeds;
 mod health;
 pub mod imports;
+mod lifecycle;
 mod listings;
 mod locations;
 mod messages;
@@ -262,6 +263,7 @@ fn reading() -> OpenApiRouter<AdminApi> {
         .routes(routes!(feeds::list))
         .routes(routes!(feeds::get))
         .routes(routes!(skus::get))
+        .routes(routes!(lifecycle::kits))
         .routes(routes!(places::get))
         .routes(routes!(reservations::get))
         .routes(routes!(reservations::list))
@@ -292,6 +294,12 @@ fn writing() -> OpenApiRouter<AdminApi> {
         .routes(routes!(schedules::put))
         .routes(routes!(schedules::delete))
         .routes(routes!(skus::put))
+        .routes(routes!(lifecycle::rename))
+        .routes(routes!(lifecycle::merge))
+        .routes(routes!(lifecycle::archive))
+        .routes(routes!(lifecycle::unarchive))
+        .routes(routes!(imports::skus))
+        .routes(routes!(imports::kits))
         .routes(routes!(locations::put))
         .routes(routes!(places::put))
         .routes(routes!(listings::post))

@@ -9,6 +9,7 @@ use state::kits::Parts;
 use state::ledger::{Movement, MovementKind};
 use state::notices::shortfalls;
 use state::order::OrderLine;
+use state::skus::is_of_merge;
 
 use super::extract::{Json, Query};
 use super::{AdminApi, Problem};
@@ -91,9 +92,9 @@ impl<'a> OwedSearch<'a> {
 
     /// Searches until every missing unit is explained, within limits. Returns the number of movements read.
     fn run(&mut self, history: &History) -> Result<usize, HistoryError> {
-        let newest = self.data.stock.get(self.sku).map_or(0, |stock| stock.newest);
+        let names = self.data.history_names(self.sku);
         let mut read = 0;
-        for line in history.of_sku(self.sku, newest).take(LINES_MAX) {
+        for line in history.of_names(&names).take(LINES_MAX) {
             if self.found.values().all(|found| found.untraced == 0) {
                 break;
             }
@@ -130,6 +131,8 @@ impl<'a> OwedSearch<'a> {
         let order = order_line(self.data, movement);
         let place = || (location.clone(), channel.clone(), reference.clone());
         match (movement.kind, order) {
+            // The sales under a former name say who waits.
+            _ if is_of_merge(movement) => {}
             (MovementKind::Sale, Some((order, id, line))) => {
                 let met = (location.clone(), channel.clone(), reference.clone()?);
                 (waiting.order, waiting.line) = (Some(order.into()), Some(id.into()));

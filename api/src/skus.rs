@@ -5,10 +5,12 @@ use std::collections::btree_map::Entry;
 
 use axum::extract::State;
 use serde::Deserialize;
-use state::Command;
+use state::catalogue::Description;
 use state::command::{ListingSpec, SkuSettings};
 use state::escrow::Size;
 use state::limits::{ALSO_LEN_MAX, LISTING_SETTINGS_MAX, NAME_LEN_MAX};
+use state::skus::SkuEdit;
+use state::{Command, Data};
 use utoipa::IntoParams;
 
 use super::extract::{Json, Path, Query};
@@ -72,7 +74,7 @@ pub(super) fn check<'a>(
     Ok(())
 }
 
-/// The definition of a SKU: its listings, components and limits.
+/// The definition of a SKU: its listings, components, limits and texts.
 #[utoipa::path(get, path = "/v1/skus/{sku}", operation_id = "get_sku",
     tag = "mapping", params(("sku" = String, Path)),
     responses((status = 200, body = SkuDefinition), (status = 404, body = Problem)))]
@@ -105,19 +107,27 @@ fn look(admin: &AdminApi, sku: &str) -> Option<SkuDefinition> {
         }
     }
     leaving.dedup();
-    let components = data.kits.components(sku).into_iter().flatten();
-    let components = components
-        .map(|(sku, quantity)| Component { sku: sku.clone(), quantity: *quantity })
-        .collect();
+    let Description { name, barcode, picture } = data.description(sku);
     Some(SkuDefinition {
         listings: Some(listings),
         more_listings: (!more.is_empty()).then_some(more),
         leaving,
-        components: Some(components),
+        components: Some(components(data, sku)),
+        name,
+        barcode,
+        picture,
+        no_stock: stock.status.is_stockless.then_some(true),
+        archived: stock.status.is_archived.then_some(true),
         backorder: Some(stock.backorder),
         low_at: stock.low_at,
         escrow: data.escrow.skus().get(sku).map(|shares| quota_limit(shares.size)),
     })
+}
+
+/// The components of a kit; none for another SKU.
+pub(super) fn components(data: &Data, sku: &str) -> Vec<Component> {
+    let components = data.kits.components(sku).into_iter().flatten();
+    components.map(|(sku, quantity)| Component { sku: sku.clone(), quantity: *quantity }).collect()
 }
 
 /// How removed listings are handled.
@@ -167,7 +177,10 @@ pub(super) async fn put(
             parts.into_iter().map(|Component { sku, quantity }| (admin.sku(&sku), quantity));
         parts.collect()
     });
+    let description =
+        Description { name: wanted.name, barcode: wanted.barcode, picture: wanted.picture };
     let settings = SkuSettings {
+        edit: SkuEdit { description, is_stockless: wanted.no_stock, is_archived: wanted.archived },
         listings,
         more,
         components,

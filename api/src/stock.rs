@@ -3,6 +3,7 @@
 use axum::extract::State;
 use state::allocation::matches;
 use state::limits::NAME_LEN_MAX;
+use state::skus::{SkuOrder, SkuPosition, SkuSearch};
 use state::{Data, Id};
 
 use super::extract::{Json, Path, Query};
@@ -78,22 +79,65 @@ fn takes(wanted: &SkuFilters, data: &Data, sku: &str) -> bool {
         && (!wanted.shortfall || here.iter().any(|quantities| quantities.shortfall() > 0))
 }
 
-/// All SKUs, or those that match the filters, by name.
+/// All SKUs, or those that match the filters, by name or as `sort` says.
 ///
-/// A page may have fewer items than requested, or none, although a next page follows.
+/// A page may have fewer items than requested, or none, although a next page follows. A SKU whose quantity changes
+/// between two pages of a sorted list may be on both, or on neither.
 #[utoipa::path(get, path = "/v1/stock", operation_id = "list_stock",
     tag = "stock", params(SkuFilters),
     responses((status = 200, body = ListPage<StockDetails>),
-        (status = 422, description = "the glob is longer than any SKU", body = Problem)))]
+        (status = 422, description = "the glob or the search is too long, or there is no such order", body = Problem)))]
 pub(super) async fn list(
     State(admin): State<AdminApi>,
     Query(wanted): Query<SkuFilters>,
 ) -> Result<Json<ListPage<StockDetails>>, Problem> {
-    if wanted.sku.as_ref().is_some_and(|glob| glob.len() > NAME_LEN_MAX) {
-        let why = format!("sku: at most {NAME_LEN_MAX} bytes");
-        return Err(Problem::unprocessable("too_long", why));
+    for (name, text) in [("sku", &wanted.sku), ("search", &wanted.search)] {
+        if text.as_ref().is_some_and(|text| text.len() > NAME_LEN_MAX) {
+            let why = format!("{name}: at most {NAME_LEN_MAX} bytes");
+            return Err(Problem::unprocessable("too_long", why));
+        }
     }
-    admin.look(move |frozen, _| Ok(page(frozen, &wanted, LOOKED_AT_MAX))).await.map(Json)
+    let read = move |frozen: &Frozen, _: &History| match (&wanted.search, &wanted.sort) {
+        (None, None) => Ok(page(frozen, &wanted, LOOKED_AT_MAX)),
+        _ => searched(frozen, &wanted),
+    };
+    admin.look(read).await.map(Json)
+}
+
+/// One page of a search or of a sorted list. Its cursor is the rank and the name of its last SKU.
+fn searched(frozen: &Frozen, wanted: &SkuFilters) -> Result<ListPage<StockDetails>, Problem> {
+    let (data, limit) = (&frozen.data, model::page::page_size(wanted.limit));
+    let sort = wanted.sort.as_deref().unwrap_or("sku");
+    let order = match sort {
+        "sku" => SkuOrder::Sku,
+        "quantity" | "-quantity" => SkuOrder::Quantity,
+        "sales" | "-sales" => SkuOrder::Sales,
+        "days" | "-days" => SkuOrder::DaysLeft,
+        _ => {
+            let why = "sort: sku, quantity, sales or days; -quantity, -sales or -days for the highest first";
+            return Err(Problem::unprocessable("invalid", why));
+        }
+    };
+    let position = |cursor: &str| {
+        let (rank, sku) = cursor.split_once(':')?;
+        Some(SkuPosition { rank: rank.parse().ok()?, sku: sku.into() })
+    };
+    let after = wanted.cursor.as_deref().map(|cursor| position(cursor).ok_or_else(view::no_cursor));
+    let search = SkuSearch {
+        text: wanted.search.as_deref().unwrap_or_default(),
+        order,
+        is_descending: sort.starts_with('-'),
+        location: wanted.location.as_deref(),
+        with_archived: wanted.archived || wanted.shortfall,
+        after: after.transpose()?,
+        limit: limit + 1,
+    };
+    let mut found = data.search(&search, |sku| takes(wanted, data, sku));
+    let more = found.len() > limit;
+    found.truncate(limit);
+    let next = found.last().filter(|_| more).map(|last| format!("{}:{}", last.rank, last.sku));
+    let items = found.iter().filter_map(|of| view::stock(data, frozen.index, &of.sku)).collect();
+    Ok(ListPage { items, next })
 }
 
 /// One page, for which at most `most` SKUs are examined beyond their name.
@@ -102,7 +146,11 @@ fn page(frozen: &Frozen, wanted: &SkuFilters, most: usize) -> ListPage<StockDeta
     let after = wanted.cursor.as_deref().map(Id::from);
     let (skus, more) = {
         let (begins, all) = (begins_with(wanted), takes_all(wanted));
-        let skus = data.stock.iter().map(|(sku, _)| sku).filter(|sku| sku.starts_with(begins));
+        let skus = data.stock.iter().filter(|(sku, _)| sku.starts_with(begins));
+        let with_archived = wanted.archived || wanted.shortfall;
+        let skus = skus
+            .filter(|(_, stock)| with_archived || !stock.status.is_archived)
+            .map(|(sku, _)| sku);
         view::first(skus, after.as_ref(), if all { limit } else { most })
     };
     let mut next = skus.last().filter(|_| more);
@@ -119,7 +167,7 @@ fn page(frozen: &Frozen, wanted: &SkuFilters, most: usize) -> ListPage<StockDeta
     ListPage { items, next }
 }
 
-/// The movements of one SKU, newest first.
+/// The movements of one SKU, newest first. Those from before a rename or a merge have the `sku` of their time.
 #[utoipa::path(get, path = "/v1/stock/{sku}/movements", operation_id = "list_movements",
     tag = "stock", params(("sku" = String, Path), Paging),
     responses((status = 200, body = ListPage<MovementDetails>), (status = 404, body = Problem)))]
@@ -129,41 +177,47 @@ pub(super) async fn movements(
     Query(paging): Query<Paging>,
 ) -> Result<Json<ListPage<MovementDetails>>, Problem> {
     let sku = admin.sku(&sku);
-    let newest = admin.read().state().data().stock.get(sku.as_str()).map(|stock| stock.newest);
-    let newest = newest.ok_or_else(|| Problem::missing(format!("there is no SKU {sku:?}")))?;
-    // A cursor is the log index to continue with, and the number of its movements that were already shown.
-    let (from, shown) = match paging.cursor.as_deref() {
-        None => (newest, 0),
-        Some(cursor) => view::place(cursor)?,
-    };
+    let mut names = admin.read().state().data().history_names(&sku);
+    if names.is_empty() {
+        return Err(Problem::missing(format!("there is no SKU {sku:?}")));
+    }
+    // A cursor has the log index to continue with for each name of the SKU, and then the number of movements of the
+    // newest of these entries that were already shown.
+    let mut shown = 0;
+    if let Some(cursor) = &paging.cursor {
+        let numbers: Option<Vec<u64>> =
+            cursor.split('.').map(|number| number.parse().ok()).collect();
+        let mut numbers = numbers
+            .filter(|numbers| numbers.len() == names.len() + 1)
+            .ok_or_else(view::no_cursor)?;
+        shown = numbers.pop().unwrap_or(0);
+        names.iter_mut().zip(numbers).for_each(|(name, index)| name.newest = index);
+    }
     let limit = paging.limit();
     let read = move |_: &Frozen, history: &History| {
-        let mut items = Vec::new();
-        let (mut entry, mut seen) = (from, 0);
-        let mut lines = history.of_sku(&sku, from);
-        for _ in 0..shown {
-            // A valid cursor cannot have shown more movements than the entry has. This check keeps a wrong one from
-            // reading the whole history.
-            let line = lines.next().transpose();
-            let line = line.map_err(|error| Problem::internal(error.to_string()))?;
-            if line.is_none_or(|(index, ..)| index != from) {
-                return Err(view::no_cursor());
+        let (mut items, mut lines) = (Vec::new(), history.of_names(&names));
+        let (mut entry, mut seen) = (lines.head(), 0);
+        while let Some(head) = lines.head() {
+            if Some(head) != entry {
+                // A valid cursor cannot have shown more movements than the entry has. This check keeps a wrong one from
+                // reading the whole history.
+                if seen < shown {
+                    break;
+                }
+                (entry, seen, shown) = (Some(head), 0, 0);
             }
-        }
-        for line in lines {
+            if items.len() == limit && head.1 < u64::MAX {
+                let numbers = lines.positions().into_iter().chain([seen]);
+                let next = numbers.map(|number| number.to_string()).collect::<Vec<_>>().join(".");
+                return Ok(ListPage { items, next: Some(next) });
+            }
+            let Some(line) = lines.next() else { break };
             let (index, movement, hash) =
                 line.map_err(|error| Problem::internal(error.to_string()))?;
-            if index != entry {
-                (entry, seen) = (index, 0);
-            }
-            if items.len() == limit {
-                let already = if entry == from { shown + seen } else { seen };
-                return Ok(ListPage { items, next: Some(format!("{entry}.{already}")) });
-            }
             seen += 1;
-            items.push(view::movement(index, movement, &hash));
+            items.extend((seen > shown).then(|| view::movement(index, movement, &hash)));
         }
-        Ok(ListPage { items, next: None })
+        if seen < shown { Err(view::no_cursor()) } else { Ok(ListPage { items, next: None }) }
     };
     admin.look(read).await.map(Json)
 }
@@ -221,11 +275,9 @@ mod tests {
         ] {
             let mut wanted = SkuFilters {
                 sku: glob.map(Into::into),
-                location: None,
-                below: None,
                 shortfall,
                 limit: Some(5),
-                cursor: None,
+                ..SkuFilters::default()
             };
             let is_wanted =
                 |sku: &&String| !shortfall && glob.is_none_or(|glob| matches(glob, sku));

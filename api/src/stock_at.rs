@@ -6,6 +6,7 @@ use std::sync::Arc;
 use state::SmallMap;
 use state::escrow::Quotas;
 use state::ledger::Stock;
+use state::skus::FormerSku;
 
 use super::{Problem, view};
 use base::clock;
@@ -57,8 +58,8 @@ fn within(
     for known in skus {
         let Some(stock) = then.stock.get_mut(known.as_str()) else { continue };
         let stock = Arc::make_mut(stock);
-        stock.listings = SmallMap::default();
-        let newest = take_back(history, &known, stock, at, &mut lines);
+        (stock.listings, stock.velocity) = (SmallMap::default(), 0);
+        let newest = take_back(history, &frozen.data.history_names(&known), stock, at, &mut lines);
         let newest = newest.map_err(|error| Problem::internal(error.to_string()))?;
         let newest = newest.ok_or_else(|| {
             let why =
@@ -74,13 +75,13 @@ fn within(
 /// Returns `None` if more than `left` movements would have to be undone.
 fn take_back(
     history: &History,
-    sku: &str,
+    names: &[FormerSku],
     stock: &mut Stock,
     at: u64,
     left: &mut usize,
 ) -> Result<Option<u64>, HistoryError> {
-    let newest = std::mem::take(&mut stock.newest);
-    for line in history.of_sku(sku, newest) {
+    stock.newest = 0;
+    for line in history.of_names(names) {
         let (index, movement, _) = line?;
         if movement.time <= at {
             stock.newest = index;

@@ -6,6 +6,7 @@ use std::str::FromStr;
 
 use state::Data;
 use state::allocation::Exposures;
+use state::catalogue::Description;
 use state::ledger::{Booker, Level, Movement};
 use state::listing::ListingKey;
 
@@ -123,8 +124,20 @@ pub(super) fn stock(data: &Data, index: u64, sku: &str) -> Option<StockDetails> 
     let as_of = as_of(index, data.now);
     let quotas = quotas(data, sku);
     let overlap = data.overlap(sku);
+    let (stock, former) = (data.stock.get(sku)?, data.names.renames.former(sku));
+    let Description { name, barcode, picture } = data.description(sku);
+    // Both are shown to a hundredth.
+    let shown = |parts: i64, of: f64| (float(parts.unsigned_abs()) * 100.0 / of).round() / 100.0;
     Some(StockDetails {
         sku: sku.into(),
+        name,
+        barcode,
+        picture,
+        archived: stock.status.is_archived,
+        no_stock: stock.status.is_stockless,
+        former_names: former.iter().map(|former| former.name.to_string()).collect(),
+        sales_per_day: Some(shown(data.daily_sales(sku, stock), 1e6)),
+        days_left: data.days_left(sku, stock, None).map(|days| shown(days, 1e3)),
         total,
         locations,
         quotas,

@@ -31,6 +31,11 @@ pub(crate) enum Field {
     OccurredAt,
     Expected,
     Arrived,
+    Name,
+    Barcode,
+    Picture,
+    Kit,
+    Component,
 }
 
 /// Headings that say no more than "so many", as [keys](key).
@@ -56,6 +61,11 @@ impl Field {
             Self::OccurredAt => "occurred_at",
             Self::Expected => "expected",
             Self::Arrived => "arrived",
+            Self::Name => "name",
+            Self::Barcode => "barcode",
+            Self::Picture => "picture",
+            Self::Kit => "kit",
+            Self::Component => "component",
         }
     }
 
@@ -100,6 +110,21 @@ impl Field {
                 &["serial serialnumber"],
                 &["bin binname shelf"],
             ],
+            Self::Name => {
+                &[&["name"], &["title productname itemname bezeichnung"], &["description"]]
+            }
+            Self::Barcode => &[
+                &["barcode"],
+                &["variantbarcode gtin gtinupceanorisbn"],
+                &["ean"],
+                &["upc"],
+                &["isbn"],
+            ],
+            Self::Picture => {
+                &[&["picture"], &["variantimage"], &["image images imageurl imagesrc pictureurl"]]
+            }
+            Self::Kit => &[&["kit"], &["kitsku bundle bundlesku set"]],
+            Self::Component => &[&["component"], &["componentsku part"], &["sku"]],
             Self::Kind => &[&["kind"]],
             Self::Quantity => &[&[QUANTITY]],
             Self::Id => &[&["id"], &["listingid"]],
@@ -223,7 +248,8 @@ impl Columns {
 
     /// Returns true if it has a column of SKUs and another known one.
     pub(crate) fn is_header(&self) -> bool {
-        self.shop.is_some() || self.has(Field::Sku) && self.found.len() > 1
+        self.shop.is_some()
+            || (self.has(Field::Sku) || self.has(Field::Kit)) && self.found.len() > 1
     }
 
     /// Returns true if it is the header of an export of a ledger.

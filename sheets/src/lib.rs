@@ -8,7 +8,7 @@
 //! | `text`, `table` | encodings; separators, headers and rows |
 //! | `columns`, `shops` | the usual names of columns; the exports of shops |
 //! | `number`, `time`, `name` | cells: quantities, times, and SKUs or ids |
-//! | `stock`, `receipt`, `listings`, `items` | the rows of each kind of file |
+//! | `stock`, `receipt`, `listings`, `skus`, `items` | the rows of each kind of file |
 #![forbid(unsafe_code)]
 
 mod columns;
@@ -18,6 +18,7 @@ pub mod name;
 mod number;
 pub mod receipt;
 mod shops;
+pub mod skus;
 pub mod stock;
 mod table;
 mod text;

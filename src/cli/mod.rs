@@ -1,6 +1,6 @@
 //! The command line. Exit codes: 0 success, 1 the operation failed, 2 wrong usage or config.
 //!
-//! Each command has a file of its name; `demo` and `sim` are in `lab/`. `ask` sends requests to a
+//! Each command has a file of its name; `demo` and `sim` are in `lab/`, and `kit` is in `sku`. `ask` sends requests to a
 //! node, in the types of the crate `model`, and `output` prints the answers. `import` sends files.
 
 mod ask;
@@ -22,6 +22,7 @@ mod queue;
 mod reservation;
 mod serve;
 mod sim_marketplace;
+mod sku;
 mod stock;
 mod workbook;
 
@@ -84,6 +85,18 @@ enum CliCommand {
     Stock {
         #[command(subcommand)]
         command: stock::StockCommand,
+    },
+    /// Describes, renames, merges and archives SKUs.
+    #[command(after_help = "Example:\n  stockraft sku rename MUG-01 MUG-BLUE")]
+    Sku {
+        #[command(subcommand)]
+        command: sku::SkuCommand,
+    },
+    /// Lists and sets kits: SKUs that consist of others.
+    #[command(after_help = "Example:\n  stockraft kit set TEA-SET MUG-01=2 POT")]
+    Kit {
+        #[command(subcommand)]
+        command: sku::KitCommand,
     },
     /// Lists and undoes imports, receipts, mappings and new policies.
     #[command(after_help = "Example:\n  stockraft change undo last")]
@@ -207,6 +220,8 @@ async fn run(command: CliCommand) -> Result<(), CommandError> {
         CliCommand::Check { config } => check(&config),
         CliCommand::Cluster { command } => cluster_command::run(command).await,
         CliCommand::Stock { command } => stock::run(command).await,
+        CliCommand::Sku { command } => Box::pin(sku::run(command)).await,
+        CliCommand::Kit { command } => Box::pin(sku::run_kit(command)).await,
         CliCommand::Change { command } => change::run(command).await,
         CliCommand::Feed { command } => Box::pin(feed::run(command)).await,
         CliCommand::Policy { command } => policy::run(command).await,

@@ -34,7 +34,8 @@ pub(super) enum StockCommand {
     },
     /// Lists SKUs.
     #[command(
-        after_help = "Example:\n  stockraft stock list --sku 'TEE-*' --location main --below 5"
+        after_help = "Example:\n  stockraft stock list --sku 'TEE-*' --location main --below 5\n  \
+        stockraft stock list --search 'blue mug' --sort days --limit 20"
     )]
     List(StockFilterArgs),
     /// Shows the movements of a SKU, newest first.
@@ -133,6 +134,18 @@ pub(super) struct StockFilterArgs {
     /// SKUs of which more was sold than is there.
     #[arg(long)]
     shortfall: bool,
+    /// Words that must all be in the SKU, its name or its barcode, in any letter case.
+    #[arg(long)]
+    search: Option<String>,
+    /// The order: by SKU, available units, sales a day, or days of stock left. With -, the highest comes first.
+    #[arg(long, allow_hyphen_values = true, value_parser = ["sku", "quantity", "-quantity", "sales", "-sales", "days", "-days"])]
+    sort: Option<String>,
+    /// Archived SKUs too.
+    #[arg(long)]
+    archived: bool,
+    /// The most SKUs to show; all if not given.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
+    limit: Option<u64>,
     #[command(flatten)]
     target: NodeAddress,
 }
@@ -199,6 +212,25 @@ async fn receive(args: ReceiveArgs) -> Result<(), CommandError> {
     book(&change.target, change.movement(MovementKind::Receipt)?).await
 }
 
+async fn list(args: StockFilterArgs) -> Result<(), CommandError> {
+    let StockFilterArgs { sku, location, below, shortfall, search, sort, archived, limit, target } =
+        args;
+    let filters = SkuFilters {
+        sku,
+        location,
+        below,
+        shortfall,
+        search,
+        sort,
+        archived,
+        ..SkuFilters::default()
+    };
+    let call = ApiCall::get(&["v1", "stock"]).query(&filters);
+    let Some(limit) = limit else { return show_all(&target, call, described_levels).await };
+    show(&target, &ask_at_most(&target, call, limit).await?, |page| described_levels(&page.items));
+    Ok(())
+}
+
 pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
     match command {
         StockCommand::Get { sku, at, target } => {
@@ -211,10 +243,7 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
                 ApiCall::get(&["v1", "explain", &channel, &sku]).query(&ExplainQuery { listing });
             show(&target, &ask::<Explained>(&target, call).await?, |answer| explained(answer));
         }
-        StockCommand::List(StockFilterArgs { sku, location, below, shortfall, target }) => {
-            let filters = SkuFilters { sku, location, below, shortfall, ..SkuFilters::default() };
-            show_all(&target, ApiCall::get(&["v1", "stock"]).query(&filters), levels).await?;
-        }
+        StockCommand::List(args) => list(args).await?,
         StockCommand::Movements { sku, limit, target } => {
             let call = ApiCall::get(&["v1", "stock", &sku, "movements"]);
             let page = ask_at_most::<MovementDetails>(&target, call, limit).await?;
@@ -338,6 +367,12 @@ fn levels(skus: &[Answer<StockDetails>]) -> Rows {
             shortfall
         ]
     )
+}
+
+/// The same table, with the pace and the texts of each SKU. The name comes last, because it has spaces.
+fn described_levels(skus: &[Answer<StockDetails>]) -> Rows {
+    let texts = table!(skus, [sales_per_day, days_left, barcode, name]);
+    levels(skus).into_iter().zip(texts).map(|(row, texts)| [row, texts].concat()).collect()
 }
 
 fn movements<'a>(movements: impl Iterator<Item = &'a MovementDetails>) -> Rows {

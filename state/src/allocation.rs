@@ -148,7 +148,7 @@ impl Data {
         if self.kits.components(sku).is_none() {
             return units_of(sku);
         }
-        let parts = self.kits.parts(sku);
+        let parts = self.stocked_parts(sku);
         parts.iter().map(|(part, each)| units_of(part).div_euclid(*each)).min().unwrap_or(0)
     }
 
@@ -172,7 +172,9 @@ impl Data {
     /// by itself.
     pub(crate) fn is_pushed(&self, channel: &str, sku: &str) -> bool {
         let is_pushed = self.channels.get(channel).is_some_and(|known| known.definition.pushes);
-        is_pushed && !(self.shows_on_hand(channel) && self.kits.components(sku).is_some())
+        is_pushed
+            && !(self.shows_on_hand(channel) && self.kits.components(sku).is_some())
+            && !self.takes_no_stock(sku)
     }
 
     /// Returns true if a person ever stated how much of a SKU there is at a location. If more was shipped since than
@@ -180,7 +182,7 @@ impl Data {
     pub(crate) fn is_counted(&self, sku: &str, location: &str) -> bool {
         let is_count = |level: &Level| level.is_counted && level.on_hand >= 0;
         let counted = |part: &str| self.level(part, location).is_some_and(is_count);
-        self.kits.parts(sku).iter().all(|(part, _)| counted(part))
+        self.stocked_parts(sku).iter().all(|(part, _)| counted(part))
     }
 
     /// The allocation of a listing, by its [name](ListingKey::name) on the channel; `None` if there is no such listing.
@@ -289,7 +291,7 @@ impl Data {
             let overwritten = listing.unexplained.overwritten();
             (self.available(sku, location).max(0), unsold.saturating_sub(overwritten))
         };
-        let leaves = listing.leaves || known.leaving.is_some();
+        let leaves = listing.leaves || known.leaving.is_some() || self.is_archived(sku);
         let may_show = |units: i64| {
             let auto = listing.pace.buffer;
             let shown = policy.map_or((0, units), |policy| policy.shown_of(channel, units, auto));
@@ -386,7 +388,7 @@ impl Data {
         let is_counted = channel.leaving.is_none_or(|leaving| !leaving.is_abandoned);
         let own = if is_counted { Self::exposure_of(channel, listing) } else { Some(0) };
         let mut room = i64::MAX;
-        for (part, units) in self.kits.parts(sku) {
+        for (part, units) in self.stocked_parts(sku) {
             let all = self.exposed(&part, location, exposures);
             let own = Sum::of(own, units);
             if all.unknown > own.unknown {
@@ -476,6 +478,9 @@ impl Data {
     }
 
     pub(crate) fn overlap_of(&self, sku: &str, exposures: &mut Exposures) -> i64 {
+        if self.is_stockless(sku) {
+            return 0;
+        }
         let listings = core::iter::once(sku.into()).chain(self.kits.containing(sku));
         let mut places: Vec<&str> = Vec::new();
         for holder in listings {

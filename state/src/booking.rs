@@ -139,8 +139,13 @@ impl State {
         if !booking.parts.is_empty() && booking.kind.is_physical() {
             return Err(BookingRefusal::Kit);
         }
+        // Adjustments that a channel reports include those that carry an order's units to another location.
+        let is_carried = booking.is_reported && booking.kind == MovementKind::Adjustment;
+        if booking.kind.is_physical() && !is_carried {
+            self.admit_stock(work, booking.sku)?;
+        }
         let mut booked = Vec::new();
-        for (sku, quantity) in booking.moves() {
+        for (sku, quantity) in booking.moves().filter(|(sku, _)| !self.data.is_stockless(sku)) {
             let mut stock = self.data.stock.get(sku).cloned().unwrap_or_default();
             let stock_mut = Arc::make_mut(&mut stock);
             let origin = self.booker(work, booking);

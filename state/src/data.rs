@@ -28,6 +28,7 @@ use crate::queue::Queue;
 use crate::reservation::Reservation;
 use crate::restore::Restored;
 use crate::shares::SkuWalk;
+use crate::skus::Barcodes;
 use crate::versions::Versions;
 use crate::{Id, Key, Millis, NodeId, Packed};
 
@@ -38,6 +39,9 @@ pub struct Data {
     pub now: Millis,
     /// Stock and listings by SKU.
     pub stock: Buckets<Id, Arc<Stock>>,
+    /// SKUs by barcode. Derived.
+    #[serde(skip)]
+    pub barcodes: Barcodes,
     /// Orders by channel and by the channel's id of the order.
     pub orders: Expiring<(Id, Id), Packed<Order>>,
     /// Deliveries that were applied, by key.
@@ -191,6 +195,7 @@ impl Data {
             visitor.bucket("waiting", n, writes, &entries);
         }
         visitor.part("ready", self.names.ready());
+        self.names.renames.visit(visitor);
         visitor.part("reloads", &self.reloads);
         visitor.part("now", &self.now);
         visitor.part("origins", &self.origins);

@@ -44,7 +44,7 @@ pub struct ChannelHold {
     version: Millis,
     /// When the hold ends at the latest.
     pub(crate) until: Millis,
-    units: Vec<(Place, i64)>,
+    pub(crate) units: Vec<(Place, i64)>,
 }
 
 impl State {

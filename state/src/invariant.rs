@@ -54,6 +54,8 @@ impl<'a> FromIterator<&'a Movement> for Sums {
 
 /// Levels are the sums of their movements (I2). `sums` must contain all movements.
 pub fn levels_are_sums(data: &Data, mut sums: Sums) -> Result<(), String> {
+    let is_carried_off =
+        |sku: &str, sum: &[i64; 4]| *sum == [0; 4] && data.names.renames.was_given_up(sku);
     for (sku, stock) in data.stock.iter() {
         let mut places = sums.0.remove(sku.as_str()).unwrap_or_default();
         for (location, level) in &stock.levels {
@@ -66,11 +68,11 @@ pub fn levels_are_sums(data: &Data, mut sums: Sums) -> Result<(), String> {
                 ));
             }
         }
-        if let Some((location, _)) = places.first_key_value() {
+        if let Some((location, _)) = places.iter().find(|(_, sum)| !is_carried_off(sku, sum)) {
             return Err(alloc::format!("{sku} at {location} has movements and no level"));
         }
     }
-    match sums.0.first_key_value() {
+    match sums.0.iter().find(|(sku, places)| !places.values().all(|sum| is_carried_off(sku, sum))) {
         Some((sku, _)) => Err(alloc::format!("{sku} has movements and is no SKU")),
         None => Ok(()),
     }
@@ -120,6 +122,21 @@ pub fn committed_is_orders(data: &Data) -> Result<(), String> {
     adds_up(data, "orders", lines, |level| level.committed)
 }
 
+/// No SKU, set id or kit has a name that was given up.
+pub fn names_are_current(data: &Data) -> Result<(), String> {
+    let ids =
+        data.names.names().iter().filter(|(_, name)| name.source == crate::names::NameSource::Set);
+    let parts = data
+        .kits
+        .recipes()
+        .iter()
+        .flat_map(|(kit, parts)| parts.iter().map(|(part, _)| part).chain([kit]));
+    let skus = data.stock.iter().map(|(sku, _)| sku).chain(ids.map(|(_, name)| &name.sku));
+    let mut all = skus.map(crate::Id::as_str).chain(parts.map(String::as_str));
+    all.find(|sku| data.current_sku(sku) != *sku)
+        .map_or(Ok(()), |sku| Err(alloc::format!("{sku} was renamed, and is still in use")))
+}
+
 /// Reserved units are those that reservations hold (I11).
 pub fn reserved_is_held(data: &Data) -> Result<(), String> {
     let known = data.reservations.entries().iter().flat_map(|(_, known)| &known.lines);
@@ -154,6 +171,7 @@ fn adds_up<'a>(
     for (sku, stock) in data.stock.iter() {
         for (location, level) in &stock.levels {
             let sum = sums.get(&(sku.as_str(), location.as_str())).copied().unwrap_or_default();
+            let sum = if stock.status.is_stockless { 0 } else { sum };
             let found = quantity(level);
             if sum != found {
                 return Err(alloc::format!("{sku} at {location}: {found}, {what} add up to {sum}"));
@@ -170,7 +188,10 @@ pub fn exposure_is_covered(data: &Data, sku: &str) -> Result<(), String> {
     let split = |sku: &str| {
         allocation::policy_of(&data.policies, sku).is_some_and(|policy| policy.mode == Mode::Split)
     };
-    let Some(stock) = data.stock.get(sku).filter(|_| split(sku)) else { return Ok(()) };
+    let Some(stock) = data.stock.get(sku).filter(|stock| split(sku) && !stock.status.is_stockless)
+    else {
+        return Ok(());
+    };
     for (location, level) in &stock.levels {
         let mut exposed: i64 = 0;
         for holder in core::iter::once(sku.into()).chain(data.kits.containing(sku)) {
@@ -233,6 +254,9 @@ pub fn lists_are_derived(state: &State) -> Result<(), String> {
     let same = same && state.overlaps() == again.overlaps();
     let same = same && state.held_ends == again.held_ends;
     let same = same && state.escrowed() == again.escrowed();
+    if state.data().barcodes != again.data().barcodes || state.data().stock != again.data().stock {
+        return Err("the barcodes or the velocities differ from the SKUs".into());
+    }
     if state.order_index() != again.order_index() {
         return Err("the index differs from the orders".into());
     }

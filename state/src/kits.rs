@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::buckets::Buckets;
 use crate::limits::{KIT_COMPONENTS_MAX, KIT_DEPTH_MAX, KIT_UNITS_MAX, KITS_OF_SKU_MAX};
+use crate::skus::change_parts;
 
 /// SKUs, with the units of each.
 pub type Parts = Vec<(String, i64)>;
@@ -112,6 +113,11 @@ impl Kits {
         kits.iter().try_for_each(|kit| self.add_up(kit, 1).map_err(|found| why(kit, found)))
     }
 
+    /// Returns true if a SKU is a component of some kit.
+    pub(crate) fn is_component(&self, sku: &str) -> bool {
+        self.parents.contains_key(sku)
+    }
+
     /// All kits that take this SKU out of stock, however deep.
     #[must_use]
     pub fn containing(&self, sku: &str) -> BTreeSet<String> {
@@ -146,20 +152,42 @@ impl Kits {
         let before = self.replace(kit, components);
         let mut changed = self.containing(kit);
         changed.insert(kit.to_string());
-        let many = |kits: &Self| {
-            let parts = kits.parts(kit).into_iter().map(|(part, _)| part);
-            let part = parts.into_iter().find(|part| kits.containing(part).len() > KITS_OF_SKU_MAX);
-            part.map_or(Ok(()), |part| {
-                Err(alloc::format!("{part:?} is a part of {KITS_OF_SKU_MAX} kits already"))
-            })
-        };
-        let done = self.add_up_all(&changed).and_then(|()| many(self));
+        let done = self.add_up_all(&changed).and_then(|()| self.check_kits_of_parts(kit));
         if done.is_err() {
             self.replace(kit, before);
             // It was possible before.
             let _ = self.add_up_all(&changed);
         }
         done
+    }
+
+    fn check_kits_of_parts(&self, sku: &str) -> Result<(), String> {
+        let mut parts = self.parts(sku).into_iter().map(|(part, _)| part);
+        let part = parts.find(|part| self.containing(part).len() > KITS_OF_SKU_MAX);
+        part.map_or(Ok(()), |part| {
+            Err(alloc::format!("{part:?} is a part of {KITS_OF_SKU_MAX} kits already"))
+        })
+    }
+
+    /// Puts one SKU in the place of another, as a component and as a kit. If both are kits, `into` keeps its components.
+    /// After an error, the kits must not be used.
+    pub(crate) fn merge(&mut self, from: &str, into: &str) -> Result<(), String> {
+        let components = self.replace(from, Parts::new());
+        if self.components(into).is_none() {
+            self.replace(into, components);
+        }
+        for kit in self.parents.get(from).cloned().unwrap_or_default() {
+            let mut components = self.components(&kit).cloned().unwrap_or_default();
+            change_parts(&mut components, |part| {
+                if part == from {
+                    *part = into.into();
+                }
+            });
+            self.replace(&kit, components);
+        }
+        let mut changed = self.containing(into);
+        changed.extend([from.into(), into.into()]);
+        self.add_up_all(&changed).and_then(|()| self.check_kits_of_parts(into))
     }
 
     /// Replaces the components of a kit, and returns the old ones.

@@ -129,6 +129,7 @@ impl State {
             let (leaving, listing) = (leaving(key.channel()), listing.get());
             let leaves = listing.leaves || leaving.is_some();
             let may_sell = listing.is_open() && !self.data.shows_on_hand(key.channel());
+            let may_sell = may_sell && !self.data.takes_no_stock(sku);
             if leaving.is_some_and(|known| known.is_abandoned) || leaves && !may_sell {
                 gone.push((key.clone(), Id::from(sku)));
             }

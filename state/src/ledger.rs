@@ -9,6 +9,7 @@ use crate::changes::LevelCount;
 use crate::erp::Comparison;
 use crate::limits::{INCOMING_REFERENCES_MAX, LEVEL_MAX};
 use crate::listing::{Class, Listing, ListingKey};
+use crate::skus::{SkuStatus, SkuTexts};
 use crate::{Id, Millis, Packed, SmallMap, limits::QUANTITY_MAX};
 
 /// One SKU: its quantities, and its listings.
@@ -26,6 +27,15 @@ pub struct Stock {
     pub low_at: Option<i64>,
     /// Units that may be oversold, as of the last change that concerned the SKU.
     pub overlap: i64,
+    /// Its name, barcode and picture.
+    #[serde(with = "formats::since_3")]
+    pub texts: Option<Packed<SkuTexts>>,
+    /// Whether it is sold, and has stock.
+    #[serde(with = "formats::since_3")]
+    pub status: SkuStatus,
+    /// The sum of the [velocities](crate::velocity::SalesPace::velocity) of its listings. Derived.
+    #[serde(skip)]
+    pub velocity: u64,
 }
 
 impl Stock {
@@ -254,6 +264,8 @@ pub enum BookingRefusal {
     NotIncoming,
     /// A kit has no stock of its own.
     Kit,
+    /// A person said that the SKU has no stock.
+    Stockless,
     /// Zero, negative where it may not be, or too large.
     Quantity,
 }
@@ -269,6 +281,7 @@ impl BookingRefusal {
             Self::NotCommitted => "more than is committed",
             Self::NotIncoming => "more than is incoming under this reference",
             Self::Kit => "a kit has no stock of its own; move its components",
+            Self::Stockless => "the SKU has no stock; `stockraft sku set --stock` changes that",
             Self::Quantity => {
                 "quantity must be between 1 and 1000000000; an adjustment may be negative, none is zero"
             }

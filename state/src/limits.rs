@@ -21,6 +21,12 @@ pub const QUANTITY_MAX: i64 = 1_000_000_000;
 pub const LEVEL_MAX: i64 = 1 << 53;
 /// Characters of a SKU, a location, a channel's name, a reference, or the id of an order or a line.
 pub const NAME_LEN_MAX: usize = 256;
+/// Bytes of the name by which people know a SKU.
+pub const TITLE_LEN_MAX: usize = 1_024;
+/// Renames and merges of SKUs. Beyond it, no more are made.
+pub const RENAMES_MAX: usize = 1_000_000;
+/// Former names of a SKU whose movements its history shows. Beyond it, the oldest is left out.
+pub const FORMER_NAMES_MAX: usize = 100;
 /// Bytes of a barcode.
 pub const BARCODE_LEN_MAX: usize = 64;
 /// Bytes of the address of a picture.

@@ -115,6 +115,7 @@ impl State {
     pub fn new(data: Data) -> Self {
         let mut state = Self { data, ..Self::default() };
         state.data.kits.derive();
+        state.data.derive_skus();
         state.lists = QueueLists::of(&state.data.queue);
         state.order_index = OrderIndex::of(&state.data);
         for (id, reservation) in state.data.reservations.entries().iter() {
@@ -318,8 +319,9 @@ impl State {
         (reply, work.effects)
     }
 
-    pub(crate) fn carry_out(&mut self, work: &mut Work, command: Command) -> Reply {
+    pub(crate) fn carry_out(&mut self, work: &mut Work, mut command: Command) -> Reply {
         let now = work.stamp.now;
+        self.data.names.renames.update(&mut command);
         match command {
             Command::Segment(segment) => self.segment(work, segment),
             Command::Request { idempotency, asked, token } => {
@@ -508,7 +510,9 @@ impl State {
         let packed = stock.listings.get_mut(&place.0)?;
         let mut listing = packed.get();
         let before = Times::of(&listing);
+        let others = stock.velocity.wrapping_sub(listing.pace.velocity);
         let result = change(&mut listing);
+        stock.velocity = others.wrapping_add(listing.pace.velocity);
         let after = Times::of(&listing);
         *packed = Packed::new(&listing);
         self.dues.change(place, before, after);

@@ -35,6 +35,9 @@ impl State {
         if settings.backorder.is_some_and(|units| !(0..=limits::QUANTITY_MAX).contains(&units)) {
             return Reply::Rejected("backorder: between 0 and 1000000000".into());
         }
+        if let Err(why) = self.check_edit(sku, &settings.edit) {
+            return Reply::Rejected(why);
+        }
         // Mark the old components as changed too, because the SKU may not contain them any more.
         for related in self.data.kits.related(sku) {
             work.touch(&related, None);
@@ -55,6 +58,7 @@ impl State {
         if let Some(size) = settings.escrow {
             self.size_escrow(sku, size);
         }
+        self.edit(work, sku, &settings.edit);
         self.map_all(work, sku, plan, abandon);
         work.touch(sku, None);
         Reply::Done

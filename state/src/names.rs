@@ -15,6 +15,7 @@ use crate::data::Data;
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
 use crate::order::{Order, OrderLine};
+use crate::skus::Renames;
 use crate::{Id, Millis, limits};
 
 /// The SKU behind one id of a channel.
@@ -68,6 +69,9 @@ pub struct Names {
     /// SKUs with spaces around them, which releases up to 0.2 have stored, by their trimmed name.
     #[serde(with = "formats::since_3")]
     spaced: BTreeMap<Id, SpacedSku>,
+    /// The former names of SKUs.
+    #[serde(with = "formats::since_3")]
+    pub renames: Renames,
 }
 
 /// A stored SKU with spaces around it.
@@ -157,7 +161,18 @@ impl Names {
 
     /// The SKU that a trimmed name stands for.
     fn stored<'a>(&'a self, name: &'a str) -> &'a str {
-        self.spaced.get(name).filter(|spaced| !spaced.has_twin).map_or(name, |spaced| &spaced.sku)
+        let spaced = self.spaced.get(name).filter(|spaced| !spaced.has_twin);
+        self.renames.current(spaced.map_or(name, |spaced| &spaced.sku))
+    }
+
+    /// Lets all ids of a SKU stand for another.
+    pub(crate) fn merge(&mut self, from: &Id, into: &Id) {
+        let ids = self.known.iter().filter(|(_, name)| name.sku == *from);
+        for id in ids.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+            self.known.get_mut(&id).into_iter().for_each(|name| name.sku = into.clone());
+        }
+        self.spaced.get_mut(into).into_iter().for_each(|spaced| spaced.has_twin = true);
+        self.spaced.retain(|_, spaced| !spaced.has_twin || spaced.sku != *from);
     }
 
     /// Returns true if an id stands for this SKU or for none.

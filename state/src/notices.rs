@@ -101,6 +101,17 @@ impl Work {
             self.before.insert(sku.to_string(), before);
         }
     }
+
+    /// Lets a SKU continue the shortfalls of one that goes into it, so that these do not begin again.
+    pub(crate) fn note_merged(&mut self, from: &str, into: &str, is_rename: bool) {
+        let (Some(other), Some(own)) = (self.before.remove(from), self.before.get_mut(into)) else {
+            return;
+        };
+        own.short.extend(other.short);
+        if is_rename {
+            own.available = other.available;
+        }
+    }
 }
 
 impl State {

@@ -38,6 +38,11 @@ impl<T: Serialize + DeserializeOwned> Packed<T> {
         postcard::from_bytes(&self.bytes).expect("what was packed can be unpacked")
     }
 
+    /// The value as a type of the same layout that borrows its texts.
+    pub(crate) fn view<'a, V: Deserialize<'a>>(&'a self) -> Option<V> {
+        postcard::from_bytes(&self.bytes).ok()
+    }
+
     /// Its size in bytes, in the oldest format that holds it. Rules depend on the size, so a field that a later release
     /// adds must not change it for as long as the field is not used.
     pub(crate) fn size(&self) -> u64 {

@@ -52,6 +52,7 @@ impl State {
                     other => Err(alloc::format!("{other:?}")),
                 })
             }
+            ApiRequest::MergeSku(asked) => AnsweredRequest::Changed(self.merge_sku(work, &asked)),
             ApiRequest::Letters(letters) => self.letters(work, letters),
             ApiRequest::CloseOrder(asked) => {
                 AnsweredRequest::Changed(self.close_order(work, &asked))
@@ -225,6 +226,9 @@ impl State {
 
     /// Notes that a person stated how much of a SKU there is at a location, even if the ledger said the same.
     pub(crate) fn count_in(&mut self, work: &mut Work, sku: &str, location: &str) {
+        if self.admit_stock(work, sku).is_err() {
+            return;
+        }
         let level = self.stock_mut(sku).levels.entry(location.into());
         if level.counted == 0 {
             level.counted = work.stamp.index;
@@ -279,9 +283,12 @@ impl State {
         if is_kit && kind.is_physical() {
             return Err(BookingRefusal::Kit.reason().into());
         }
+        if kind.is_physical() {
+            self.data.check_may_have_stock(sku).map_err(BookingRefusal::reason)?;
+        }
         let parts = self.data.kits.parts(sku);
         if matches!(kind, MovementKind::Cancellation | MovementKind::Fulfilment) {
-            for (part, units) in &parts {
+            for (part, units) in parts.iter().filter(|(part, _)| !self.data.is_stockless(part)) {
                 let level =
                     stock(part).and_then(|stock| stock.levels.get(request.location.as_str()));
                 let committed = level.map_or(0, |level| level.committed);

@@ -177,6 +177,13 @@ impl State {
             if self.data.stock.get(line.sku.as_str()).is_none() {
                 return Err(RequestRefusal::UnknownSku(line.sku.clone()));
             }
+            if self.data.is_archived(&line.sku) {
+                let why = alloc::format!(
+                    "{:?} is archived; `stockraft sku unarchive` offers it again",
+                    line.sku
+                );
+                return Err(RequestRefusal::Invalid(why));
+            }
             match self.place(line, asked.channel.as_deref(), &mut taken) {
                 Ok(granted) => lines.push(granted),
                 Err(lack) => lacking.push(lack),
@@ -192,15 +199,16 @@ impl State {
         channel: Option<&str>,
         taken: &mut Needs,
     ) -> Result<ReservedLine, Lacking> {
-        let kit = self.data.kits.components(&line.sku).is_some();
-        let parts = self.data.kits.parts(&line.sku);
+        let parts = self.data.stocked_parts(&line.sku);
         let mut most = Lacking {
             sku: line.sku.clone(),
             location: None,
             requested: line.quantity,
             available: i64::MIN,
         };
-        for location in self.locations(line, channel, &parts) {
+        // A SKU without stock lies nowhere, and its line needs a location all the same.
+        let anywhere = parts.is_empty().then(|| String::from("main"));
+        for location in self.locations(line, channel, &parts).into_iter().chain(anywhere) {
             let left = |(part, units): &(String, i64)| {
                 let stock = self.data.stock.get(part.as_str());
                 let level = stock.and_then(|stock| stock.levels.get(location.as_str()));
@@ -210,7 +218,7 @@ impl State {
                 let taken = taken.get(&place).copied().unwrap_or(0);
                 available.saturating_add(backorder).saturating_sub(taken).div_euclid(*units)
             };
-            let left = parts.iter().map(left).min().unwrap_or(0);
+            let left = parts.iter().map(left).min().unwrap_or(i64::MAX);
             if left >= line.quantity {
                 for (part, units) in &parts {
                     let sum = taken.entry((part.clone(), location.clone())).or_default();
@@ -219,7 +227,7 @@ impl State {
                 return Ok(ReservedLine {
                     sku: line.sku.clone(),
                     location,
-                    parts: if kit { parts } else { Parts::new() },
+                    parts: self.data.kits.recipe(&line.sku),
                     held: line.quantity,
                     confirmed: 0,
                 });

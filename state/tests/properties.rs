@@ -10,6 +10,9 @@
 mod changes;
 mod common;
 
+use common::skus;
+use state::skus::SkuEdit;
+
 use std::collections::BTreeMap;
 
 use common::commands::{self, Taste};
@@ -249,6 +252,31 @@ proptest! {
         }
         levels.retain(|_, level| *level != (0, 0));
         prop_assert_eq!(levels, expected_levels(&all));
+    }
+
+    #[test]
+    fn renames_during_sales_lose_no_unit(
+        all in deliveries(),
+        steps in proptest::collection::vec((0..3usize, 0..3usize, 0..4u8), 12),
+    ) {
+        // If a line kept a name that its SKU has given up, its units would be committed to nobody, or a late return
+        // would go to the SKU that has the name by now.
+        let (mut node, names) = (shops(), ["SKU-0", "SKU-1", "SKU-2"]);
+        for ((sequence, delivery), (from, into, which)) in (1..).zip(&all).zip(steps) {
+            node.apply(Command::Segment(segment(1, sequence, vec![delivery.clone()])));
+            let stockless = |is| SkuEdit { is_stockless: Some(is), ..SkuEdit::default() };
+            let (from, into) = (names[from], names[into]);
+            let commands = match which {
+                0 => vec![skus::merge(from, into, false)],
+                1 => vec![skus::edit(from, stockless(true)), skus::edit(into, stockless(false))],
+                _ => [(from, "TMP"), (into, from), ("TMP", into)].map(|(old, new)| skus::merge(old, new, true)).into(),
+            };
+            for command in commands {
+                node.apply(command);
+                invariant::committed_is_orders(node.state.data()).map_err(TestCaseError::fail)?;
+            }
+        }
+        node.check().map_err(TestCaseError::fail)?;
     }
 
     #[test]

@@ -49,6 +49,7 @@ mod reservations;
 mod runbooks;
 mod seller;
 mod shares;
+mod skus;
 mod sources;
 mod steady;
 mod topics;

@@ -149,7 +149,7 @@ pub struct LevelDifference {
 /// The result of an import.
 #[derive(Default, Deserialize, Serialize, ToSchema)]
 pub struct Imported {
-    /// `levels`, `movements`, `receipt` or `listings`.
+    /// `levels`, `movements`, `receipt`, `listings`, `skus` or `kits`.
     pub kind: String,
     /// True if nothing was changed, and the preview says what would be.
     pub dry_run: bool,
@@ -217,7 +217,7 @@ pub struct ReceiptDetails {
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct ChangeDetails {
     pub id: u64,
-    /// `levels`, `movements`, `receipt`, `listings` or `policies`.
+    /// `levels`, `movements`, `receipt`, `listings`, `policies`, `skus` or `kits`.
     pub kind: String,
     pub name: String,
     /// The name of the token that made it.

@@ -30,6 +30,43 @@ pub struct SkuDefinition {
     /// How much of the stock at each location may be assigned to the nodes as quotas. A node can reserve from its quota
     /// even while it is cut off. A `max` of 0 ends that.
     pub escrow: Option<QuotaLimit>,
+    /// The name by which people know it. Like `barcode` and `picture`, it wins over a channel's. An empty text removes it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub barcode: Option<String>,
+    /// The http or https address of its picture.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub picture: Option<String>,
+    /// True for a SKU without stock, such as a service or a download. Its sales book nothing, nothing is pushed to its
+    /// listings, and it limits no kit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub no_stock: Option<bool>,
+    /// True if lists hide it, and its listings show 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archived: Option<bool>,
+}
+
+/// The new name of a SKU.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RenameRequest {
+    /// No SKU may have this name.
+    pub to: String,
+}
+
+/// The SKU that another one is merged into.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MergeRequest {
+    pub into: String,
+}
+
+/// A kit.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct KitDetails {
+    pub kit: String,
+    pub components: Vec<Component>,
 }
 
 /// The limit of the quotas. Give one of the two.

@@ -9,6 +9,23 @@ use utoipa::{IntoParams, ToSchema};
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct StockDetails {
     pub sku: String,
+    pub name: Option<String>,
+    pub barcode: Option<String>,
+    /// The address of its picture.
+    pub picture: Option<String>,
+    /// True if lists hide it, and its listings show 0.
+    #[serde(default)]
+    pub archived: bool,
+    /// True if it has no stock, as a service or a download.
+    #[serde(default)]
+    pub no_stock: bool,
+    /// The SKUs that were renamed to it or merged into it, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_names: Vec<String>,
+    /// Units that its listings, and those of its kits, sell a day, as last measured.
+    pub sales_per_day: Option<f64>,
+    /// Days that the available units last at that pace; null if it does not sell.
+    pub days_left: Option<f64>,
     #[serde(flatten)]
     pub total: UnitsByKind,
     /// The quantities at each location.
@@ -142,6 +159,14 @@ pub struct SkuFilters {
     /// SKUs of which more was sold than is there, at the location if one is given.
     #[serde(default)]
     pub shortfall: bool,
+    /// Words that must all be in the SKU, its name or its barcode, in any letter case.
+    pub search: Option<String>,
+    /// The order: `sku` (the default), `quantity` (available units, at the location if one is given), `sales` (a day) or
+    /// `days` (of stock left). With `-` before one of the last three, the highest comes first.
+    pub sort: Option<String>,
+    /// Archived SKUs too. Those with a shortfall are listed with `shortfall` in any case.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub archived: bool,
     /// Items a page: 100 if not given, at most 1000.
     pub limit: Option<usize>,
     /// `next` of the previous page.

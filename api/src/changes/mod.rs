@@ -27,6 +27,8 @@ pub(super) const fn kind_name(kind: ChangeKind) -> &'static str {
         ChangeKind::Receipt => "receipt",
         ChangeKind::Listings => "listings",
         ChangeKind::Policies => "policies",
+        ChangeKind::Skus => "skus",
+        ChangeKind::Kits => "kits",
     }
 }
 

@@ -87,6 +87,10 @@ impl Rehearsal {
         }
         let mut sums = Sums::default();
         for sku in &skus {
+            sums.described +=
+                u64::from(self.before.description(sku) != self.data().description(sku));
+            sums.composed +=
+                u64::from(self.before.kits.components(sku) != self.data().kits.components(sku));
             sums.add_levels(&self.before, self.data(), sku);
             sums.add_listings(&self.before, self.data(), sku);
         }
@@ -131,6 +135,9 @@ struct Sums {
     /// The differences of the units that are on their way, and of those that are sold.
     incoming: i64,
     committed: i64,
+    /// The SKUs with other texts, and those with other components.
+    described: u64,
+    composed: u64,
     /// The effect on each channel, and its listings that were on sale.
     channels: BTreeMap<String, (ChannelEffect, u64)>,
 }
@@ -206,7 +213,16 @@ impl Sums {
     }
 
     fn preview(self, before: &Data, skus: u64) -> Preview {
-        let Self { mut preview, stocked, units, incoming, committed, channels } = self;
+        let Self {
+            mut preview,
+            stocked,
+            units,
+            incoming,
+            committed,
+            described,
+            composed,
+            channels,
+        } = self;
         for new in &mut preview.new_skus {
             new.nearest = nearest(&new.name, before.stock.iter().map(|(sku, _)| sku.as_str()));
         }
@@ -240,11 +256,17 @@ impl Sums {
             let is_concerned = effect.changed + effect.added + effect.removed > 0;
             preview.channels.extend(is_concerned.then_some(ChannelEffect { channel, ..effect }));
         }
-        Preview { summary: summary(&preview, incoming, committed), ..preview }
+        let others = [
+            (committed != 0).then(|| format!("{committed:+} committed")),
+            (incoming != 0).then(|| format!("{incoming:+} incoming")),
+            (described > 0).then(|| format!("{} with other texts", counted(described, "SKU"))),
+            (composed > 0).then(|| format!("{} with other components", counted(composed, "kit"))),
+        ];
+        Preview { summary: summary(&preview, others), ..preview }
     }
 }
 
-fn summary(preview: &Preview, incoming: i64, committed: i64) -> String {
+fn summary(preview: &Preview, others: [Option<String>; 4]) -> String {
     let levels = |levels: u64, way: &str, units: i64| {
         (levels > 0)
             .then(|| format!("{} {way} by {}", counted(levels, "level"), counted(units, "unit")))
@@ -253,11 +275,11 @@ fn summary(preview: &Preview, incoming: i64, committed: i64) -> String {
         let all: u64 = preview.channels.iter().map(of).sum();
         (all > 0).then(|| format!("{} {what}", counted(all, "listing")))
     };
-    let parts = [
+    let stock = [
         levels(preview.levels_up, "up", preview.units_up),
         levels(preview.levels_down, "down", preview.units_down),
-        (committed != 0).then(|| format!("{committed:+} committed")),
-        (incoming != 0).then(|| format!("{incoming:+} incoming")),
+    ];
+    let parts = [
         (preview.new_sku_count > 0).then(|| counted(preview.new_sku_count, "new SKU")),
         listings("added", |of| of.added),
         listings("removed", |of| of.removed),
@@ -265,7 +287,7 @@ fn summary(preview: &Preview, incoming: i64, committed: i64) -> String {
         listings("newly on sale", |of| of.on_sale),
         listings("with another quantity", |of| of.changed - of.to_zero - of.on_sale),
     ];
-    let parts: Vec<String> = parts.into_iter().flatten().collect();
+    let parts: Vec<String> = stock.into_iter().chain(others).chain(parts).flatten().collect();
     if parts.is_empty() {
         "no units on hand and no listing change".into()
     } else {

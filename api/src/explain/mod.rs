@@ -72,7 +72,7 @@ fn of(
     let name = key.name(&sku.into());
     let allocation = data.allocation(channel, &name).ok_or_else(unlisted)?;
     let location = known.location_of(&listing);
-    let parts = data.kits.parts(sku);
+    let parts = data.stocked_parts(sku);
     let mut others: Vec<Other> = Vec::new();
     for (part, _) in &parts {
         others.extend(data.others(part, location, Some((sku, key))));
@@ -139,8 +139,7 @@ fn movements<'a>(
 ) -> Result<Vec<MovementDetails>, Problem> {
     let mut found = Vec::new();
     for sku in skus {
-        let newest = data.stock.get(sku).map_or(0, |stock| stock.newest);
-        for line in history.of_sku(sku, newest).take(MOVEMENTS) {
+        for line in history.of_names(&data.history_names(sku)).take(MOVEMENTS) {
             found.push(line.map_err(|error| Problem::internal(error.to_string()))?);
         }
     }
@@ -194,6 +193,10 @@ impl ExplainPath<'_> {
         let mut step = |what: &str, units, why: String| {
             steps.push(ComputationStep { what: what.into(), units, why });
         };
+        if data.takes_no_stock(sku) {
+            step("desired", None, "the SKU has no stock, so nothing is pushed".into());
+            return steps;
+        }
         if self.shows_on_hand() {
             let why = format!("what lies at {location}, sold or not");
             step("on_hand", Some(allocation.allocated), why);
@@ -227,6 +230,8 @@ impl ExplainPath<'_> {
             policy.map_or_else(|| "no policy matches".into(), |policy| self.buffer(policy));
         step("buffer", Some(allocation.buffer), buffer);
         let bounds = policy.map(|policy| self.bounds(policy)).unwrap_or_default();
+        let bounds =
+            if data.is_archived(sku) { "0, since the SKU is archived".into() } else { bounds };
         step("available_to_sell", Some(allocation.available_to_sell), bounds);
         let unheard = "missing on the channel: sales whose orders are on their way";
         step("unheard", Some(listing.missing()), unheard.into());

@@ -1,10 +1,10 @@
-//! `/v1/imports`: files of stock, of goods that arrive, and of listings. Each becomes a [change](state::changes).
+//! `/v1/imports`: files of stock, of goods that arrive, of listings, SKUs and kits. Each becomes a [change](state::changes).
 //!
 //! | module | holds |
 //! | --- | --- |
 //! | `upload` | the bytes of a file, and the cells of a workbook |
 //! | `names` | the ledger's SKUs and locations for the names in a file |
-//! | `stock`, `receipt`, `listings` | the plan for each kind of file: its checked rows |
+//! | `stock`, `receipt`, `listings`, `skus` | the plan for each kind of file: its checked rows |
 //! | `pieces` | the commands for a plan |
 //! | `run` | previews a plan, and carries it out |
 
@@ -13,6 +13,7 @@ pub(crate) mod names;
 mod pieces;
 mod receipt;
 pub(crate) mod run;
+mod skus;
 pub(crate) mod stock;
 pub(crate) mod upload;
 
@@ -100,6 +101,46 @@ pub(super) async fn listings(
     let import = Import::new(&admin, query, changes::token(&headers)?).await?;
     let file = import.open(upload::read(body).await?, file).await?;
     import.run(move |data| listings::plan(data, &file, &options)).await.map(Json)
+}
+
+/// Sets the names, barcodes and pictures of SKUs. An empty cell leaves a text as it is. New SKUs are created.
+#[utoipa::path(post, path = "/v1/imports/skus", operation_id = "import_skus", tag = "changes",
+    params(ImportQuery, FileQuery),
+    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+    responses((status = 200, body = Imported),
+        (status = 404, description = "A member may still run release 0.2", body = Problem),
+        (status = 409, description = "The ledger refuses a row, and nothing was changed", body = Problem),
+        (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
+pub(super) async fn skus(
+    State(admin): State<AdminApi>,
+    Query(query): Query<ImportQuery>,
+    Query(file): Query<FileQuery>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Json<Imported>, Problem> {
+    let import = Import::new(&admin, query, changes::token(&headers)?).await?;
+    let file = import.open(upload::read(body).await?, file).await?;
+    import.run(move |data| skus::texts(data, &file)).await.map(Json)
+}
+
+/// Sets the components of the kits that a file names, by the columns `kit`, `component` and `quantity`.
+#[utoipa::path(post, path = "/v1/imports/kits", operation_id = "import_kits", tag = "changes",
+    params(ImportQuery, FileQuery),
+    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+    responses((status = 200, body = Imported),
+        (status = 404, description = "A member may still run release 0.2", body = Problem),
+        (status = 409, description = "The ledger refuses a kit, and nothing was changed", body = Problem),
+        (status = 422, description = "The file is wrong: one line for each error", body = Problem)))]
+pub(super) async fn kits(
+    State(admin): State<AdminApi>,
+    Query(query): Query<ImportQuery>,
+    Query(file): Query<FileQuery>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Json<Imported>, Problem> {
+    let import = Import::new(&admin, query, changes::token(&headers)?).await?;
+    let file = import.open(upload::read(body).await?, file).await?;
+    import.run(move |data| skus::kits(data, &file)).await.map(Json)
 }
 
 /// The goods that are expected and have arrived under a reference, by the files that were received against it.

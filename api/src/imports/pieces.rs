@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use sheets::{LineFault, Reading};
 use state::changes::{
-    ChangeKind, ChangeRows, ChangeStep, CountedLevel, ReceivedLine, SkuListings, is_count,
+    ChangeKind, ChangeRows, ChangeStep, CountedLevel, ReceivedLine, SkuListings, SkuRow, is_count,
     later_than,
 };
 use state::command::MovementRequest;
@@ -23,7 +23,7 @@ use base::clock::rfc3339;
 use model::changes::NewName;
 use node::replica::history::{History, HistoryError};
 
-/// Rows of a piece, so that no command is slow, and the bytes from which one of listings ends.
+/// Rows of a piece, so that no command is slow, and the bytes from which one of listings or SKUs ends.
 const PIECE_ROWS: usize = 1_000;
 const PIECE_BYTES: usize = 1 << 20;
 
@@ -55,6 +55,7 @@ pub(crate) enum PlannedRows {
         lines: Vec<Lined<ReceivedLine>>,
     },
     Listings(Vec<Lined<SkuListings>>),
+    Skus(ChangeKind, Vec<Lined<SkuRow>>),
     Policies {
         policies: Vec<Policy>,
         replaces: Option<u64>,
@@ -88,6 +89,7 @@ impl Plan {
             PlannedRows::Movements(rows) => rows.len(),
             PlannedRows::Receipt { lines, .. } => lines.len(),
             PlannedRows::Listings(rows) => rows.len(),
+            PlannedRows::Skus(_, rows) => rows.len(),
             PlannedRows::Policies { .. } => 1,
         }
     }
@@ -98,6 +100,7 @@ impl Plan {
             PlannedRows::Movements(_) => ChangeKind::Movements,
             PlannedRows::Receipt { .. } => ChangeKind::Receipt,
             PlannedRows::Listings(_) => ChangeKind::Listings,
+            PlannedRows::Skus(kind, _) => *kind,
             PlannedRows::Policies { .. } => ChangeKind::Policies,
         }
     }
@@ -140,6 +143,17 @@ fn copied<T: Clone>(rows: &[Lined<T>]) -> (Vec<T>, Vec<u64>) {
     rows.iter().map(|of| (of.row.clone(), of.line)).unzip()
 }
 
+/// Copies the first rows, up to the bytes of a piece.
+fn fitting<T: Clone + serde::Serialize>(rows: &[Lined<T>]) -> (Vec<T>, Vec<u64>) {
+    let mut bytes = 0;
+    let fit = rows.iter().take_while(|of| {
+        let has_room = bytes < PIECE_BYTES;
+        bytes += cluster::codec::encode(&of.row).len();
+        has_room
+    });
+    copied(rows.get(..fit.count()).unwrap_or_default())
+}
+
 impl Pieces {
     pub(super) fn new(plan: Arc<Plan>, change: u64, came: u64) -> Self {
         let (skus, hasher, later) = Default::default();
@@ -160,7 +174,7 @@ impl Pieces {
         let (range, mut refused) = (first..plan.len().min(first + PIECE_ROWS), Vec::new());
         let (rows, lines) = match &plan.rows {
             PlannedRows::Levels { rows, is_available, id } => {
-                let read = self.read_history(rows, *is_available, history, index);
+                let read = self.read_history(data, rows, *is_available, history, index);
                 read.map_err(|error| Problem::internal(error.to_string()))?;
                 let (mut levels, mut lines) = (Vec::new(), Vec::new());
                 for Lined { line, row } in rows.get(range).unwrap_or_default() {
@@ -184,14 +198,12 @@ impl Pieces {
                 (ChangeRows::Receipt { reference, delivery, lines: rows }, lines)
             }
             PlannedRows::Listings(rows) => {
-                let (rows, mut bytes) = (rows.get(range).unwrap_or_default(), 0);
-                let fit = rows.iter().take_while(|of| {
-                    let has_room = bytes < PIECE_BYTES;
-                    bytes += cluster::codec::encode(&of.row).len();
-                    has_room
-                });
-                let (rows, lines) = copied(rows.get(..fit.count()).unwrap_or_default());
+                let (rows, lines) = fitting(rows.get(range).unwrap_or_default());
                 (ChangeRows::Listings(rows), lines)
+            }
+            PlannedRows::Skus(_, rows) => {
+                let (rows, lines) = fitting(rows.get(range).unwrap_or_default());
+                (ChangeRows::Skus(rows), lines)
             }
             PlannedRows::Policies { policies, replaces } => {
                 (ChangeRows::Policies { policies: policies.clone(), replaces: *replaces }, vec![1])
@@ -205,6 +217,7 @@ impl Pieces {
     /// Notes the movements of the plan's SKUs from the earliest count up to a log index.
     fn read_history(
         &mut self,
+        data: &Data,
         rows: &[Lined<PlannedLevel>],
         is_available: bool,
         history: &History,
@@ -219,7 +232,9 @@ impl Pieces {
             first.unwrap_or(u64::MAX).min(self.came + 1)
         };
         for line in history.between(from, index) {
-            let (index, movement, _) = line?;
+            let (index, mut movement, _) = line?;
+            // Under today's name, the two sides of a rename cancel each other out.
+            movement.sku = data.names.renames.since(&movement.sku, index.saturating_sub(1)).into();
             let sign = match movement.kind {
                 MovementKind::Sale if is_available => -1,
                 MovementKind::Cancellation if is_available => 1,

@@ -206,7 +206,9 @@ impl Import {
             tally.take(piece.lines, piece.refused, rehearsal.apply(step(piece.step))?);
         }
         answer.faults = self.faults(&plan, &tally);
-        if tally.refused > 0 && matches!(kind, ChangeKind::Listings | ChangeKind::Receipt) {
+        if tally.refused > 0
+            && !matches!(kind, ChangeKind::Levels | ChangeKind::Movements | ChangeKind::Policies)
+        {
             return Err(Problem::conflict(
                 "refused",
                 answer.faults.join("\n") + "\nnothing was changed",

@@ -91,8 +91,14 @@ pub(crate) fn plan(
                 check_ditto(&levels, file, &locations.usual, &mut reading)?;
             }
             let is_available = levels.is_available;
-            let mut plan =
-                LevelPlan { data, feed, counted_at, rows: Vec::new(), places: HashMap::new() };
+            let mut plan = LevelPlan {
+                data,
+                feed,
+                counted_at,
+                rows: Vec::new(),
+                places: HashMap::new(),
+                names: HashSet::new(),
+            };
             plan.add_all(levels, &mut locations, &mut reading);
             if is_available {
                 reading.assume("its quantities are the available ones: units that are sold and not shipped come on top".into());
@@ -182,6 +188,8 @@ struct LevelPlan<'a> {
     rows: Vec<Lined<PlannedLevel>>,
     /// The index of each row, and the file's name of its location.
     places: HashMap<(String, String), (usize, Option<String>)>,
+    /// The names and locations under which rows have named SKUs that have former names.
+    names: HashSet<(String, String)>,
 }
 
 impl LevelPlan<'_> {
@@ -226,6 +234,10 @@ impl LevelPlan<'_> {
             return Ok(());
         };
         let at = row.counted_at.map(checked_time).transpose()?.or(self.counted_at);
+        // A warehouse may still count SKUs apart that were merged.
+        let is_other_name = reading.shop.is_none()
+            && !self.data.names.renames.former(&sku).is_empty()
+            && self.names.insert((state::names::trimmed(&row.sku).into(), location.clone()));
         match self.places.entry((sku.clone(), location.clone())) {
             Entry::Vacant(place) => {
                 place
@@ -241,7 +253,7 @@ impl LevelPlan<'_> {
                     .zip(row.location.as_ref())
                     .is_some_and(|(one, other)| one != other);
                 // A shop names a SKU with each of its listings.
-                if has_lots || is_other_place {
+                if has_lots || is_other_place || is_other_name {
                     level.units = level.units.saturating_add(row.units).min(QUANTITY_MAX);
                     reading.assume("rows of one SKU and location were added up".into());
                 } else if reading.shop.is_none() || level.units != row.units {

@@ -1,4 +1,5 @@
-//! `stockraft stock import`, `stock receive --file` and `channel map`: they send a file to the node, which reads it.
+//! `stockraft stock import`, `stock receive --file`, `channel map`, `sku import` and `kit import`: they send a file to the
+//! node, which reads it.
 
 mod before_0_3;
 
@@ -87,6 +88,18 @@ pub(super) struct Mapping {
     /// The channel of rows that name none.
     #[arg(long)]
     channel: Option<String>,
+    #[command(flatten)]
+    reading: FileArgs,
+    #[command(flatten)]
+    consent: Consent,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+#[derive(Args)]
+pub(super) struct SkuFile {
+    /// The file, in any form that `stock import` reads.
+    file: PathBuf,
     #[command(flatten)]
     reading: FileArgs,
     #[command(flatten)]
@@ -303,7 +316,11 @@ fn print(
     answer: &Imported,
 ) -> Result<(), CommandError> {
     let Imported { rows, bad, imported, repeated, refused, .. } = *answer;
-    let what = if answer.kind == "receipt" { "lines" } else { &answer.kind };
+    let what = match answer.kind.as_str() {
+        "receipt" => "lines",
+        "skus" => "SKUs",
+        other => other,
+    };
     notes(answer).iter().flatten().for_each(|note| say_error(note));
     let first = match (answer.listings, answer.dry_run) {
         (Some(_), true) => format!("{rows} listings could be mapped"),
@@ -360,6 +377,21 @@ pub(super) async fn listings(mapping: Mapping) -> Result<(), CommandError> {
     Sending { file, call, consent: mapping.consent, target, wrong: CommandError::Usage }
         .run(&api)
         .await
+}
+
+/// Imports a file of `skus` or of `kits`.
+pub(super) async fn skus(what: &str, args: SkuFile) -> Result<(), CommandError> {
+    let file = File::read(&args.file).await.map_err(CommandError::Operation)?;
+    let call = ApiCall::post(&["v1", "imports", what]).query(&args.reading.query());
+    Sending {
+        file,
+        call,
+        consent: args.consent,
+        target: &args.target,
+        wrong: CommandError::Operation,
+    }
+    .run(&client(&args.target)?)
+    .await
 }
 
 pub(super) async fn receipt(

@@ -11,6 +11,7 @@ use crate::command::ListingSpec;
 use crate::data::Data;
 use crate::machine::{State, Work};
 use crate::names::NameSource;
+use crate::skus::Renames;
 use crate::{Id, MovementOutcome, Reply};
 
 /// The listings that a file names for a SKU on a channel. A single one with a new id replaces the first one there.
@@ -38,6 +39,16 @@ pub(super) struct Mapped {
     added: Vec<SkuListing>,
     /// The listings that it removed or altered, each with the SKU that its id then stood for.
     removed: Vec<(SkuListing, Option<Id>)>,
+}
+
+impl Mapped {
+    pub(super) fn follow(&mut self, renames: &Renames, index: u64) {
+        self.added.iter_mut().for_each(|listing| renames.follow(&mut listing.sku, index));
+        for (listing, holder) in &mut self.removed {
+            renames.follow(&mut listing.sku, index);
+            *holder = holder.as_ref().map(|sku| renames.since(sku, index).into());
+        }
+    }
 }
 
 impl Data {

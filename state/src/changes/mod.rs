@@ -8,6 +8,7 @@
 //! | `counts` | levels that were counted at a time, and movements from before that time |
 //! | `receipts` | goods that are expected and have arrived under a reference |
 //! | `listings` | mappings |
+//! | `skus` | texts of SKUs, and kits |
 //! | `undo` | the opposite of each row |
 //! | `feeds` | sources that send their levels again and again |
 
@@ -15,6 +16,7 @@ mod counts;
 mod feeds;
 mod listings;
 mod receipts;
+mod skus;
 mod undo;
 
 use alloc::boxed::Box;
@@ -44,6 +46,7 @@ pub use feeds::{FeedEvent, FeedSettings, FeedSource, HeldFile, HeldLevels, Stock
 pub use listings::SkuListings;
 use receipts::SingleReceipts;
 pub use receipts::{Arrival, Receipt, ReceiptLine, ReceivedLine};
+pub use skus::SkuRow;
 use undo::{UndoRow, WAITING};
 
 /// A step of a change or of a feed.
@@ -91,6 +94,8 @@ pub enum ChangeRows {
         /// The version that they replace.
         replaces: Option<u64>,
     },
+    /// Texts of SKUs, or components of kits.
+    Skus(Vec<SkuRow>),
 }
 
 /// The kinds of change.
@@ -107,6 +112,10 @@ pub enum ChangeKind {
     Listings,
     /// New policies.
     Policies,
+    /// Texts of SKUs.
+    Skus,
+    /// Components of kits.
+    Kits,
 }
 
 /// The description of a change.
@@ -410,6 +419,9 @@ impl State {
             ChangeRows::Listings(rows) => {
                 rows.into_iter().map(|row| self.list_for_change(work, row, done)).collect()
             }
+            ChangeRows::Skus(rows) => {
+                rows.into_iter().map(|row| self.edit_for_change(work, row, done)).collect()
+            }
             ChangeRows::Policies { policies, replaces } => {
                 let former = self.data.policies.clone();
                 match self.put_policies(work, policies.clone(), replaces) {
@@ -430,7 +442,10 @@ impl Changes {
     pub fn last_like(&self, header: &ChangeHeader) -> Option<(u64, &Change)> {
         let is_same = |change: &Change| change.header.digest == header.digest;
         let is_stock = |change: &Change| {
-            !matches!(change.header.kind, ChangeKind::Listings | ChangeKind::Policies)
+            matches!(
+                change.header.kind,
+                ChangeKind::Levels | ChangeKind::Movements | ChangeKind::Receipt
+            )
         };
         let follows = |change: &Change| match (header.kind, &header.feed) {
             (ChangeKind::Levels, None) => is_stock(change),
@@ -452,6 +467,7 @@ impl ChangeRows {
             Self::Movements(rows) => rows.len(),
             Self::Receipt { lines, .. } => lines.len(),
             Self::Listings(rows) => rows.len(),
+            Self::Skus(rows) => rows.len(),
             Self::Policies { .. } => 1,
         }
     }

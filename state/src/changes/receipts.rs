@@ -14,6 +14,7 @@ use crate::data::Data;
 use crate::ledger::{BookingRefusal, MovementKind};
 use crate::limits::{QUANTITY_MAX, RECEIPT_KEEP_MS, RECEIPT_LINES_MAX, RECEIPTS_MAX};
 use crate::machine::{State, Work};
+use crate::skus::Renames;
 use crate::{Id, Millis, MovementOutcome, Packed};
 
 /// The delivery of the units that single movements have received.
@@ -28,6 +29,33 @@ pub struct Receipt {
     pub kept_until: Millis,
     /// Lines by SKU and location.
     pub lines: BTreeMap<(String, String), ReceiptLine>,
+    /// Log index of the last rename that its SKUs have followed.
+    renamed: u64,
+}
+
+impl Receipt {
+    /// Brings its SKUs up to date. The lines of SKUs that were merged are added up.
+    pub(super) fn follow(&mut self, renames: &Renames) {
+        let index = core::mem::replace(&mut self.renamed, renames.last());
+        if index == self.renamed {
+            return;
+        }
+        for ((mut sku, location), line) in core::mem::take(&mut self.lines) {
+            renames.follow(&mut sku, index);
+            let sum = self.lines.entry((sku, location)).or_default();
+            sum.expected =
+                sum.expected.into_iter().chain(line.expected).reduce(i64::saturating_add);
+            for (delivery, more) in line.arrived {
+                let known = sum.arrived.entry(delivery).or_default();
+                *known = Arrival {
+                    units: known.units.saturating_add(more.units),
+                    at: known.at.max(more.at),
+                    uncounted: known.uncounted.saturating_add(more.uncounted),
+                    change: known.change.max(more.change),
+                };
+            }
+        }
+    }
 }
 
 /// The units of a SKU at a location.
@@ -122,6 +150,21 @@ impl Changes {
         }
     }
 
+    /// Gives such units of a SKU to another.
+    pub(crate) fn merge_singles(&mut self, from: &str, into: &str) {
+        // Quotes within a text of the key are escaped, so only its SKU stands between these commas.
+        let [from, into] = [from, into].map(|sku| alloc::format!("\", {sku:?}, \""));
+        let keys = self.singles.entries().iter().filter(|(key, _)| key.contains(&from));
+        for key in keys.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+            let Some(moved) = self.singles.remove(&key) else { continue };
+            let key = Id::from(key.replacen(&from, &into, 1));
+            match self.singles.get_mut(&key) {
+                Some(known) => known.units = known.units.saturating_add(moved.units),
+                None => drop(self.singles.insert(key, moved, moved.kept_until, RECEIPTS_MAX)),
+            }
+        }
+    }
+
     /// Adds such units to the line of a reference, SKU and location.
     pub fn add_singles(&self, place: [&str; 3], line: &mut ReceiptLine) {
         let units = self.singles.get(&single_key(place)).map_or(0, |singles| singles.units);
@@ -144,6 +187,7 @@ impl Data {
     #[must_use]
     pub fn receipt(&self, reference: &str) -> Option<Receipt> {
         let mut receipt = self.changes.receipt(reference)?;
+        receipt.follow(&self.names.renames);
         for ((sku, location), line) in &mut receipt.lines {
             self.changes.add_singles([reference, sku, location], line);
         }
@@ -173,7 +217,8 @@ impl State {
         lines: &[ReceivedLine],
         done: &mut Vec<UndoRow>,
     ) -> Vec<MovementOutcome> {
-        let former = self.data.receipt(reference).unwrap_or_default();
+        let mut former = self.data.receipt(reference).unwrap_or_default();
+        former.follow(&self.data.names.renames);
         let (mut receipt, before) = (former.clone(), work.effects.movements.len());
         let cause = alloc::format!("change:{change}");
         let mut outcomes = Vec::new();

@@ -2,6 +2,7 @@
 //!
 //! A row that a later change has overruled waits. It is tried again whenever a later change has been undone.
 
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -9,12 +10,14 @@ use serde::{Deserialize, Serialize};
 
 use super::counts::{COUNT_UNDONE, WAS_COUNTED};
 use super::listings::Mapped;
+use super::skus::Edited;
 use super::{ChangeKind, Changes, KeptRows, LevelCount, Receipt, Undo};
 use crate::booking::Booking;
 use crate::ledger::{Movement, MovementKind};
 use crate::limits::UNDONE_PER_COMMAND_MAX;
 use crate::machine::{State, Work};
 use crate::policy::Policy;
+use crate::skus::Renames;
 use crate::{Key, Millis, Packed, Reply};
 
 /// The number of a change's first piece of rows that wait.
@@ -42,6 +45,7 @@ pub(super) enum UndoRow {
         former: Vec<Policy>,
         policies: Vec<Policy>,
     },
+    Edited(Box<Edited>),
 }
 
 /// The part of a [`Movement`] that its opposite needs.
@@ -61,6 +65,22 @@ pub(super) struct Moved {
 }
 
 impl UndoRow {
+    /// The row of a change, with the names that its SKUs have today.
+    fn renamed(&self, renames: &Renames, change: u64) -> Self {
+        let mut row = self.clone();
+        match &mut row {
+            Self::Count { sku, .. } | Self::Moved(Moved { sku, .. }) => renames.follow(sku, change),
+            Self::Receipt { former, .. } => former.follow(renames),
+            Self::Mapped(mapped) => mapped.follow(renames, change),
+            Self::Policies { former, policies } => {
+                renames.follow_policies(former, change);
+                renames.follow_policies(policies, change);
+            }
+            Self::Edited(edited) => edited.follow(renames, change),
+        }
+        row
+    }
+
     /// An adjustment that a count has, although it was never booked.
     pub(super) fn adjusted(sku: &str, location: &str, quantity: i64, at: Millis) -> Self {
         Self::Moved(Moved {
@@ -206,11 +226,12 @@ impl State {
         let (mut undo, mut waiting) = (change.undo.clone().unwrap_or_default(), Vec::new());
         // The goods of a receipt stay for good, because its reference keeps them.
         let may_wait = change.header.kind != ChangeKind::Receipt;
-        for row in rows {
+        for kept in rows {
+            let row = kept.renamed(&self.data.names.renames, id);
             match self.obstacle(id, &row) {
                 Some(why) if may_wait => {
                     undo.waits.add(why);
-                    waiting.push(row);
+                    waiting.push(kept);
                 }
                 Some(why) => undo.stays.add(why),
                 None => self.undo_row(work, id, row).unwrap_or_else(|why| undo.stays.add(why)),
@@ -227,6 +248,7 @@ impl State {
         let (sku, location, at) = match row {
             UndoRow::Count { sku, location, .. } => (sku, location, 0),
             UndoRow::Moved(of) if of.kind.changes_on_hand() => (&of.sku, &of.location, of.at),
+            UndoRow::Edited(edited) => return edited.obstacle(&self.data),
             UndoRow::Mapped(mapped) => return self.data.remapped(mapped),
             UndoRow::Policies { policies, .. } if *policies != self.data.policies => {
                 return Some("the policies were changed again since".into());
@@ -261,7 +283,8 @@ impl State {
             }
             UndoRow::Moved(moved) => self.undo_moved(work, change, &moved),
             UndoRow::Receipt { reference, mut former } => {
-                let now = self.data.changes.receipt(&reference).unwrap_or_default();
+                let mut now = self.data.changes.receipt(&reference).unwrap_or_default();
+                now.follow(&self.data.names.renames);
                 for ((sku, location), line) in now.lines {
                     let at = line.arrived.values().map(|of| of.at).max().unwrap_or(0);
                     // Otherwise the same file would receive the units that stay once more.
@@ -273,6 +296,7 @@ impl State {
                 self.data.changes.put_receipt(&reference, &former);
                 Ok(())
             }
+            UndoRow::Edited(edited) => self.undo_edited(work, &edited),
             UndoRow::Mapped(mapped) => self.undo_mapped(work, mapped),
             UndoRow::Policies { former, .. } => match self.put_policies(work, former, None) {
                 Reply::Rejected(why) => Err(why),

@@ -26,6 +26,7 @@ use crate::kits::Parts;
 use crate::order::{CloseAs, LineImage, OrderTraits, RemainingUnits, RemovalLine};
 use crate::origin::{Lane, Origin};
 use crate::queue::ask::{Publish, QueueRequest};
+use crate::skus::{SkuEdit, SkuMerge};
 use crate::velocity::Measured;
 use crate::{Key, Millis, NodeId};
 
@@ -282,6 +283,9 @@ pub enum ApiRequest {
     /// Ends the open units of an order.
     #[serde(rename = "since 3: CloseOrder")]
     CloseOrder(CloseOrder),
+    /// Renames a SKU, or merges it into another.
+    #[serde(rename = "since 3: MergeSku")]
+    MergeSku(SkuMerge),
 }
 
 /// An order that a person closes.
@@ -349,6 +353,9 @@ pub struct SkuSettings {
     pub escrow: Option<Size>,
     /// True if former listings may be removed at once, whatever they still show.
     pub abandon: bool,
+    /// Its texts, and whether it is sold and has stock.
+    #[serde(with = "formats::since_3")]
+    pub edit: SkuEdit,
 }
 
 /// A node's findings after it checked its whole replica.

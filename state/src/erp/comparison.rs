@@ -265,6 +265,8 @@ impl State {
             occurred: Some(at),
             since: work.stamp.now,
         };
+        // A SKU that must have no stock books nothing.
+        let _ = self.admit_stock(work, sku);
         self.note_single_count(work, sku, location);
         if quantity != 0 {
             // The units are within the bounds of a level.

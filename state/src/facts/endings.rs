@@ -83,7 +83,13 @@ impl State {
     /// Refuses to free units that a requested movement has freed already.
     fn check_committed(&self, order: &Order) -> Result<(), String> {
         for (id, line) in &order.lines {
-            let Some(sku) = line.sku.as_ref().filter(|_| line.parts.is_empty()) else { continue };
+            let Some(sku) = line
+                .sku
+                .as_ref()
+                .filter(|sku| line.parts.is_empty() && !self.data.is_stockless(sku))
+            else {
+                continue;
+            };
             for (location, units) in line.committed_at(order.places.get(id)) {
                 let stock = self.data.stock.get(sku.as_str());
                 let level = stock.and_then(|stock| stock.levels.get(location.as_str()));

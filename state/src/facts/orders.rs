@@ -150,6 +150,7 @@ impl State {
         let since = channel.since.max(now.saturating_sub(limits::ORDER_KEEP_MS));
         let own = channel.definition.location.clone();
         let mut known = known.unwrap_or_else(|| Order { since, ..Order::default() });
+        self.data.names.renames.follow_order(&mut known);
         known.touched = now;
         let ids: BTreeSet<&str> = lines.iter().map(|(id, ..)| *id).collect();
         let new = ids.iter().filter(|id| !known.lines.contains_key(**id)).count();
@@ -208,7 +209,7 @@ impl State {
         order: &str,
     ) {
         let place = (channel.into(), order.into());
-        let known = self.data.orders.get(&place).map(Packed::get);
+        let known = self.order(&place);
         let sku = self.data.names.resolve(channel, Some(listing), None);
         let (Some(mut known), Some(sku)) = (known, sku) else { return };
         let mut named = BTreeSet::new();

@@ -81,7 +81,7 @@ impl State {
         units: &[AssignedUnits],
     ) -> Result<(), NotApplied> {
         let place = (cause.channel.into(), order.into());
-        let Some(mut known) = self.data.orders.get(&place).map(Packed::get) else { return Ok(()) };
+        let Some(mut known) = self.order(&place) else { return Ok(()) };
         let Some(channel) = self.data.channels.get(cause.channel) else { return Ok(()) };
         if channel.places.known.is_empty() {
             self.note_first_places(cause.channel, units.iter().map(|of| &of.place));

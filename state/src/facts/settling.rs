@@ -69,6 +69,7 @@ impl State {
         lines: &BTreeSet<String>,
         happened: Option<Millis>,
     ) -> Result<(), NotApplied> {
+        self.data.names.renames.follow_order(&mut order);
         let others = order.same_sale.iter().map(|of| Some((of.clone(), self.order(of)?)));
         let Some(mut orders) = others.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())
         else {
@@ -211,9 +212,11 @@ impl State {
         line.part_mut().heard = heard;
     }
 
-    /// A stored order.
+    /// A stored order, with the names that its SKUs have today.
     pub(crate) fn order(&self, place: &OrderPlace) -> Option<Order> {
-        self.data.orders.get(place).map(Packed::get)
+        let mut order = self.data.orders.get(place)?.get();
+        self.data.names.renames.follow_order(&mut order);
+        Some(order)
     }
 
     pub(crate) fn put_order(&mut self, place: OrderPlace, order: &Order) {

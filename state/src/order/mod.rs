@@ -138,6 +138,9 @@ pub struct Order {
     /// Its delivery in an ERP.
     #[serde(with = "formats::since_3")]
     pub delivery: Option<Box<OrderDelivery>>,
+    /// Log index of the last [rename](crate::skus::Renames) that its SKUs have followed.
+    #[serde(with = "formats::since_3")]
+    pub renamed: u64,
 }
 
 /// One line, merged.

@@ -1,57 +1,124 @@
 //! SKUs beyond their quantities.
-#![allow(dead_code, missing_docs, unused_variables, clippy::all, clippy::pedantic)]
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `texts` | names, barcodes and pictures, and who may set them |
+//! | `stockless` | SKUs without stock, such as services and downloads |
+//! | `merge` | renames a SKU, or merges it into another |
+//! | `renames` | former names, and the orders and commands that still have them |
+//! | `search` | searches and sorts all SKUs |
 
+mod merge;
+mod renames;
+mod search;
+mod stockless;
+mod texts;
+
+use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use serde::{Deserialize, Serialize};
+
+use crate::Data;
 use crate::catalogue::Description;
+use crate::ledger::Stock;
 use crate::machine::{State, Work};
-use crate::{Data, Id};
+use crate::versions::Feature;
+
+pub use merge::{SkuMerge, is_of_merge};
+pub(crate) use renames::change_parts;
+pub use renames::{FormerSku, Renames};
+pub use search::{SkuOrder, SkuPosition, SkuSearch};
+pub use texts::{Barcodes, SkuText, SkuTexts, TextSource};
+
+/// Whether a SKU is sold, and whether it has stock.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SkuStatus {
+    /// True if lists hide it, and its listings show 0.
+    pub is_archived: bool,
+    /// True if it has no stock. All its levels are 0 then.
+    pub is_stockless: bool,
+    /// True if a person said whether it has stock. No channel changes that.
+    pub is_decided: bool,
+}
+
+/// What a person says about a SKU. `None` leaves a value as it is.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SkuEdit {
+    /// Its texts. An empty one is removed, and a channel may set it again.
+    pub description: Description,
+    /// See [`SkuStatus::is_stockless`].
+    pub is_stockless: Option<bool>,
+    /// See [`SkuStatus::is_archived`].
+    pub is_archived: Option<bool>,
+}
 
 impl Data {
-    /// The SKU that a name stands for today: itself, unless it was renamed or merged.
-    pub fn current_sku<'a>(&'a self, name: &'a str) -> &'a str {
-        name
-    }
-
-    /// The SKUs that have this barcode, and are not archived. Leading zeros do not count.
-    pub fn skus_with_barcode(&self, barcode: &str) -> Vec<Id> {
-        Vec::new()
-    }
-
-    /// The name, barcode and picture of a SKU.
-    pub fn description(&self, sku: &str) -> Description {
-        Description::default()
-    }
-
     /// Returns true if a SKU is archived.
+    #[must_use]
     pub fn is_archived(&self, sku: &str) -> bool {
-        false
+        self.stock.get(sku).is_some_and(|stock| stock.status.is_archived)
     }
 
-    /// Returns true if a SKU has no stock, as a service or a download.
-    pub fn is_stockless(&self, sku: &str) -> bool {
-        false
+    /// Computes the index of barcodes and the velocities of SKUs, which no snapshot holds.
+    pub(crate) fn derive_skus(&mut self) {
+        self.barcodes = Barcodes::default();
+        let mut outdated = Vec::new();
+        for (sku, stock) in self.stock.iter() {
+            self.barcodes.change(sku, "", stock.texts().barcode.text);
+            let velocities = stock.listings.values().map(|listing| listing.get().pace.velocity);
+            let velocity = velocities.fold(0, u64::wrapping_add);
+            outdated.extend((velocity != stock.velocity).then(|| (sku.clone(), velocity)));
+        }
+        for (sku, velocity) in outdated {
+            Arc::<Stock>::make_mut(self.stock.entry(sku)).velocity = velocity;
+        }
+    }
+
+    /// Refuses a SKU of which nodes may reserve units by themselves.
+    fn check_no_quotas(&self, sku: &str) -> Result<(), String> {
+        if self.escrow.skus.get(sku).is_none() {
+            return Ok(());
+        }
+        Err(alloc::format!(
+            "{sku:?} has quotas in escrow: set its escrow to a max of 0, and wait until the nodes have returned them"
+        ))
     }
 }
 
 impl State {
-    /// Takes the texts of a listing for its SKU. Texts of a person or a file stay, and so do those of another channel.
-    pub(crate) fn describe_by_channel(
-        &mut self,
-        work: &mut Work,
-        channel: &str,
-        sku: &str,
-        description: &Description,
-    ) {
+    /// Returns the reason why an edit is not possible.
+    pub(crate) fn check_edit(&self, sku: &str, edit: &SkuEdit) -> Result<(), String> {
+        if !self.uses(Feature::Catalogue) && *edit != SkuEdit::default() {
+            return Err("not all nodes know the details of SKUs yet".into());
+        }
+        edit.description.check()?;
+        if edit.is_stockless == Some(true) {
+            self.data.check_stockless(sku)?;
+        }
+        if edit.is_archived == Some(true) && !self.data.is_archived(sku) {
+            self.data.check_no_quotas(sku)?;
+            let mut kits = self.data.kits.containing(sku).into_iter();
+            if let Some(kit) = kits.find(|kit| !self.data.is_archived(kit)) {
+                return Err(alloc::format!(
+                    "{sku:?} is sold as a part of {kit:?}: archive that kit first, or change its components"
+                ));
+            }
+        }
+        Ok(())
     }
 
-    /// Follows a channel that says whether a SKU has stock, and creates the SKU if it is new. A person's decision stays,
-    /// and a SKU with units or a count keeps its stock.
-    pub(crate) fn set_stockless_by_channel(
-        &mut self,
-        work: &mut Work,
-        sku: &str,
-        is_stockless: bool,
-    ) {
+    /// Applies an edit that was [checked](Self::check_edit).
+    pub(crate) fn edit(&mut self, work: &mut Work, sku: &str, edit: &SkuEdit) {
+        self.describe(work, sku, &edit.description, &TextSource::Person);
+        if let Some(is_stockless) = edit.is_stockless {
+            self.stock_mut(sku).status.is_decided = true;
+            self.set_stockless(work, sku, is_stockless);
+        }
+        if let Some(is_archived) = edit.is_archived {
+            self.stock_mut(sku).status.is_archived = is_archived;
+            work.touch(sku, None);
+        }
     }
 }

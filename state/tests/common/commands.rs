@@ -3,6 +3,7 @@
 use proptest::prelude::*;
 use proptest::sample::select;
 use state::allocation::{Mode, Policy};
+use state::catalogue::Description;
 use state::command::{
     ApiRequest, CheckReport, Command, Confirm, Delivery, Fact, HoldLine, ListingSpec,
     MovementRequest, Movements, Outcome, Segment, Settled, SkuSettings, StockCount, StockMove,
@@ -16,6 +17,7 @@ use state::order::Removal;
 use state::origin::{Lane, Origin};
 use state::policy::{Buffer, Each, Weights};
 use state::reservation::ReservedLine;
+use state::skus::SkuEdit;
 use state::velocity::Measured;
 use state::{Millis, Stamp};
 
@@ -257,6 +259,27 @@ fn settings(taste: Taste) -> BoxedStrategy<Command> {
         .boxed()
 }
 
+/// Renames, merges, and edits of SKUs.
+pub fn skus(taste: Taste) -> BoxedStrategy<Command> {
+    let merge = (
+        name(taste, &KITS),
+        name(taste, &["CUP", "MUG", "PEN", "SET", "NEW", "NEW"]),
+        any::<bool>(),
+    );
+    let merge =
+        merge.prop_map(|(from, into, is_rename)| super::skus::merge(&from, &into, is_rename));
+    let edit = (
+        name(taste, &KITS),
+        proptest::option::of(name(taste, &["01", "1", "2", ""])),
+        any::<[Option<bool>; 2]>(),
+    );
+    let edit = edit.prop_map(|(sku, barcode, [is_stockless, is_archived])| {
+        let description = Description { barcode, ..Description::default() };
+        super::skus::edit(&sku, SkuEdit { description, is_stockless, is_archived })
+    });
+    prop_oneof![3 => merge, 1 => edit].boxed()
+}
+
 fn report((checkpoint, node): (u64, u64)) -> Command {
     let (digests, chain) = (std::collections::BTreeMap::new(), [0; 32]);
     let report = CheckReport { digests, chain, movements: 0, fault: None };
@@ -420,6 +443,7 @@ fn command(taste: Taste) -> BoxedStrategy<Command> {
         1 => Just(Command::Tick),
         4 => reservation(taste).prop_map(super::ask),
         1 => settings(taste),
+3 => skus(taste),
         5 => escrow(taste),
         1 => proptest::collection::vec(name(taste, &LOCATIONS), 0..3).prop_map(Command::PutLocations),
         1 => prop_oneof![Just(Command::Checkpoint), (0..200u64, 1..4u64).prop_map(report)],

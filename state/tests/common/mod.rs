@@ -4,6 +4,7 @@
 pub mod commands;
 pub mod erp;
 pub mod ops;
+pub mod skus;
 pub mod told;
 pub mod words;
 
@@ -86,6 +87,7 @@ impl Node {
         state::invariant::levels_are_sums(self.state.data(), sums)?;
         state::invariant::orders_are_settled(self.state.data())?;
         state::invariant::reserved_is_held(self.state.data())?;
+        state::invariant::names_are_current(self.state.data())?;
         state::invariant::shares_add_up(self.state.data())?;
         state::invariant::escrow_adds_up(self.state.data())?;
         state::invariant::lists_are_derived(&self.state)

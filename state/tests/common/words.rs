@@ -49,6 +49,7 @@ pub fn policy_of(mode: &str, parts: &[&str]) -> Policy {
     for part in parts {
         if let Some((name, value)) = part.split_once(':') {
             match name {
+                "sku" => policy.sku = value.into(),
                 "min" => policy.min = Each::All(value.parse().unwrap()),
                 "max" => policy.max = Each::All(value.parse().unwrap()),
                 "end" => policy.end_at = Each::All(value.parse().unwrap()),

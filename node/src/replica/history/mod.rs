@@ -19,7 +19,10 @@ use state::ledger::Movement;
 
 pub use bodies::{Bodies, put_bodies};
 
+pub use names::SkuHistory;
+
 mod bodies;
+mod names;
 
 /// A SHA-256.
 pub type Hash = [u8; 32];

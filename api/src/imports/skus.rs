@@ -1,0 +1,129 @@
+//! The plans for a file with the texts of SKUs, and for one with the components of kits.
+
+use std::collections::HashMap;
+
+use sheets::Reading;
+use sheets::skus::{ComponentRow, DescriptionRow};
+use state::Data;
+use state::changes::{ChangeKind, SkuRow};
+use state::limits::KIT_DEPTH_MAX;
+
+use super::names::{self, nearest};
+use super::pieces::{Lined, Plan, PlannedRows};
+use super::upload::Upload;
+use crate::Problem;
+
+/// The rows so far, one for each SKU.
+#[derive(Default)]
+struct SkuRows {
+    rows: Vec<Lined<SkuRow>>,
+    /// The index of each SKU.
+    places: HashMap<String, usize>,
+}
+
+impl SkuRows {
+    /// The row of a SKU, which begins in this line if it is new.
+    fn of(&mut self, sku: String, line: u64) -> Option<&mut Lined<SkuRow>> {
+        let place = *self.places.entry(sku.clone()).or_insert(self.rows.len());
+        let new = Lined { line, row: SkuRow { sku, ..SkuRow::default() } };
+        self.rows.extend((place == self.rows.len()).then_some(new));
+        self.rows.get_mut(place)
+    }
+
+    fn describe(
+        &mut self,
+        data: &Data,
+        row: DescriptionRow,
+        reading: &mut Reading,
+    ) -> Result<(), String> {
+        let sku = names::sku(data, &row.sku, reading)?;
+        let Some(known) = self.of(sku, row.line) else { return Ok(()) };
+        if known.line == row.line {
+            known.row.description = row.description;
+        } else if reading.shop.is_some() || known.row.description == row.description {
+            // A shop names a SKU with each of its listings.
+            reading.leave_out(row.line, "that repeat a SKU");
+        } else {
+            return Err(format!("this SKU has other texts in line {}", known.line));
+        }
+        Ok(())
+    }
+
+    fn compose(
+        &mut self,
+        data: &Data,
+        row: &ComponentRow,
+        reading: &mut Reading,
+    ) -> Result<(), String> {
+        let kit = names::sku(data, &row.kit, reading)?;
+        let component = names::sku(data, &row.component, reading)?;
+        let Some(known) = self.of(kit, row.line) else { return Ok(()) };
+        let components = known.row.components.get_or_insert_default();
+        if components.iter().any(|(known, _)| *known == component) {
+            return Err(format!("the kit has {component:?} in an earlier row too"));
+        }
+        components.push((component, row.quantity));
+        Ok(())
+    }
+
+    /// Puts each kit after the kits that it contains, which may be new.
+    fn inner_first(self) -> Vec<Lined<SkuRow>> {
+        let mut depths = vec![0; self.rows.len()];
+        for _ in 0..KIT_DEPTH_MAX {
+            let depth = |kit: &Lined<SkuRow>| {
+                let inner = kit.row.components.iter().flatten();
+                let inner = inner.filter_map(|(sku, _)| depths.get(*self.places.get(sku)?));
+                inner.max().map_or(0, |depth| depth + 1)
+            };
+            depths = self.rows.iter().map(depth).collect::<Vec<usize>>();
+        }
+        let mut rows: Vec<_> = depths.into_iter().zip(self.rows).collect();
+        rows.sort_by_key(|(depth, _)| *depth);
+        rows.into_iter().map(|(_, row)| row).collect()
+    }
+}
+
+fn plan(
+    file: &Upload,
+    mut reading: Reading,
+    valid: usize,
+    rows: PlannedRows,
+) -> Result<Plan, Problem> {
+    file.check(&mut reading, valid, "")?;
+    let plan = Plan::new(rows, [0; 16]);
+    Ok(Plan { reading, digest: file.digest(&plan.kind()), ..plan })
+}
+
+pub(super) fn texts(data: &Data, file: &Upload) -> Result<Plan, Problem> {
+    let (mut reading, mut skus) = (Reading::default(), SkuRows::default());
+    let rows = sheets::skus::read(file.document(), file.options(), &mut reading);
+    for row in rows.map_err(|fault| file.refusal(&fault))? {
+        let line = row.line;
+        skus.describe(data, row, &mut reading).unwrap_or_else(|why| reading.fault(line, why));
+    }
+    plan(file, reading, skus.rows.len(), PlannedRows::Skus(ChangeKind::Skus, skus.rows))
+}
+
+pub(super) fn kits(data: &Data, file: &Upload) -> Result<Plan, Problem> {
+    let (mut reading, mut kits, mut valid) = (Reading::default(), SkuRows::default(), 0);
+    let rows = sheets::skus::read_kits(file.document(), file.options(), &mut reading);
+    let rows = rows.map_err(|fault| file.refusal(&fault))?;
+    let added: Vec<_> = rows.iter().map(|row| kits.compose(data, row, &mut reading)).collect();
+    for (row, added) in rows.iter().zip(added) {
+        let component = data.sku_named(&row.component);
+        let is_known = data.stock.get(component).is_some() || kits.places.contains_key(component);
+        match added {
+            Ok(()) if is_known => valid += 1,
+            Ok(()) => {
+                // Only the first wrong rows are shown, and each search looks at all SKUs.
+                let all = data.stock.iter().map(|(sku, _)| sku.as_str());
+                let near = (reading.bad < 10).then(|| nearest(component, all)).flatten();
+                let cure = near
+                    .map_or("a receipt creates it".into(), |near| format!("is {near:?} meant?"));
+                reading.fault(row.line, format!("there is no SKU {component:?}; {cure}"));
+            }
+            Err(why) => reading.fault(row.line, why),
+        }
+    }
+    plan(file, reading, valid, PlannedRows::Skus(ChangeKind::Kits, kits.inner_first()))
+}

@@ -1,0 +1,103 @@
+//! Files with the names, barcodes and pictures of SKUs, and files with the components of kits.
+
+use state::catalogue::Description;
+use state::limits::KIT_UNITS_MAX;
+use state::names::trimmed;
+
+use crate::columns::Field::{self, Barcode, Component, Kit, Name, Picture, Quantity, Sku};
+use crate::table::Table;
+use crate::{Document, FileOptions, LineFault, Reading, name};
+
+const FIELDS: [Field; 4] = [Sku, Name, Barcode, Picture];
+const KIT_FIELDS: [Field; 3] = [Kit, Component, Quantity];
+
+/// The texts of a SKU.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DescriptionRow {
+    /// Its line.
+    pub line: u64,
+    /// The SKU. It may have spaces around it.
+    pub sku: String,
+    /// Its texts. An empty cell says nothing.
+    pub description: Description,
+}
+
+/// A component of a kit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ComponentRow {
+    /// Its line.
+    pub line: u64,
+    /// The kit.
+    pub kit: String,
+    /// The component.
+    pub component: String,
+    /// Its units in one kit.
+    pub quantity: i64,
+}
+
+/// Reads the texts of SKUs.
+pub fn read(
+    document: Document<'_>,
+    options: FileOptions<'_>,
+    reading: &mut Reading,
+) -> Result<Vec<DescriptionRow>, LineFault> {
+    let mut table = Table::open(document, options, &FIELDS, reading)?;
+    let columns = &mut table.columns;
+    if !columns.has(Sku) || ![Name, Barcode, Picture].into_iter().any(|field| columns.has(field)) {
+        let why = "the header needs sku, and one of name, barcode and picture";
+        return Err(columns.lacking(why, "sku=Item,name=Text"));
+    }
+    columns.settle(&FIELDS, reading)?;
+    columns.note_unused("", reading);
+    let mut rows = Vec::new();
+    table.rows(reading, |row, reading| {
+        let Some(sku) = row.sku()? else {
+            reading.leave_out(row.line, "without a SKU");
+            return Ok(());
+        };
+        let barcode = row.word(Barcode);
+        barcode.as_deref().map(|cell| name::check("barcode", cell)).transpose()?;
+        let barcode = barcode.map(|cell| name::without_decimals(&cell).unwrap_or(&cell).into());
+        // WooCommerce lists all pictures of a product in one cell.
+        let picture = row.text(Picture).and_then(|all| all.split(", ").next()).map(Into::into);
+        let description = Description { name: row.word(Name), barcode, picture };
+        description.check()?;
+        rows.push(DescriptionRow { line: row.line, sku, description });
+        Ok(())
+    })?;
+    Ok(rows)
+}
+
+/// Reads the components of kits.
+pub fn read_kits(
+    document: Document<'_>,
+    options: FileOptions<'_>,
+    reading: &mut Reading,
+) -> Result<Vec<ComponentRow>, LineFault> {
+    let mut table = Table::open(document, options, &KIT_FIELDS, reading)?;
+    let columns = &mut table.columns;
+    if !KIT_FIELDS.into_iter().all(|field| columns.has(field)) {
+        let why = "a file of kits needs the columns kit, component and quantity";
+        return Err(columns.lacking(why, "kit=Set,component=Item,quantity=Units"));
+    }
+    columns.settle(&KIT_FIELDS, reading)?;
+    columns.note_unused("", reading);
+    let (numbers, mut rows) = (table.numbers(&[Quantity], reading), Vec::new());
+    table.rows(reading, |row, _| {
+        let sku = |field: Field| -> Result<String, String> {
+            let cell = row.exact(field).ok_or_else(|| format!("{} is empty", field.name()))?;
+            if row.text(field) == Some(trimmed(cell)) {
+                name::check(field.name(), trimmed(cell))?;
+            }
+            Ok(cell.into())
+        };
+        let (kit, component) = (sku(Kit)?, sku(Component)?);
+        let quantity = numbers.whole("quantity", row.text(Quantity).ok_or("quantity is empty")?)?;
+        if !(1..=KIT_UNITS_MAX).contains(&quantity) {
+            return Err(format!("quantity: between 1 and {KIT_UNITS_MAX}"));
+        }
+        rows.push(ComponentRow { line: row.line, kit, component, quantity });
+        Ok(())
+    })?;
+    Ok(rows)
+}

@@ -1,0 +1,349 @@
+//! Merges a SKU into another. A rename is a merge into a SKU that is new.
+//!
+//! One command moves the stock together with the listings, so no channel is told another quantity in between. The units
+//! leave the old name and arrive under the new one as movements, so levels stay the sums of their movements.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::{String, ToString};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::{FormerSku, SkuTexts, TextSource};
+use crate::allocation::{Mode, policy_of};
+use crate::booking::Booking;
+use crate::dues::Times;
+use crate::kits::Kits;
+use crate::ledger::{Level, Movement, MovementKind, Stock};
+use crate::limits::{LISTINGS_ON_CHANNEL_MAX, NAME_LEN_MAX, RENAMES_MAX};
+use crate::listing::{Listing, ListingKey, Place};
+use crate::machine::{State, Work};
+use crate::names::trimmed;
+use crate::order::OrderSet;
+use crate::reservation::{Reservation, ReservedLine};
+use crate::versions::Feature;
+use crate::{Data, Id};
+
+/// The cause of the movements that carry units to another name.
+const CAUSE: &str = "sku:merge";
+
+/// A request to rename a SKU, or to merge it into another.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SkuMerge {
+    /// The SKU that gives up its name.
+    pub from: String,
+    /// The SKU that gets all of it.
+    pub into: String,
+    /// True if `into` must be new. Otherwise it must exist.
+    pub is_rename: bool,
+}
+
+/// Returns true if a movement carries units to another name of their SKU. Nothing was sold or moved.
+#[must_use]
+pub fn is_of_merge(movement: &Movement) -> bool {
+    movement.cause == CAUSE
+}
+
+/// The movements that add the units of a level (`sign` 1), or take them off (-1): kind, quantity and reference.
+pub(super) fn movements_of(
+    level: &Level,
+    sign: i64,
+) -> impl Iterator<Item = (MovementKind, i64, Option<&str>)> {
+    use MovementKind::{Adjustment, Cancellation, Hold, Incoming, Release, Sale};
+    let either = |up, down, units: i64| (if units > 0 { up } else { down }, units.abs(), None);
+    let here = [
+        (Adjustment, sign * level.on_hand, None),
+        either(Sale, Cancellation, sign * level.committed),
+        either(Hold, Release, sign * level.reserved),
+    ];
+    let incoming = level.incoming.iter().map(move |(reference, units)| {
+        (Incoming, sign * units, Some(reference.as_str()).filter(|text| !text.is_empty()))
+    });
+    here.into_iter().chain(incoming).filter(|(_, units, _)| *units != 0)
+}
+
+fn names(reservation: &Reservation, sku: &str) -> bool {
+    let has = |line: &ReservedLine| line.sku == sku || line.parts.iter().any(|(of, _)| of == sku);
+    reservation.lines.iter().any(has)
+}
+
+/// A merge that is possible.
+struct MergePlan {
+    from: Id,
+    into: Id,
+    /// Both SKUs as they were. A new one has the default.
+    source: Arc<Stock>,
+    target: Arc<Stock>,
+    is_rename: bool,
+    /// The key that each listing gets.
+    keys: BTreeMap<ListingKey, ListingKey>,
+}
+
+impl Data {
+    /// Finds a free key for each listing of a SKU among those of another.
+    fn keys_in(
+        &self,
+        source: &Stock,
+        target: &Stock,
+    ) -> Result<BTreeMap<ListingKey, ListingKey>, String> {
+        let mut taken: BTreeSet<ListingKey> = target.listings.keys().cloned().collect();
+        let mut keys = BTreeMap::new();
+        for key in source.listings.keys() {
+            let channel = key.channel();
+            let is_erp = self.channels.get(channel).is_some_and(|known| {
+                known.definition.shows_on_hand() && known.definition.is_told()
+            });
+            if is_erp && target.listings.keys().any(|known| known.channel() == channel) {
+                return Err(alloc::format!(
+                    "both have a product in {channel:?}, and each would be set to the stock of both: take one of \
+                     these listings out first"
+                ));
+            }
+            let further =
+                (2..=LISTINGS_ON_CHANNEL_MAX).map(|slot| ListingKey::further(channel, slot));
+            let free =
+                core::iter::once(key.clone()).chain(further).find(|key| !taken.contains(key));
+            let free = free.ok_or_else(|| {
+                alloc::format!(
+                    "together they have more than {LISTINGS_ON_CHANNEL_MAX} listings on {channel:?}: take some out first"
+                )
+            })?;
+            taken.insert(free.clone());
+            keys.insert(key.clone(), free);
+        }
+        Ok(keys)
+    }
+
+    /// The kits after a merge, or the reason why the stock of both does not go together.
+    fn kits_after(&self, plan: &MergePlan) -> Result<Kits, String> {
+        let MergePlan { from, into, source, target, .. } = plan;
+        let is_kit = |sku: &str| self.kits.components(sku).is_some();
+        if !plan.is_rename {
+            let pairs = [(from, into, target), (into, from, source)];
+            for (one, other, stock) in pairs {
+                if is_kit(one) && (!stock.is_empty() || self.escrow.skus.get(other).is_some()) {
+                    return Err(alloc::format!(
+                        "{one:?} is a kit, and {other:?} has stock of its own: take that out first, or remove the kit"
+                    ));
+                } else if self.is_stockless(one) && !stock.status.is_stockless {
+                    return Err(alloc::format!(
+                        "{one:?} is a SKU without stock, and {other:?} is not: make them alike first, with \
+                         `sku set --no-stock` or `--stock`"
+                    ));
+                }
+            }
+        }
+        let mut sum = Stock::clone(target);
+        for (location, level) in &source.levels {
+            for (kind, units, reference) in movements_of(level, 1) {
+                let booked = sum.book(kind, units, location, None, reference);
+                booked.map_err(|refusal| alloc::format!("at {location}: {}", refusal.reason()))?;
+            }
+        }
+        let mut kits = self.kits.clone();
+        let merged = kits.merge(from, into);
+        merged.map_err(|why| alloc::format!("{why}; change the components of that kit first"))?;
+        Ok(kits)
+    }
+}
+
+impl State {
+    /// Renames a SKU, or merges it into another: all of it or nothing. A repeated request changes nothing.
+    pub(crate) fn merge_sku(&mut self, work: &mut Work, asked: &SkuMerge) -> Result<(), String> {
+        let Some(plan) = self.plan_merge(asked)? else { return Ok(()) };
+        let kits = self.data.kits_after(&plan)?;
+        let MergePlan { from, into, source, .. } = &plan;
+        // The old components of a kit lose the exposure of its listings.
+        for related in self.data.kits.related(from) {
+            work.touch(&related, None);
+        }
+        self.data.kits = kits;
+        self.carry_settings(work, &plan);
+        self.carry_levels(work, &plan);
+        self.carry_listings(work, &plan);
+
+        let newest = self.data.stock.remove(from).map_or(0, |stock| stock.newest);
+        self.overlaps.change(source.overlap, 0);
+        self.short.remove(from);
+        let earlier = self.data.names.renames.last();
+        self.data.names.renames.add(
+            work.stamp.index,
+            FormerSku { name: from.clone(), newest },
+            into,
+        );
+        self.data.names.merge(from, into);
+        self.data.changes.merge_singles(from, into);
+        self.follow_owed(from, earlier);
+        self.follow_policies(work, into, earlier);
+        if !plan.is_rename {
+            work.shares.full.insert(into.clone());
+        }
+        work.touch(into, None);
+        Ok(())
+    }
+
+    /// Returns `None` if the merge is done already.
+    fn plan_merge(&self, asked: &SkuMerge) -> Result<Option<MergePlan>, String> {
+        let (data, is_rename) = (&self.data, asked.is_rename);
+        if !self.uses(Feature::Catalogue) {
+            return Err("not all nodes can rename SKUs yet".into());
+        } else if data.names.renames.count >= RENAMES_MAX {
+            return Err(alloc::format!(
+                "{RENAMES_MAX} SKUs were renamed already, which is the most"
+            ));
+        }
+        let from = data.sku_named(&asked.from);
+        let into = if is_rename { trimmed(&asked.into) } else { data.sku_named(&asked.into) };
+        let source =
+            data.stock.get(from).ok_or_else(|| alloc::format!("there is no SKU {from:?}"))?;
+        if from == into {
+            let is_repeated = asked.from != asked.into;
+            return is_repeated.then_some(None).ok_or_else(|| "both names are the same".into());
+        }
+        let target = match (data.stock.get(into), is_rename) {
+            (Some(target), false) => Arc::clone(target),
+            (None, true) if (1..=NAME_LEN_MAX).contains(&into.len()) => Arc::default(),
+            (None, true) => return Err(alloc::format!("a SKU has 1 to {NAME_LEN_MAX} bytes")),
+            (None, false) => {
+                return Err(alloc::format!(
+                    "there is no SKU {into:?}; `sku rename` gives {from:?} a new name"
+                ));
+            }
+            (Some(_), true) => {
+                return Err(alloc::format!(
+                    "{into:?} is a SKU already; `sku merge` makes one of both"
+                ));
+            }
+        };
+        data.check_no_quotas(from)?;
+        let is_held = |id: &&String| data.reservations.get(*id).is_some_and(|of| names(of, from));
+        if let Some(id) = self.escrowed.iter().map(|(_, id)| id).find(is_held) {
+            return Err(alloc::format!(
+                "a node holds {from:?} from its quota, for the reservation {id:?}: confirm or release that first"
+            ));
+        }
+        let keys = data.keys_in(source, &target)?;
+        let (from, into, source) = (from.into(), into.into(), Arc::clone(source));
+        Ok(Some(MergePlan { from, into, source, target, is_rename, keys }))
+    }
+
+    /// The SKU that stays keeps its settings and texts, and gets those that it lacks.
+    fn carry_settings(&mut self, work: &mut Work, plan: &MergePlan) {
+        let MergePlan { from, into, source, .. } = plan;
+        let stock = self.stock_mut(into);
+        stock.low_at = stock.low_at.or(source.low_at);
+        if plan.is_rename {
+            (stock.backorder, stock.status) = (source.backorder, source.status);
+        }
+        let mut texts = self.data.texts(into);
+        for (known, other) in texts.all_mut().into_iter().zip(self.data.texts(from).into_all()) {
+            let wins = other.source == TextSource::Person && known.source != TextSource::Person;
+            if wins || known.text.is_empty() {
+                *known = other;
+            }
+        }
+        self.put_texts(work, from, &SkuTexts::default());
+        self.put_texts(work, into, &texts);
+    }
+
+    fn carry_levels(&mut self, work: &mut Work, plan: &MergePlan) {
+        let MergePlan { from, into, source, target, .. } = plan;
+        work.note(from, source);
+        work.note(into, target);
+        let how = if plan.is_rename { "was renamed to" } else { "was merged into" };
+        let reason = alloc::format!("{from} {how} {into}");
+        for (location, level) in &source.levels {
+            for (sku, sign) in [(from, -1), (into, 1)] {
+                for (kind, units, reference) in movements_of(level, sign) {
+                    let booking = Booking {
+                        reference: reference.map(ToString::to_string),
+                        reason: Some(&reason),
+                        ..Booking::new(work, kind, sku, units, location, CAUSE)
+                    };
+                    // The plan has tried it.
+                    let _ = self.write_lines(work, &booking);
+                }
+            }
+            let sum = self.stock_mut(into).levels.entry(location.clone());
+            if target.levels.contains_key(location) {
+                sum.is_counted |= level.is_counted;
+                // Only a movement from before both counts is in their sum.
+                sum.count = sum.count.into_iter().chain(level.count).min_by_key(|count| count.at);
+                sum.compared = sum.compared.take().or_else(|| level.compared.clone());
+            } else {
+                sum.clone_from(level);
+            }
+        }
+        work.note_merged(from, into, plan.is_rename);
+    }
+
+    /// Moves the listings with all that is known of them, their drifts, and the units that they hold.
+    fn carry_listings(&mut self, work: &Work, plan: &MergePlan) {
+        let MergePlan { from, into, keys, .. } = plan;
+        let none = Times::of(&Listing::default());
+        for (old, new) in keys {
+            let (old, new): (Place, Place) =
+                ((old.clone(), from.clone()), (new.clone(), into.clone()));
+            let mut listing = self.change_listing(&old, core::mem::take).unwrap_or_default();
+            self.dues.change(&old, none, Times::default());
+            // The outcome of a push will come under the old name. So the listing is read, as after a lost answer.
+            listing.lose(work.stamp.now);
+            self.stock_mut(into).listings.entry(new.0.clone());
+            self.dues.change(&new, Times::default(), none);
+            self.change_listing(&new, |empty| *empty = listing);
+        }
+        let moved = |key: &ListingKey| (keys.get(key).unwrap_or(key).clone(), into.clone());
+        let drifts = self.data.drifts.known().entries().iter().filter(|((_, sku), _)| sku == from);
+        for (place, drift) in
+            drifts.map(|(place, drift)| (place.clone(), *drift)).collect::<Vec<_>>()
+        {
+            self.data.drifts.forget(&place);
+            // The next poll compares an ERP with the stock of both.
+            if plan.is_rename || place.0.location().is_none() {
+                self.data.drifts.put(&moved(&place.0), drift.units, drift.since);
+            }
+        }
+        let holds = self.data.held.iter();
+        let holds = holds.filter(|(_, hold)| hold.units.iter().any(|((_, sku), _)| sku == from));
+        for order in holds.map(|(order, _)| order.clone()).collect::<Vec<_>>() {
+            let units = self.data.held.get_mut(&order).into_iter().flat_map(|hold| &mut hold.units);
+            for (place, _) in units.filter(|((_, sku), _)| sku == from) {
+                *place = moved(&place.0);
+            }
+        }
+    }
+
+    /// Rewrites the reservations, and the orders that are open or that an ERP has yet to get.
+    fn follow_owed(&mut self, from: &str, earlier: u64) {
+        let sets = [OrderSet::OpenOf(from), OrderSet::Undelivered, OrderSet::DeliveryWaits];
+        let orders = sets.into_iter().flat_map(|set| self.orders_in(set));
+        for place in orders.map(|(place, _)| place.clone()).collect::<BTreeSet<_>>() {
+            if let Some(order) = self.order(&place) {
+                self.put_order(place, &order);
+            }
+        }
+        let Data { reservations, names: known, .. } = &mut self.data;
+        let ids = reservations.entries().iter().filter(|(_, of)| names(of, from));
+        for id in ids.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+            for line in reservations.get_mut(&id).into_iter().flat_map(|of| &mut of.lines) {
+                known.renames.follow(&mut line.sku, earlier);
+                known.renames.follow_parts(&mut line.parts, earlier);
+            }
+        }
+    }
+
+    fn follow_policies(&mut self, work: &Work, into: &Id, earlier: u64) {
+        let mut policies = self.data.policies.clone();
+        self.data.names.renames.follow_policies(&mut policies, earlier);
+        if policies != self.data.policies {
+            (self.data.policies, self.data.policies_version) = (policies, work.stamp.index);
+        }
+        // The new name may match another pattern, and only a split SKU has shares.
+        if policy_of(&self.data.policies, into).is_none_or(|policy| policy.mode != Mode::Split) {
+            for key in self.stock_mut(into).listings.keys().cloned().collect::<Vec<_>>() {
+                self.change_listing(&(key, into.clone()), |listing| listing.allocated = 0);
+            }
+        }
+    }
+}
