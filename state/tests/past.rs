@@ -124,7 +124,7 @@ proptest! {
         let mut lines = node.movements;
         while let Some((length, before)) = past.pop() {
             for movement in lines.drain(length..).rev() {
-                stock.get_mut(&movement.sku).unwrap().unbook(&movement);
+                stock.entry(movement.sku.clone()).or_default().unbook(&movement);
             }
             let mut found: BTreeMap<_, _> =
                 stock.iter().map(|(sku, stock)| (sku.clone(), quantities(stock))).collect();

@@ -18,7 +18,13 @@ async fn try_run(node: &Node, arguments: &str) -> Result<String, String> {
 
 /// One field of each item of a list, which is read in pages of one.
 async fn column(node: &Node, path: &str, field: &str) -> Value {
-    node.list(path, 1).await.iter().map(|item| item[field].clone()).collect()
+    let (mut found, mut cursor) = (Vec::new(), String::new());
+    loop {
+        let page = node.get(&format!("{path}&limit=1{cursor}")).await;
+        found.extend(page["items"].as_array().unwrap().iter().map(|item| item[field].clone()));
+        let Some(next) = page["next"].as_str() else { return found.into() };
+        cursor = format!("&cursor={next}");
+    }
 }
 
 // Otherwise a rename would strand the sales of the old name, and hide where the units came from.
@@ -54,7 +60,7 @@ async fn skus_are_described_renamed_and_merged() {
             .ends_with("available 33 archived false former names MUG, CUP")
     );
     assert_eq!(run("kit list").await, "kit component quantity BOX SET 2 SET BECHER 3");
-    let moved = column(node, "/v1/stock/BECHER/movements", "quantity").await;
+    let moved = column(node, "/v1/stock/BECHER/movements?", "quantity").await;
     assert_eq!(moved, json!([5, -5, 2, 30, -30, 5, 30]));
     assert_eq!(node.get(&format!("/v1/stock/BECHER?at={before}")).await["on_hand"], 35);
 
@@ -65,7 +71,7 @@ async fn skus_are_described_renamed_and_merged() {
     run("sku archive BOX").await;
     run("sku set WRAP --no-stock").await;
     run("kit set SET MUG=2 WRAP").await;
-    assert_eq!(column(node, "/v1/stock", "available").await, json!([22, 11, 0]));
+    assert_eq!(column(node, "/v1/stock?", "available").await, json!([22, 11, 0]));
     assert_eq!(column(node, "/v1/stock?archived=true&search=bo", "sku").await, json!(["BOX"]));
     run("cluster verify").await;
 }

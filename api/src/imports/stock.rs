@@ -218,12 +218,15 @@ impl LevelPlan<'_> {
         let sku = names::sku(self.data, &row.sku, reading)?;
         let is_unknown = self.feed.is_some_and(|feed| !feed.creates_skus)
             && self.data.stock.get(sku.as_str()).is_none();
-        let is_kit = (self.feed.is_some() || reading.shop.is_some())
-            && self.data.kits.components(&sku).is_some();
+        let is_whole_list = self.feed.is_some() || reading.shop.is_some();
+        let is_kit = is_whole_list && self.data.kits.components(&sku).is_some();
+        let is_stockless = is_whole_list && self.data.check_may_have_stock(&sku).is_err();
         let location = locations.of_row(row.location.as_deref(), reading)?;
-        let Some(location) = location.filter(|_| !is_unknown && !is_kit) else {
+        let Some(location) = location.filter(|_| !is_unknown && !is_kit && !is_stockless) else {
             let what = if is_kit {
                 "of kits"
+            } else if is_stockless {
+                "of SKUs without stock"
             } else if is_unknown {
                 "of unknown SKUs"
             } else {

@@ -148,7 +148,11 @@ impl State {
             };
             if self.write_lines(work, &back).is_ok() {
                 self.note_on_hand(&back);
-                let row = work.effects.movements.last().map(|line| UndoRow::of(line, None));
+                let row = work
+                    .effects
+                    .movements
+                    .last()
+                    .map(|line| UndoRow::of(line, None).added_at(work.stamp.index));
                 self.data.changes.keep(count.index, &row.into_iter().collect());
             }
         }

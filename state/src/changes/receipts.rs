@@ -13,7 +13,7 @@ use crate::booking::Booking;
 use crate::data::Data;
 use crate::ledger::{BookingRefusal, MovementKind};
 use crate::limits::{QUANTITY_MAX, RECEIPT_KEEP_MS, RECEIPT_LINES_MAX, RECEIPTS_MAX};
-use crate::machine::{State, Work};
+use crate::machine::{Stamp, State, Work};
 use crate::skus::Renames;
 use crate::{Id, Millis, MovementOutcome, Packed};
 
@@ -268,7 +268,7 @@ impl State {
         } else if expected.iter().chain(arrived).any(|units| !(0..=QUANTITY_MAX).contains(units)) {
             return Err(BookingRefusal::Quantity);
         }
-        let now = work.stamp.now;
+        let Stamp { index, now } = work.stamp;
         let mut book = |state: &mut Self, kind, units, reason| {
             let booking = Booking {
                 reference: Some(reference.into()),
@@ -300,7 +300,8 @@ impl State {
             arrival.uncounted += moved;
             // The count has made the rest of the correction, so its undo must leave that.
             if let Some(count) = self.data.standing_count(sku, location).filter(|_| moved > more) {
-                let row = UndoRow::adjusted(sku, location, moved - more, arrival.at);
+                let row =
+                    UndoRow::adjusted(sku, location, moved - more, arrival.at).added_at(index);
                 self.data.changes.keep(count.index, &alloc::vec![row]);
             }
             line.arrived.insert(delivery.into(), Arrival { units, ..arrival });

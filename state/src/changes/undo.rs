@@ -62,6 +62,8 @@ pub(super) struct Moved {
     at: Millis,
     /// Hash of its id, which the undo frees.
     key: Option<Key>,
+    /// The log index at which the row was added to an earlier change; otherwise 0.
+    added: u64,
 }
 
 impl UndoRow {
@@ -69,7 +71,8 @@ impl UndoRow {
     fn renamed(&self, renames: &Renames, change: u64) -> Self {
         let mut row = self.clone();
         match &mut row {
-            Self::Count { sku, .. } | Self::Moved(Moved { sku, .. }) => renames.follow(sku, change),
+            Self::Count { sku, .. } => renames.follow(sku, change),
+            Self::Moved(Moved { sku, added, .. }) => renames.follow(sku, change.max(*added)),
             Self::Receipt { former, .. } => former.follow(renames),
             Self::Mapped(mapped) => mapped.follow(renames, change),
             Self::Policies { former, policies } => {
@@ -79,6 +82,14 @@ impl UndoRow {
             Self::Edited(edited) => edited.follow(renames, change),
         }
         row
+    }
+
+    /// The row for an earlier change, whose SKU has its name of this log index.
+    pub(super) const fn added_at(mut self, index: u64) -> Self {
+        if let Self::Moved(moved) = &mut self {
+            moved.added = index;
+        }
+        self
     }
 
     /// An adjustment that a count has, although it was never booked.
@@ -93,6 +104,7 @@ impl UndoRow {
             arrived: 0,
             at,
             key: None,
+            added: 0,
         })
     }
 
@@ -107,6 +119,7 @@ impl UndoRow {
             arrived: movement.arrived,
             at: movement.occurred.unwrap_or(movement.time),
             key,
+            added: 0,
         })
     }
 

@@ -178,6 +178,10 @@ impl State {
         self.follow_policies(work, into, earlier);
         if !plan.is_rename {
             work.shares.full.insert(into.clone());
+            // A count of one of them frees the listings of the other that waited for one.
+            for location in self.stock_mut(into).levels.keys().cloned().collect::<Vec<_>>() {
+                self.note_counted(work, into, &location);
+            }
         }
         work.touch(into, None);
         Ok(())

@@ -7,13 +7,13 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::Data;
 use crate::booking::Booking;
 use crate::kits::Parts;
 use crate::ledger::{BookingRefusal, Level, MovementKind};
 use crate::listing::{Listing, Place};
 use crate::machine::{State, Work};
 use crate::order::OrderSet;
+use crate::{Data, Id};
 
 impl Data {
     /// Returns true if a SKU has no stock, as a service or a download.
@@ -40,7 +40,7 @@ impl Data {
     }
 
     /// Refuses goods of a SKU of which a person said that it has no stock.
-    pub(crate) fn check_may_have_stock(&self, sku: &str) -> Result<(), BookingRefusal> {
+    pub fn check_may_have_stock(&self, sku: &str) -> Result<(), BookingRefusal> {
         let status = self.stock.get(sku).map(|stock| stock.status).unwrap_or_default();
         if status.is_stockless && status.is_decided {
             Err(BookingRefusal::Stockless)
@@ -76,6 +76,7 @@ impl State {
         sku: &str,
         is_stockless: bool,
     ) {
+        let sku: &str = &Id::from(self.data.current_sku(sku));
         let status = self.data.stock.get(sku).map(|stock| stock.status);
         if status.is_none() {
             self.stock_mut(sku);
@@ -133,7 +134,7 @@ impl State {
     }
 
     /// The units of a SKU that open orders commit and reservations hold, by location.
-    fn owed_units(&self, sku: &str) -> BTreeMap<crate::Id, Level> {
+    fn owed_units(&self, sku: &str) -> BTreeMap<Id, Level> {
         let each = |own: Option<&str>, parts: &Parts| match parts.iter().find(|(of, _)| of == sku) {
             Some((_, units)) => *units,
             None => i64::from(parts.is_empty() && own == Some(sku)),
@@ -157,7 +158,7 @@ impl State {
             let units = line.held.saturating_mul(each(Some(&line.sku), &line.parts));
             owed.extend((units > 0).then(|| (MovementKind::Hold, line.location.clone(), units)));
         }
-        let mut levels: BTreeMap<crate::Id, Level> = BTreeMap::new();
+        let mut levels: BTreeMap<Id, Level> = BTreeMap::new();
         for (kind, location, units) in owed.into_iter().filter(|(.., units)| *units > 0) {
             let level = levels.entry(location.into()).or_default();
             let sum =
