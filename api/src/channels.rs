@@ -207,6 +207,7 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
             unreadable_webhooks: pace.webhooks.unreadable,
         }),
         erp: erp::details(state, channel),
+        catalogue: Some(super::catalogue::details(state, name)),
         notes: meaning(channel)
             .or_else(|| {
                 admin.config.channel(name).and_then(|known| unused(known, &channel.definition))

@@ -17,6 +17,7 @@ mod access;
 mod allocation;
 mod backup;
 mod bodies;
+mod catalogue;
 mod changes;
 mod channels;
 mod cluster_api;
@@ -268,6 +269,8 @@ fn reading() -> OpenApiRouter<AdminApi> {
         .routes(routes!(reservations::get))
         .routes(routes!(reservations::list))
         .routes(routes!(listings::list))
+        .routes(routes!(catalogue::get))
+        .routes(routes!(catalogue::list))
         .routes(routes!(cluster_api::status))
         .routes(routes!(health::metrics))
 }
@@ -303,6 +306,10 @@ fn writing() -> OpenApiRouter<AdminApi> {
         .routes(routes!(locations::put))
         .routes(routes!(places::put))
         .routes(routes!(listings::post))
+        .routes(routes!(catalogue::put))
+        .routes(routes!(catalogue::read))
+        .routes(routes!(catalogue::unlink))
+        .routes(routes!(imports::link))
         .merge(pushes::operations())
         .merge(drifts::operations())
         .merge(allocation::writes())

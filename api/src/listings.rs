@@ -43,6 +43,7 @@ pub(super) async fn list(
             let name = names.get(place)?;
             let (source, learned) = match name.source {
                 NameSource::Set => ("set", None),
+                NameSource::Linked => ("linked", None),
                 NameSource::Learned(at) => ("learned", Some(rfc3339(at))),
             };
             let (channel, id, sku) =

@@ -53,6 +53,6 @@ pub fn description(
 fn one_line(name: &str) -> String {
     let words = name.split(|c: char| c.is_whitespace() || c.is_control());
     let mut name = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
-    name.truncate(name.floor_char_boundary(NAME_LEN_MAX));
+    name.truncate((0..=NAME_LEN_MAX).rfind(|end| name.is_char_boundary(*end)).unwrap_or(0));
     name
 }

@@ -86,13 +86,16 @@ pub struct PollConfig {
     /// yet.
     #[serde(deserialize_with = "Millis::or_zero")]
     pub reach: Millis,
+    /// Time between two readings of the catalogue, if the file sets it; see [`catalogue`](Self::catalogue()).
+    #[serde(deserialize_with = "set_or_zero")]
+    pub catalogue: Option<Millis>,
 }
 
 impl Default for PollConfig {
     fn default() -> Self {
         // Without a right that Shopify grants on request, an app can only read 60 days.
         let reach = Millis(60 * 24 * 3_600_000);
-        Self { every: None, quick: None, overlap: Millis(10 * 60_000), reach }
+        Self { every: None, quick: None, overlap: Millis(10 * 60_000), reach, catalogue: None }
     }
 }
 
@@ -101,6 +104,12 @@ impl PollConfig {
     #[must_use]
     pub fn every(&self) -> Millis {
         self.every.unwrap_or(Millis(5 * 60_000))
+    }
+
+    /// Time between two readings of the catalogue; 0 if it is read only on request.
+    #[must_use]
+    pub fn catalogue(&self) -> Millis {
+        self.catalogue.unwrap_or(Millis(if self.every().0 == 0 { 0 } else { 24 * 3_600_000 }))
     }
 }
 

@@ -2,8 +2,10 @@
 
 use std::cell::RefCell;
 
+use channels::catalogue::CataloguePage;
 use channels::poll::{PolledRecord, RecordsPage};
 use channels::{Parsed, Understood};
+use state::catalogue::{CatalogueFact, Description, Product};
 use state::channel::Definition;
 use state::command::{Command, Delivery, Fact, Segment, StockMove};
 use state::erp::ErpFact;
@@ -151,15 +153,35 @@ fn fact(fact: &Fact) {
                 units(of.units);
             }
         }
+        Fact::Catalogue(CatalogueFact::Changed(changed)) => product(changed),
+        Fact::Catalogue(CatalogueFact::Deleted { id } | CatalogueFact::Outdated { id }) => name(id),
         // Lines that cannot be read, beside the others.
         Fact::Dead { reason, .. } => assert!(reason.starts_with("odd_line: "), "{reason}"),
         Fact::Fetched { .. }
         | Fact::Polled { .. }
         | Fact::Looked { .. }
         | Fact::Escrow(_)
+        | Fact::Catalogue(_)
         | Fact::Erp(_) => {
             panic!("a parser says no such thing: {fact:?}")
         }
+    }
+}
+
+/// Checks a page of a catalogue.
+pub(crate) fn catalogue(page: &CataloguePage) {
+    page.products.iter().for_each(product);
+}
+
+fn product(product: &Product) {
+    optional_names([&product.id]);
+    for item in &product.items {
+        name(&item.spec.id);
+        item.spec.ids().chain(item.places.iter().map(String::as_str)).for_each(name);
+        let Description { name, barcode, picture } = &item.description;
+        let texts = [&item.sku, name, barcode].into_iter().flatten();
+        assert!(texts.into_iter().all(|text| text.len() <= NAME_LEN_MAX), "{item:?}");
+        assert!(picture.as_ref().is_none_or(|url| url.len() <= state::limits::PICTURE_LEN_MAX));
     }
 }
 

@@ -70,6 +70,7 @@ impl Field {
     }
 
     /// Its usual headings as [keys](key), in ranks. A heading of an earlier rank wins, and two of one rank are ambiguous.
+    #[expect(clippy::too_many_lines, reason = "a table, with one arm for each field")]
     const fn headings(self) -> &'static [&'static [&'static str]] {
         match self {
             Self::Sku => &[

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::ask::{ask, ask_all, show_all};
 use super::output::{Rows, cell, headings, show, table};
-use super::{CommandError, NodeAddress, erp, import};
+use super::{CommandError, NodeAddress, catalogue, erp, import};
 use client::{Answer, ApiCall};
 use model::channels::{
     ChannelDetails, ChannelPlaces, PauseRequestBody, PlacesQuery, Polls, PushRequest, PushSwitch,
@@ -149,13 +149,28 @@ pub(super) enum ChannelCommand {
         target: NodeAddress,
     },
     /// Shows what a channel's own ids stand for.
-    #[command(after_help = "Example:\n  stockraft channel listings shopify-eu")]
+    #[command(after_help = "Example:\n  stockraft channel listings shopify-eu\n  \
+        stockraft channel listings --unlinked")]
     Listings {
         /// The channel; all if not given.
         channel: Option<String>,
+        /// Shows the listings that are not linked, or in doubt, instead, with the reasons and with suggestions.
+        #[arg(long)]
+        unlinked: bool,
         #[command(flatten)]
         target: NodeAddress,
     },
+    /// Shows the catalogue of a channel, reads it, or sets how its listings link themselves.
+    #[command(after_help = "Example:\n  stockraft channel catalogue shopify-eu --read --list\n  \
+        stockraft channel catalogue shopify-eu --linking create")]
+    Catalogue(catalogue::CatalogueArgs),
+    /// Links listings of a channel's catalogue to SKUs, or corrects their links.
+    #[command(after_help = "Example:\n  stockraft channel link woo 101=TEE-M 102=TEE-L\n  \
+        stockraft channel link woo --suggested --dry-run")]
+    Link(catalogue::LinkArgs),
+    /// Ends the links of listings. They do not link themselves again.
+    #[command(after_help = "Example:\n  stockraft channel unlink woo 101 --abandon")]
+    Unlink(catalogue::UnlinkArgs),
     /// Maps listings to SKUs from a file with sku, channel, id, and any setting of a listing. Rows with the same SKU and
     /// channel are several listings there.
     #[command(after_help = "Example:\n  stockraft channel map listings.csv\n\n\
@@ -213,7 +228,13 @@ pub(super) async fn run(command: ChannelCommand) -> Result<(), CommandError> {
                 places(answer, &channel)
             });
         }
-        ChannelCommand::Listings { channel, target } => {
+        ChannelCommand::Catalogue(args) => catalogue::catalogue(args).await?,
+        ChannelCommand::Link(args) => Box::pin(catalogue::link(args)).await?,
+        ChannelCommand::Unlink(args) => catalogue::unlink(args).await?,
+        ChannelCommand::Listings { channel, unlinked: true, target } => {
+            catalogue::unlinked(&target, channel).await?;
+        }
+        ChannelCommand::Listings { channel, unlinked: false, target } => {
             let query = ListingsQuery { channel, ..ListingsQuery::default() };
             let call = ApiCall::get(&["v1", "listings"]).query(&query);
             show_all::<ListedName>(&target, call, |names| {
@@ -291,6 +312,8 @@ fn status_rows(ChannelStatus { channel, failures }: &ChannelStatus) -> Rows {
         let (due, waiting) = (erp.deliveries_due, erp.deliveries_waiting);
         rows.push(vec![format!("deliveries: {due} due, {waiting} wait for a person")]);
     }
+    let known = channel.catalogue.iter().filter(|of| of.listings > 0 || of.read_at.is_some());
+    rows.extend(known.map(|of| vec![catalogue::summary(&channel.name, of)]));
     if let Some(paused) = &channel.paused {
         rows.push(vec![format!("paused: {}", cell(&paused.why))]);
     }

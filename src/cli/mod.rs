@@ -4,6 +4,7 @@
 //! node, in the types of the crate `model`, and `output` prints the answers. `import` sends files.
 
 mod ask;
+mod catalogue;
 mod cert;
 mod change;
 mod channel;

@@ -34,7 +34,9 @@ pub(super) fn headings(names: &[&str]) -> Vec<String> {
 
 /// A text without control characters, because a terminal would obey those in a user's text.
 pub(super) fn line(text: &str) -> String {
-    text.replace(char::is_control, "\u{fffd}")
+    // These turn the rest of the line around.
+    let turns = |c: char| matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    text.replace(|c: char| c.is_control() || turns(c), "\u{fffd}")
 }
 
 /// A value as a cell.

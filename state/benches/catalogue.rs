@@ -1,4 +1,5 @@
-//! The cost of a large catalogue: searches and sorted pages among 100,000 SKUs with two listings each, and a rename.
+//! The cost of a large catalogue: its intake, searches and sorted pages among 100,000 SKUs with two listings each, and a
+//! rename. The yardstick of the intake is a mapping of the same listings.
 //!
 //! `cargo bench -p stockraft-state --bench catalogue`; a number as argument is the count of SKUs.
 
@@ -6,12 +7,15 @@
 
 use std::time::Instant;
 
-use state::catalogue::Description;
+use state::catalogue::{CatalogueFact, CatalogueItem, Description, Product};
 use state::channel::Definition;
-use state::command::{ApiRequest, ListingSpec, MovementRequest, Movements, SkuSettings};
+use state::command::{
+    ApiRequest, Delivery, Fact, ListingSpec, MovementRequest, Movements, Segment,
+};
 use state::ledger::MovementKind;
 use state::limits::DAY_MS;
-use state::skus::{SkuEdit, SkuMerge, SkuOrder, SkuSearch};
+use state::origin::{Lane, Origin};
+use state::skus::{SkuMerge, SkuOrder, SkuSearch};
 use state::velocity::Measured;
 use state::{Command, Stamp, State};
 
@@ -26,12 +30,29 @@ const NAMES: [&str; 4] = [
 
 fn main() {
     let skus = std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(SKUS);
-    let mut bench = Bench::default();
-    bench.apply(Command::UseVersion(state::versions::KNOWN));
-    let channels = CHANNELS.map(|name| (name.into(), Definition::new("generic", "main"))).into();
-    bench.apply(Command::Seed { channels, policies: Vec::new(), locations: Vec::new() });
-    (0..skus).zip(NAMES.iter().cycle()).for_each(|(n, name)| bench.add(n, name));
     println!("{skus} SKUs with two listings each");
+    let mut bench = Bench::stocked(skus);
+    let (mut mapped, began) = (bench.clone(), Instant::now());
+    pages(skus).for_each(|(channel, page)| mapped.map(channel, &page));
+    let yardstick = began.elapsed().as_secs_f64();
+    println!("  a mapping: {yardstick:.1} s");
+    drop(mapped);
+    let began = Instant::now();
+    pages(skus).for_each(|(channel, page)| bench.report(channel, CatalogueFact::Page(page)));
+    for channel in CHANNELS {
+        bench.report(channel, CatalogueFact::Read { began: 1 });
+    }
+    while bench.state.wakes_at().is_some_and(|at| at <= bench.state.data().now) {
+        bench.apply(Command::Tick);
+    }
+    let (seconds, linked) = (began.elapsed().as_secs_f64(), bench.state.counts("shop").listed);
+    println!(
+        "  both catalogues: {seconds:.1} s, {:.1} times the mapping; {linked} linked in each",
+        seconds / yardstick
+    );
+    (0..skus).for_each(|n| bench.measure(n));
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    status.lines().filter(|line| line.starts_with("VmHWM")).for_each(|line| println!("  {line}"));
     for (text, order) in [
         ("nowhere", SkuOrder::Sku),
         ("КРУЖКА синяя", SkuOrder::Sku),
@@ -60,7 +81,33 @@ fn barcode(n: u32) -> String {
     format!("400{n:010}")
 }
 
-#[derive(Default)]
+/// The catalogue of each channel, in the pieces in which a node commits it. A product has four variants.
+fn pages(skus: u32) -> impl Iterator<Item = (&'static str, Vec<Product>)> {
+    let item = |(n, name)| CatalogueItem {
+        spec: ListingSpec {
+            id: format!("gid://shopify/InventoryItem/{n}"),
+            settings: [("variant_id".into(), format!("gid://shopify/ProductVariant/{n}"))].into(),
+        },
+        sku: Some(sku(n)),
+        description: Description {
+            name: Some(format!("{name} {n}")),
+            barcode: Some(barcode(n)),
+            picture: Some(format!("https://cdn.example.com/files/products/{n}/large.jpg")),
+        },
+        ..CatalogueItem::default()
+    };
+    let product = move |n: u32| Product {
+        id: Some(format!("gid://shopify/Product/{n}")),
+        items: (n..skus).zip(NAMES).map(item).collect(),
+        ..Product::default()
+    };
+    let page = move |first: u32| (first..skus.min(first + 248)).step_by(4).map(product).collect();
+    CHANNELS
+        .into_iter()
+        .flat_map(move |channel| (0..skus).step_by(248).map(move |first| (channel, page(first))))
+}
+
+#[derive(Clone, Default)]
 struct Bench {
     state: State,
     index: u64,
@@ -76,26 +123,42 @@ impl Bench {
         self.apply(Command::Request { idempotency: None, asked, token: None });
     }
 
-    /// Adds a SKU with texts, stock and listings that sell.
-    fn add(&mut self, n: u32, name: &str) {
-        let description = Description {
-            name: Some(format!("{name} {n}")),
-            barcode: Some(barcode(n)),
-            picture: Some(format!("https://cdn.example.com/files/products/{n}/large.jpg")),
+    /// A ledger with so many SKUs, and two channels.
+    fn stocked(skus: u32) -> Self {
+        let mut bench = Self::default();
+        bench.apply(Command::UseVersion(state::versions::KNOWN));
+        let channels =
+            CHANNELS.map(|name| (name.into(), Definition::new("generic", "main"))).into();
+        bench.apply(Command::Seed { channels, policies: Vec::new(), locations: Vec::new() });
+        for n in 0..skus {
+            let (key, units) = (u128::from(n).to_be_bytes(), i64::from(n % 997) + 1);
+            let receipt =
+                MovementRequest::new(key, sku(n), MovementKind::Receipt, sku(n), units, "main");
+            bench.ask(ApiRequest::Movements(Movements { atomic: false, movements: vec![receipt] }));
+        }
+        bench
+    }
+
+    fn map(&mut self, channel: &str, page: &[Product]) {
+        let row = |item: &CatalogueItem| {
+            (item.sku.clone().unwrap_or_default(), channel.into(), item.spec.clone())
         };
-        let spec = ListingSpec { id: n.to_string(), ..ListingSpec::default() };
-        let listings = Some(CHANNELS.map(|name| (name.into(), spec.clone())).into());
-        let edit = SkuEdit { description, ..SkuEdit::default() };
-        self.apply(Command::Map {
-            sku: sku(n),
-            settings: SkuSettings { listings, edit, ..SkuSettings::default() },
-        });
+        self.apply(Command::List(
+            page.iter().flat_map(|product| &product.items).map(row).collect(),
+        ));
+    }
 
-        let (key, units) = (u128::from(n).to_be_bytes(), i64::from(n % 997) + 1);
-        let receipt =
-            MovementRequest::new(key, sku(n), MovementKind::Receipt, sku(n), units, "main");
-        self.ask(ApiRequest::Movements(Movements { atomic: false, movements: vec![receipt] }));
+    fn report(&mut self, channel: &str, fact: CatalogueFact) {
+        let (origin, lane) = (Origin { node: 1, incarnation: 1 }, Lane::Normal);
+        let (key, facts) = (u128::from(self.index).to_be_bytes(), vec![Fact::Catalogue(fact)]);
+        let deliveries =
+            vec![Delivery { key, channel: channel.into(), facts, ..Delivery::default() }];
+        let sequence = self.state.data().origins.last(origin, lane) + 1;
+        self.apply(Command::Segment(Segment { origin, lane, sequence, durable_ms: 0, deliveries }));
+    }
 
+    /// Lets the listings of a SKU sell.
+    fn measure(&mut self, n: u32) {
         let (velocity, at) = (u64::from(n % 89) * 10_000, 1_000 * DAY_MS);
         let measured = |name: &str| Measured {
             channel: name.into(),

@@ -205,7 +205,10 @@ impl State {
     /// Replaces a SKU's levels.
     pub(crate) fn put_stock(&mut self, work: &mut Work, sku: &str, stock: Arc<Stock>) {
         let short = !shortfalls(&stock).is_empty();
-        let before = self.data.stock.insert(sku.into(), stock).unwrap_or_default();
+        let before = self.data.stock.insert(sku.into(), stock).unwrap_or_else(|| {
+            self.catalogue.add_sku(sku);
+            Arc::default()
+        });
         work.note(sku, &before);
         if short {
             self.short.insert(sku.into());

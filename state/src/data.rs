@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::allocation::Policy;
 use crate::answers::FirstAnswers;
 use crate::buckets::Buckets;
+use crate::catalogue::Catalogues;
 use crate::changes::Changes;
 use crate::channel::Channel;
 use crate::command::CheckReport;
@@ -103,6 +104,9 @@ pub struct Data {
     /// Changes that can be undone, receipts and feeds.
     #[serde(with = "formats::since_3")]
     pub changes: Changes,
+    /// The listings that channels have.
+    #[serde(with = "formats::since_3")]
+    pub catalogues: Catalogues,
 }
 
 /// An order that must be fetched.
@@ -231,6 +235,7 @@ impl Data {
             visitor.part("restored", restored);
         }
         self.changes.visit(visitor);
+        self.catalogues.visit(visitor);
         if !self.names.spaced().is_empty() {
             visitor.part("spaced", self.names.spaced());
         }

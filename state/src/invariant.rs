@@ -5,6 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::allocation::{self, Mode};
+use crate::catalogue::{LinkState, Presence};
 use crate::data::Data;
 use crate::ledger::{Level, Movement, MovementKind};
 use crate::machine::State;
@@ -239,6 +240,20 @@ pub fn shares_add_up(data: &Data) -> Result<(), String> {
     Ok(())
 }
 
+/// A listing that the catalogue calls linked stands for a SKU that exists.
+pub fn links_are_named(data: &Data) -> Result<(), String> {
+    for ((channel, id), entry) in data.catalogues.entries.iter() {
+        let (entry, name) = (entry.get(), data.names.firm(channel, id));
+        let is_live = data.channels.get(channel.as_str()).is_some_and(|of| of.leaving.is_none());
+        let is_linked = entry.link == LinkState::Linked && entry.presence == Presence::Listed;
+        let is_named = name.is_some_and(|name| data.stock.get(&name.sku).is_some());
+        if is_live && is_linked && !is_named && !entry.is_kept() {
+            return Err(alloc::format!("{id} of {channel} is linked to {name:?}"));
+        }
+    }
+    Ok(())
+}
+
 /// The derived lists equal those that are derived anew from the same data.
 pub fn lists_are_derived(state: &State) -> Result<(), String> {
     let again = State::new(state.data().clone());
@@ -259,6 +274,9 @@ pub fn lists_are_derived(state: &State) -> Result<(), String> {
     }
     if state.order_index() != again.order_index() {
         return Err("the index differs from the orders".into());
+    }
+    if !state.catalogue.has_entries_of(&again.catalogue) {
+        return Err("the index differs from the catalogues".into());
     }
     if state.queue() != again.queue() {
         return Err("a derived list differs from the topics".into());

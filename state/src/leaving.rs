@@ -4,6 +4,8 @@
 //! limit what the others show. A listing is removed once nothing can be sold from it any more, and a channel with its
 //! last listing. With `abandon` it is removed at once, whatever it shows, and limits the others no longer.
 //!
+//! The [catalogue](crate::catalogue) keeps the links of a removed channel for a time.
+//!
 //! If a channel's own id stands for another SKU by now, its sales are sales of that SKU. The listing that had the id
 //! before is removed at once, and nothing is lowered.
 
@@ -52,6 +54,7 @@ impl State {
             return Some("it is being removed; what it shows was given up already");
         }
         channel.leaving = None;
+        self.resume_catalogue(name);
         self.walk(work);
         None
     }
@@ -86,6 +89,9 @@ impl State {
             listing.request(stamp);
             listing.spec.id.clone()
         });
+        if let Some(id) = &id {
+            self.note_renamed(channel, id);
+        }
         let is_its_own = id.is_some_and(|id| self.data.names.is_of(channel, &id, sku));
         if abandon || !is_its_own {
             self.drop_listing(place);
@@ -135,6 +141,7 @@ impl State {
             }
         }
         for place in gone {
+            self.keep_link(&place);
             self.drop_listing(&place);
             self.forget_if_gone(place.0.channel());
         }
@@ -158,13 +165,16 @@ impl State {
         let is_kept = |id: &str| others.iter().flat_map(ListingSpec::ids).any(|known| known == id);
         for id in old.ids().filter(|id| !is_kept(id)) {
             self.data.names.unset(&(key.channel().into(), id.into()), sku);
+            self.note_renamed(key.channel(), id);
         }
     }
 
     pub(crate) fn forget_if_gone(&mut self, name: &str) {
         let leaving = self.data.channels.get(name).and_then(|channel| channel.leaving);
         if leaving.is_some() && self.counts(name).listed == 0 {
-            self.data.channels.remove(name);
+            if let Some(gone) = self.data.channels.remove(name) {
+                self.keep_catalogue(name, &gone.definition);
+            }
             if self.data.former.len() < CHANNELS_MAX {
                 self.data.former.insert(name.to_string());
             }

@@ -27,6 +27,7 @@
 //! | `facts`, `order`, `names`, `origin` | deliveries and the events in them, orders, SKUs behind channels' ids |
 //! | `request`, `reservation`, `escrow`, `answers` | requests through the API, reservations, quotas |
 //! | `ledger`, `booking`, `kits`, `mapping` | levels and movements; components and listings of SKUs |
+//! | `catalogue` | the listings that channels have, and their links to SKUs |
 //! | `skus` | names and barcodes of SKUs, renames and merges, SKUs without stock, the search |
 //! | `listing`, `pushes`, `owners`, `drift` | quantities on channels, and the nodes that push them |
 //! | `held`, `writers`, `restore` | units that channels hold, second programs that write, old beliefs after a restore |

@@ -211,6 +211,18 @@ pub const NAMES_MAX: usize = 4_000_000;
 /// Order lines and movements that wait for a mapping. Beyond it they are only listed as dead letters, and are booked
 /// with the next fact about them.
 pub const WAITING_MAX: usize = 100_000;
+/// Listings of all catalogues together.
+pub const CATALOGUE_ENTRIES_MAX: usize = 4_000_000;
+/// Listings that wait to be fetched.
+pub const WANTED_LISTINGS_MAX: usize = 10_000;
+/// Those of them for which order lines wait.
+pub const AWAITED_LISTINGS_MAX: usize = 200;
+/// How long an order line waits for its listing to be fetched.
+pub const LISTING_AWAITED_MS: Millis = 30 * SECOND_MS;
+/// Listings of one channel that may have one SKU as their text, and still link themselves.
+pub const SAME_TEXT_MAX: usize = 10;
+/// How long the links of a removed channel or a deleted listing are kept.
+pub const LINKS_KEEP_MS: Millis = 30 * DAY_MS;
 /// Bookings that waited for a mapping and are done by one command. The rest follows with the next ticks.
 pub const WAITERS_PER_COMMAND_MAX: usize = 256;
 /// Orders that wait to be fetched. Beyond it, a request to fetch one becomes a dead letter.

@@ -6,6 +6,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use crate::allocation::Exposures;
+use crate::catalogue::CatalogueIndex;
 use crate::channel::Channel;
 use crate::command::{CheckReport, Command};
 use crate::data::Data;
@@ -53,6 +54,8 @@ pub struct State {
     pub(crate) overlaps: Overlaps,
     /// Open orders, and those that name the number of another.
     pub(crate) order_index: OrderIndex,
+    /// The search in catalogues.
+    pub(crate) catalogue: CatalogueIndex,
 }
 
 /// A command that is being applied: its stamp, and its results so far.
@@ -118,6 +121,7 @@ impl State {
         state.data.derive_skus();
         state.lists = QueueLists::of(&state.data.queue);
         state.order_index = OrderIndex::of(&state.data);
+        state.catalogue = CatalogueIndex::of(&state.data);
         for (id, reservation) in state.data.reservations.entries().iter() {
             match (reservation.status, reservation.escrow) {
                 (ReservationStatus::Held, None) => {
@@ -252,7 +256,9 @@ impl State {
         let unpaid = self.held_ends.first().map(|(time, _)| *time);
         let restored = data.awaits_orders().map(Restored::waits_until);
         let retried = self.next_retry().map(|(time, _)| time);
-        let of_channels = [woken, unpaid, restored, retried].into_iter().flatten().chain(goes_on);
+        let swept = data.catalogues.wakes_at();
+        let of_channels =
+            [woken, unpaid, restored, retried, swept].into_iter().flatten().chain(goes_on);
         named.into_iter().chain(of_channels).chain(let_go).chain(self.lists.wakes_at()).min()
     }
 
@@ -330,7 +336,7 @@ impl State {
             Command::Seed { channels, policies, locations } => {
                 self.seed(work, channels, policies, locations)
             }
-            Command::PutChannel { name, definition } => self.put_channel(work, name, definition),
+            Command::PutChannel { name, definition } => self.put_channel(work, &name, definition),
             Command::PutPolicies { policies, replaces } => {
                 self.put_policies(work, policies, replaces)
             }
@@ -382,6 +388,9 @@ impl State {
             Command::Change { step, token } => {
                 work.with_token(token, |work| self.change_step(work, step))
             }
+            Command::Catalogue { channel, request } => {
+                self.catalogue_request(work, &channel, request)
+            }
         }
     }
 
@@ -390,11 +399,14 @@ impl State {
         let _ = self.return_quotas(work)
             || self.continue_undo(work)
             || self.continue_sku_walk(work)
+            || self.continue_sweep(work)
             || self.continue_reading(work);
     }
 
     /// Updates what depends on the changed SKUs: shares, stale listings and notices.
     fn settle_what_follows(&mut self, work: &mut Work) {
+        let changed: Vec<_> = work.touched.keys().cloned().collect();
+        self.follow_catalogues(work, &changed);
         self.work_off_named(work);
         for sku in work.touched.keys().cloned().collect::<Vec<_>>() {
             self.cover_committed(work, &sku);
@@ -405,6 +417,7 @@ impl State {
             self.remove_leaving_listings(sku);
             self.share_out(work, sku);
         }
+        self.follow_removals();
         // Exposures (units that listings may still sell) do not change below, so they are added up once. The quantities
         // of kits depend on overlaps, so the overlaps come first.
         let mut exposures = Exposures::default();
@@ -467,6 +480,7 @@ impl State {
         self.data.changes.expire(now);
         self.expire_holds(work);
         self.expire_unpaid(work);
+        self.expire_waits(work);
         self.retry_failed(work);
         self.stop_awaiting(work, |restored, _| restored.waits_until() <= now);
         self.wake_queue(work);
@@ -495,6 +509,9 @@ impl State {
 
     /// The stock of a SKU, to be changed. Creates the SKU if it is new.
     pub(crate) fn stock_mut(&mut self, sku: &str) -> &mut Stock {
+        if self.data.stock.get(sku).is_none() {
+            self.catalogue.add_sku(sku);
+        }
         Arc::make_mut(self.data.stock.entry(sku.into()))
     }
 

@@ -11,8 +11,9 @@ use crate::kits::Parts;
 use crate::limits;
 use crate::listing::{Listing, ListingKey, Place, Unexplained};
 use crate::machine::{State, Work};
-use crate::names::NameSource;
+use crate::names::{NameSource, NamedSku};
 use crate::velocity::SalesPace;
+use crate::versions::Feature;
 use crate::{Id, Reply, Stamp};
 
 /// Planned changes of a SKU's listings.
@@ -206,7 +207,11 @@ impl State {
             taken.extend(same.map(|(key, _)| (*key).clone()));
         }
         let first = known.iter().find(|(_, known)| !known.leaves).or(known.first());
-        let first = first.filter(|(key, _)| replaces && !taken.contains(*key));
+        let is_replaced = |first: &Listing| {
+            specs.first().is_some_and(|new| self.replaces(channel, sku, new, first, abandon))
+        };
+        let first =
+            first.filter(|(key, first)| replaces && !taken.contains(*key) && is_replaced(first));
         if let Some(place) = found.first_mut().filter(|place| place.is_none()) {
             *place = first.map(|(key, _)| (*key).clone());
             taken.extend(place.clone());
@@ -240,6 +245,26 @@ impl State {
             puts.push((place, spec));
         }
         Ok(puts)
+    }
+
+    /// Returns true if a new id takes the place of a listing. One that linked itself stays. So does one that sells, if
+    /// the new id comes from another SKU: the next row may pass it on in turn.
+    fn replaces(
+        &self,
+        channel: &str,
+        sku: &str,
+        new: &ListingSpec,
+        old: &Listing,
+        abandon: bool,
+    ) -> bool {
+        if !self.uses(Feature::Catalogue) || new.id == old.spec.id {
+            return true;
+        }
+        let name = |id: &str| self.data.names.firm(channel, id);
+        let is_passed_on = name(&new.id).is_some_and(|name| name.sku != sku);
+        let sells = old.shown.is_some() && old.is_open() && !abandon;
+        !(is_passed_on && sells
+            || name(&old.spec.id).is_some_and(|of| of.source == NameSource::Linked))
     }
 
     /// Applies a plan to a SKU's listings.
@@ -281,7 +306,18 @@ impl State {
         Ok(())
     }
 
+    /// Adds or changes a listing for a person.
     pub(crate) fn map_one(&mut self, work: &mut Work, place: &Place, spec: ListingSpec) {
+        self.map_as(work, place, spec, NameSource::Set);
+    }
+
+    pub(crate) fn map_as(
+        &mut self,
+        work: &mut Work,
+        place: &Place,
+        spec: ListingSpec,
+        source: NameSource,
+    ) {
         let (key, sku) = place;
         let listings = &mut self.stock_mut(sku).listings;
         if !listings.contains_key(key) {
@@ -319,17 +355,35 @@ impl State {
         }
         self.forget_ids(place, &old);
         for id in ids {
-            let listed = (key.channel().into(), id.as_str().into());
-            let before = self.data.names.names().get(&listed).cloned();
-            self.data.names.set(listed, sku);
-            if before.as_ref().is_none_or(|name| name.sku != *sku || name.source != NameSource::Set)
-            {
-                self.note_mapped(key.channel(), &id, sku);
-            }
-            if let Some(before) = before.map(|name| name.sku).filter(|before| before != sku) {
+            if let Some(before) = self.name_id(key.channel(), &id, sku, source) {
                 self.pass_on(work, &id, place, &before);
             }
+            self.note_renamed(key.channel(), &id);
         }
         work.touch(sku, None);
+    }
+
+    /// Lets an id stand for a SKU, and has its open order lines follow. Only a person changes what a person has set.
+    /// Returns the other SKU that it stood for.
+    pub(crate) fn name_id(
+        &mut self,
+        channel: &str,
+        id: &str,
+        sku: &str,
+        source: NameSource,
+    ) -> Option<Id> {
+        let listed = (channel.into(), id.into());
+        let before = self.data.names.names().get(&listed).cloned();
+        let stays = |name: &NamedSku| {
+            name.source == NameSource::Set || name.source == source && name.sku == sku
+        };
+        if source == NameSource::Linked && before.as_ref().is_some_and(stays) {
+            return None;
+        }
+        self.data.names.set(listed, sku, source);
+        if before.as_ref().is_none_or(|name| name.sku != sku || name.source != source) {
+            self.note_mapped(channel, id, sku);
+        }
+        before.map(|name| name.sku).filter(|before| before != sku)
     }
 }

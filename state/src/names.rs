@@ -1,7 +1,7 @@
 //! Names: the SKUs behind the channels' own ids.
 //!
-//! An id is either *set* (through the API, or by an import) or *learned* from a payload that names both id and SKU. If
-//! they contradict each other, a set id wins over the SKU in a payload, and that SKU over a learned id.
+//! An id is *set* by a person, *linked* by the [catalogue](crate::catalogue), or *learned* from a payload that names both
+//! id and SKU. A set or linked id is *firm*. It wins over the SKU in a payload, and that SKU over a learned id.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::{String, ToString};
@@ -27,6 +27,12 @@ pub struct NamedSku {
     pub source: NameSource,
 }
 
+impl NamedSku {
+    const fn is_firm(&self) -> bool {
+        !matches!(self.source, NameSource::Learned(_))
+    }
+}
+
 /// The source of an id's SKU.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NameSource {
@@ -34,6 +40,9 @@ pub enum NameSource {
     Set,
     /// A payload named it at this time of the channel's clock. A newer payload may name another SKU.
     Learned(Millis),
+    /// The catalogue linked it.
+    #[serde(rename = "since 3: Linked")]
+    Linked,
 }
 
 /// A channel, and the channel's own id.
@@ -91,6 +100,10 @@ pub fn trimmed(sku: &str) -> &str {
     })
 }
 
+pub(crate) fn is_number(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
 impl Data {
     /// The SKU that a text in a file or a request names: a stored one with just these spaces, or that of its trimmed name.
     #[must_use]
@@ -144,13 +157,22 @@ impl Names {
         listing: Option<&str>,
         sku: Option<&str>,
     ) -> Option<String> {
-        let name = |id: &str| self.known.get(&(channel.into(), id.into()));
-        let listed = listing.and_then(name);
-        let set = |name: &&NamedSku| name.source == NameSource::Set;
-        let set = listed.filter(set).or_else(|| sku.and_then(name).filter(set));
+        let listed = listing.and_then(|id| self.known.get(&(channel.into(), id.into())));
+        // Some channels use their SKUs as ids. Where ids are numbers, a SKU may be the id of another listing by chance.
+        let as_id = |text: &str| {
+            self.firm(channel, text)
+                .filter(|name| !is_number(text) || name.source == NameSource::Set)
+        };
+        let set = listed.filter(|name| name.is_firm()).or_else(|| sku.and_then(as_id));
         let told = || sku.or_else(|| listed.map(|name| name.sku.as_str()));
         let sku = set.map(|name| name.sku.as_str()).or_else(|| told().map(|sku| self.stored(sku)));
         sku.map(ToString::to_string)
+    }
+
+    /// The SKU of an id that is set or linked.
+    #[must_use]
+    pub fn firm(&self, channel: &str, id: &str) -> Option<&NamedSku> {
+        self.known.get(&(channel.into(), id.into())).filter(|name| name.is_firm())
     }
 
     /// The stored SKUs with spaces around them, by their trimmed name.
@@ -180,9 +202,9 @@ impl Names {
         self.known.get(&(channel.into(), id.into())).is_none_or(|name| name.sku == sku)
     }
 
-    /// Sets the SKU of an id, because a person said so.
-    pub(crate) fn set(&mut self, listed: Listed, sku: &str) {
-        self.put(listed, NamedSku { sku: sku.into(), source: NameSource::Set });
+    /// Sets or links the SKU of an id.
+    pub(crate) fn set(&mut self, listed: Listed, sku: &str, source: NameSource) {
+        self.put(listed, NamedSku { sku: sku.into(), source });
     }
 
     /// Forgets the SKU of an id, if it was this one.
@@ -193,11 +215,11 @@ impl Names {
         }
     }
 
-    /// Learns the SKU of an id from a payload. A set SKU stays. The newer of two payloads wins. If their times are
+    /// Learns the SKU of an id from a payload. A firm SKU stays. The newer of two payloads wins. If their times are
     /// equal, the greater SKU wins, so that the order of arrival does not matter.
     pub(crate) fn learn(&mut self, listed: Listed, sku: &str, version: Millis) {
         let newer = |name: &NamedSku| match name.source {
-            NameSource::Set => false,
+            NameSource::Set | NameSource::Linked => false,
             NameSource::Learned(known) => (version, sku) > (known, name.sku.as_str()),
         };
         let known = self.known.get(&listed);
@@ -208,10 +230,20 @@ impl Names {
     }
 
     fn put(&mut self, listed: Listed, name: NamedSku) {
-        if self.waiting.get(&listed).is_some() && !self.ready.contains(&listed) {
+        self.wake(&listed);
+        self.known.insert(listed, name);
+    }
+
+    /// Lets the bookings that wait for an id go on.
+    pub(crate) fn wake(&mut self, listed: &Listed) {
+        if self.waiting.get(listed).is_some() && !self.ready.contains(listed) {
             self.ready.push(listed.clone());
         }
-        self.known.insert(listed, name);
+    }
+
+    /// Returns true if all lines of another order can wait.
+    pub(crate) const fn has_room(&self) -> bool {
+        self.waiters + limits::ORDER_LINES_MAX < limits::WAITING_MAX
     }
 
     /// Lets a booking wait for a name. Returns false if too many wait already; then it is not noted.

@@ -76,6 +76,18 @@ pub enum NoticeEvent {
     /// The SKU differs from this other one only by spaces around it.
     #[serde(rename = "since 3: Twin")]
     Twin(String),
+    /// A listing of the SKU now has the text or the barcode of another SKU.
+    #[serde(rename = "since 3: Relabelled")]
+    Relabelled {
+        /// The channel.
+        channel: String,
+        /// The listing's id.
+        listing: String,
+        /// The other SKU.
+        other: String,
+        /// True if the listing is linked to the other SKU now.
+        is_moved: bool,
+    },
 }
 
 /// A SKU as it was before a command.

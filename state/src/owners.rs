@@ -198,10 +198,17 @@ impl State {
             Some(_) => limits::RECONCILED_AT_ONCE_MAX,
             None => usize::MAX,
         };
+        // eBay allows few calls of its Trading API. Without a daily limit, regular checks would use them all.
+        let known = self.data.channels.get(&channel).filter(|_| self.uses(Feature::Catalogue));
+        let spares = known
+            .is_some_and(|of| of.definition.per_day == 0 && reading.known_by < Some(of.reconciled));
         let is_meant = |listing: Listing| {
+            let is_scarce =
+                spares && listing.spec.settings.get("api").is_some_and(|api| api == "trading");
+            let earlier = if is_scarce { limits::DAY_MS } else { 0 };
             // Listings that will be read soon in any case are left to that, or they would never become certain.
             let waits = listing.fault.is_some() || listing.wakes_at().is_some();
-            reading.known_by.is_none_or(|by| !waits && listing.known_at() <= by)
+            reading.known_by.is_none_or(|by| !waits && listing.known_at() + earlier <= by)
         };
         let (mut count, mut listed, mut more) = (0, Vec::new(), true);
         while count < limits::WALKED_SKUS_MAX && listed.len() < most && more {

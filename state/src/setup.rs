@@ -51,10 +51,10 @@ impl State {
     pub(crate) fn put_channel(
         &mut self,
         work: &mut Work,
-        name: String,
+        name: &str,
         definition: Definition,
     ) -> Reply {
-        let known = self.data.channels.get(&name);
+        let known = self.data.channels.get(name);
         if known.is_some_and(|known| known.definition.location != definition.location) {
             return Reply::Rejected("the location of a channel cannot be changed".into());
         }
@@ -62,10 +62,10 @@ impl State {
             let why = "pushes would take each shipment off a second time: set odoo.deliveries to false first";
             return Reply::Rejected(why.into());
         }
-        if let Some(why) = self.stay(work, &name) {
+        if let Some(why) = self.stay(work, name) {
             return Reply::Rejected(why.into());
         }
-        if let Some(channel) = self.data.channels.get_mut(&name) {
+        if let Some(channel) = self.data.channels.get_mut(name) {
             let how = |known: &Definition| {
                 (known.pushes, known.shadow, known.compares, known.shows_on_hand())
             };
@@ -73,12 +73,14 @@ impl State {
             channel.definition = definition;
             if differs {
                 self.walk(work);
+                self.resume_catalogue(name);
             }
         } else if self.data.channels.len() >= limits::CHANNELS_MAX {
             return Reply::Rejected("too many channels".into());
         } else {
-            self.data.former.remove(&name);
-            self.data.channels.insert(name, Channel::new(definition, work.stamp.now));
+            self.data.former.remove(name);
+            self.data.channels.insert(name.into(), Channel::new(definition, work.stamp.now));
+            self.resume_catalogue(name);
         }
         Reply::Done
     }

@@ -27,6 +27,8 @@
 //! * of an ERP, in a delivery: `sale` (see `common/erp.rs`), `on-hand v1s MUG*20` for a poll that began then, and
 //!   `delivers`. `opening CHANNEL` and `overrule CHANNEL` decide on all its stock; `delivered ERP CHANNEL ORDER` reports a
 //!   delivery as done, and `deliveries` lists those that are due;
+//! * of a catalogue: `linking`, `unlink`, `catalogue`, and facts (see `common/catalogue.rs`). `L1=MUG?11*2` is a line that
+//!   names a SKU and a listing;
 //! * `reserve`, `sell`, `release`, `extend`; `escrow`, `grant`, `destroyed`, and `at HOLDER` with its report;
 //! * `rename OLD NEW`, `merge FROM INTO`; `sku MUG name=Mug barcode=1 stock=no archived=yes`; `find WORD... sort=-sales`;
 //! * `file ROW` is a change with a row such as `receipt MUG 5`, `po MUG 5`, `count MUG 5`, `name MUG Mug` and `kit SET
@@ -81,7 +83,9 @@ scripts! {
     a_copy_in_an_erp a_copy_of_an_order a_count_at_the_channel a_kit_and_its_parts a_lost_webhook a_reading_that_lags a_refused_number a_restock_that_hides_a_sale a_restore a_sale_between_reading_and_setting a_second_writer
     a_sku_is_renamed
     a_sku_without_stock
-    an_answer_that_is_lost an_edit_by_hand an_erp_is_compared an_erp_of_release_0_2 an_opening_count an_order_older_than_its_stock an_order_that_is_not_paid_yet an_order_that_moves_and_hides_a_sale cancellations counts dead_letters deliveries drifts escrow escrow_and_shares feeds fulfilment held_units kits listings_taken_out mapping movements_told notices observations orders_closed_by_hand orders_in_any_order orders_move_with_a_mapping origins owners paused places pre_orders pushing raises readings_told_again receipt_transfer_incoming reloads removed_channels requests reservations several_listings shares shipped_from_another_place six_sales_after_a_receipt
+    an_answer_that_is_lost an_edit_by_hand an_erp_is_compared an_erp_of_release_0_2 an_opening_count an_order_older_than_its_stock an_order_that_is_not_paid_yet an_order_that_moves_and_hides_a_sale cancellations counts dead_letters deliveries drifts escrow escrow_and_shares feeds fulfilment held_units kits
+    links_follow_the_shop links_in_doubt links_make_themselves links_of_a_person
+    listings_taken_out mapping movements_told notices observations orders_closed_by_hand orders_in_any_order orders_move_with_a_mapping origins owners paused places pre_orders pushing raises readings_told_again receipt_transfer_incoming reloads removed_channels requests reservations several_listings shares shipped_from_another_place six_sales_after_a_receipt
     skus_are_found
     skus_are_merged
     sold_before_it_was_connected two_channels_sell_the_last_unit two_orders_at_two_places
@@ -205,6 +209,7 @@ impl Player {
         state.data().channels.keys().flat_map(of).collect()
     }
 
+    #[expect(clippy::too_many_lines, reason = "one arm for each kind of command")]
     fn block(&mut self, lines: &[&str]) -> String {
         let words: Vec<&str> = lines[0].split_whitespace().collect();
         if let ["each", count, ref first @ ..] = words[..] {
@@ -254,6 +259,7 @@ impl Player {
             ["reserve" | "sell" | "release" | "extend", ref rest @ ..] => {
                 common::ask(reservation(words[0], rest))
             }
+            ["linking" | "unlink", ..] => common::catalogue::request(&words),
             ["list" | "several" | "places", ..] => of_listings(&words),
             ["claim", channel, node] => {
                 Command::Claim { channel: channel.into(), node: number(node) }
@@ -490,6 +496,7 @@ impl Player {
             ["stocked", sku, units, ref channels @ ..] => Some(self.stocked(sku, units, channels)),
             ["sync", sku] => Some(self.sync_all(sku)),
             ["sync", channel, sku, units] => Some(self.sync(channel, sku, units)),
+            ["catalogue", channel] => Some(common::catalogue::show(&self.node.state, channel)),
             ["find", ref words @ ..] => Some(common::skus::found(self.node.state.data(), words)),
             ["drifts"] => Some(drifts(self.node.state.data())),
             ["deliveries"] => Some(common::erp::deliveries(self.node.state.data())),

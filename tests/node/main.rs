@@ -11,6 +11,7 @@ mod asked;
 mod attacks;
 mod backup;
 mod bookers;
+mod catalogue;
 mod changes;
 mod clients;
 mod config;

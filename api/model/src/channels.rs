@@ -58,6 +58,9 @@ pub struct ChannelDetails {
     /// Set for an ERP.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub erp: Option<ErpDetails>,
+    /// Its catalogue.
+    #[serde(default)]
+    pub catalogue: Option<crate::catalogue::CatalogueDetails>,
     /// Hints for operators: what a push does in this channel, and why it does not work, as far as this node knows.
     pub notes: Vec<String>,
 }

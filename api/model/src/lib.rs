@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | `stock`, `movements`, `orders`, `reservations`, `export` | the ledger |
 //! | `changes`, `feeds` | files, their previews and their undo |
-//! | `channels`, `mapping`, `explain` | channels and what they show |
+//! | `channels`, `catalogue`, `mapping`, `explain` | channels and what they show |
 //! | `queue` | topics, messages and dead letters |
 //! | `cluster` | members and their check |
 //! | `page` | shared: lists |
@@ -22,6 +22,7 @@
     reason = "a doc comment is published in the OpenAPI document, and many fields need none"
 )]
 
+pub mod catalogue;
 pub mod changes;
 pub mod channels;
 pub mod cluster;

@@ -109,7 +109,7 @@ pub struct ListedName {
     /// The channel's own id of a listing, a variant or a product, or its spelling of a SKU.
     pub id: String,
     pub sku: String,
-    /// `set` by a person, or `learned` from a delivery that named both.
+    /// `set` by a person, `linked` by the catalogue, or `learned` from a delivery that named both.
     pub source: String,
     /// When it was learned, by the channel's clock.
     pub learned: Option<String>,

@@ -65,6 +65,10 @@ impl Rehearsal {
         self.state.data()
     }
 
+    pub(crate) const fn state(&self) -> &State {
+        &self.state
+    }
+
     pub(crate) fn apply(&mut self, command: Command) -> Result<Reply, Problem> {
         self.stamp.index += 1;
         refusal(self.state.apply(self.stamp, command).0)

@@ -245,19 +245,7 @@ impl ExplainPath<'_> {
             why += " and held. The channel's own held units come on top: it subtracts them itself";
         }
         step("wanted", Some(allocation.wanted), why);
-        let (room, why) = match allocation.room {
-            RaiseLimit::Open => (None, "no raise is wanted, or nothing stands against it"),
-            RaiseLimit::Unknown => (None, "another listing of the same stock was never read"),
-            RaiseLimit::To(room) => {
-                (Some(room), "available, less what may still be sold elsewhere")
-            }
-            RaiseLimit::Left(room) => {
-                (Some(room), "what its components' own listings leave of them to kits")
-            }
-            RaiseLimit::Uncounted => (None, "the ledger never counted it, so it is left alone"),
-            RaiseLimit::Disputed => (None, "it differed before pushes began, so it is left alone"),
-            RaiseLimit::Restored => (None, "no raise until the orders since the backup are in"),
-        };
+        let (room, why) = room(allocation.room);
         step("room", room, why.into());
         step("desired", Some(allocation.desired), "what it should show now".into());
         steps
@@ -314,5 +302,20 @@ impl ExplainPath<'_> {
             why.push(format!("the listing ends at {end} or less"));
         }
         why.join("; ")
+    }
+}
+
+/// The most to which a listing may be raised, and why.
+const fn room(limit: RaiseLimit) -> (Option<i64>, &'static str) {
+    match limit {
+        RaiseLimit::Open => (None, "no raise is wanted, or nothing stands against it"),
+        RaiseLimit::Unknown => (None, "another listing of the same stock was never read"),
+        RaiseLimit::To(room) => (Some(room), "available, less what may still be sold elsewhere"),
+        RaiseLimit::Left(room) => {
+            (Some(room), "what its components' own listings leave of them to kits")
+        }
+        RaiseLimit::Uncounted => (None, "the ledger never counted it, so it is left alone"),
+        RaiseLimit::Disputed => (None, "it differed before pushes began, so it is left alone"),
+        RaiseLimit::Restored => (None, "no raise until the orders since the backup are in"),
     }
 }

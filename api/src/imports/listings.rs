@@ -57,7 +57,14 @@ impl Mapping {
         };
         let listing = SkuListing { id, settings };
         skus::check(&sku, [&listing])?;
-        let spec = skus::spec(&listing, &known.definition.kind);
+        let mut spec = skus::spec(&listing, &known.definition.kind);
+        // The catalogue knows the other ids of a listing.
+        if let Some(entry) =
+            data.catalogues.entries.get(&(channel.as_str().into(), spec.id.as_str().into()))
+        {
+            spec.settings =
+                entry.get().item.spec.settings.into_iter().chain(spec.settings).collect();
+        }
         let n =
             self.places.get(&(sku.clone(), channel.clone())).copied().unwrap_or(self.rows.len());
         // A listing has one SKU.

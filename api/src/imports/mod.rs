@@ -5,9 +5,11 @@
 //! | `upload` | the bytes of a file, and the cells of a workbook |
 //! | `names` | the ledger's SKUs and locations for the names in a file |
 //! | `stock`, `receipt`, `listings`, `skus` | the plan for each kind of file: its checked rows |
+//! | `links` | the plan for links to listings of a catalogue |
 //! | `pieces` | the commands for a plan |
 //! | `run` | previews a plan, and carries it out |
 
+mod links;
 mod listings;
 pub(crate) mod names;
 mod pieces;
@@ -24,6 +26,7 @@ use state::policy::Policy;
 
 use super::extract::{Json, Path, Query};
 use super::{AdminApi, Problem, changes};
+use model::catalogue::Links;
 use model::changes::{
     FileQuery, ImportQuery, Imported, LocationQuery, MappingQuery, ReceiptDetails, ReceiptQuery,
     StockImportQuery,
@@ -101,6 +104,23 @@ pub(super) async fn listings(
     let import = Import::new(&admin, query, changes::token(&headers)?).await?;
     let file = import.open(upload::read(body).await?, file).await?;
     import.run(move |data| listings::plan(data, &file, &options)).await.map(Json)
+}
+
+/// Links listings of a channel's catalogue to SKUs, all or none. Other listings of these SKUs stay.
+#[utoipa::path(post, path = "/v1/channels/{channel}/links", operation_id = "link_listings", tag = "mapping",
+    params(("channel" = String, Path), ImportQuery), request_body = Links,
+    responses((status = 200, body = Imported), (status = 404, body = Problem),
+        (status = 409, description = "The ledger refuses a listing", body = Problem), (status = 422, body = Problem)))]
+pub(super) async fn link(
+    State(admin): State<AdminApi>,
+    Path(channel): Path<String>,
+    Query(query): Query<ImportQuery>,
+    headers: HeaderMap,
+    Json(asked): Json<Links>,
+) -> Result<Json<Imported>, Problem> {
+    let query = ImportQuery { name: Some(format!("links of {channel}")), ..query };
+    let import = Import::new(&admin, query, changes::token(&headers)?).await?;
+    import.run_on(move |state| links::plan(state, &channel, &asked)).await.map(Json)
 }
 
 /// Sets the names, barcodes and pictures of SKUs. An empty cell leaves a text as it is. New SKUs are created.

@@ -8,7 +8,7 @@ use sheets::{LineFault, NAMED_MAX};
 use state::changes::{ChangeHeader, ChangeKind, ChangeStep};
 use state::limits::NAME_LEN_MAX;
 use state::reply::AnsweredRequest;
-use state::{Command, Data, MovementOutcome, Reply};
+use state::{Command, Data, MovementOutcome, Reply, State};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::pieces::{Piece, Pieces, Plan, PlannedRows};
@@ -24,7 +24,7 @@ const TRIES: u32 = 6;
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// Makes the plan for the data as they are.
-type Planner = Box<dyn FnOnce(&Data) -> Result<Plan, Problem> + Send>;
+type Planner = Box<dyn FnOnce(&State) -> Result<Plan, Problem> + Send>;
 
 /// A request for a change.
 pub(crate) struct Import {
@@ -121,6 +121,14 @@ impl Import {
         self,
         plan: impl FnOnce(&Data) -> Result<Plan, Problem> + Send + 'static,
     ) -> BoxFuture<'static, Result<Imported, Problem>> {
+        self.run_on(|state| plan(state.data()))
+    }
+
+    /// The same for a plan that needs the indexes of the state.
+    pub(super) fn run_on(
+        self,
+        plan: impl FnOnce(&State) -> Result<Plan, Problem> + Send + 'static,
+    ) -> BoxFuture<'static, Result<Imported, Problem>> {
         Box::pin(self.run_boxed(Box::new(plan)))
     }
 
@@ -128,7 +136,7 @@ impl Import {
         let import = Arc::new(self);
         let own = Arc::clone(&import);
         let rehearsed = import.admin.rehearse(move |rehearsal| {
-            let plan = plan(rehearsal.data())?;
+            let plan = plan(rehearsal.state())?;
             own.rehearse(rehearsal, Arc::new(plan))
         });
         let Rehearsed { plan, answer, header } = rehearsed.await?;

@@ -115,12 +115,8 @@ pub(crate) fn plan(
     let mut plan = Plan::new(rows, file.digest(&(places, counted_at)));
     // A feed whose form has changed must not go on with the few rows that still fit.
     if !options.skip_bad || feed.is_some() && reading.bad * 4 > count(plan.len()) {
-        let cure = if feed.is_some() {
-            ""
-        } else {
-            "; correct them, or import the others with --skip-bad"
-        };
-        file.check(&mut reading, plan.len(), cure)?;
+        let cure = "; correct them, or import the others with --skip-bad";
+        file.check(&mut reading, plan.len(), if feed.is_some() { "" } else { cure })?;
     }
     if plan.len() == 0 && reading.bad == 0 && (feed.is_some() || !reading.unread.is_empty()) {
         return Err(whole(format!(

@@ -40,7 +40,7 @@ pub fn listing(body: &[u8], id: &str) -> Result<LookedUp, String> {
 /// Parses a listing. `sent_ms` is its version, unless it has `changed_at`.
 pub(super) fn product(record: &Value, sent_ms: u64) -> Result<Product, String> {
     #[derive(Deserialize)]
-    struct Listing {
+    struct Row {
         listing: Scalar,
         sku: Option<Scalar>,
         name: Option<String>,
@@ -52,7 +52,7 @@ pub(super) fn product(record: &Value, sent_ms: u64) -> Result<Product, String> {
         locations: Vec<Scalar>,
         changed_at: Option<String>,
     }
-    let read: Listing = json::shaped(record)?;
+    let read: Row = json::shaped(record)?;
     let sku = read.sku.map(|sku| json::sku(Some(&sku.text()))).transpose()?;
     let barcode = read.barcode.as_ref().map(Scalar::text);
     let places = read.locations.iter().map(|place| place.id("a location"));

@@ -123,6 +123,7 @@ fn collect_places(value: &Value, place: String, places: &mut Vec<String>) {
 }
 
 /// Asserts everything that the state expects of a parsed payload.
+#[expect(clippy::too_many_lines, reason = "one arm for each kind of fact")]
 pub fn assert_sound(understood: &Understood) {
     let facts = match understood {
         Understood::Facts(facts) => facts,

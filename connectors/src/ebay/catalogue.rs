@@ -74,14 +74,13 @@ impl Ebay {
         &self,
         cursor: Option<&str>,
     ) -> Result<CataloguePage, ApiError> {
-        let cursor = match cursor.map(serde_json::from_str) {
-            Some(cursor) => cursor.map_err(|_| ApiError::Refused("no such page".into()))?,
-            None => {
-                let call = || ApiCall::get("/sell/inventory/v1/inventory_item").query("limit", "1");
-                let total = catalogue::total(&self.of_seller(call).await?.success()?);
-                let has_inventory = total.map_err(ApiError::Unreadable)? > 0;
-                Cursor { page: ListPage::first(), done: 0, calls: 0, has_inventory }
-            }
+        let cursor = if let Some(cursor) = cursor {
+            serde_json::from_str(cursor).map_err(|_| ApiError::Refused("no such page".into()))?
+        } else {
+            let call = || ApiCall::get("/sell/inventory/v1/inventory_item").query("limit", "1");
+            let total = catalogue::total(&self.of_seller(call).await?.success()?);
+            let has_inventory = total.map_err(ApiError::Unreadable)? > 0;
+            Cursor { page: ListPage::first(), done: 0, calls: 0, has_inventory }
         };
         let kept = locked(&self.cache.page).clone().filter(|kept| kept.page == cursor.page);
         let fetched = match kept {

@@ -139,7 +139,10 @@ async fn only_what_ebay_no_longer_has_is_deleted() {
     for id in ["G1", "1", "G4"] {
         assert_eq!(source.look_up(id).await, Ok(LookedUp::Unknown), "{id}");
     }
-    assert_eq!(Vec::from_iter(catalogue(&source).await.keys()), ["20[Style=21]", "23", "4", "G11"]);
+    assert_eq!(
+        catalogue(&source).await.keys().collect::<Vec<_>>(),
+        ["20[Style=21]", "23", "4", "G11"]
+    );
     let places = ["3", "5", "20[Style=22]", "23"].map(|id| hub(id, 0, 0).place);
     assert_eq!(client.read(&places).await.unwrap().value, [None, None, None, Some(3)]);
 }

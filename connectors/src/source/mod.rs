@@ -304,8 +304,8 @@ pub fn since(state: &State, channel: &str) -> Millis {
 }
 
 #[cfg(test)]
-mod shop_catalogues;
-#[cfg(test)]
 pub(crate) mod listing_tests;
+#[cfg(test)]
+mod shop_catalogues;
 #[cfg(test)]
 mod tests;

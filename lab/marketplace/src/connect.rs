@@ -23,9 +23,10 @@ pub fn shop_config(shop: &SimulatedShop, webhooks: &str) -> String {
     match options.kind {
         ShopKind::Shopify => format!(
             "name = \"{name}\"\nkind = \"shopify\"\nsecrets = [\"{secret}\"]\n\
-             api = {{ base_url = \"{url}\", token = \"{key}\", version = \"{}\"{} }}\n",
+             api = {{ base_url = \"{url}\", token = \"{key}\", version = \"{}\", \
+             location_id = \"gid://shopify/Location/{}\" }}\n",
             shopify::API_VERSION,
-            location(format!("gid://shopify/Location/{own}"))
+            options.location_id
         ),
         ShopKind::Amazon => amazon_config(shop),
         ShopKind::WooCommerce => format!(

@@ -44,6 +44,7 @@ pub(super) const fn of_command(command: &Command) -> &'static str {
         Command::ReportVersion { .. } => "command report version",
         Command::UseVersion(_) => "command use version",
         Command::PutPlaces { .. } => "command put places",
+        Command::Catalogue { .. } => "command catalogue",
     }
 }
 

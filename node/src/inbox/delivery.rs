@@ -2,6 +2,7 @@
 
 use channels::{Parsed, Understood};
 use sha2::{Digest, Sha256};
+use state::catalogue::CatalogueFact;
 use state::command::{Delivery, Fact};
 use state::erp::ErpFact;
 
@@ -88,9 +89,13 @@ fn keep_with_odd_lines(facts: &mut [Fact], kept: &[u8]) -> Option<String> {
     })
 }
 
-/// Returns true if the delivery says only that an order changed, and not when.
+/// Returns true if the delivery says only that an order or a product changed, and not when.
 fn is_undated(facts: &[Fact]) -> bool {
-    matches!(facts, [Fact::Reload { version: 0, .. }])
+    matches!(
+        facts,
+        [Fact::Reload { version: 0, .. }
+            | Fact::Catalogue(CatalogueFact::Outdated { .. } | CatalogueFact::Deleted { .. })]
+    )
 }
 
 /// Returns true if the fact has a line without a SKU, and so may have to wait for a mapping.

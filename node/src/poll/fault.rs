@@ -14,6 +14,15 @@ pub(super) fn words(kind: ChannelKind, error: &ApiError, delays: u32) -> Option<
             "Other apps may use up the account's calls. Ask less often: set poll.every, or a shorter poll.reach before \
              the first poll"
         }
+        _ => cure(kind, error),
+    };
+    let why = format!("its API cannot be asked what changed: {error}");
+    Some(if cure.is_empty() { why } else { format!("{why}. {cure}") })
+}
+
+/// What a person can do about a failed call; empty if its error says that.
+pub(super) fn cure(kind: ChannelKind, error: &ApiError) -> &'static str {
+    match error {
         ApiError::NotFound if kind == ChannelKind::Woocommerce => {
             "Check api.base_url, and that the site's permalinks are not \"Plain\""
         }
@@ -29,11 +38,9 @@ pub(super) fn words(kind: ChannelKind, error: &ApiError, delays: u32) -> Option<
         ApiError::Unreadable(_) => {
             "The service answers in another form than this release reads. Look for a newer release"
         }
-        ApiError::Unreachable(_) => "It is tried again by itself",
+        ApiError::Unreachable(_) | ApiError::Limited { .. } => "It is tried again by itself",
         ApiError::Refused(_) | ApiError::Unusable(_) => "",
-    };
-    let why = format!("its API cannot be asked what changed: {error}");
-    Some(if cure.is_empty() { why } else { format!("{why}. {cure}") })
+    }
 }
 
 #[cfg(test)]

@@ -17,8 +17,10 @@
 //! | `shipped` | finds listings that put shipped units back on sale |
 //! | `silenced` | finds webhooks that the channel has switched off |
 //! | `erp`, `deliveries` | report the stock and the kits of an ERP; make its deliveries |
+//! | `catalogue` | reads the catalogue, and fetches single listings |
 //! | `fault` | says what to do about a failing API |
 
+mod catalogue;
 mod deleted;
 mod deliveries;
 mod erp;
@@ -121,7 +123,11 @@ pub async fn run<S: RecordStore>(
     poller: Poller<impl OrderSource, impl ClusterView, S>,
     stop: CancellationToken,
 ) {
-    let asked = futures::future::join(poller.ask(), Box::pin(poller.deliver()));
+    let asked = futures::future::join3(
+        poller.ask(),
+        Box::pin(poller.deliver()),
+        Box::pin(poller.follow_catalogue()),
+    );
     tokio::pin!(asked);
     tokio::select! {
         biased;

@@ -16,7 +16,8 @@ pub struct OperatorNotice {
     /// `shortfall`: more was sold from a location than is there. `covered`: that shortfall has ended. `low`: the
     /// available units of all locations fell to the SKU's `low_at`. `drift`: a channel showed a quantity that nothing
     /// explains. `large_change`: a large change was made. `feed`: a feed's file is held, or cannot be had. `twin`: the SKU
-    /// differs from another only by spaces around it.
+    /// differs from another only by spaces around it. `relabelled`: a listing of the SKU got the text or the barcode
+    /// of another SKU.
     event: &'static str,
     /// Empty for a large change and a feed.
     sku: String,
@@ -38,7 +39,7 @@ pub struct OperatorNotice {
     /// For a feed: its name.
     #[serde(skip_serializing_if = "Option::is_none")]
     feed: Option<String>,
-    /// For a large change, a feed and a twin: the cause and the cure.
+    /// For a large change, a feed, a twin and a relabelled listing: the cause and the cure.
     #[serde(skip_serializing_if = "Option::is_none")]
     detail: Option<String>,
 }
@@ -91,6 +92,23 @@ impl OperatorNotice {
                 detail: Some(format!("{why}. `stockraft feed show {feed}` says more")),
                 ..empty
             },
+            NoticeEvent::Relabelled { channel, listing, other, is_moved } => {
+                let (outcome, sku) = if *is_moved {
+                    ("is linked to that SKU now", &notice.sku)
+                } else {
+                    ("stays linked to this one, because that SKU has a listing there", other)
+                };
+                let detail = format!(
+                    "listing {listing} got the SKU or barcode of {other:?}, and {outcome}. If that is wrong: \
+                     `stockraft channel link {channel} {listing}={sku}`"
+                );
+                Self {
+                    event: "relabelled",
+                    channel: Some(channel.clone()),
+                    detail: Some(detail),
+                    ..empty
+                }
+            }
             NoticeEvent::Twin(other) => {
                 let detail = format!(
                     "orders and files name {other:?}: count its stock there, and this SKU to 0"

@@ -19,6 +19,7 @@ use super::{CommandError, NodeAddress, order};
 use api::imports::FILE_BYTES_MAX;
 use base::terminal::say_error;
 use client::{Answer, ApiCall, ApiClient, ClientError};
+use model::catalogue::Links;
 use model::changes::{
     ChangeDetails, FileQuery, ImportQuery, Imported, LocationQuery, MappingQuery,
     ReceiptLineDetails, ReceiptQuery, StockImportQuery,
@@ -377,6 +378,18 @@ pub(super) async fn listings(mapping: Mapping) -> Result<(), CommandError> {
     Sending { file, call, consent: mapping.consent, target, wrong: CommandError::Usage }
         .run(&api)
         .await
+}
+
+/// Sends links as a change.
+pub(super) async fn links(
+    call: ApiCall,
+    links: &Links,
+    consent: Consent,
+    target: &NodeAddress,
+) -> Result<(), CommandError> {
+    let file =
+        File { name: "links".into(), bytes: serde_json::to_vec(links).unwrap_or_default().into() };
+    Sending { file, call, consent, target, wrong: CommandError::Usage }.run(&client(target)?).await
 }
 
 /// Imports a file of `skus` or of `kits`.

@@ -8,7 +8,7 @@ use marketplace::{OriginalOrder, Outage, ShopKind};
 pub(super) const ALL: &str = "outage none|slow MS|error STATUS|limit SECONDS|timeout|drop|down; fault NAME CHANCE; \
     rate ORDERS_PER_SECOND; sell SKU UNITS; set SKU UNITS; hold SKU UNITS; checkout SKU UNITS; orders; \
     pay|ship|cancel|resell [ORDER]; copy amazon|ebay|walmart NUMBER SKU UNITS; flash ORDERS; overwrite UNITS; expire; \
-    show";
+    rename SKU TEXT; delete SKU; remake SKU UNITS; show";
 
 /// One instruction.
 #[derive(Clone, Debug, PartialEq)]
@@ -37,6 +37,12 @@ pub(super) enum ShopInstruction {
     Flash(u32),
     /// Sets every quantity, as another program does.
     Overwrite(i64),
+    /// Gives the product of a SKU another text as its SKU.
+    Rename(String, String),
+    /// Deletes the product of a SKU.
+    Delete(String),
+    /// Makes the product of a SKU anew, with other ids and these units.
+    Remake(String, u32),
     /// Makes all access tokens invalid.
     Expire,
     /// Prints the shown quantities.
@@ -108,6 +114,11 @@ impl ShopInstruction {
             }
             ["overwrite", units] => {
                 Self::Overwrite(units.parse::<i32>().map_err(|_| wrong())?.into())
+            }
+            ["rename", sku, text] => Self::Rename((*sku).to_owned(), (*text).to_owned()),
+            ["delete", sku] => Self::Delete((*sku).to_owned()),
+            ["remake", sku, units] => {
+                Self::Remake((*sku).to_owned(), units.parse().map_err(|_| wrong())?)
             }
             ["expire"] => Self::Expire,
             ["show"] => Self::Show,

@@ -16,6 +16,8 @@ use crate::command::ListingSpec;
 pub enum CatalogueFact {
     /// A product was made or changed.
     Changed(Product),
+    /// The channel was asked for a product, and has it so now.
+    Fetched(Product),
     /// The channel says that a listing, or a product with all its listings, does not exist any more.
     Deleted {
         /// Any id of the listing, or the id of the product.
@@ -28,8 +30,6 @@ pub enum CatalogueFact {
     },
     /// Products from a reading of the whole catalogue. They are linked by SKU only, until the reading has ended.
     Page(Vec<Product>),
-    /// These listings are linked now if they can be, by their ids.
-    Review(Vec<String>),
     /// The channel was asked for these ids. Order lines that waited for them go on.
     Asked(Vec<String>),
     /// A reading of the whole catalogue has ended.

@@ -71,10 +71,9 @@ impl Data {
         })
     }
 
-    /// The SKU that a person has set for an id.
+    /// The SKU to which an id is linked.
     fn mapped_to(&self, channel: &str, id: &str) -> Option<Id> {
-        let name = self.names.names().get(&(channel.into(), id.into()))?;
-        (name.source == NameSource::Set).then(|| name.sku.clone())
+        self.names.firm(channel, id).map(|name| name.sku.clone())
     }
 
     /// The listings of some SKUs on a channel, without those that leave.
@@ -104,12 +103,19 @@ impl State {
         let holders = ids.filter_map(|id| self.data.mapped_to(&channel, id));
         let skus = holders.map(|sku| sku.to_string()).chain([sku.clone()]).collect();
         let before = self.data.listings_of(&channel, &skus);
+        let is_own = |spec: &ListingSpec| {
+            self.data
+                .names
+                .firm(&channel, &spec.id)
+                .is_some_and(|of| of.source == NameSource::Linked)
+        };
+        let confirms = specs.iter().any(is_own);
         let rows = specs.into_iter().map(|spec| (sku.clone(), channel.clone(), spec));
         if let Reply::Rejected(why) = self.list(work, rows.collect()) {
             return MovementOutcome::Rejected(why);
         }
         let after = self.data.listings_of(&channel, &skus);
-        if before == after {
+        if before == after && !confirms {
             return MovementOutcome::Duplicate;
         }
         let added = after.iter().filter(|listing| !before.contains(listing)).cloned().collect();

@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::allocation::Policy;
-use crate::catalogue::CatalogueFact;
+use crate::catalogue::{CatalogueFact, CatalogueRequest};
 use crate::changes::ChangeStep;
 use crate::channel::Definition;
 use crate::erp::ErpFact;
@@ -257,6 +257,14 @@ pub enum Command {
         step: ChangeStep,
         /// The name of the token that asked for it.
         token: Option<String>,
+    },
+    /// A person's request about a channel's catalogue.
+    #[serde(rename = "since 3: Catalogue")]
+    Catalogue {
+        /// The channel.
+        channel: String,
+        /// The request.
+        request: CatalogueRequest,
     },
 }
 
@@ -577,6 +585,16 @@ impl ListingSpec {
     /// Returns true if `id` is one of the further ids that sell its stock.
     pub(crate) fn sells_for(&self, id: &str) -> bool {
         self.also().any(|known| known == id)
+    }
+
+    /// The same without one of the further ids.
+    pub(crate) fn without_also(mut self, id: &str) -> Self {
+        let others: Vec<_> = self.also().filter(|known| ![id, ""].contains(known)).collect();
+        match others.join(" ") {
+            none if none.is_empty() => self.settings.remove(Self::ALSO),
+            others => self.settings.insert(Self::ALSO.into(), others),
+        };
+        self
     }
 }
 

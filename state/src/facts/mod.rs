@@ -186,10 +186,7 @@ impl State {
                 Ok(())
             }
             Fact::Polled { cursor } => {
-                // Two nodes may poll at once, and the poll that began first may end last.
-                if let Some(channel) = self.data.channels.get_mut(cause.channel) {
-                    channel.cursor = channel.cursor.max(Some(*cursor));
-                }
+                self.polled(cause.channel, *cursor);
                 Ok(())
             }
             Fact::Places(places) => {
@@ -206,7 +203,14 @@ impl State {
             Fact::Unplaced { order } => self.unplaced(work, cause, order),
             Fact::Held(unpaid) => Ok(self.hold_unpaid(work, cause.channel, unpaid)?),
             Fact::Erp(fact) => self.erp_fact(work, cause, fact),
-            Fact::Catalogue(_) => Ok(()),
+            Fact::Catalogue(fact) => Ok(self.catalogue_fact(work, cause.channel, fact)?),
+        }
+    }
+
+    /// Two nodes may poll at once, and the poll that began first may end last.
+    fn polled(&mut self, channel: &str, cursor: u64) {
+        if let Some(channel) = self.data.channels.get_mut(channel) {
+            channel.cursor = channel.cursor.max(Some(cursor));
         }
     }
 

@@ -170,14 +170,12 @@ impl State {
             if line.listing.is_none() {
                 line.listing = listing.map(ToString::to_string);
             }
-            if line.sku.is_none() {
-                let named = self.data.names.resolve(&place.0, line.listing.as_deref(), *sku);
-                line.waits &= named.is_none();
-                if let Some(named) = named {
-                    let own = sku.filter(|own| *own != named && self.uses(Feature::Orders));
-                    line.own_sku = own.map(ToString::to_string);
-                    line.name(&self.data.kits, named);
-                }
+            if line.sku.is_none()
+                && let Some(named) = self.sku_of_line(work, &place.0, line, *sku)
+            {
+                let own = sku.filter(|own| *own != named && self.uses(Feature::Orders));
+                line.own_sku = own.map(ToString::to_string);
+                line.name(&self.data.kits, named);
             }
             if let Some(id) = sku.filter(|id| self.tells_listing(&place.0, line, id)) {
                 line.listing = Some(id.to_string());

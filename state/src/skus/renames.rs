@@ -179,7 +179,7 @@ impl Renames {
                     asked.movements.iter_mut().for_each(|movement| update(&mut movement.sku));
                 }
                 ApiRequest::Hold(asked) => {
-                    asked.lines.iter_mut().for_each(|of| update(&mut of.sku))
+                    asked.lines.iter_mut().for_each(|of| update(&mut of.sku));
                 }
                 ApiRequest::Confirm(asked) => {
                     asked.lines.iter_mut().flatten().for_each(|(sku, _)| update(sku));
@@ -190,7 +190,7 @@ impl Renames {
                 ChangeRows::Levels(rows) => rows.iter_mut().for_each(|row| update(&mut row.sku)),
                 ChangeRows::Movements(rows) => rows.iter_mut().for_each(|row| update(&mut row.sku)),
                 ChangeRows::Receipt { lines, .. } => {
-                    lines.iter_mut().for_each(|of| update(&mut of.sku))
+                    lines.iter_mut().map(|of| &mut of.sku).for_each(update);
                 }
                 ChangeRows::Listings(rows) => rows.iter_mut().for_each(|row| update(&mut row.sku)),
                 ChangeRows::Skus(rows) => {
@@ -235,7 +235,9 @@ pub(crate) fn change_parts(parts: &mut Parts, change: impl Fn(&mut String)) {
 
 /// The same for the lines of a delivery, which stay sorted. An unknown number makes its sum unknown.
 fn change_lines(lines: &mut Vec<DeliveryLine>, change: impl Fn(&mut String)) {
-    lines.iter_mut().for_each(|line| change(&mut line.sku));
+    for line in lines.iter_mut() {
+        change(&mut line.sku);
+    }
     lines.sort_by(|one, other| (&one.sku, &one.location).cmp(&(&other.sku, &other.location)));
     lines.dedup_by(|line, kept| {
         let is_same = (&line.sku, &line.location) == (&kept.sku, &kept.location);

@@ -69,7 +69,6 @@ impl Data {
 impl State {
     /// Follows a channel that says whether a SKU has stock, and creates the SKU if it is new. A person's decision stays,
     /// and a SKU with units or a count keeps its stock.
-    #[allow(dead_code, reason = "catalogues call it")]
     pub(crate) fn set_stockless_by_channel(
         &mut self,
         work: &mut Work,

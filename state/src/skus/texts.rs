@@ -167,7 +167,6 @@ impl Data {
 
 impl State {
     /// Takes the texts of a listing for its SKU. Texts of a person or a file stay, and so do those of another channel.
-    #[allow(dead_code, reason = "catalogues call it")]
     pub(crate) fn describe_by_channel(
         &mut self,
         work: &mut Work,

@@ -91,20 +91,42 @@ fn fact(taste: Taste) -> BoxedStrategy<Fact> {
         removal,
         0..11u8,
     );
-    parts
-        .prop_map(|(order, line, version, quantity, sku, removal, which)| {
-            let sku = sku.as_deref();
-            match which {
-                0 => Fact::Dead { reason: "not understood".into(), body: b"{".to_vec() },
-                5..11 => other(which, (order, line), version, quantity, sku),
-                1 | 2 => {
-                    let id = format!("{line} {quantity} {removal:?}");
-                    super::refund(&order, version, (&id, &line, sku), quantity, removal)
-                }
-                _ => super::image(&order, version, &[(&line, sku, quantity), ("9", sku, 1)]),
+    let others = parts.prop_map(|(order, line, version, quantity, sku, removal, which)| {
+        let sku = sku.as_deref();
+        match which {
+            0 => Fact::Dead { reason: "not understood".into(), body: b"{".to_vec() },
+            5..11 => other(which, (order, line), version, quantity, sku),
+            1 | 2 => {
+                let id = format!("{line} {quantity} {removal:?}");
+                super::refund(&order, version, (&id, &line, sku), quantity, removal)
             }
+            _ => super::image(&order, version, &[(&line, sku, quantity), ("9", sku, 1)]),
+        }
+    });
+    prop_oneof![4 => others, 1 => catalogue()].boxed()
+}
+
+/// A fact about a catalogue of few listings, whose ids are also those of mappings and order lines.
+fn catalogue() -> impl Strategy<Value = Fact> {
+    let ids = || select(vec!["1", "2", "CUP", "MUG"]);
+    let more = select(vec![
+        "",
+        ",untracked",
+        ",parent=1",
+        ",parent=2",
+        ",variant=v",
+        ",barcode=4006381333931",
+    ]);
+    let texts = select(vec!["CUP", "MUG", "PEN", "mug", "NEW", ""]);
+    (0..8u8, ids(), ids(), texts, more, 0..4u8).prop_map(|(which, id, other, text, more, v)| {
+        super::catalogue::fact(&match which {
+            0 => format!("deleted {id}"),
+            1 => format!("asked {id}"),
+            2 => "read".into(),
+            3 => format!("page P v{v} {id}={text}{more} {other}=PEN"),
+            _ => format!("product P{id} v{v} {id}={text}{more}").replace("=v", &format!("=v{id}")),
         })
-        .boxed()
+    })
 }
 
 /// Facts that are neither images nor removals.
@@ -251,12 +273,20 @@ fn settings(taste: Taste) -> BoxedStrategy<Command> {
         proptest::option::of(units(taste)),
         proptest::option::of(units(taste)),
     );
-    wanted
-        .prop_map(|(sku, components, backorder, low_at)| {
-            let settings = SkuSettings { components, backorder, low_at, ..SkuSettings::default() };
-            Command::Map { sku, settings }
-        })
-        .boxed()
+    let settings = wanted.prop_map(|(sku, components, backorder, low_at)| {
+        let settings = SkuSettings { components, backorder, low_at, ..SkuSettings::default() };
+        Command::Map { sku, settings }
+    });
+    let links = select(vec![
+        ("linking", "create"),
+        ("linking", "manual"),
+        ("unlink", "1"),
+        ("unlink", "MUG"),
+    ]);
+    let links = (select(CHANNELS.to_vec()), links);
+    let links =
+        links.prop_map(|(channel, (verb, what))| super::catalogue::request(&[verb, channel, what]));
+    prop_oneof![2 => settings, 1 => links].boxed()
 }
 
 /// Renames, merges, and edits of SKUs.

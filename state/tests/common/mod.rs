@@ -1,6 +1,7 @@
 //! Builders of commands for the tests of this crate.
 #![allow(dead_code, unreachable_pub, reason = "each test file uses some of it")]
 
+pub mod catalogue;
 pub mod commands;
 pub mod erp;
 pub mod ops;
@@ -90,6 +91,7 @@ impl Node {
         state::invariant::names_are_current(self.state.data())?;
         state::invariant::shares_add_up(self.state.data())?;
         state::invariant::escrow_adds_up(self.state.data())?;
+        state::invariant::links_are_named(self.state.data())?;
         state::invariant::lists_are_derived(&self.state)
     }
 }

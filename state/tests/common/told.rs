@@ -110,6 +110,10 @@ pub fn noticed(notice: &Notice) -> String {
         }
         NoticeEvent::LargeChange { change, why } => format!("notice: change {change}: {why}\n"),
         NoticeEvent::Feed { feed, why } => format!("notice: feed {feed}: {why}\n"),
+        NoticeEvent::Relabelled { listing, other, is_moved, .. } => {
+            let outcome = if *is_moved { "moves" } else { "stays" };
+            format!("notice: {listing} of {sku} is called {other}, and {outcome}\n")
+        }
         NoticeEvent::Twin(other) => format!("notice: {sku:?} is a twin of {other:?}\n"),
     }
 }

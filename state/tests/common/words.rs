@@ -91,8 +91,8 @@ pub fn line(word: &str) -> (&str, Option<&str>, i64) {
 pub fn image_line(word: &str) -> LineImage {
     let mut parts = word.split('+');
     let (id, sku, quantity) = line(parts.next().unwrap());
-    let listing = sku.and_then(|sku| sku.strip_prefix('?')).map(String::from);
-    let sku = sku.filter(|sku| !sku.starts_with('?')).map(String::from);
+    let (sku, listing) = sku.map_or(("", ""), |sku| sku.split_once('?').unwrap_or((sku, "")));
+    let [sku, listing] = [sku, listing].map(|text| (!text.is_empty()).then(|| text.to_string()));
     let mut line = LineImage { id: id.into(), listing, sku, quantity, ..LineImage::default() };
     for part in parts {
         let (what, units) = part.split_once(':').unwrap();
@@ -109,7 +109,7 @@ pub fn spec(id: &str, settings: &[&str]) -> ListingSpec {
 }
 
 /// `v2` is two milliseconds after the beginning, `v16m` is 16 minutes after it, and `v-30d` is 30 days before it.
-fn version(word: &str) -> Millis {
+pub fn version(word: &str) -> Millis {
     let word = word.trim_start_matches('v');
     let ms = |word: &str| {
         if word.ends_with(char::is_alphabetic) { duration(word) } else { number(word) }
@@ -187,7 +187,7 @@ pub fn fact(text: &str) -> Fact {
         ["fetched", order, asked] => Fact::Fetched { order: order.into(), asked: number(asked) },
         ["polled", v] => Fact::Polled { cursor: version(v) },
         ["unreadable", ref why @ ..] => Fact::Dead { reason: why.join(" "), body: b"{".to_vec() },
-        _ => panic!("{text}"),
+        _ => super::catalogue::fact(text),
     }
 }
 

@@ -158,6 +158,11 @@ impl Running {
                 return Ok(vec![format!("{} orders without a webhook", shop.flash_sale(orders))]);
             }
             ShopInstruction::Overwrite(units) => shop.overwrite(units).map_err(failed)?,
+            ShopInstruction::Rename(sku, text) => shop.rename(&sku, &text).map_err(failed)?,
+            ShopInstruction::Delete(sku) => shop.delete_product(&sku).map_err(failed)?,
+            ShopInstruction::Remake(sku, units) => {
+                shop.remake(&sku, units.into()).map_err(failed)?;
+            }
             ShopInstruction::Expire => shop.expire_tokens(),
             ShopInstruction::Fault(name, chance) => {
                 let mut faults = shop.faults();

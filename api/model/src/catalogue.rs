@@ -1,0 +1,98 @@
+//! The catalogues of channels, and their links to SKUs.
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use crate::mapping::SkuListing;
+
+/// The state of a channel's catalogue.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct CatalogueDetails {
+    /// How far its listings link themselves: `manual`, `match` or `create`.
+    pub linking: String,
+    /// When the last complete reading began; null before the first.
+    pub read_at: Option<String>,
+    /// True if a reading was requested since.
+    pub requested: bool,
+    /// Listings that the channel has.
+    pub listings: u64,
+    /// Those that need a person: they get no quantity, or their link is in doubt.
+    pub unlinked: u64,
+}
+
+/// The settings of a channel's catalogue.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CatalogueSettings {
+    /// `manual`: only a person links listings. `match`: they link themselves to SKUs that exist. `create`: a listing
+    /// whose SKU does not exist creates it.
+    pub linking: String,
+}
+
+/// Which listings to list.
+#[derive(Default, Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct CatalogueQuery {
+    /// Only those that need a person: they get no quantity, or their link is in doubt.
+    #[serde(default)]
+    pub unlinked: bool,
+}
+
+/// One listing of a channel's catalogue.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct CatalogueListing {
+    pub channel: String,
+    #[serde(flatten)]
+    pub listed: SkuListing,
+    /// Its SKU as the channel spells it.
+    pub channel_sku: Option<String>,
+    pub name: Option<String>,
+    pub barcode: Option<String>,
+    /// The address of its picture.
+    pub picture: Option<String>,
+    /// The channel's ids of the places that stock it.
+    pub places: Vec<String>,
+    /// The units that it showed when the catalogue was read.
+    pub quantity: Option<i64>,
+    /// Who counts its stock: `own`, `parent`, `untracked` or `marketplace`. Null if the channel has not said.
+    pub tracking: Option<String>,
+    /// The SKU to which it is linked.
+    pub sku: Option<String>,
+    /// `set` by a person, `linked` by itself, `doubtful`, `unlinked`, `excluded` by a person, or `deleted`.
+    pub status: String,
+    /// Why it needs a person, and the cure.
+    pub reason: Option<String>,
+    /// SKUs that are spelt like its own, or have its barcode.
+    pub suggestions: Vec<String>,
+}
+
+/// Listings to link.
+#[derive(Default, Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct Links {
+    pub links: Vec<Link>,
+    /// Also link each unlinked listing that has exactly one suggestion, and shares neither its SKU nor its barcode.
+    pub suggested: bool,
+    /// SKUs in `links` may be new. Without `links`: make a SKU of each unlinked listing that has one and no suggestion.
+    pub new_skus: bool,
+}
+
+/// A listing and its SKU.
+#[derive(Clone, Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Link {
+    /// Any id of the listing.
+    pub id: String,
+    pub sku: String,
+}
+
+/// Listings to unlink.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Unlinks {
+    /// Any id of each listing; at most 1,000.
+    pub ids: Vec<String>,
+    /// Leave the quantities that they show. Otherwise they are lowered to 0.
+    #[serde(default)]
+    pub abandon: bool,
+}

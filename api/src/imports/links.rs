@@ -1,0 +1,106 @@
+//! The plan for links between listings of a catalogue and SKUs.
+
+use std::collections::BTreeMap;
+
+use state::State;
+use state::catalogue::{CatalogueEntry, EntrySet, Hindrance, LinkState, Presence};
+use state::changes::SkuListings;
+use state::names::NameSource;
+
+use super::names::nearest;
+use super::pieces::{Lined, Plan, PlannedRows};
+use crate::{Problem, catalogue, skus};
+use model::catalogue::{Link, Links};
+
+/// A listing and the SKU that it is to have.
+struct Linked {
+    entry: CatalogueEntry,
+    sku: String,
+}
+
+pub(super) fn plan(state: &State, channel: &str, asked: &Links) -> Result<Plan, Problem> {
+    let (data, kind) = (state.data(), catalogue::kind_of(state, channel)?);
+    let mut links: BTreeMap<String, Linked> = BTreeMap::new();
+    for Link { id, sku } in &asked.links {
+        let wrong = |why: String| {
+            Problem::unprocessable("invalid", format!("{id}: {why}; nothing was linked"))
+        };
+        let link = named(
+            state,
+            channel,
+            &catalogue::full_id(state, channel, &kind, id),
+            sku,
+            asked.new_skus,
+        );
+        let link = link.map_err(wrong)?;
+        let sku = link.sku.clone();
+        if links.insert(link.entry.item.spec.id.clone(), link).is_some_and(|other| other.sku != sku)
+        {
+            return Err(wrong("it is named for two SKUs".into()));
+        }
+    }
+    let open = state.entries_in(EntrySet::Unlinked(channel), None);
+    for (key, entry) in open.take_while(|_| asked.suggested || asked.new_skus) {
+        let entry = entry.get();
+        let is_plain =
+            matches!(entry.link, LinkState::Open(Hindrance::NoMatch | Hindrance::Manual));
+        let sku = match state.suggestions(&entry).as_slice() {
+            [sku] if asked.suggested => Some(sku.to_string()),
+            [] if asked.new_skus && asked.links.is_empty() => {
+                entry.text().map(|text| data.sku_named(text).into())
+            }
+            _ => None,
+        };
+        if let Some(sku) = sku.filter(|_| {
+            is_plain
+                && !state.shares_its_text(key, &entry)
+                && !state.shares_its_barcode(key, &entry)
+        }) {
+            links.entry(entry.item.spec.id.clone()).or_insert(Linked { entry, sku });
+        }
+    }
+    let mut rows: BTreeMap<&str, SkuListings> = BTreeMap::new();
+    for Linked { entry, sku } in links.values() {
+        // A row with a single listing would replace one that a person has given the SKU, so it names these too.
+        let known = data.listed_on(channel, sku).map(|(_, listing)| listing.get());
+        let is_set =
+            |id: &str| data.names.firm(channel, id).is_some_and(|of| of.source == NameSource::Set);
+        let stays = |id: &String| links.get(id).map_or_else(|| is_set(id), |to| to.sku == *sku);
+        let known = known.filter(|of| !of.leaves && stays(&of.spec.id));
+        let row = || SkuListings {
+            sku: sku.clone(),
+            channel: channel.into(),
+            specs: known.map(|of| of.spec).collect(),
+        };
+        let specs = &mut rows.entry(sku).or_insert_with(row).specs;
+        if specs.iter().all(|spec| spec.id != entry.item.spec.id) {
+            specs.extend(data.specs_of(channel, entry));
+        }
+    }
+    let digest = connectors::key(&cluster::codec::encode(&rows));
+    let rows = (1..).zip(rows.into_values()).map(|(line, row)| Lined { line, row });
+    Ok(Plan::new(PlannedRows::Listings(rows.collect()), digest))
+}
+
+fn named(
+    state: &State,
+    channel: &str,
+    id: &str,
+    sku: &str,
+    may_be_new: bool,
+) -> Result<Linked, String> {
+    let data = state.data();
+    let entry = state.entry_named(channel, id).filter(|entry| entry.presence == Presence::Listed);
+    let entry = entry.ok_or("the catalogue has no such listing, and `channel map` takes any id")?;
+    if let Some(parent) = entry.parent() {
+        return Err(format!("it sells the stock of {parent}, so link that"));
+    }
+    let sku = data.sku_named(sku).to_string();
+    skus::check(&sku, [])?;
+    if data.stock.get(sku.as_str()).is_none() && !may_be_new {
+        let near = nearest(&sku, data.stock.iter().map(|(known, _)| known.as_str()));
+        let near = near.map(|near| format!("is {near:?} meant? ")).unwrap_or_default();
+        return Err(format!("there is no SKU {sku:?} ({near}--new-skus creates it)"));
+    }
+    Ok(Linked { entry, sku })
+}

@@ -1,0 +1,351 @@
+//! Reads a channel's catalogue, and fetches the listings that the state wants. Only news go to the log.
+//!
+//! Sales come first: a call waits while sales wait to be pushed, and all calls together take a small part of the
+//! channel's rate. Only a listing for which an order line waits is fetched at once.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use channels::catalogue::{CataloguePage, LookedUp};
+use channels::{Parsed, Understood};
+use connectors::OrderSource;
+use connectors::api::ApiError;
+use state::catalogue::{CatalogueFact, Presence, Product};
+use state::command::Fact;
+use state::limits::DAY_MS;
+use state::versions::Feature;
+use state::{Data, Id};
+use tokio::time::Instant;
+
+use super::{IDLE, LOOK, PollPause, Poller, fault};
+use crate::inbox::RecordStore;
+use crate::inbox::accept::AcceptError;
+use crate::inbox::delivery::{WebhookAction, deliver};
+use crate::queue::route::Router;
+use crate::replica::agreed::ClusterView;
+
+/// The key of the note in the channel's status.
+const NOTE: &str = "catalogue";
+/// Listings of one fact.
+const ITEMS_MAX: usize = 250;
+/// Listings that are fetched after one reading, because it left them out.
+const LEFT_OUT_MAX: usize = 1_000;
+/// Calls in a row that bring no listing which the reading had not seen.
+const IDLE_PAGES_MAX: u32 = 2_000;
+/// Tries of one page, or of one listing.
+const TRIES_MAX: u32 = 5;
+/// The pause after a failure. Each further one doubles it, up to about an hour.
+const PAUSE: Duration = Duration::from_secs(2);
+const DOUBLINGS_MAX: u32 = 11;
+/// How long a call gives way to sales at the most, so that a channel that takes no pushes is still read.
+const GIVES_WAY: Duration = Duration::from_secs(10);
+/// These calls take one of so many that the channel allows in a second, and in a day.
+const RATE_PARTS: u64 = 4;
+const DAY_PARTS: u64 = 10;
+
+/// A reading of the whole catalogue.
+struct Reading {
+    /// When it began, in cluster time.
+    began: u64,
+    page: Option<String>,
+    seen: BTreeSet<Id>,
+    idle_pages: u32,
+    /// How many rows could not be read, and why the first could not.
+    unreadable: Option<(usize, String)>,
+}
+
+/// The progress of the work.
+struct Progress {
+    reading: Option<Reading>,
+    /// When the last reading that this node has ended or given up began, in cluster time.
+    began: Option<u64>,
+    /// True if that reading was given up.
+    has_failed: bool,
+    page_at: Instant,
+    page_failures: u32,
+    /// Listings that the last reading left out.
+    left_out: Vec<Id>,
+    fetch_at: Instant,
+    fetch_failures: u32,
+    /// When the rate allows the next call.
+    call_at: Instant,
+    /// The day, and the calls that were made on it.
+    calls: (u64, u64),
+    serial: u64,
+}
+
+fn pause(failures: u32, why: &PollPause) -> Instant {
+    let limited =
+        if let PollPause::Api(ApiError::Limited { wait_ms }) = why { *wait_ms } else { 0 };
+    let pause = PAUSE * 2_u32.pow(failures.saturating_sub(1).min(DOUBLINGS_MAX));
+    Instant::now() + pause.max(Duration::from_millis(limited))
+}
+
+/// Leaves out the listings that the state has just so, and divides the others into facts.
+fn news(data: &Data, channel: &str, products: Vec<Product>) -> Vec<Vec<Product>> {
+    let (mut facts, mut room) = (Vec::<Vec<Product>>::new(), 0);
+    for mut product in products {
+        let mut items = std::mem::take(&mut product.items);
+        items.retain(|item| {
+            let known =
+                data.catalogues.entries.get(&(channel.into(), item.spec.id.as_str().into()));
+            known.map(state::Packed::get).is_none_or(|known| known.merged(&product, item) != known)
+        });
+        for some in items.chunks(ITEMS_MAX) {
+            if some.len() > room {
+                facts.push(Vec::new());
+                room = ITEMS_MAX;
+            }
+            room -= some.len();
+            let part = Product { is_whole: false, items: some.to_vec(), ..product.clone() };
+            facts.last_mut().into_iter().for_each(|last| last.push(part.clone()));
+        }
+    }
+    facts
+}
+
+impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
+    pub(super) async fn follow_catalogue(&self) {
+        let (mut changed, now) = (self.cluster.watch(), Instant::now());
+        let mut progress = Progress {
+            reading: None,
+            began: None,
+            has_failed: false,
+            page_at: now,
+            page_failures: 0,
+            left_out: Vec::new(),
+            fetch_at: now,
+            fetch_failures: 0,
+            call_at: now,
+            calls: (0, 0),
+            serial: 0,
+        };
+        let mut quiet_at = now;
+        loop {
+            changed.borrow_and_update();
+            let (name, now) = (self.channel.name.as_str(), Instant::now());
+            let (is_used, has_sales) = self
+                .cluster
+                .look(|state| (state.uses(Feature::Catalogue), state.urgent().count(name) > 0));
+            quiet_at = if has_sales { quiet_at } else { now };
+            if !(is_used && self.is_mine()) {
+                progress.reading = None;
+                self.measures.notes.listing(name, NOTE, None);
+            } else if self.call_next(&mut progress, !has_sales || quiet_at + GIVES_WAY <= now).await
+            {
+                quiet_at = Instant::now();
+                continue;
+            }
+            let times =
+                [progress.call_at, progress.page_at, progress.fetch_at, quiet_at + GIVES_WAY];
+            let next = times.into_iter().filter(|at| *at > now).fold(now + IDLE, Instant::min);
+            tokio::time::sleep_until(next.min(now + LOOK)).await;
+            // Both a change and the timeout lead to another look.
+            let _ = tokio::time::timeout_at(next, changed.changed()).await;
+        }
+    }
+
+    /// Makes the most urgent call that is due. Returns false if there is none.
+    async fn call_next(&self, progress: &mut Progress, is_quiet: bool) -> bool {
+        let (name, now) = (self.channel.name.as_str(), Instant::now());
+        let (allowed, day) = (self.allowed_calls(), (self.clock)() / DAY_MS);
+        let calls = if progress.calls.0 == day { progress.calls.1 } else { 0 };
+        let has_calls = allowed.per_day == 0 || calls <= allowed.per_day / DAY_PARTS;
+        let may_call = is_quiet && has_calls && progress.call_at <= now;
+        let (awaited, wanted) = self.cluster.look(|state| {
+            let (known, first) = (&state.data().catalogues, (Id::from(name), Id::default()));
+            let own = |key: &(Id, Id)| (key.0 == name).then(|| key.1.clone());
+            let mut awaited = known.awaited.range(&first..).map(|(key, _)| key);
+            let awaited = awaited.find(|key| known.wanted.contains(*key)).and_then(own);
+            (awaited, known.wanted.range(&first..).next().and_then(own))
+        });
+        let id = awaited.or(wanted.or(progress.left_out.last().cloned()).filter(|_| may_call));
+        if let Some(id) = id.filter(|_| progress.fetch_at <= now) {
+            self.fetch_listing(progress, &id).await;
+        } else if may_call && self.begin_reading(progress) {
+            self.read_page(progress).await;
+        } else {
+            return false;
+        }
+        // A slow shop rests as long as it has worked.
+        let interval = Duration::from_millis(RATE_PARTS * 1_000_000 / allowed.rate_milli.max(1));
+        progress.call_at = now + interval.max(2 * now.elapsed());
+        progress.calls = (day, calls + 1);
+        true
+    }
+
+    /// Begins a reading if one is due. Returns true if the next page of a reading is due.
+    fn begin_reading(&self, progress: &mut Progress) -> bool {
+        let (known, now) = self
+            .cluster
+            .look(|state| (state.data().catalogues.of(&self.channel.name), state.data().now));
+        let (last, every) = (known.read.max(progress.began), self.channel.poll.catalogue().0);
+        let is_asked = known.asked > last.unwrap_or(0);
+        let is_old = last.is_none_or(|last| last.saturating_add(every) <= now.max((self.clock)()));
+        let may_go_on = progress.page_at <= Instant::now();
+        if progress.reading.is_none()
+            && (is_asked || every > 0 && may_go_on && (is_old || progress.has_failed))
+        {
+            let began = now.max(known.asked);
+            progress.reading = Some(Reading {
+                began,
+                page: None,
+                seen: BTreeSet::new(),
+                idle_pages: 0,
+                unreadable: None,
+            });
+            return true;
+        }
+        progress.reading.is_some() && may_go_on
+    }
+
+    async fn read_page(&self, progress: &mut Progress) {
+        let Some(mut reading) = progress.reading.take() else { return };
+        let name = self.channel.name.as_str();
+        let outcome = match self.source.catalogue(reading.page.as_deref()).await {
+            Ok(Some(page)) => self.keep_catalogue_page(progress, &mut reading, page).await,
+            Ok(None) => {
+                (progress.began, progress.has_failed) = (Some(reading.began), false);
+                let is_asked =
+                    self.cluster.look(|state| state.data().catalogues.of(name).asked > 0);
+                return self.measures.notes.listing(
+                    name,
+                    NOTE,
+                    is_asked.then_some("the channel offers none"),
+                );
+            }
+            Err(error) => Err(error.into()),
+        };
+        let (began, count) = (reading.began, reading.seen.len());
+        let note = match outcome {
+            Ok(true) => {
+                (progress.began, progress.has_failed, progress.page_failures) =
+                    (Some(began), false, 0);
+                let note = |(rows, why)| {
+                    format!("{rows} rows cannot be read, so their listings are not linked: {why}")
+                };
+                reading.unreadable.map(note)
+            }
+            Ok(false) => {
+                progress.reading = Some(reading);
+                progress.page_failures *= u32::from(progress.has_failed);
+                Some(format!("it is being read: {count} listings so far"))
+            }
+            Err(why) => {
+                tracing::warn!(channel = name, %why, "the catalogue cannot be read, and is tried again later");
+                progress.page_failures += 1;
+                progress.page_at = pause(progress.page_failures, &why);
+                let passes = matches!(
+                    why,
+                    PollPause::Later(_)
+                        | PollPause::Api(ApiError::Limited { .. } | ApiError::Unreachable(_))
+                );
+                if passes && !progress.page_failures.is_multiple_of(TRIES_MAX) {
+                    progress.reading = Some(reading);
+                    return;
+                }
+                (progress.began, progress.has_failed) = (Some(began), true);
+                let cure = if let PollPause::Api(error) = &why {
+                    fault::cure(self.channel.kind, error)
+                } else {
+                    ""
+                };
+                Some(format!("it cannot be read, so new listings may not be linked: {why}. {cure}"))
+            }
+        };
+        self.measures.notes.listing(name, NOTE, note.as_deref().map(str::trim_end));
+    }
+
+    /// Stores the news of a page. Returns true if it was the last.
+    async fn keep_catalogue_page(
+        &self,
+        progress: &mut Progress,
+        reading: &mut Reading,
+        page: CataloguePage,
+    ) -> Result<bool, PollPause> {
+        let CataloguePage { products, unreadable, next, wait_ms } = page;
+        let (name, before) = (self.channel.name.as_str(), reading.seen.len());
+        let items = products.iter().flat_map(|product| &product.items);
+        reading.seen.extend(items.map(|item| Id::from(&item.spec.id)));
+        reading.idle_pages = if reading.seen.len() > before { 0 } else { reading.idle_pages + 1 };
+        if reading.idle_pages > IDLE_PAGES_MAX
+            || reading.seen.len() > state::limits::CATALOGUE_ENTRIES_MAX
+        {
+            return Err(PollPause::Endless("its pages do not end".into()));
+        }
+        for products in self.cluster.look(|state| news(state.data(), name, products)) {
+            self.note_catalogue(progress, vec![CatalogueFact::Page(products)]).await?;
+        }
+        if let Some(first) = unreadable.first() {
+            reading.unreadable.get_or_insert_with(|| (0, first.clone())).0 += unreadable.len();
+        }
+        progress.page_at = Instant::now() + Duration::from_millis(wait_ms);
+        if next.is_some() {
+            reading.page = next;
+            return Ok(false);
+        }
+        self.note_catalogue(progress, vec![CatalogueFact::Read { began: reading.began }]).await?;
+        let entries = self.cluster.look(|state| state.data().catalogues.entries.clone());
+        let left_out = entries.iter().filter(|((channel, id), entry)| {
+            channel == name
+                && !reading.seen.contains(id)
+                && entry.get().presence == Presence::Listed
+        });
+        progress.left_out = left_out.map(|((_, id), _)| id.clone()).take(LEFT_OUT_MAX).collect();
+        Ok(true)
+    }
+
+    async fn fetch_listing(&self, progress: &mut Progress, id: &Id) {
+        let is_on = self.channel.poll.catalogue().0 > 0;
+        let answer = if is_on { self.source.look_up(id).await } else { Ok(LookedUp::Unknown) };
+        let fact = match answer {
+            Ok(LookedUp::Found(product)) => {
+                // Otherwise two listings that their product leaves out would have each other fetched without end.
+                let is_whole = product.is_whole && product.id.as_deref() == Some(id);
+                Some(CatalogueFact::Fetched(Product { is_whole, ..product }))
+            }
+            Ok(LookedUp::Deleted) => Some(CatalogueFact::Deleted { id: id.to_string() }),
+            Ok(LookedUp::Unknown) => None,
+            Err(error) => {
+                tracing::warn!(channel = self.channel.name, %id, %error, "a listing cannot be fetched");
+                progress.fetch_failures += 1;
+                let passes = matches!(error, ApiError::Limited { .. } | ApiError::Unreachable(_));
+                if passes && progress.fetch_failures < TRIES_MAX {
+                    progress.fetch_at = pause(progress.fetch_failures, &error.into());
+                    return;
+                }
+                // The next reading makes up for it.
+                None
+            }
+        };
+        progress.fetch_failures = 0;
+        progress.left_out.retain(|known| known != id);
+        let facts = fact.into_iter().chain([CatalogueFact::Asked(vec![id.to_string()])]).collect();
+        // If it is not stored, the id is still wanted.
+        let _ = self.note_catalogue(progress, facts).await;
+        let (mut changed, key) =
+            (self.cluster.watch(), (self.channel.name.as_str().into(), id.clone()));
+        let is_applied =
+            || !self.cluster.look(|state| state.data().catalogues.wanted.contains(&key));
+        let applied = async { while !is_applied() && changed.changed().await.is_ok() {} };
+        // Until the answer is applied, the same id would be fetched again.
+        let _ = tokio::time::timeout(IDLE, applied).await;
+    }
+
+    /// Stores facts behind those of sales. They keep their order.
+    async fn note_catalogue(
+        &self,
+        progress: &mut Progress,
+        facts: Vec<CatalogueFact>,
+    ) -> Result<(), AcceptError> {
+        let now = (self.clock)();
+        progress.serial += 1;
+        let id = Some(format!("catalogue:{}:{now}:{}", self.node, progress.serial));
+        let facts = Understood::Facts(facts.into_iter().map(Fact::Catalogue).collect());
+        let parsed = Parsed { id, ..Parsed::new("poll/catalogue", facts) };
+        match deliver(&Router::default(), &self.channel.name, parsed, &[], now) {
+            WebhookAction::Delivery(delivery, _) => self.intake.keep(*delivery).await,
+            _ => Ok(()),
+        }
+    }
+}
