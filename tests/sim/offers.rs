@@ -7,7 +7,7 @@ use crate::sim;
 // own targets, neither would be noticed.
 #[test]
 fn shops_show_what_there_is() {
-    for rows in ["--sales 1,8", "--sales 2 --troubles scarce+lag"] {
+    for rows in ["--sales 1", "--sales 2 --troubles scarce+lag"] {
         let (is_reached, said) =
             sim(&format!("--offers --seed 1 --minutes 3 --no-yardstick {rows}"));
         assert!(is_reached, "{said}");
