@@ -384,6 +384,8 @@ impl State {
         if before.as_ref().is_none_or(|name| name.sku != sku || name.source != source) {
             self.note_mapped(channel, id, sku);
         }
-        before.map(|name| name.sku).filter(|before| before != sku)
+        let other = before.map(|name| name.sku).filter(|before| before != sku)?;
+        self.pass_comparisons(channel, &other, sku);
+        Some(other)
     }
 }

@@ -206,6 +206,7 @@ impl State {
                     }
                     listing.fail(shortened(reason), all_leave, stamp.now);
                 });
+                self.want_refused(channel, &before);
                 None
             }
             (Settled::SetAside(units), _) => {

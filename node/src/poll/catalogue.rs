@@ -3,11 +3,12 @@
 //! Sales come first: a call waits while sales wait to be pushed, and all calls together take a small part of the
 //! channel's rate. Only a listing for which an order line waits is fetched at once.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use channels::catalogue::{CataloguePage, LookedUp};
 use channels::{Parsed, Understood};
+use config::ChannelKind;
 use connectors::OrderSource;
 use connectors::api::ApiError;
 use state::catalogue::{CatalogueFact, Presence, Product};
@@ -39,6 +40,9 @@ const PAUSE: Duration = Duration::from_secs(2);
 const DOUBLINGS_MAX: u32 = 11;
 /// How long a call gives way to sales at the most, so that a channel that takes no pushes is still read.
 const GIVES_WAY: Duration = Duration::from_secs(10);
+/// The least time between two fetches of one product of `WooCommerce`. Each push to a variation comes back as a webhook
+/// that asks for one.
+const FETCHED_REST: Duration = Duration::from_secs(20);
 /// These calls take one of so many that the channel allows in a second, and in a day.
 const RATE_PARTS: u64 = 4;
 const DAY_PARTS: u64 = 10;
@@ -65,6 +69,8 @@ struct Progress {
     page_failures: u32,
     /// Listings that the last reading left out.
     left_out: Vec<Id>,
+    /// Ids that were fetched lately, and when.
+    fetched: BTreeMap<Id, Instant>,
     fetch_at: Instant,
     fetch_failures: u32,
     /// When the rate allows the next call.
@@ -114,6 +120,7 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
             page_at: now,
             page_failures: 0,
             left_out: Vec::new(),
+            fetched: BTreeMap::new(),
             fetch_at: now,
             fetch_failures: 0,
             call_at: now,
@@ -152,12 +159,14 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
         let calls = if progress.calls.0 == day { progress.calls.1 } else { 0 };
         let has_calls = allowed.per_day == 0 || calls <= allowed.per_day / DAY_PARTS;
         let may_call = is_quiet && has_calls && progress.call_at <= now;
+        progress.fetched.retain(|_, at| now < *at + FETCHED_REST);
         let (awaited, wanted) = self.cluster.look(|state| {
             let (known, first) = (&state.data().catalogues, (Id::from(name), Id::default()));
             let own = |key: &(Id, Id)| (key.0 == name).then(|| key.1.clone());
             let mut awaited = known.awaited.range(&first..).map(|(key, _)| key);
             let awaited = awaited.find(|key| known.wanted.contains(*key)).and_then(own);
-            (awaited, known.wanted.range(&first..).next().and_then(own))
+            let mut wanted = known.wanted.range(&first..);
+            (awaited, wanted.find(|key| !progress.fetched.contains_key(&key.1)).and_then(own))
         });
         let id = awaited.or(wanted.or(progress.left_out.last().cloned()).filter(|_| may_call));
         if let Some(id) = id.filter(|_| progress.fetch_at <= now) {
@@ -319,6 +328,11 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
             }
         };
         progress.fetch_failures = 0;
+        if matches!(fact, Some(CatalogueFact::Fetched(_)))
+            && self.channel.kind == ChannelKind::Woocommerce
+        {
+            progress.fetched.insert(id.clone(), Instant::now());
+        }
         progress.left_out.retain(|known| known != id);
         let facts = fact.into_iter().chain([CatalogueFact::Asked(vec![id.to_string()])]).collect();
         // If it is not stored, the id is still wanted.

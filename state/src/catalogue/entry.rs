@@ -26,6 +26,8 @@ pub struct CatalogueEntry {
     pub presence: Presence,
     /// Whether it is linked.
     pub link: LinkState,
+    /// The id of the listing whose stock it has sold before.
+    pub(super) former_parent: Option<String>,
     /// How its ids were linked when it was last looked at.
     pub(super) tie: Tie,
     /// The link that it had when it was deleted, or when its channel was removed.
@@ -178,6 +180,9 @@ impl CatalogueEntry {
         take(&mut known.tracking, item.tracking.as_ref());
         if !item.places.is_empty() {
             known.places.clone_from(&item.places);
+        }
+        if entry.parent().is_none() {
+            take(&mut entry.former_parent, self.parent().map(String::from).as_ref());
         }
         take(&mut entry.product, product.id.as_ref());
         entry

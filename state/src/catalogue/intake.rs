@@ -4,7 +4,6 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::entry::Tie;
 use super::links::Occasion;
 use super::{
     CatalogueEntry, CatalogueFact, CatalogueItem, EntrySet, Hindrance, LinkState, Presence, Product,
@@ -103,9 +102,8 @@ impl State {
                 let Some(mut entry) = self.newer(&key, &known, product, item, source) else {
                     continue;
                 };
-                if known.parent().is_some() && entry.parent().is_none() {
-                    self.leave_parent(work, &key, &known);
-                    (entry.link, entry.tie) = (LinkState::default(), Tie::None);
+                if entry.former_parent.is_some() && entry.has_quantity() && !known.has_quantity() {
+                    self.leave_parent(work, &key, &mut entry);
                 }
                 self.put_entry(&key, Some(&entry));
                 self.follow_ids(work, &key, &known.item.spec, &entry.item.spec);

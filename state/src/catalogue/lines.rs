@@ -30,6 +30,10 @@ impl State {
         line: &mut OrderLine,
         text: Option<&str>,
     ) -> Option<String> {
+        if let Some(id) = line.listing.as_deref().filter(|id| self.has_no_sku(channel, id)) {
+            self.want(channel, id);
+            return None;
+        }
         let linked = text
             .filter(|_| line.listing.is_none())
             .and_then(|text| self.linked_by_text(channel, text));
@@ -68,6 +72,16 @@ impl State {
         // It gets no dead letter, because nobody needs to act.
         (line.listing, line.waits) = (Some(id), true);
         None
+    }
+
+    /// Returns true if a listing has stock of its own, and neither a link nor a text. `WooCommerce` names such a variation
+    /// by the SKU of its product, which is other stock.
+    pub(crate) fn has_no_sku(&self, channel: &str, id: &str) -> bool {
+        let entry =
+            self.entry_named(channel, id).filter(|_| self.data.names.firm(channel, id).is_none());
+        entry.is_some_and(|of| {
+            of.item.tracking == Some(Tracking::Own) && of.item.sku.as_deref() == Some("")
+        })
     }
 
     /// The SKU of the listings that have a text, if they all have the same one.

@@ -21,6 +21,15 @@ pub(super) struct Occasion<'a> {
 }
 
 impl Data {
+    /// Returns true if a variation sells the stock of a parent with this SKU, or once did.
+    pub(crate) fn was_parent(&self, channel: &str, id: &str, sku: &str) -> bool {
+        let entry = self.catalogues.entries.get(&(channel.into(), id.into())).map(Packed::get);
+        entry.is_some_and(|entry| {
+            let parent = entry.parent().or(entry.former_parent.as_deref());
+            parent.and_then(|id| self.names.firm(channel, id)).is_some_and(|name| name.sku == sku)
+        })
+    }
+
     /// The listings that a link to an entry needs: one for each place that stocks it and has a location.
     #[must_use]
     pub fn specs_of(&self, channel: &str, entry: &CatalogueEntry) -> Vec<ListingSpec> {
@@ -192,8 +201,10 @@ impl State {
         } else if entry.item.tracking == Some(Tracking::Own) && self.data.is_stockless(&sku) {
             self.set_stockless_by_channel(work, &sku, false);
         }
-        let pushes = self.data.channels.get(channel).is_some_and(|of| of.definition.pushes);
-        if !is_set && entry.has_quantity() && pushes {
+        // A listing that is never pushed would take a share. That of an ERP takes none, and names the product of deliveries.
+        let definition = self.data.channels.get(channel).map(|of| &of.definition);
+        let has_listings = definition.is_some_and(|of| of.pushes || of.shows_on_hand());
+        if !is_set && entry.has_quantity() && has_listings {
             self.add_listings(work, key, entry, &sku).map_err(Hindrance::Refused)?;
         } else if !is_set
             && self
@@ -315,17 +326,22 @@ impl State {
     }
 
     /// Parts a variation that has got stock of its own from the SKU of its parent.
-    pub(super) fn leave_parent(&mut self, work: &mut Work, key: &Listed, entry: &CatalogueEntry) {
+    pub(super) fn leave_parent(
+        &mut self,
+        work: &mut Work,
+        key: &Listed,
+        entry: &mut CatalogueEntry,
+    ) {
         let (channel, id) = (key.0.as_str(), key.1.as_str());
-        let Some(sku) = self.data.names.firm(channel, id).map(|name| name.sku.clone()) else {
-            return;
-        };
+        let sku = self.data.names.firm(channel, id).map(|name| name.sku.clone());
+        let Some(sku) = sku.filter(|sku| self.data.was_parent(channel, id, sku)) else { return };
         let listings =
             self.data.listed_on(channel, &sku).map(|(key, of)| (key.clone(), of.get().spec));
         for (listed, spec) in listings.filter(|(_, spec)| spec.sells_for(id)).collect::<Vec<_>>() {
             self.map_one(work, &(listed, sku.clone()), spec.without_also(id));
         }
         self.forget_links(key, entry);
+        (entry.link, entry.tie) = (LinkState::default(), Tie::None);
     }
 
     /// Ends the links of listings, all or none, and keeps them from linking themselves.

@@ -35,6 +35,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::buckets::Buckets;
+use crate::listing::Listing;
 use crate::machine::{State, Work};
 use crate::names::Listed;
 use crate::{Millis, Packed, Reply, Visitor, limits};
@@ -152,6 +153,13 @@ impl State {
 
     fn catalogue_mut(&mut self, channel: &str) -> &mut ChannelCatalogue {
         self.data.catalogues.channels.entry(channel.into()).or_default()
+    }
+
+    /// Has a listing fetched at its first refusal, because it may be deleted or no longer tracked.
+    pub(crate) fn want_refused(&mut self, channel: &str, listing: &Listing) {
+        if listing.failures == 0 && self.entry_named(channel, &listing.spec.id).is_some() {
+            self.want(channel, &listing.spec.id);
+        }
     }
 
     /// Has an id fetched, if the channel can be asked. Beyond the limit, the daily reading finds it.

@@ -231,6 +231,19 @@ impl State {
         self.ask_for_poll(channel, now);
     }
 
+    /// Ends the comparisons of a SKU whose product in an ERP stands for another SKU now. A count that waits goes with it.
+    pub(crate) fn pass_comparisons(&mut self, channel: &str, from: &Id, to: &str) {
+        let stock = self.data.stock.get(from).filter(|_| self.uses(Feature::Catalogue));
+        let levels = stock.into_iter().flat_map(|stock| &stock.levels);
+        let compared =
+            levels.filter_map(|(at, of)| Some((at.clone(), of.compared_with(channel)?.counted)));
+        for (location, counted) in compared.collect::<Vec<_>>() {
+            self.data.drifts.forget(&(ListingKey::of_location(channel, &location), from.clone()));
+            self.stock_mut(from).levels.entry(location.clone()).compared = None;
+            counted.into_iter().for_each(|at| self.note_count(channel, to, &location, at));
+        }
+    }
+
     fn ask_for_poll(&mut self, channel: &str, now: Millis) {
         if let Some(known) = self.data.channels.get_mut(channel) {
             known.erp.poll_at = now;

@@ -165,6 +165,7 @@ impl State {
             Fact::Removals { order, version, lines } => {
                 self.removals(work, cause, (order, *version), lines)
             }
+            Fact::Listed { listing, .. } if self.has_no_sku(cause.channel, listing) => Ok(()),
             Fact::Listed { listing, sku, version } => {
                 let listed = (cause.channel.into(), listing.as_str().into());
                 self.data.names.learn(listed, sku, *version);

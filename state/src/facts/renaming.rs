@@ -45,7 +45,9 @@ impl State {
         if line.open(whole) == 0 || listing != Some(id) && own != id {
             return None;
         }
-        self.data.names.resolve(channel, listing, Some(own)).filter(|sku| sku != booked)
+        // The shop took the units off the parent's quantity, so they stay there.
+        let moves = |sku: &String| sku != booked && !self.data.was_parent(channel, id, booked);
+        self.data.names.resolve(channel, listing, Some(own)).filter(moves)
     }
 
     /// Moves the open units of the lines that name an id to the id's SKU. Returns the ids of these lines.
