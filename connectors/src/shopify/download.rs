@@ -3,11 +3,12 @@
 //! The file is on another host, which gets no token. Its address is signed, so no error repeats it. The connection stays
 //! open between two parts. A new one requests a range, and skips the start itself if the host sends the whole file.
 
+use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
+use http_body_util::combinators::BoxBody;
 use http_body_util::{BodyExt as _, Full};
-use hyper::body::Incoming;
 use hyper::header::RANGE;
 use hyper::{Request, StatusCode};
 
@@ -24,7 +25,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(30);
 /// A file of which the start has been taken.
 pub(super) struct Download {
     /// The rest of the file; `None` after its end.
-    body: Option<Incoming>,
+    body: Option<BoxBody<Bytes, io::Error>>,
     /// Bytes at the start of `body` that were taken before.
     skipped_bytes: usize,
     /// Bytes that have arrived and were not taken.
@@ -68,7 +69,7 @@ impl Download {
             },
         )?;
         let skipped_bytes = if status == StatusCode::PARTIAL_CONTENT { 0 } else { offset };
-        Ok(Self { body: Some(body), skipped_bytes, part, offset })
+        Ok(Self { body: Some(body.map_err(io::Error::other).boxed()), skipped_bytes, part, offset })
     }
 
     /// Fills the part. Returns true if it is the file's end.

@@ -141,6 +141,16 @@ impl CatalogueEntry {
         }
     }
 
+    /// Returns true if it is still to be reviewed, or may replace a listing whose deletion is not known yet.
+    pub(super) const fn may_link_soon(&self) -> bool {
+        matches!(
+            self.link,
+            LinkState::Open(
+                Hindrance::Unreviewed | Hindrance::SharedSku | Hindrance::SharedBarcode
+            )
+        )
+    }
+
     /// Returns true if its link waits to come back.
     pub(crate) const fn is_kept(&self) -> bool {
         self.kept.is_some()

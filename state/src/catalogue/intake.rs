@@ -5,9 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::links::Occasion;
-use super::{
-    CatalogueEntry, CatalogueFact, CatalogueItem, EntrySet, Hindrance, LinkState, Presence, Product,
-};
+use super::{CatalogueEntry, CatalogueFact, CatalogueItem, EntrySet, Presence, Product};
 use crate::command::ListingSpec;
 use crate::machine::{State, Work};
 use crate::names::Listed;
@@ -60,12 +58,7 @@ impl State {
             CatalogueFact::Asked(ids) => {
                 for key in ids.iter().map(|id| (channel.into(), id.into())) {
                     self.data.catalogues.wanted.remove(&key);
-                    // The other listing with its text or its barcode may turn out to be deleted.
-                    let link = self.entry_named(channel, &key.1).map(|entry| entry.link);
-                    if !matches!(
-                        link,
-                        Some(LinkState::Open(Hindrance::SharedSku | Hindrance::SharedBarcode))
-                    ) || !self.data.catalogues.wanted.iter().any(|of| of.0 == channel)
+                    if self.entry_named(channel, &key.1).is_none_or(|entry| !entry.may_link_soon())
                     {
                         self.end_wait(work, &key);
                     }
@@ -223,12 +216,18 @@ impl State {
             self.put_entry(key, Some(&entry));
             // Its successor may have been reported first.
             let texts = entry.text().map(|text| EntrySet::Text(channel, text));
-            let sets = texts
+            // A barcode that two listings of one channel share links none on any channel.
+            let codes = self
+                .data
+                .channels
+                .keys()
+                .filter_map(|of| Some(EntrySet::Barcode(of, entry.barcode()?)));
+            let twins = texts
                 .into_iter()
-                .chain(entry.barcode().map(|code| EntrySet::Barcode(channel, code)));
-            for twin in sets.flat_map(|set| self.others_in(set, key)).collect::<Vec<_>>() {
-                self.note_renamed(channel, &twin.item.spec.id);
-            }
+                .chain(codes)
+                .flat_map(|set| self.entries_in(set, None).take(limits::SAME_TEXT_MAX));
+            let twins: Vec<_> = twins.map(|(key, _)| key.clone()).collect();
+            self.catalogue.renamed.extend(twins);
         }
     }
 }

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::{EntrySet, LinkState, Presence, Tracking};
+use super::{EntrySet, Presence, Tracking};
 use crate::machine::{State, Work};
 use crate::names::{Listed, is_number};
 use crate::order::OrderLine;
@@ -49,8 +49,7 @@ impl State {
         let id = String::from(id);
         let is_read =
             self.data.catalogues.channels.get(channel).is_some_and(|of| of.read.is_some());
-        let is_known =
-            self.entry_named(channel, &id).is_some_and(|of| of.link != LinkState::default());
+        let is_known = self.entry_named(channel, &id).is_some_and(|of| !of.may_link_soon());
         if is_known || !is_read {
             self.note_untracked(work, channel, &id, named.as_deref()?);
             return named;
