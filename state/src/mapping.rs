@@ -358,7 +358,9 @@ impl State {
             if let Some(before) = self.name_id(key.channel(), &id, sku, source) {
                 self.pass_on(work, &id, place, &before);
             }
-            self.note_renamed(key.channel(), &id);
+            if source == NameSource::Set {
+                self.note_renamed(key.channel(), &id);
+            }
         }
         work.touch(sku, None);
     }

@@ -108,7 +108,9 @@ pub fn listing(body: &[u8]) -> Result<Product, String> {
     let barcode = listing.attributes.pointer("/externally_assigned_product_identifier/0/value");
     let barcode = barcode.and_then(Value::as_str).filter(|code| is_barcode(code));
     let stocks = &listing.fulfillment_availability;
-    let sources = stocks.iter().filter(|stock| stock.code != "DEFAULT" && !is_amazons(&stock.code));
+    let sources = stocks
+        .iter()
+        .filter(|stock| !matches!(stock.code.as_str(), "" | "DEFAULT") && !is_amazons(&stock.code));
     let places = sources.map(|stock| json::name("a supply source", &stock.code));
     let quantity = stocks.iter().filter_map(|stock| stock.quantity).reduce(i64::saturating_add);
     let is_fulfilled = stocks.iter().any(|stock| is_amazons(&stock.code));
