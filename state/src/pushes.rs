@@ -147,6 +147,7 @@ impl State {
     }
 
     /// Applies the outcome of one push or reading.
+    #[expect(clippy::too_many_lines, reason = "one arm for each kind of outcome")]
     fn settle_one(&mut self, work: &mut Work, channel: &str, intent: u64, outcome: Outcome) {
         let Outcome { sku: name, listing: id, revision, result } = outcome;
         let (stamp, place) = (work.stamp, place_of(channel, &name));

@@ -240,7 +240,9 @@ impl State {
         for (location, counted) in compared.collect::<Vec<_>>() {
             self.data.drifts.forget(&(ListingKey::of_location(channel, &location), from.clone()));
             self.stock_mut(from).levels.entry(location.clone()).compared = None;
-            counted.into_iter().for_each(|at| self.note_count(channel, to, &location, at));
+            if let Some(at) = counted {
+                self.note_count(channel, to, &location, at);
+            }
         }
     }
 
