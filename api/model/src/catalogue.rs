@@ -54,7 +54,7 @@ pub struct CatalogueListing {
     pub places: Vec<String>,
     /// The units that it showed when the catalogue was read.
     pub quantity: Option<i64>,
-    /// Who counts its stock: `own`, `parent`, `untracked` or `marketplace`. Null if the channel has not said.
+    /// The way its stock is tracked: `own`, `parent`, `untracked` or `marketplace`. Null if the channel has not said.
     pub tracking: Option<String>,
     /// The SKU to which it is linked.
     pub sku: Option<String>,

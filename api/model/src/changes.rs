@@ -88,7 +88,7 @@ pub struct MappingQuery {
     pub channel: Option<String>,
 }
 
-/// What a change does, computed from the present stock.
+/// The effect of a change, computed from the present stock.
 #[derive(Clone, Default, Deserialize, Serialize, ToSchema)]
 pub struct Preview {
     /// All of it in a sentence.
@@ -123,7 +123,7 @@ pub struct NewName {
     pub nearest: Option<String>,
 }
 
-/// What a change does to the listings of a channel.
+/// The effect of a change on the listings of a channel.
 #[derive(Clone, Default, Deserialize, Serialize, ToSchema)]
 pub struct ChannelEffect {
     pub channel: String,
@@ -169,7 +169,7 @@ pub struct Imported {
     pub refused: u64,
     /// The first wrong and refused rows: `FILE:LINE: reason`.
     pub faults: Vec<String>,
-    /// What was assumed or left out.
+    /// Notes on assumptions, and on rows that were left out.
     pub notes: Vec<String>,
     /// Null if the file repeats the latest import.
     pub preview: Option<Preview>,
@@ -231,7 +231,7 @@ pub struct ChangeDetails {
     /// The rows that were carried out or refused so far.
     pub rows_done: u64,
     pub refused: u64,
-    /// What it did, in a sentence.
+    /// A summary of its effect, in one sentence.
     pub summary: String,
     /// The number of SKUs that it has created. They stay if it is undone.
     pub new_skus: u64,

@@ -36,7 +36,7 @@ pub struct FeedDetails {
     pub upload_path: Option<String>,
     /// `new`, `ok`, `held`, `failing` or `late`.
     pub status: String,
-    /// What a person should look at, with its cure.
+    /// Warnings for a person, each with its cure.
     pub trouble: Option<String>,
     /// When a file last came, or could not be fetched.
     pub tried: Option<String>,

@@ -65,7 +65,7 @@ pub struct CatalogueItem {
     pub places: Vec<String>,
     /// The units that it shows, over all places.
     pub quantity: Option<i64>,
-    /// Who counts its stock.
+    /// The way its stock is tracked.
     pub tracking: Option<Tracking>,
 }
 
@@ -80,15 +80,15 @@ pub struct Description {
     pub picture: Option<String>,
 }
 
-/// Who counts the stock of a listing.
+/// The way in which the stock of a listing is tracked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Tracking {
     /// It has a quantity of its own.
     Own,
     /// It sells the stock of the listing with this id.
     Parent(String),
-    /// Nobody: it has no quantity.
+    /// It has no quantity.
     Untracked,
-    /// The marketplace, which ships it from its own warehouse.
+    /// The marketplace ships it from its own warehouse.
     Marketplace,
 }
