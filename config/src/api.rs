@@ -1,11 +1,13 @@
 //! The address and credentials of a channel's API: which keys each kind accepts, and which it requires.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use serde::Deserialize;
 
 use super::kind::ChannelKind;
 use super::secret::Secret;
+use super::tokens::TokenStore;
 use super::url::check_base_url;
 use super::values::Millis;
 
@@ -52,6 +54,9 @@ pub struct ApiConfig {
     pub login: Option<String>,
     /// `WooCommerce`, eBay, generic: the most quantities that one call may set, if fewer than usual.
     pub rows_max: Option<u16>,
+    /// Keeps a refresh token that changes at each use. Only a channel that the cluster keeps has one.
+    #[serde(skip)]
+    pub tokens: Option<Arc<dyn TokenStore>>,
 }
 
 /// Types of feeds that set quantities.
@@ -186,7 +191,7 @@ impl ApiConfig {
         ]
     }
 
-    fn secrets_mut(&mut self) -> impl Iterator<Item = (&'static str, &mut Secret)> {
+    pub(super) fn secrets_mut(&mut self) -> impl Iterator<Item = (&'static str, &mut Secret)> {
         let all = [
             ("token", &mut self.token),
             ("consumer_key", &mut self.consumer_key),

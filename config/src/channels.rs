@@ -16,8 +16,8 @@ use super::kind::ChannelKind;
 use super::orders::OrdersConfig;
 use super::secret::Secret;
 use super::sources::{OdooConfig, PollConfig, SnsConfig, Sqs};
-use super::url::is_private;
-use super::values::Millis;
+use super::url::{check_base_url, is_private};
+use super::values::{Day, Millis};
 use super::verify::Verify;
 
 /// The error for an adapter whose requests cannot be signed.
@@ -66,6 +66,11 @@ pub struct ChannelConfig {
     pub sqs: Option<Sqs>,
     /// eBay: the endpoint as it was registered there. The answer to eBay's challenge covers it.
     pub endpoint: Option<String>,
+    /// The public address of the nodes, such as `https://hooks.example.com`. With it, the subscriptions of the channel's
+    /// webhooks are made, and made anew when they are gone.
+    pub webhook_url: Option<String>,
+    /// The day on which a credential ends. It is announced 14 days before.
+    pub credential_ends: Option<Day>,
     /// Odoo: which of its locations belong to the ledger, and which sales were copied from other channels.
     pub odoo: Option<OdooConfig>,
     /// `WooCommerce`: the shop's own statuses, and the metadata of copied orders.
@@ -85,6 +90,9 @@ pub struct ChannelConfig {
     /// The settings of its parser, derived from the keys above.
     #[serde(skip)]
     pub meaning: Meaning,
+    /// True if the cluster keeps it, and no file.
+    #[serde(skip)]
+    pub is_connected: bool,
 }
 
 /// The settings that the parsers of some kinds need.
@@ -165,6 +173,40 @@ impl ChannelConfig {
         }
     }
 
+    /// Marks it as one that the cluster keeps. Its secrets are their own values.
+    pub(super) fn into_connected(mut self) -> Self {
+        let api = self.api.iter_mut().flat_map(|api| api.secrets_mut().map(|(_, secret)| secret));
+        let sqs = self.sqs.iter_mut().flat_map(|sqs| {
+            std::iter::once(&mut sqs.secret_access_key).chain(&mut sqs.session_token)
+        });
+        self.secrets.iter_mut().chain(api).chain(sqs).for_each(Secret::take_literally);
+        if self.kind == ChannelKind::Amazon {
+            self.secrets.clear();
+        }
+        Self { is_connected: true, ..self }
+    }
+
+    /// The address to which the channel is to send its webhooks. That of Odoo ends with the secret, so never show it.
+    #[must_use]
+    pub fn webhook_address(&self) -> Option<String> {
+        let (base, name) = (self.webhook_url.as_deref()?.trim_end_matches('/'), &self.name);
+        Some(match self.secrets.first().filter(|_| self.kind == ChannelKind::Odoo) {
+            Some(secret) => format!("{base}/webhooks/{name}/{}", secret.expose()),
+            None => format!("{base}/webhooks/{name}"),
+        })
+    }
+
+    /// Returns true if only polls find its sales.
+    #[must_use]
+    pub fn has_polls_only(&self) -> bool {
+        let is_told = if self.kind == ChannelKind::Amazon {
+            self.sqs.is_some() || self.sns.is_some()
+        } else {
+            self.webhook_url.is_some()
+        };
+        self.is_connected && !is_told
+    }
+
     /// Returns true if quantities are pushed to a new channel. Later the cluster's definition decides.
     #[must_use]
     pub fn pushes(&self) -> bool {
@@ -233,8 +275,11 @@ impl ChannelConfig {
                 faults.push(format!("{key}: kind \"{kind}\" has no such key"));
             }
         }
+        if let Some(Err(why)) = self.webhook_url.as_deref().map(check_base_url) {
+            faults.push(format!("webhook_url: {why}"));
+        }
         match kind {
-            Amazon if self.sns.is_none() && self.sqs.is_none() => {
+            Amazon if self.sns.is_none() && self.sqs.is_none() && !self.is_connected => {
                 faults.push("needs sns or sqs: where its notifications come from".into());
             }
             Amazon if !self.secrets.is_empty() => {
@@ -247,7 +292,7 @@ impl ChannelConfig {
             Ebay if self.api.is_none() => {
                 faults.push("needs api: the keys that eBay signs with are fetched from it".into());
             }
-            Ebay if self.endpoint.is_none() => {
+            Ebay if self.endpoint.is_none() && !self.is_connected => {
                 faults.push(
                     "needs endpoint: the URL as registered, which its challenge covers".into(),
                 );
@@ -307,6 +352,9 @@ pub(super) fn check(
         }
         if channel.rate.milli().is_none() {
             at_channel("rate.per_second must be between 0.001 and 1000000".into());
+        }
+        if channel.kind == ChannelKind::Ebay && channel.endpoint.is_none() {
+            channel.endpoint = channel.webhook_address();
         }
         channel.check_kind().into_iter().for_each(&mut at_channel);
         let mut unresolved = false;

@@ -140,7 +140,7 @@ fn mentions_key(text: &str, key: &str) -> bool {
 
 /// Rewords the parser's error for people, and names the nearest key. Leaves out all values, since any of them may be a
 /// secret in the wrong place.
-fn reword(message: &str) -> String {
+pub(super) fn reword(message: &str) -> String {
     if let Some(key) = missing_key(message) {
         return format!("missing key `{key}`");
     }

@@ -3,6 +3,7 @@
 //! | modules | hold |
 //! | --- | --- |
 //! | `channels`, `api`, `verify`, `sources` | a channel: its API, how it signs, and its deliveries besides webhooks |
+//! | `settings`, `tokens` | a channel that the cluster keeps: its keys as texts, and its tokens that change |
 //! | `policies`, `queue`, `backup` | allocation policies; topics, routes and endpoints; scheduled backups |
 //! | `cron` | schedules |
 //! | `kind`, `log` | kinds of channel; what a node logs |
@@ -22,7 +23,9 @@ mod orders;
 mod policies;
 mod queue;
 mod secret;
+mod settings;
 mod sources;
+mod tokens;
 mod url;
 mod values;
 mod verify;
@@ -38,7 +41,7 @@ use state::limits::{LOCATIONS_MAX, NAME_LEN_MAX};
 pub use api::{ApiConfig, FeedType};
 pub use backup::{BackupConfig, BackupKey, S3};
 pub use channels::{CHANNEL_NAME_RULE, is_channel_name};
-pub use channels::{ChannelConfig, Meaning};
+pub use channels::{CallLimits, ChannelConfig, Meaning};
 pub use faults::nearest;
 pub use faults::{ConfigError, ConfigErrors};
 pub use kind::ChannelKind;
@@ -48,9 +51,11 @@ pub use policies::PolicyConfig;
 pub use policies::{Fraction, in_percent};
 pub use queue::{Builtin, EndpointConfig, QueueConfig, Route, TopicConfig};
 pub use secret::{Secret, log_filter, log_format, named_secret, planted_bug};
+pub use settings::ChannelSettings;
 pub use sources::{OdooConfig, PollConfig, SnsConfig, Sqs};
+pub use tokens::{IssuedTokens, Stored, TokenStore};
 pub use url::check_base_url;
-pub use values::{ByteSize, Millis};
+pub use values::{ByteSize, Day, Millis};
 pub use verify::Verify;
 pub use written::{SettingScope, WrittenSettings};
 

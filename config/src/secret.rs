@@ -33,9 +33,16 @@ impl Secret {
         &self.value
     }
 
+    /// Takes the text as the value, whatever it begins with.
+    pub(super) fn take_literally(&mut self) {
+        self.value.clone_from(&self.source);
+    }
+
     /// Reads the value: `env:NAME`, `file:PATH` relative to the config, or a literal in a private file.
     pub(super) fn resolve(&mut self, config: &Path, private: bool) -> Result<(), String> {
-        let value = if let Some(name) = self.source.strip_prefix("env:") {
+        let value = if !self.value.is_empty() {
+            self.value.clone()
+        } else if let Some(name) = self.source.strip_prefix("env:") {
             std::env::var(name).map_err(|_| format!("the environment has no {name}"))?
         } else if let Some(file) = self.source.strip_prefix("file:") {
             let path = config.parent().unwrap_or(Path::new(".")).join(file);

@@ -69,3 +69,19 @@ impl<'de> Deserialize<'de> for ByteSize {
         Ok(Self(size.as_u64()))
     }
 }
+
+/// A day, such as `"2027-06-30"`: its beginning in UTC, in milliseconds since the Unix epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "String")]
+pub struct Day(pub u64);
+
+impl TryFrom<String> for Day {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        let time = humantime::parse_rfc3339(&format!("{text}T00:00:00Z")).ok();
+        let since = time.and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok());
+        let day = since.map(|since| Self(since.as_secs() * 1_000));
+        day.ok_or_else(|| format!("{text:?} is no day: write it like \"2027-06-30\""))
+    }
+}

@@ -7,6 +7,7 @@
 //! | `shopify`, `woocommerce`, `amazon`, `ebay`, `walmart`, `odoo`, `generic` | clients, by kind |
 //! | `source`, `target` | a channel of any kind, as a source of orders and as a target of quantities |
 //! | `places`, `catalogue` | places that a channel lists by itself, such as its warehouses; its listings |
+//! | `connect` | the checks of a new channel, and the subscriptions of its webhooks |
 //! | `report` | catalogues that a marketplace prepares as a file |
 //! | `outcome`, `compared`, `pushed`, `lagging` | results of pushes, and parts that several clients need for them |
 //! | `api`, `account`, `token` | calls over HTTP, and the tokens that they carry |
@@ -17,6 +18,7 @@ pub mod amazon;
 pub mod api;
 mod catalogue;
 pub mod compared;
+pub mod connect;
 pub mod ebay;
 pub mod generic;
 pub mod lagging;

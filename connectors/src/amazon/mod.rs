@@ -5,6 +5,7 @@ pub mod orders;
 pub mod quantities;
 
 mod catalogue;
+pub(crate) mod connect;
 mod feed;
 mod places;
 

@@ -2,6 +2,7 @@
 //! quantities, and `catalogue` reads listings. Both use the Inventory API and, through `trading`, the Trading API.
 
 mod catalogue;
+pub(crate) mod connect;
 mod orders;
 pub mod quantities;
 mod span;

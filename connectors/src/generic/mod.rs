@@ -12,6 +12,7 @@
 //! expected JSON names what came instead.
 
 mod catalogue;
+pub(crate) mod connect;
 mod orders;
 pub mod quantities;
 

@@ -12,6 +12,7 @@
 
 mod catalogue;
 mod client;
+pub(crate) mod connect;
 mod deliveries;
 mod erp;
 mod locations;

@@ -3,6 +3,7 @@
 
 mod catalogue;
 pub mod client;
+pub(crate) mod connect;
 mod download;
 pub mod orders;
 mod places;

@@ -10,6 +10,7 @@ use state::limits::ORDER_KEEP_MS;
 use state::{Millis, State};
 
 use super::api::{ApiError, check_page};
+use super::connect::{Subscribing, Subscriptions};
 use super::ebay::Ebay;
 use super::odoo::{CountedSince, Erp, Odoo};
 use super::shopify::orders::HasPlaces;
@@ -59,6 +60,15 @@ pub trait OrderSource: Send + Sync + 'static {
         _address_end: &str,
     ) -> impl Future<Output = Result<Vec<String>, ApiError>> + Send {
         ready(Ok(Vec::new()))
+    }
+
+    /// Brings the subscriptions of the channel's webhooks into order.
+    fn subscribe(
+        &self,
+        _channel: &ChannelConfig,
+        _how: Subscribing,
+    ) -> impl Future<Output = Result<Subscriptions, ApiError>> + Send {
+        ready(Ok(Subscriptions::default()))
     }
 
     /// One page of the catalogue; `None` if the channel offers none. `page` is `next` of the previous page.
@@ -257,6 +267,14 @@ impl OrderSource for ChannelSource {
             Self::WooCommerce(orders, _) => orders.silenced(address_end).await,
             _ => Ok(Vec::new()),
         }
+    }
+
+    async fn subscribe(
+        &self,
+        channel: &ChannelConfig,
+        how: Subscribing,
+    ) -> Result<Subscriptions, ApiError> {
+        self.subscriptions(channel, how).await
     }
 
     async fn catalogue(&self, page: Option<&str>) -> Result<Option<CataloguePage>, ApiError> {

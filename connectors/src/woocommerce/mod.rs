@@ -1,6 +1,7 @@
 //! `WooCommerce`. `orders` reads orders, `catalogue` reads listings, and `quantities` sets and reads quantities.
 
 mod catalogue;
+pub(crate) mod connect;
 mod orders;
 pub mod quantities;
 

@@ -1,0 +1,221 @@
+//! The keys of a channel as a flat list of texts. The cluster keeps connected channels in this form, and
+//! `channel connect` takes it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::Path;
+
+use toml::{Table, Value};
+
+use super::channels::{self, ChannelConfig};
+use super::faults::reword;
+use super::kind::ChannelKind;
+
+/// Most keys of one channel, and most bytes of a value. Tokens of eBay and Amazon have some thousands.
+const KEYS_MAX: usize = 200;
+const VALUE_LEN_MAX: usize = 8_192;
+
+/// Keys whose values nobody may see.
+const CREDENTIALS: [&str; 8] = [
+    "api.token",
+    "api.consumer_key",
+    "api.consumer_secret",
+    "api.client_secret",
+    "api.refresh_token",
+    "sqs.secret_access_key",
+    "sqs.session_token",
+    "secret",
+];
+/// Keys that say where credentials are sent.
+const ADDRESSES: [&str; 3] = ["api.base_url", "api.token_url", "sqs.queue_url"];
+const LISTS: [&str; 9] = [
+    "api.marketplaces",
+    "ignore",
+    "odoo.customers",
+    "odoo.returns",
+    "orders.cancelled",
+    "orders.original_keys",
+    "orders.shipped",
+    "sites",
+    "sns.topics",
+];
+/// Keys whose values are numbers, or true or false.
+const SCALARS: [&str; 13] = [
+    "api.adds_reserved",
+    "api.rows_max",
+    "home",
+    "odoo.customers",
+    "odoo.deliveries",
+    "push",
+    "rate.burst",
+    "rate.per_day",
+    "rate.per_second",
+    "shadow",
+    "sns.sha1",
+    "sqs.receivers",
+    "test",
+];
+
+/// Values by the keys of a `[[channel]]`, with dots: `api.base_url`, `odoo.locations.8`. Commas divide a list. `secret`
+/// is the one secret of its webhooks. A credential is its value: `env:` and `file:` mean nothing here.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct ChannelSettings(pub BTreeMap<String, String>);
+
+/// Shows the keys only.
+impl fmt::Debug for ChannelSettings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_set().entries(self.0.keys()).finish()
+    }
+}
+
+impl<K: Into<String>, V: Into<String>> FromIterator<(K, V)> for ChannelSettings {
+    fn from_iter<I: IntoIterator<Item = (K, V)>>(pairs: I) -> Self {
+        Self(pairs.into_iter().map(|(key, value)| (key.into(), value.into())).collect())
+    }
+}
+
+impl ChannelSettings {
+    /// Returns true if nobody may see the value of a key.
+    #[must_use]
+    pub fn is_credential(key: &str) -> bool {
+        CREDENTIALS.contains(&key)
+    }
+
+    /// The value of a key.
+    #[must_use]
+    pub fn get(&self, key: &str) -> Option<&str> {
+        self.0.get(key).map(String::as_str)
+    }
+
+    /// Sets a key.
+    pub fn set(&mut self, key: impl Into<String>, value: impl Into<String>) {
+        self.0.insert(key.into(), value.into());
+    }
+
+    /// The first key by which the other settings would send credentials to another address.
+    #[must_use]
+    pub fn other_address(&self, other: &Self) -> Option<&'static str> {
+        ADDRESSES.into_iter().find(|key| other.get(key).is_some_and(|to| self.get(key) != Some(to)))
+    }
+
+    /// Replaces the credentials in a text, such as the error of a service that repeats them.
+    #[must_use]
+    pub fn without_credentials(&self, text: &str) -> String {
+        let values = CREDENTIALS.into_iter().filter_map(|key| self.get(key));
+        values.filter(|value| !value.is_empty()).fold(text.into(), |text, of| text.replace(of, "…"))
+    }
+
+    /// Checks them by the rules of a config file. Returns the channel, or all errors. Its `location` is empty unless they
+    /// name one.
+    pub fn channel(&self, name: &str, kind: ChannelKind) -> Result<ChannelConfig, Vec<String>> {
+        let hidden = |why: &str| vec![self.without_credentials(why)];
+        let mut table = self.table().map_err(|why| hidden(&why))?;
+        table.insert("name".into(), name.into());
+        table.insert("kind".into(), kind.name().into());
+        let parsed = table.try_into::<ChannelConfig>().map_err(|error| {
+            let at = error
+                .to_string()
+                .lines()
+                .last()
+                .filter(|of| of.starts_with("in `"))
+                .map(String::from);
+            hidden(&format!("{} {}", reword(error.message()), at.unwrap_or_default()))
+        });
+        let mut channel = [parsed?.into_connected()];
+        let (mut faults, own) = (Vec::new(), format!("channel {name:?}: "));
+        channels::check(&mut channel, Path::new(""), false, &mut |_, why| {
+            faults.push(why.strip_prefix(&own).unwrap_or(&why).to_string());
+        });
+        let [channel] = channel;
+        if faults.is_empty() { Ok(channel) } else { Err(faults) }
+    }
+
+    fn table(&self) -> Result<Table, String> {
+        if self.0.len() > KEYS_MAX {
+            return Err(format!("a channel has at most {KEYS_MAX} settings"));
+        }
+        let mut all = Table::new();
+        for (key, text) in &self.0 {
+            if key.len().max(text.len()) > VALUE_LEN_MAX {
+                return Err(format!("a setting has at most {VALUE_LEN_MAX} bytes"));
+            }
+            let mut path: Vec<&str> = key.splitn(3, '.').collect();
+            let (last, value) = match path.pop() {
+                Some("secret") if path.is_empty() => ("secrets", vec![text.as_str()].into()),
+                Some("secrets" | "name" | "kind") if path.is_empty() => {
+                    return Err(format!("{key}: a connected channel has no such key"));
+                }
+                last => (last.unwrap_or_default(), value_of(key, text)?),
+            };
+            let table = path.into_iter().try_fold(&mut all, |table, part| {
+                table.entry(part).or_insert_with(|| Table::new().into()).as_table_mut()
+            });
+            table.ok_or_else(|| format!("{key}: there is no such key"))?.insert(last.into(), value);
+        }
+        Ok(all)
+    }
+}
+
+fn value_of(key: &str, text: &str) -> Result<Value, String> {
+    let one = |text: &str| {
+        if !SCALARS.contains(&key) {
+            return Ok(text.into());
+        }
+        let value = text.parse().ok();
+        let value = value.filter(|of: &Value| of.is_bool() || of.is_integer() || of.is_float());
+        value.ok_or_else(|| format!("{key}: {text:?} is neither a number nor true or false"))
+    };
+    if !LISTS.contains(&key) {
+        return one(text);
+    }
+    let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
+    items.map(one).collect::<Result<_, _>>().map(Value::Array)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn odoo(more: &[(&str, &str)]) -> Result<ChannelConfig, Vec<String>> {
+        let needed = [
+            ("api.base_url", "https://erp.example"),
+            ("api.token", "file:/etc/hostname"),
+            ("odoo.locations.8", "main"),
+            ("odoo.customers", "5, 6"),
+            ("secret", "env:PATH-of-webhooks"),
+        ];
+        let all = needed.into_iter().chain(more.iter().copied());
+        all.collect::<ChannelSettings>().channel("erp", ChannelKind::Odoo)
+    }
+
+    // A node that read `file:` here would send its own files to any address that a request names.
+    #[test]
+    fn a_credential_is_its_value() {
+        let channel =
+            odoo(&[("api.database", "2026"), ("rate.per_second", "5"), ("rate.burst", "9")])
+                .unwrap();
+        let api = channel.api.unwrap();
+        assert_eq!(api.token.unwrap().expose(), "file:/etc/hostname");
+        assert_eq!(channel.secrets[0].expose(), "env:PATH-of-webhooks");
+        assert_eq!((api.database.as_deref(), channel.rate.burst), (Some("2026"), 9));
+        assert_eq!(channel.odoo.unwrap().customers, [5, 6]);
+    }
+
+    #[test]
+    fn a_wrong_setting_is_named() {
+        for (key, value, fault) in [
+            ("api.tokn", "x", "token"),
+            ("api.base_url.x", "x", "no such key"),
+            ("secrets", "file:/etc/hostname", "no such key"),
+            ("odoo.deliveries", "yes", "true or false"),
+            ("poll.every", "soon", "poll.every"),
+            ("api.consumer_key", "ck_12345678", "has no such key"),
+            ("api.token", "short", "at least 8"),
+            ("webhook_url", "http://hooks.example", "https://"),
+            ("credential_ends", "June", "credential_ends"),
+        ] {
+            let said = odoo(&[(key, value)]).unwrap_err().concat();
+            assert!(said.contains(fault), "{key}: {said}");
+        }
+    }
+}

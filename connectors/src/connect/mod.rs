@@ -1,0 +1,283 @@
+//! Connects a channel of any kind: the keys to ask for, the seller's consent, the checks, and the subscriptions of its
+//! webhooks. Each kind has its part in `<kind>/connect.rs`.
+
+use config::{CallLimits, ChannelConfig, ChannelKind, ChannelSettings};
+use state::Millis;
+
+use crate::api::ApiError;
+use crate::places::ListedPlace;
+use crate::source::ChannelSource;
+use crate::{amazon, ebay, generic, odoo, shopify, walmart, woocommerce};
+
+/// What a person must know and give to connect a kind of channel.
+pub struct KindGuide {
+    /// Where to get the credentials, and which rights they need: one step a line.
+    pub steps: &'static [&'static str],
+    /// The keys to ask for, in order.
+    pub keys: &'static [AskedKey],
+    /// The calls that the service allows.
+    pub rate: CallLimits,
+}
+
+/// A key of [`ChannelSettings`] that a person is asked for.
+pub struct AskedKey {
+    /// The key.
+    pub key: &'static str,
+    /// Its name at the service, such as "Consumer key".
+    pub label: &'static str,
+    /// Whether it must be given.
+    pub need: KeyNeed,
+}
+
+/// Whether a key must be given.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyNeed {
+    /// Always.
+    Needed,
+    /// Not always. The checks say when.
+    Optional,
+    /// It has this value unless another is given.
+    Usually(&'static str),
+    /// It is needed, and the seller's consent gives it.
+    ByConsent,
+    /// Only the seller's consent needs it. It is no key of the config, and is not kept.
+    ForConsent,
+}
+
+/// How the result of a seller's consent comes back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ConsentReturn {
+    /// The shop posts it to a public address.
+    Posted,
+    /// The seller pastes the address at which the browser ends.
+    Pasted,
+}
+
+/// The result of the checks of a channel.
+#[derive(Debug, Default)]
+pub struct Examination {
+    /// All that was checked and is worth a line, in order.
+    pub findings: Vec<Finding>,
+    /// A text that is the same for all credentials and spellings of this shop, and for no other shop of the kind. Without
+    /// it, the address counts. It is no secret.
+    pub account: Option<String>,
+    /// Settings that the checks have found or corrected. They replace the given ones, and an empty one removes its key.
+    pub found: ChannelSettings,
+    /// The places of the channel that no setting names.
+    pub other_places: Vec<ListedPlace>,
+    /// When a credential ends, if the service says so.
+    pub credential_ends: Option<Millis>,
+}
+
+/// The result of one check.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    /// How much it matters.
+    pub verdict: Verdict,
+    /// What was found.
+    pub what: String,
+    /// What a person can do about it; empty if all is well.
+    pub cure: String,
+}
+
+/// How much a finding matters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// All is well.
+    Good,
+    /// The channel works, with a limit.
+    Warning,
+    /// The channel cannot be connected.
+    Fault,
+}
+
+impl Examination {
+    /// Adds a finding that all is well.
+    pub fn good(&mut self, what: impl Into<String>) {
+        self.add(Verdict::Good, what.into(), String::new());
+    }
+
+    /// Adds a limit of the channel.
+    pub fn warn(&mut self, what: impl Into<String>, cure: impl Into<String>) {
+        self.add(Verdict::Warning, what.into(), cure.into());
+    }
+
+    /// Adds a reason why the channel cannot be connected.
+    pub fn fault(&mut self, what: impl Into<String>, cure: impl Into<String>) {
+        self.add(Verdict::Fault, what.into(), cure.into());
+    }
+
+    fn add(&mut self, verdict: Verdict, what: String, cure: String) {
+        self.findings.push(Finding { verdict, what, cure });
+    }
+
+    /// Adds the fault for a call that failed. `step` is what the call was for, such as "reading orders", and `rights` the
+    /// cure if it was not authorised.
+    pub fn failed(&mut self, step: &str, error: &ApiError, rights: &str) {
+        let cure = match error {
+            ApiError::Unauthorised(_) => rights,
+            ApiError::Limited { .. } => "Try again in a minute",
+            ApiError::Unreachable(_) => {
+                "Check the address, and that this node can reach it. Then try again"
+            }
+            // Its text has the cure.
+            ApiError::Unusable(_) => "",
+            ApiError::NotFound | ApiError::Refused(_) | ApiError::Unreadable(_) => {
+                "Check api.base_url"
+            }
+        };
+        self.fault(format!("{step} failed: {error}"), cure);
+    }
+
+    /// The channel of some settings, with those that were found so far. Adds their errors as faults.
+    pub fn channel(
+        &mut self,
+        name: &str,
+        kind: ChannelKind,
+        given: &ChannelSettings,
+    ) -> Option<ChannelConfig> {
+        let mut all = given.clone();
+        all.0.extend(self.found.0.clone());
+        all.0.retain(|_, value| !value.is_empty());
+        let channel = all.channel(name, kind);
+        channel.map_err(|faults| faults.into_iter().for_each(|fault| self.fault(fault, ""))).ok()
+    }
+
+    /// Returns true if the channel cannot be connected.
+    #[must_use]
+    pub fn has_faults(&self) -> bool {
+        self.findings.iter().any(|finding| finding.verdict == Verdict::Fault)
+    }
+}
+
+/// The subscriptions of a channel's webhooks, by the channel's names of their topics.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Subscriptions {
+    /// Those that were in order.
+    pub found: Vec<String>,
+    /// Those that were missing or switched off, and work now.
+    pub made: Vec<String>,
+    /// Why others cannot be made, with the cure.
+    pub missing: Option<String>,
+}
+
+/// What to do with the subscriptions of a channel.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Subscribing {
+    /// Make the missing ones, and switch the others on.
+    Repair,
+    /// The same, and give all the channel's secret, which may be new.
+    Renew,
+    /// Delete them.
+    End,
+}
+
+/// The guide to a kind.
+#[must_use]
+pub const fn guide(kind: ChannelKind) -> &'static KindGuide {
+    match kind {
+        ChannelKind::Shopify => &shopify::connect::GUIDE,
+        ChannelKind::Woocommerce => &woocommerce::connect::GUIDE,
+        ChannelKind::Amazon => &amazon::connect::GUIDE,
+        ChannelKind::Ebay => &ebay::connect::GUIDE,
+        ChannelKind::Walmart => &walmart::connect::GUIDE,
+        ChannelKind::Odoo => &odoo::connect::GUIDE,
+        ChannelKind::Generic => &generic::connect::GUIDE,
+    }
+}
+
+/// How the result of the seller's consent comes back, if the kind has a page for it.
+#[must_use]
+pub const fn consent_return(kind: ChannelKind) -> Option<ConsentReturn> {
+    match kind {
+        ChannelKind::Woocommerce => Some(ConsentReturn::Posted),
+        ChannelKind::Ebay => Some(ConsentReturn::Pasted),
+        ChannelKind::Shopify
+        | ChannelKind::Amazon
+        | ChannelKind::Walmart
+        | ChannelKind::Odoo
+        | ChannelKind::Generic => None,
+    }
+}
+
+/// The address of the page on which the seller consents. `state` is a random text that the result must repeat, and
+/// `callback` the address to which it is posted.
+pub fn consent_page(
+    kind: ChannelKind,
+    settings: &ChannelSettings,
+    state: &str,
+    callback: &str,
+) -> Result<String, String> {
+    match consent_return(kind) {
+        Some(ConsentReturn::Posted) => {
+            woocommerce::connect::consent_page(settings, state, callback)
+        }
+        Some(ConsentReturn::Pasted) => ebay::connect::consent_page(settings, state),
+        None => Err(format!("kind \"{kind}\" has no page for consent")),
+    }
+}
+
+/// The settings that the result of a consent gives: the body that was posted, or the address that was pasted.
+pub async fn consented(
+    kind: ChannelKind,
+    settings: &ChannelSettings,
+    state: &str,
+    result: &[u8],
+) -> Result<ChannelSettings, String> {
+    match consent_return(kind) {
+        Some(ConsentReturn::Posted) => woocommerce::connect::consented(state, result),
+        Some(ConsentReturn::Pasted) => ebay::connect::consented(settings, state, result).await,
+        None => Err(format!("kind \"{kind}\" has no page for consent")),
+    }
+}
+
+/// Checks the address, the version, the rights and the shop's settings, and finds the settings that a person need not
+/// give. Changes nothing at the channel.
+///
+/// The settings have each needed key of the guide, `location`, and a `secret`. `is_secret_given` says whether a person
+/// chose that, and so knows it.
+pub async fn examine(
+    name: &str,
+    kind: ChannelKind,
+    settings: &ChannelSettings,
+    is_secret_given: bool,
+) -> Examination {
+    let asked = Examined { name, settings, is_secret_given };
+    match kind {
+        ChannelKind::Shopify => Box::pin(shopify::connect::examine(asked)).await,
+        ChannelKind::Woocommerce => Box::pin(woocommerce::connect::examine(asked)).await,
+        ChannelKind::Amazon => Box::pin(amazon::connect::examine(asked)).await,
+        ChannelKind::Ebay => Box::pin(ebay::connect::examine(asked)).await,
+        ChannelKind::Walmart => Box::pin(walmart::connect::examine(asked)).await,
+        ChannelKind::Odoo => Box::pin(odoo::connect::examine(asked)).await,
+        ChannelKind::Generic => Box::pin(generic::connect::examine(asked)).await,
+    }
+}
+
+/// The arguments of [`examine`].
+#[derive(Clone, Copy)]
+pub(crate) struct Examined<'a> {
+    pub name: &'a str,
+    pub settings: &'a ChannelSettings,
+    pub is_secret_given: bool,
+}
+
+impl ChannelSource {
+    /// Brings the subscriptions for [`ChannelConfig::webhook_address`] into order, or those for Amazon's queue. Those for
+    /// other addresses stay as they are. A repetition changes nothing.
+    pub(crate) async fn subscriptions(
+        &self,
+        channel: &ChannelConfig,
+        how: Subscribing,
+    ) -> Result<Subscriptions, ApiError> {
+        match self {
+            Self::Shopify(client) => Box::pin(client.subscribe(channel, how)).await,
+            Self::WooCommerce(client, _) => Box::pin(client.subscribe(channel, how)).await,
+            Self::Amazon(client) => Box::pin(client.subscribe(channel, how)).await,
+            Self::Ebay(client) => Box::pin(client.subscribe(channel, how)).await,
+            Self::Walmart(client) => Box::pin(client.subscribe(channel, how)).await,
+            Self::Odoo(client) => Box::pin(client.subscribe(channel, how)).await,
+            Self::Generic(client) => Box::pin(client.subscribe(channel, how)).await,
+        }
+    }
+}
