@@ -38,7 +38,8 @@ impl Sites {
 }
 
 /// An address without the parts in which one site's addresses differ: scheme, `www.`, default port, case and the end.
-fn site_of(address: &str) -> String {
+#[must_use]
+pub fn site_of(address: &str) -> String {
     let address = address.trim().to_ascii_lowercase();
     let rest = address.split_once("://").map_or(address.as_str(), |(_, rest)| rest);
     let rest = rest.split(['?', '#']).next().unwrap_or_default();

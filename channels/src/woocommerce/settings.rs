@@ -24,6 +24,13 @@ impl OrderSettings {
         ends.contains(&status) || ["pending", "checkout-draft", "auto-draft"].contains(&status)
     }
 
+    /// Returns true if a status has a meaning. In any other, an order keeps its units.
+    #[must_use]
+    pub fn knows(&self, status: &str) -> bool {
+        let status = self.meaning(status);
+        Self::is_built_in(status) || ["processing", "on-hold"].contains(&status)
+    }
+
     /// The status of `WooCommerce` itself that means the same as a status of the shop.
     pub(super) fn meaning<'a>(&self, status: &'a str) -> &'a str {
         let status = status.strip_prefix("wc-").unwrap_or(status);

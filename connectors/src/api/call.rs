@@ -60,6 +60,12 @@ impl ApiCall {
         Self { method, target: path.into(), headers, body, fault: None }
     }
 
+    /// The path, as it is encoded.
+    #[must_use]
+    pub fn path(&self) -> &str {
+        self.target.split('?').next().unwrap_or_default()
+    }
+
     /// Adds one part to the path. An empty part, or one of dots, would name another resource and is refused.
     #[must_use]
     pub fn segment(mut self, part: &str) -> Self {

@@ -1,6 +1,8 @@
 //! Connects a channel of any kind: the keys to ask for, the seller's consent, the checks, and the subscriptions of its
 //! webhooks. Each kind has its part in `<kind>/connect.rs`.
 
+pub(crate) mod pasted;
+
 use config::{CallLimits, ChannelConfig, ChannelKind, ChannelSettings};
 use state::Millis;
 

@@ -3,6 +3,7 @@
 //! | modules | job |
 //! | --- | --- |
 //! | `client`, `version` | calls to a database, and the differences between versions of Odoo |
+//! | `connect`, `rules` | check a database and find its settings; keep the automation rules that send webhooks |
 //! | `records` | reads the lists of sales, deliveries, moves, stock and kits |
 //! | `catalogue` | reads products |
 //! | `erp` | makes polls of these lists |
@@ -20,6 +21,7 @@ mod places;
 pub mod quantities;
 mod quants;
 mod records;
+mod rules;
 #[cfg(test)]
 mod tests;
 mod version;

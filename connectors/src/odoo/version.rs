@@ -81,6 +81,21 @@ impl Version {
         self >= Self(18, 0)
     }
 
+    /// Returns true if automation rules can send webhooks.
+    pub(super) fn has_webhooks(self) -> bool {
+        self >= Self(17, 0)
+    }
+
+    /// Returns true if an API key can have an end.
+    pub(super) fn has_ending_keys(self) -> bool {
+        self >= Self(18, 0)
+    }
+
+    /// Returns true if `has_group` takes the user's id. Until Odoo 17 it is about the caller.
+    pub(super) fn asks_groups_by_id(self) -> bool {
+        self >= Self(18, 0)
+    }
+
     /// The method of a `stock.quant` that clears a count which was not applied.
     pub(super) fn clear_count(self) -> &'static str {
         if self < Self(17, 0) {

@@ -1,9 +1,11 @@
 //! `WooCommerce`. `orders` reads orders, `catalogue` reads listings, and `quantities` sets and reads quantities.
+//! `connect` checks a store, and `webhooks` keeps its subscriptions.
 
 mod catalogue;
 pub(crate) mod connect;
 mod orders;
 pub mod quantities;
+mod webhooks;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -16,10 +18,14 @@ use base::clock;
 pub(crate) use orders::is_in_trash;
 pub use orders::{WoocommerceOrders, WoocommerceSettings};
 
+/// The end of a base URL whose calls name their route in the query too. That works with all permalinks.
+const SCRIPT: &str = "/index.php";
+
 /// `WooCommerce` reads a key only if `WordPress` knows that the call came by https. Otherwise the call counts as one
-/// without a key, which is answered 401. A user without rights is answered 403, and a wrong key 401 with another code.
-const NOT_READ: &str = "the store did not read the REST key. WordPress does not know that the site is served by https: \
-    let the proxy send X-Forwarded-Proto, and wp-config.php set HTTPS by it. Or the web server drops the \
+/// without a key, which is answered 401, as is an unknown key. A user without rights is answered 403, and a wrong secret
+/// 401 with another code.
+const NOT_READ: &str = "the store does not know the REST key, or did not read it. If the key is right, WordPress does not know \
+    that the site is served by https: let the proxy send X-Forwarded-Proto, and wp-config.php set HTTPS by it. Or the web server drops the \
     Authorization header";
 
 /// Makes the URL of a reading unique. `WordPress` forbids caching, but some caches in front of it ignore that.

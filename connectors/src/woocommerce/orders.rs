@@ -12,14 +12,14 @@ use channels::woocommerce;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{uncached, unread_key};
+use super::{SCRIPT, uncached, unread_key};
 use crate::api::{ApiAnswer, ApiCall, ApiError, ChangesPage, ChannelApi, Credential, check_page};
 use base::clock;
 
 /// Most orders on one page, as the API allows.
 const PAGE: usize = 100;
-const PATH: &str = "/wp-json/wc/v3/orders";
-const WEBHOOKS: &str = "/wp-json/wc/v3/webhooks";
+pub(super) const PATH: &str = "/wp-json/wc/v3/orders";
+pub(super) const WEBHOOKS: &str = "/wp-json/wc/v3/webhooks";
 /// Prefix of a page in the trash.
 const TRASH: &str = "trash:";
 
@@ -43,6 +43,18 @@ impl WoocommerceSettings {
             consumer_key: api.consumer_key.as_ref()?.into(),
             consumer_secret: api.consumer_secret.as_ref()?.into(),
         })
+    }
+
+    /// Adds the key to a call, and its route if the base URL ends with `/index.php`.
+    ///
+    /// With plain permalinks, `WordPress` finds a route only in `rest_route`. `WooCommerce` still reads the key only if the
+    /// path has `/wp-json/wc/`.
+    pub(super) fn authorised(&self, mut call: ApiCall) -> ApiCall {
+        if self.base_url.trim_end_matches('/').ends_with(SCRIPT) {
+            let route = call.path().trim_start_matches("/wp-json").to_string();
+            call = call.query("rest_route", &route);
+        }
+        call.basic(self.consumer_key.expose(), self.consumer_secret.expose())
     }
 }
 
@@ -129,9 +141,7 @@ impl WoocommerceOrders {
     }
 
     pub(super) async fn send(&self, call: ApiCall) -> Result<ApiAnswer, ApiError> {
-        let of = &self.settings;
-        let call = uncached(call).basic(of.consumer_key.expose(), of.consumer_secret.expose());
-        let answer = self.api.send(call).await?;
+        let answer = self.api.send(self.settings.authorised(uncached(call))).await?;
         unread_key(&answer).map_or(Ok(answer), |why| Err(ApiError::Unauthorised(why)))
     }
 }

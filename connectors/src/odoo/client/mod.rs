@@ -88,7 +88,11 @@ impl Odoo {
         if let Some(known) = known {
             return Ok(known);
         }
-        let version = self.version().await?;
+        self.open(self.version().await?).await
+    }
+
+    /// Begins a session with a server of this version.
+    pub(super) async fn open(&self, version: Version) -> Result<OdooSession, ApiError> {
         let user = if version.has_json2() { None } else { Some(self.user_of_key(version).await?) };
         let session = OdooSession { version, user };
         tracing::info!(%version, "an Odoo is spoken to");
@@ -101,7 +105,7 @@ impl Odoo {
     }
 
     /// The server's version. Odoo 19 and later have a page for it. JSON-RPC has a call, which ends with Odoo 22.
-    async fn version(&self) -> Result<Version, ApiError> {
+    pub(super) async fn version(&self) -> Result<Version, ApiError> {
         let answer = or_page(self.api.send(self.named(ApiCall::get("/web/version"))).await)?;
         let info = body(&answer).pointer("/version_info").and_then(Version::of);
         if let Some(version) = info {
@@ -120,6 +124,13 @@ impl Odoo {
             // The server may block everything but the API itself.
             None => Ok(Version::JSON2),
         }
+    }
+
+    /// The databases at this address; none if the server hides them.
+    pub(super) async fn databases(&self) -> Result<Vec<String>, ApiError> {
+        let call = ApiCall::post("/web/database/list").json(&json!({ "params": {} }));
+        let answer = unwrapped(or_page(self.api.send(call).await)?);
+        Ok(serde_json::from_slice(&answer.body).unwrap_or_default())
     }
 
     /// The id of the key's user, found by the login.

@@ -91,9 +91,7 @@ impl WoocommerceClient {
 
     /// Makes a call about so many rows, and adapts the size of such calls to its time.
     async fn call(&self, call: ApiCall, rows: usize, sort: CallSort) -> Result<Value, PushError> {
-        let of = &self.settings;
-        let call = call.basic(of.consumer_key.expose(), of.consumer_secret.expose());
-        let (answer, took) = self.api.send_timed(call).await;
+        let (answer, took) = self.api.send_timed(self.settings.authorised(call)).await;
         let succeeded = answer.as_ref().is_ok_and(|answer| answer.status.is_success());
         self.sizes().timed(sort, rows, took, succeeded);
         let answer = answer?;

@@ -10,7 +10,7 @@ use super::{
     domain::{self, compare},
     inventory,
     records::{self, OdooRecord},
-    transfers,
+    settings, transfers,
 };
 use crate::{
     clock::Millis,
@@ -63,6 +63,12 @@ pub(super) fn execute(
     if (model, method) == ("res.users", "context_get") {
         return (200, json!({"lang": "en_US", "tz": false, "uid": USER}));
     }
+    if (model, method) == ("res.users", "has_group") {
+        return settings::has_group(warehouse, arguments);
+    }
+    if settings::has(warehouse, model) {
+        return settings::answer(warehouse, book, (model, method, arguments), now);
+    }
     if (model, method) == ("product.product", "fields_get") {
         // The database has no module for kits.
         return (200, json!({}));
@@ -109,7 +115,7 @@ pub(super) fn execute(
     }
 }
 
-fn run(
+pub(super) fn run(
     method: &str,
     all: Vec<OdooRecord>,
     arguments: &Map<String, Value>,

@@ -12,7 +12,7 @@ use hyper::{
 };
 use serde_json::{Map, Value, json};
 
-use super::{OdooWarehouse, USER, api, records};
+use super::{OdooWarehouse, USER, api, records, settings};
 use crate::{
     clock::Millis,
     shop::{
@@ -122,7 +122,8 @@ fn execute(
             *field = json!(names.newer(field.as_str().unwrap_or_default())?);
         }
     }
-    if records::of(book, &warehouse.doubles, &model).is_none() {
+    let is_setting = model == "res.users" || settings::has(warehouse, &model);
+    if !is_setting && records::of(book, &warehouse.doubles, &model).is_none() {
         return Err(fault("odoo.exceptions.UserError", &format!("Object {model} doesn't exist")));
     }
     let (status, said) = api::execute(warehouse, book, (&model, &method, &arguments), now);

@@ -21,9 +21,13 @@ mod doubles;
 mod inventory;
 mod jsonrpc;
 mod records;
+mod settings;
 mod transfers;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use serde_json::{Value, json};
 
@@ -32,7 +36,7 @@ use crate::{
     shop::{
         MoveKind, ShopFaults, ShopOptions,
         book::{OrderBook, ShopChange},
-        call::{Answer, ShopCall},
+        call::{self, Answer, ShopCall},
         dialect::{Dialect, Partial, SendingRules, Try, WebhookDraft, WireMessage},
     },
 };
@@ -80,6 +84,10 @@ pub(crate) struct OdooWarehouse {
     counted: BTreeMap<usize, Counted>,
     doubles: DoubleQuants,
     transfers: Transfers,
+    /// The groups that the key's user is not in, and the modules that are not installed.
+    lacks: BTreeSet<String>,
+    /// Rules that were made through the API, by the id of their subscription.
+    rules: BTreeMap<u64, settings::AutomationRule>,
 }
 
 /// A count of the main location that is not applied yet.
@@ -101,6 +109,8 @@ impl OdooWarehouse {
             counted: BTreeMap::new(),
             doubles: DoubleQuants::new(options),
             transfers: Transfers::default(),
+            lacks: options.missing_scopes.clone(),
+            rules: BTreeMap::new(),
         }
     }
 }
@@ -175,7 +185,9 @@ impl Dialect for OdooWarehouse {
     }
 
     fn answer(&mut self, book: &mut OrderBook, call: &ShopCall, now: Millis) -> Answer {
-        if self.version < 19 {
+        if call.path == "/web/database/list" {
+            call::json(200, &json!({"jsonrpc": "2.0", "id": null, "result": [self.name]}))
+        } else if self.version < 19 {
             jsonrpc::answer(self, book, call, now)
         } else {
             api::answer(self, book, call, now)

@@ -36,7 +36,11 @@ pub(super) struct OdooRecord {
 }
 
 impl OdooRecord {
-    fn new<const N: usize>(id: u64, at: Millis, fields: [(&'static str, Value); N]) -> Self {
+    pub(super) fn new<const N: usize>(
+        id: u64,
+        at: Millis,
+        fields: [(&'static str, Value); N],
+    ) -> Self {
         let mut fields = BTreeMap::from(fields);
         fields.insert("id", json!(id));
         fields.insert("write_date", json!(time(at)));
@@ -120,12 +124,11 @@ pub(super) fn of(book: &OrderBook, doubles: &DoubleQuants, model: &str) -> Optio
         }
         "stock.picking" => Vec::new(),
         "stock.warehouse" => {
-            let fields = [
-                ("lot_stock_id", many2one(STOCK, "WH/Stock")),
-                ("out_type_id", many2one(DELIVERIES, "Delivery Orders")),
-                ("company_id", many2one(COMPANY, "My Company")),
-            ];
-            vec![OdooRecord::new(WAREHOUSE, 0, fields)]
+            let places = book.places().into_iter().filter_map(|place| place.parse().ok());
+            (WAREHOUSE..)
+                .zip([STOCK].into_iter().chain(places))
+                .map(|(id, stock)| warehouse(id, stock))
+                .collect()
         }
         "stock.location" => {
             let places = book.places().into_iter().filter_map(|place| place.parse().ok());
@@ -363,6 +366,16 @@ fn or_false(text: &str) -> Value {
     if text.is_empty() { json!(false) } else { json!(text) }
 }
 
+/// A warehouse. Each place is the stock of one, and the first ships for all.
+fn warehouse(id: u64, stock: u64) -> OdooRecord {
+    let fields = [
+        ("lot_stock_id", many2one(stock, &location(stock).0)),
+        ("out_type_id", many2one(DELIVERIES, "Delivery Orders")),
+        ("company_id", many2one(COMPANY, "My Company")),
+    ];
+    OdooRecord::new(id, 0, fields)
+}
+
 fn place(id: u64) -> OdooRecord {
     let (name, usage) = location(id);
     let path = if id == SHELF { format!("{STOCK}/{id}/") } else { format!("{id}/") };
@@ -405,7 +418,7 @@ fn sale_state(order: &ShopOrder) -> &'static str {
     if order.status == ShopOrderStatus::Cancelled { "cancel" } else { "sale" }
 }
 
-fn many2one(id: u64, name: &str) -> Value {
+pub(super) fn many2one(id: u64, name: &str) -> Value {
     json!([id, name])
 }
 

@@ -13,6 +13,7 @@ pub(crate) use crate::door::Answer;
 use crate::door::CallRefusal;
 
 /// A call, parsed.
+#[derive(Clone)]
 pub(crate) struct ShopCall {
     pub(crate) method: Method,
     /// The path, not decoded.

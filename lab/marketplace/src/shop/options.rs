@@ -16,6 +16,7 @@ use crate::{
     options::{Costs, LIVELY_TIME_SCALE},
     shopify::{self, sign::WebhookTopic},
     sqs::SimulatedQueue,
+    woocommerce::WoocommerceOptions,
 };
 
 /// The kind of a shop.
@@ -155,6 +156,8 @@ pub struct ShopOptions {
     pub queue: Option<SimulatedQueue>,
     /// Options that only Amazon accounts have.
     pub amazon: AmazonOptions,
+    /// The settings of a `WooCommerce` shop.
+    pub woocommerce: WoocommerceOptions,
     /// The parent product of each variation (Shopify, `WooCommerce`).
     pub parents: BTreeMap<u64, u64>,
     /// Listings whose stock is not tracked. Their quantity cannot be set. Such a variation sells the stock
@@ -241,6 +244,7 @@ impl ShopOptions {
             costs: Costs::default(),
             queue: None,
             amazon: AmazonOptions::default(),
+            woocommerce: WoocommerceOptions::default(),
             parents: BTreeMap::new(),
             unmanaged: BTreeSet::new(),
             bundles: BTreeMap::new(),

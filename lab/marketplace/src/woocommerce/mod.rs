@@ -5,13 +5,16 @@
 //! have the same id. Before a hook is active, it sends a form with its own number, and the answer must have the status
 //! 200.
 //!
-//! A real shop has a hook for each topic. In this simulation, all hooks share one state: they are active, fail
-//! and are disabled together.
+//! A real shop has a hook for each topic. So do those that are made through the API here. The hooks of the targets share one
+//! state: they are active, fail and are disabled together.
 //!
 //! Quantities are set by `products/batch` and by `products/{parent}/variations/batch`. There is no comparison, so the
 //! last call wins.
 //!
 //! An unpaid order is `pending`. It holds its units, and lowers `stock_quantity` only when it is paid.
+//!
+//! `missing_scopes` may name `write`, for a key that can only read, and `manage_woocommerce`, for a user who may see neither
+//! settings nor webhooks.
 //!
 //! Source: the plugin's own code, `class-wc-webhook.php`, `wc-webhook-functions.php` and its REST
 //! controllers of products.
@@ -20,13 +23,15 @@ mod api;
 mod catalogue;
 mod payload;
 mod products;
+mod site;
+mod webhooks;
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::{
-    HeaderMap, StatusCode, Uri,
+    HeaderMap, Method, StatusCode, Uri,
     header::{CONNECTION, CONTENT_TYPE, HeaderValue, USER_AGENT},
 };
 use serde_json::json;
@@ -43,6 +48,8 @@ use crate::{
     shopify::sign,
     wire::hex,
 };
+
+pub use site::WoocommerceOptions;
 
 /// The number of the hook for `order.created`. The others follow.
 pub const HOOK_ID: u64 = 12;
@@ -66,6 +73,8 @@ pub(crate) struct WoocommerceShop {
     secret: String,
     key: String,
     key_secret: String,
+    missing_scopes: BTreeSet<String>,
+    site: WoocommerceOptions,
 }
 
 impl WoocommerceShop {
@@ -74,6 +83,8 @@ impl WoocommerceShop {
             secret: unescaped(&options.secret),
             key: options.api_id.clone(),
             key_secret: options.api_secret.clone(),
+            missing_scopes: options.missing_scopes.clone(),
+            site: options.woocommerce.clone(),
         }
     }
 }
@@ -122,13 +133,14 @@ impl Dialect for WoocommerceShop {
                 "updated" => 1,
                 _ => 2,
             };
+        let hook = try_.subscription.map_or(hook, |own| own.id);
         let mut message = WireMessage::json(
             &[
                 ("x-wc-webhook-source", &format!("http://{}/", try_.site)),
                 ("x-wc-webhook-topic", notice.topic),
                 ("x-wc-webhook-resource", resource),
                 ("x-wc-webhook-event", event),
-                ("x-wc-webhook-signature", &sign::signature(&self.secret, &body)),
+                ("x-wc-webhook-signature", &sign::signature(try_.secret(&self.secret), &body)),
                 ("x-wc-webhook-id", &hook.to_string()),
                 ("x-wc-webhook-delivery-id", &delivery_id(hook, try_.now)),
                 ("user-agent", USER),
@@ -151,13 +163,43 @@ impl Dialect for WoocommerceShop {
         Some(Handshake { request, proves: Box::new(|status, _| status == StatusCode::OK) })
     }
 
+    fn proof_for(&self, _book: &OrderBook, call: &ShopCall) -> Option<Handshake> {
+        let is_consent = self.site.routed(call)? == site::CONSENT;
+        is_consent.then(|| site::posted_key(call, &self.key, &self.key_secret))?
+    }
+
     fn answer(&mut self, book: &mut OrderBook, call: &ShopCall, now: Millis) -> Answer {
+        let Some(path) = self.site.routed(call) else {
+            return site::redirect(301, &format!("{}{}/", call.origin, call.path));
+        };
+        if path == site::CONSENT {
+            return site::authorize(call);
+        }
+        // The plugin looks for a key only in calls with such a path.
+        let reads_key = call.path.contains("/wp-json/wc/");
+        let call = &ShopCall { path, ..call.clone() };
         let by_query = || {
             let (key, secret) = (call.param("consumer_key"), call.param("consumer_secret"));
             Some((key?.to_owned(), secret?.to_owned()))
         };
-        let user = call.basic().or_else(by_query);
+        let user = call.basic().or_else(by_query).filter(|_| reads_key);
         let known = user.is_some_and(|(key, secret)| key == self.key && secret == self.key_secret);
+        if known && call.method != Method::GET && self.missing_scopes.contains("write") {
+            let message = "The API key provided does not have write permissions.";
+            return api::error(401, "woocommerce_rest_authentication_error", message);
+        }
+        let settings = self.site.settings(call);
+        if settings.is_some() || call.path.starts_with(webhooks::BASE) {
+            if !known || self.missing_scopes.contains("manage_woocommerce") {
+                let status = if known { 403 } else { 401 };
+                return api::error(
+                    status,
+                    "woocommerce_rest_cannot_view",
+                    "Sorry, you cannot list resources.",
+                );
+            }
+            return settings.unwrap_or_else(|| webhooks::answer(book, call));
+        }
         if products::are_asked(call) {
             return products::answer(book, call, (known, now));
         }

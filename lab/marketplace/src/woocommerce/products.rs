@@ -104,6 +104,9 @@ fn set(book: &mut OrderBook, call: &ShopCall, (parent, now): (Option<u64>, Milli
     if !create.is_empty() || !delete.is_empty() {
         return error(501, "not_simulated", "Products are neither made nor deleted here.");
     }
+    if update.is_empty() {
+        return call::json(200, &json!([]));
+    }
     book.push_log.counts.pushes += 1;
     let rows: Vec<Value> = update.iter().map(|row| set_one(book, row, (parent, now))).collect();
     call::json(200, &json!({"update": rows}))
