@@ -78,8 +78,8 @@ pub use options::{Costs, Outage};
 pub use shop::{
     AnswerRate, ComparedRow, Label, MoveKind, OpenOrder, OrderBook, OriginalOrder, ProductEvent,
     Restock, SaleWay, SentWebhook, SetResult, SettingManner, ShopChange, ShopFaults, ShopItem,
-    ShopKind, ShopOptions, ShopOrder, ShopOrderLine, ShopProduct, SimulatedShop, Stats,
-    Subscription, Totals, VirtualShop, WalmartAuth, WebhookDraft,
+    ShopKind, ShopOptions, ShopOrder, ShopOrderLine, ShopProduct, ShopSubscription, SimulatedShop,
+    Stats, Subscription, Totals, VirtualShop, WalmartAuth, WebhookDraft,
 };
 pub use warehouse::{Bin, Oversell, Warehouse};
 pub use wire::hex;

@@ -23,6 +23,8 @@ pub(crate) struct ShopCall {
     pub(crate) body: Bytes,
     /// `http://` and the requested host.
     pub(crate) origin: String,
+    /// The request of `Dialect::proof_for` was answered correctly.
+    pub(crate) is_proven: bool,
 }
 
 impl ShopCall {
@@ -33,6 +35,7 @@ impl ShopCall {
             path: uri.path().to_owned(),
             query: pairs(uri.query().unwrap_or_default()),
             origin: format!("http://{host}"),
+            is_proven: false,
             headers,
             body,
         }

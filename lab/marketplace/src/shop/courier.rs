@@ -29,6 +29,8 @@ pub(super) struct WebhookJob {
     number: u64,
     notice: WebhookDraft,
     targets: Arc<[Uri]>,
+    /// The id of its subscription; `None` for the targets of the options.
+    subscription: Option<u64>,
     /// The delay before the first try, so that later webhooks overtake it.
     delay: Duration,
     /// The target of a second copy that is sent at once.
@@ -38,22 +40,41 @@ pub(super) struct WebhookJob {
     answer_lost: f64,
 }
 
-/// Adds webhooks to the log, and chooses their faults. Nothing is sent without targets or a subscription.
+/// Adds webhooks to the log, and chooses their faults: one for the targets, and one for each subscription.
 pub(super) fn book(state: &mut ShopState, notices: Vec<WebhookDraft>) -> Vec<WebhookJob> {
-    if state.targets.is_empty() {
-        return Vec::new();
+    let mut jobs = Vec::new();
+    for notice in notices {
+        let subscribed = state.book.subscriptions.of_topic(notice.topic);
+        let mut receivers: Vec<(Option<u64>, Arc<[Uri]>)> = subscribed
+            .filter_map(|of| Some((Some(of.id), [sign::target(&of.address).ok()?].into())))
+            .collect();
+        if !state.targets.is_empty() && state.dialect.targets_get(notice.topic) {
+            if state.subscription == Subscription::Active {
+                receivers.push((None, Arc::clone(&state.targets)));
+            } else {
+                state.stats.unsubscribed += 1;
+            }
+        }
+        let coalesces = !receivers.is_empty() && state.dialect.manner().coalesces;
+        if coalesces && !state.waiting.insert((notice.topic, notice.subject)) {
+            state.stats.coalesced += 1;
+            continue;
+        }
+        for (subscription, targets) in receivers {
+            jobs.extend(book_one(state, notice.clone(), subscription, targets));
+        }
     }
-    notices.into_iter().filter_map(|notice| book_one(state, notice)).collect()
+    jobs
 }
 
-fn book_one(state: &mut ShopState, mut notice: WebhookDraft) -> Option<WebhookJob> {
-    if state.subscription != Subscription::Active {
-        state.stats.unsubscribed += 1;
-        return None;
-    }
-    if state.dialect.manner().coalesces && !state.waiting.insert((notice.topic, notice.subject)) {
-        state.stats.coalesced += 1;
-        return None;
+fn book_one(
+    state: &mut ShopState,
+    mut notice: WebhookDraft,
+    subscription: Option<u64>,
+    targets: Arc<[Uri]>,
+) -> Option<WebhookJob> {
+    if let Some(id) = subscription {
+        notice.key = format!("{} to {id}", notice.key);
     }
     let mut fate = state.fate(&notice.key);
     notice.id = fate.uuid();
@@ -62,7 +83,7 @@ fn book_one(state: &mut ShopState, mut notice: WebhookDraft) -> Option<WebhookJo
     let delayed = fate.chance(faults.delay);
     let delay = fate.up_to(faults.delay_max);
     let duplicated = fate.chance(faults.duplicate);
-    let target = fate.below(u64::try_from(state.targets.len()).unwrap_or(0));
+    let target = fate.below(u64::try_from(targets.len()).unwrap_or(0));
     let answer_lost = faults.answer_lost;
     let number = state.log.push(SentWebhook {
         id: notice.id.clone(),
@@ -83,7 +104,8 @@ fn book_one(state: &mut ShopState, mut notice: WebhookDraft) -> Option<WebhookJo
     Some(WebhookJob {
         number,
         notice,
-        targets: Arc::clone(&state.targets),
+        targets,
+        subscription,
         delay: if delayed { delay } else { Duration::ZERO },
         duplicate: duplicated.then(|| usize::try_from(target).unwrap_or(0)),
         fate,
@@ -140,8 +162,13 @@ fn compose(inner: &ShopInner, job: &WebhookJob, target: usize, number: u32) -> O
     let mut guard = inner.lock();
     let ShopState { dialect, book, waiting, subscription, .. } = &mut *guard;
     waiting.remove(&(job.notice.topic, job.notice.subject));
-    let try_ = Try { number, target, site: inner.address, now: clock::now_ms() };
-    (*subscription != Subscription::Disabled).then(|| dialect.compose(book, &job.notice, &try_))
+    let subscription = match job.subscription {
+        Some(id) => Some(book.subscriptions.get(id).filter(|of| of.is_on)?),
+        None if *subscription == Subscription::Disabled => return None,
+        None => None,
+    };
+    let try_ = Try { number, target, site: inner.address, now: clock::now_ms(), subscription };
+    Some(dialect.compose(book, &job.notice, &try_))
 }
 
 fn pick(targets: &[Uri], nth: usize) -> Option<&Uri> {
@@ -187,7 +214,7 @@ async fn attempt(
     let (target, took) = (uri.to_string(), start.elapsed());
     let Sending { retry, duplicate, lost, .. } = sending;
     let attempt = Attempt { at_ms, target, retry, duplicate, took, outcome };
-    note(inner, job.number, attempt, lost)
+    note(inner, job, attempt, lost)
 }
 
 /// Sends a request and reads the whole answer.
@@ -206,7 +233,7 @@ pub(super) async fn exchange(
 }
 
 /// Records an answer. Returns whether the sender takes it as a success.
-fn note(inner: &ShopInner, number: u64, attempt: Attempt, lost: bool) -> bool {
+fn note(inner: &ShopInner, job: &WebhookJob, attempt: Attempt, lost: bool) -> bool {
     inner.act(|state| {
         let ShopState { stats, log, dialect, .. } = state;
         let manner = dialect.manner();
@@ -219,15 +246,16 @@ fn note(inner: &ShopInner, number: u64, attempt: Attempt, lost: bool) -> bool {
             _ => None,
         };
         let taken = status.is_some_and(|status| manner.accepted.contains(&status));
-        if manner.gone_disables && status == Some(410) {
-            state.subscription = Subscription::Disabled;
-        }
-        if let Some(delivery) = log.get_mut(number) {
+        let is_gone = manner.gone_disables && status == Some(410);
+        if let Some(delivery) = log.get_mut(job.number) {
             // The receiver has accepted it, even if the sender does not know.
             if taken {
                 delivery.progress = WebhookProgress::Acknowledged;
             }
             delivery.attempts.push(attempt);
+        }
+        if is_gone {
+            switch_off(state, job);
         }
         taken && !lost
     })
@@ -236,9 +264,15 @@ fn note(inner: &ShopInner, number: u64, attempt: Attempt, lost: bool) -> bool {
 fn finish(inner: &ShopInner, job: &WebhookJob, accepted: bool) {
     inner.act(|state| {
         state.stats.webhooks_pending -= 1;
+        let own = job.subscription.map(|id| state.book.subscriptions.get_mut(id));
+        let count = own
+            .map_or(Some(&mut state.failures_in_row), |own| own.map(|of| &mut of.failures_in_row));
+        let failures = count.map_or(0, |count| {
+            *count = if accepted { 0 } else { *count + 1 };
+            *count
+        });
         if accepted {
             state.stats.acknowledged += 1;
-            state.failures_in_row = 0;
             return;
         }
         state.stats.given_up += 1;
@@ -246,10 +280,17 @@ fn finish(inner: &ShopInner, job: &WebhookJob, accepted: bool) {
         if let Some(delivery) = delivery.filter(|d| d.progress == WebhookProgress::Pending) {
             delivery.progress = WebhookProgress::GivenUp;
         }
-        state.failures_in_row += 1;
         let max = state.dialect.manner().failures_max;
-        if max.is_some_and(|max| state.failures_in_row >= max) {
-            state.subscription = Subscription::Disabled;
+        if max.is_some_and(|max| failures >= max) {
+            switch_off(state, job);
         }
     });
+}
+
+fn switch_off(state: &mut ShopState, job: &WebhookJob) {
+    match job.subscription.map(|id| state.book.subscriptions.get_mut(id)) {
+        Some(Some(subscription)) => subscription.is_on = false,
+        Some(None) => {}
+        None => state.subscription = Subscription::Disabled,
+    }
 }

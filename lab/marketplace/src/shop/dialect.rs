@@ -49,6 +49,16 @@ pub(crate) trait Dialect: Send {
         None
     }
 
+    /// Whether the targets of the options get the webhooks of a topic.
+    fn targets_get(&self, _topic: &str) -> bool {
+        true
+    }
+
+    /// The request that the shop sends before it answers this call. [`ShopCall::is_proven`] then has the result.
+    fn proof_for(&self, _book: &OrderBook, _call: &ShopCall) -> Option<Handshake> {
+        None
+    }
+
     /// Answers one call of its API.
     fn answer(&mut self, book: &mut OrderBook, call: &ShopCall, now: Millis) -> Answer;
 
@@ -192,6 +202,15 @@ pub(crate) struct Try<'a> {
     /// The address of the shop itself.
     pub(crate) site: std::net::SocketAddr,
     pub(crate) now: Millis,
+    /// `None` for a target of the options.
+    pub(crate) subscription: Option<&'a super::ShopSubscription>,
+}
+
+impl<'a> Try<'a> {
+    /// The key of its signature: the subscription's, or else the shop's own.
+    pub(crate) fn secret(&self, own: &'a str) -> &'a str {
+        self.subscription.map(|of| of.secret.as_str()).filter(|of| !of.is_empty()).unwrap_or(own)
+    }
 }
 
 /// The request of one try.

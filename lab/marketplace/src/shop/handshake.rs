@@ -36,7 +36,7 @@ async fn forever(inner: &ShopInner) {
 
 /// Tries each target once. Returns true if nothing is pending.
 async fn shake(inner: &ShopInner, tried: usize) -> bool {
-    let (targets, handshake, answer_max) = {
+    let (targets, handshake) = {
         let state = inner.lock();
         let targets = Arc::clone(&state.targets);
         let Some(target) = tried.checked_rem(targets.len()).and_then(|at| targets.get(at)) else {
@@ -44,19 +44,13 @@ async fn shake(inner: &ShopInner, tried: usize) -> bool {
         };
         let nonce = state.fate(&format!("challenge {tried}")).uuid();
         let handshake = state.dialect.handshake(target, &nonce);
-        (Arc::clone(&state.targets), handshake, state.dialect.manner().answer_max)
+        (Arc::clone(&state.targets), handshake)
     };
-    let Some(Handshake { request, proves }) = handshake else {
+    let Some(handshake) = handshake else {
         inner.act(|state| state.subscription = Subscription::Active);
         return true;
     };
-    let outcome = exchange(inner, request, answer_max).await;
-    let proven = match &outcome {
-        RequestOutcome::Answered { status, body } => {
-            StatusCode::from_u16(*status).is_ok_and(|status| proves(status, body))
-        }
-        _ => false,
-    };
+    let proven = prove(inner, handshake).await;
     inner.act(|state| {
         let stale = !same(&state.targets, &targets);
         if proven {
@@ -69,6 +63,18 @@ async fn shake(inner: &ShopInner, tried: usize) -> bool {
         }
         proven || stale
     })
+}
+
+/// Sends the request of a handshake. Returns true if the answer passes its check.
+pub(super) async fn prove(inner: &ShopInner, handshake: Handshake) -> bool {
+    let Handshake { request, proves } = handshake;
+    let answer_max = inner.lock().dialect.manner().answer_max;
+    match exchange(inner, request, answer_max).await {
+        RequestOutcome::Answered { status, body } => {
+            StatusCode::from_u16(status).is_ok_and(|status| proves(status, &body))
+        }
+        _ => false,
+    }
 }
 
 fn same(one: &Arc<[Uri]>, other: &Arc<[Uri]>) -> bool {

@@ -11,6 +11,7 @@
 //! | several places of a shop, such as a warehouse and a counter | `places` |
 //! | what a kind must define | `dialect` |
 //! | how a webhook is sent and repeated, and the proof of its address before | `courier`, `handshake` |
+//! | subscriptions that a client makes through the API | `subscriptions` |
 //! | customers, and what follows a sale | `customers` |
 //! | products that are renamed, deleted and made anew | `merchant` |
 //! | unpaid orders, copies of orders, flash sales, a second program | `habits` |
@@ -41,6 +42,7 @@ mod push_log;
 pub(crate) mod seller_skus;
 mod server;
 mod state;
+mod subscriptions;
 mod totals;
 mod virtual_shop;
 
@@ -63,6 +65,7 @@ pub use log::{SentWebhook, Stats};
 pub use options::{
     AnswerRate, SettingManner, ShopFaults, ShopItem, ShopKind, ShopOptions, WalmartAuth,
 };
+pub use subscriptions::ShopSubscription;
 pub use totals::Totals;
 pub use virtual_shop::VirtualShop;
 
@@ -85,7 +88,7 @@ pub struct SimulatedShop {
     inner: Arc<ShopInner>,
 }
 
-/// Whether webhooks are sent.
+/// Whether webhooks are sent to the targets of the options.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subscription {
     /// The target has not yet passed the handshake.
@@ -222,6 +225,24 @@ impl SimulatedShop {
     /// Subscribes again after too many failures, as a person would do by hand.
     pub fn enable(&self) {
         self.inner.act(ShopState::subscribe);
+    }
+
+    /// The subscriptions that were made through its API, oldest first.
+    #[must_use]
+    pub fn subscriptions(&self) -> Vec<ShopSubscription> {
+        self.inner.lock().book.subscriptions.all.clone()
+    }
+
+    /// Switches those subscriptions off, as a channel does after failures.
+    pub fn switch_off_subscriptions(&self) {
+        self.inner.act(|state| {
+            state.book.subscriptions.all.iter_mut().for_each(|of| of.is_on = false);
+        });
+    }
+
+    /// Deletes those subscriptions.
+    pub fn delete_subscriptions(&self) {
+        self.inner.act(|state| state.book.subscriptions.all.clear());
     }
 
     /// Waits until the subscription is active.

@@ -164,7 +164,7 @@ pub struct ShopOptions {
     pub bundles: BTreeMap<u64, Vec<(u64, u32)>>,
     /// Listings that are sold by length or weight (`WooCommerce`). Their units here are tenths: 15 is 1.5 in payloads.
     pub in_tenths: BTreeSet<u64>,
-    /// Access scopes that the app was not granted (Shopify).
+    /// Rights that the credentials lack, by the channel's names of them.
     pub missing_scopes: BTreeSet<String>,
     /// The settings of an eBay seller.
     pub ebay: EbayOptions,
@@ -180,7 +180,7 @@ pub struct ShopOptions {
     /// once. It is not scaled.
     pub queue_runs_every: Duration,
     /// The URLs of webhooks (`http://` only). The first is the primary one, and a retry goes to the next. Without any,
-    /// there is no subscription and nothing is sent.
+    /// only the subscriptions that a client makes get webhooks.
     pub targets: Vec<String>,
     /// Orders a second, on average. With 0, only the test sells.
     pub orders_per_second: f64,

@@ -78,7 +78,14 @@ async fn answer(
     let Ok(body) = Limited::new(body, body_max).collect().await else {
         return Ok(call::json(413, &json!({"message": "Payload Too Large"})));
     };
-    let call = ShopCall::new(parts.method, &parts.uri, parts.headers, body.to_bytes());
+    let mut call = ShopCall::new(parts.method, &parts.uri, parts.headers, body.to_bytes());
+    let proof = {
+        let state = inner.lock();
+        state.dialect.proof_for(&state.book, &call)
+    };
+    if let Some(proof) = proof {
+        call.is_proven = super::handshake::prove(inner, proof).await;
+    }
     inner.settle();
     let (answer, jobs, is_lost) = inner.act(|state| {
         if let Some(wait) = over_the_limit(state) {

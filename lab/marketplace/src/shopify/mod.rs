@@ -185,9 +185,13 @@ impl ShopifyDialect {
         changes.map(|(topic, body)| (topic, id, body)).collect()
     }
 
+    fn is_sent(&self, book: &OrderBook, topic: WebhookTopic) -> bool {
+        self.topics.contains(&topic) || book.subscriptions.wants(topic.as_str())
+    }
+
     /// The webhooks of all levels that changed since the last report.
     fn level_bodies(&mut self, book: &OrderBook, at: Millis) -> Vec<(WebhookTopic, u64, Value)> {
-        if !self.topics.contains(&WebhookTopic::InventoryLevelsUpdate) {
+        if !self.is_sent(book, WebhookTopic::InventoryLevelsUpdate) {
             return Vec::new();
         }
         let changed = self.levels.changed(book).into_iter();
@@ -227,8 +231,8 @@ impl Dialect for ShopifyDialect {
         };
         bodies.extend(self.level_bodies(book, at));
         let event = self.events.uuid();
-        let subscribed = bodies.into_iter().filter(|(topic, ..)| self.topics.contains(topic));
-        let notices = subscribed.map(|(topic, subject, body)| {
+        bodies.retain(|(topic, ..)| self.is_sent(book, *topic));
+        let notices = bodies.into_iter().map(|(topic, subject, body)| {
             self.webhooks_sent += 1;
             WebhookDraft {
                 key: format!("webhook {}", self.webhooks_sent),
@@ -237,6 +241,10 @@ impl Dialect for ShopifyDialect {
             }
         });
         notices.collect()
+    }
+
+    fn targets_get(&self, topic: &str) -> bool {
+        self.topics.iter().any(|of| of.as_str() == topic)
     }
 
     fn compose(&mut self, _book: &OrderBook, notice: &WebhookDraft, _try: &Try<'_>) -> WireMessage {

@@ -21,6 +21,7 @@ use super::{
     keys::AnsweredKeys,
     options::{ShopItem, ShopOptions},
     push_log::PushLog,
+    subscriptions::ShopSubscriptions,
     totals::Totals,
 };
 use crate::{
@@ -290,6 +291,7 @@ pub struct OrderBook {
     pub(crate) extras: Vec<Extra>,
     pub(crate) catalogue: Catalogue,
     pub(crate) push_log: PushLog,
+    pub(crate) subscriptions: ShopSubscriptions,
     /// Changes through the API that are not reported yet.
     pub(crate) happened: Vec<ShopChange>,
     pub(super) rules: BookRules,
@@ -328,6 +330,7 @@ impl OrderBook {
                 .collect(),
             catalogue: Catalogue::new(options),
             push_log: PushLog::new(seed ^ name_hash("told"), &options.faults),
+            subscriptions: ShopSubscriptions::default(),
             happened: Vec::new(),
             rules,
             due: BTreeMap::new(),
