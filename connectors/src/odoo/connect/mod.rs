@@ -241,7 +241,9 @@ impl DatabaseChecks<'_> {
         }
         if let Some(channel) = self.exam.channel(self.asked.name, ChannelKind::Odoo, given) {
             self.odoo.read_locations(&channel.meaning.odoo).await?;
-            self.odoo.locations().into_iter().for_each(|names| self.exam.good(names));
+            if let Some(names) = self.odoo.locations() {
+                self.exam.good(names);
+            }
         }
         Ok(())
     }

@@ -87,6 +87,23 @@ async fn one_of_several_databases_is_not_guessed() {
     check(&exam, Verdict::Fault, &["prod, copy"]);
 }
 
+// A server that tells no version is taken for Odoo 19, whose API is then asked in vain.
+#[tokio::test]
+async fn what_answers_in_place_of_odoo_is_named() {
+    let trial = start(19, &[]).await;
+    let moved = format!("{}/json/2/res.users", trial.node.url);
+    for (status, part) in [
+        (308, format!("api.base_url to {}", trial.node.url)),
+        (200, "a login".into()),
+        (404, "no API of Odoo".into()),
+    ] {
+        let mut answer = reply_with(status, "<html>");
+        answer.headers_mut().insert("location", moved.parse().unwrap());
+        let server = Fake::start(move |_| std::future::ready(answer.clone())).await;
+        check(&trial.examine(&[("api.base_url", &server.url)]).await, Verdict::Fault, &[&part]);
+    }
+}
+
 // Odoo's users wait for each webhook, so a second rule slows them down. A rule with an old secret is refused.
 #[tokio::test]
 async fn rules_are_made_repaired_and_ended() {
