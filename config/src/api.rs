@@ -32,7 +32,7 @@ pub struct ApiConfig {
     pub client_id: Option<String>,
     /// Amazon, eBay, Walmart, Shopify: the application's secret.
     pub client_secret: Option<Secret>,
-    /// Amazon, eBay: the token that the seller granted to the application.
+    /// Amazon, eBay, Shopify: the token that the seller granted to the application.
     pub refresh_token: Option<Secret>,
     /// Amazon, eBay, Walmart, Shopify: the URL that issues access tokens, if not the usual one.
     pub token_url: Option<String>,
@@ -98,9 +98,18 @@ const AMAZON_TOKEN_URL: &str = "https://api.amazon.com/auth/o2/token";
 const fn keys(kind: ChannelKind) -> (&'static [&'static str], &'static [&'static str]) {
     match kind {
         // Either `token`, or the application's id and secret.
-        ChannelKind::Shopify => {
-            (&[], &["token", "client_id", "client_secret", "token_url", "version", "location_id"])
-        }
+        ChannelKind::Shopify => (
+            &[],
+            &[
+                "token",
+                "client_id",
+                "client_secret",
+                "refresh_token",
+                "token_url",
+                "version",
+                "location_id",
+            ],
+        ),
         ChannelKind::Woocommerce => (&["consumer_key", "consumer_secret"], &["rows_max"]),
         ChannelKind::Amazon => {
             let needed =
@@ -144,6 +153,9 @@ impl ApiConfig {
             faults.push(
                 "api.token: kind \"shopify\" needs it, or client_id and client_secret".into(),
             );
+        }
+        if kind == ChannelKind::Shopify && self.refresh_token.is_some() && !has_app {
+            faults.push("api.refresh_token: it needs client_id and client_secret".into());
         }
         for (key, secret) in self.secrets_mut() {
             if let Err(why) = secret.resolve(path, private) {

@@ -31,7 +31,7 @@ pub struct AmazonSettings {
     /// The application's secret.
     pub client_secret: Credential,
     /// The token that the seller granted to the application.
-    pub refresh_token: Credential,
+    pub refresh_token: token::RefreshToken,
     /// The marketplaces whose orders are read. Quantities are set in the first one, unless a listing names another.
     pub marketplaces: Vec<String>,
     /// The merchant token.
@@ -47,7 +47,7 @@ impl AmazonSettings {
             token_url: api.token_url(config::ChannelKind::Amazon),
             client_id: api.client_id.clone()?,
             client_secret: api.client_secret.as_ref()?.into(),
-            refresh_token: api.refresh_token.as_ref()?.into(),
+            refresh_token: token::RefreshToken::of(api)?,
             marketplaces: api.marketplaces.clone(),
             seller_id: api.seller_id.clone()?,
         })

@@ -1,12 +1,15 @@
 //! Connects a channel of any kind: the keys to ask for, the seller's consent, the checks, and the subscriptions of its
 //! webhooks. Each kind has its part in `<kind>/connect.rs`.
 
-use config::{CallLimits, ChannelConfig, ChannelKind, ChannelSettings};
+use std::sync::Arc;
+
+use config::{CallLimits, ChannelConfig, ChannelKind, ChannelSettings, TokenStore as _};
 use state::Millis;
 
-use crate::api::ApiError;
+use crate::api::{ApiError, quoted};
 use crate::places::ListedPlace;
 use crate::source::ChannelSource;
+use crate::token::MemoryTokens;
 use crate::{amazon, ebay, generic, odoo, shopify, walmart, woocommerce};
 
 /// What a person must know and give to connect a kind of channel.
@@ -67,6 +70,8 @@ pub struct Examination {
     pub other_places: Vec<ListedPlace>,
     /// When a credential ends, if the service says so.
     pub credential_ends: Option<Millis>,
+    /// The tokens that the checks were given.
+    tokens: Arc<MemoryTokens>,
 }
 
 /// The result of one check.
@@ -139,8 +144,50 @@ impl Examination {
         let mut all = given.clone();
         all.0.extend(self.found.0.clone());
         all.0.retain(|_, value| !value.is_empty());
-        let channel = all.channel(name, kind);
+        let mut channel = all.channel(name, kind);
+        if let Ok(ChannelConfig { api: Some(api), .. }) = &mut channel {
+            api.tokens = Some(Arc::<MemoryTokens>::clone(&self.tokens));
+        }
         channel.map_err(|faults| faults.into_iter().for_each(|fault| self.fault(fault, ""))).ok()
+    }
+
+    /// Makes the active place with this id `api.location_id`, and lists the other active ones.
+    pub(crate) fn choose_place(&mut self, mut places: Vec<ListedPlace>, id: Option<&str>) {
+        places.retain(|place| place.is_active != Some(false));
+        let Some(at) = places.iter().position(|place| Some(place.id.as_str()) == id) else {
+            let known: Vec<_> = places
+                .iter()
+                .take(10)
+                .map(|of| format!("{} ({})", of.id, quoted(&of.name)))
+                .collect();
+            let what = id.map_or("no location fulfils online orders".into(), |id| {
+                format!("{id} is no active location")
+            });
+            return self
+                .fault(what, format!("Set api.location_id to one of: {}", known.join(", ")));
+        };
+        let own = places.remove(at);
+        self.good(format!(
+            "quantities are set at {:?} (api.location_id {})",
+            quoted(&own.name),
+            own.id
+        ));
+        self.found.set("api.location_id", own.id);
+        self.other_places = places;
+    }
+
+    /// Removes a `webhook_url` on this machine, with a warning, unless the service is on this machine too.
+    pub(crate) fn check_webhook_url(&mut self, channel: &ChannelConfig) {
+        // A config allows http on loopback only.
+        let is_local = |url: &str| url.starts_with("http://");
+        let is_simulated = channel.api.as_ref().is_some_and(|api| is_local(&api.base_url));
+        if channel.webhook_url.as_deref().is_some_and(is_local) && !is_simulated {
+            self.warn(
+                "webhooks cannot reach this machine, so only polls find sales",
+                "Give a public https address as webhook_url",
+            );
+            self.found.set("webhook_url", "");
+        }
     }
 
     /// Returns true if the channel cannot be connected.
@@ -243,7 +290,7 @@ pub async fn examine(
     is_secret_given: bool,
 ) -> Examination {
     let asked = Examined { name, settings, is_secret_given };
-    match kind {
+    let mut exam = match kind {
         ChannelKind::Shopify => Box::pin(shopify::connect::examine(asked)).await,
         ChannelKind::Woocommerce => Box::pin(woocommerce::connect::examine(asked)).await,
         ChannelKind::Amazon => Box::pin(amazon::connect::examine(asked)).await,
@@ -251,7 +298,12 @@ pub async fn examine(
         ChannelKind::Walmart => Box::pin(walmart::connect::examine(asked)).await,
         ChannelKind::Odoo => Box::pin(odoo::connect::examine(asked)).await,
         ChannelKind::Generic => Box::pin(generic::connect::examine(asked)).await,
+    };
+    // The checks have used up a refresh token that changes at each use.
+    if let Some(newest) = exam.tokens.newest().await {
+        exam.found.set("api.refresh_token", newest.refresh);
     }
+    exam
 }
 
 /// The arguments of [`examine`].
@@ -277,7 +329,10 @@ impl ChannelSource {
             Self::Ebay(client) => Box::pin(client.subscribe(channel, how)).await,
             Self::Walmart(client) => Box::pin(client.subscribe(channel, how)).await,
             Self::Odoo(client) => Box::pin(client.subscribe(channel, how)).await,
-            Self::Generic(client) => Box::pin(client.subscribe(channel, how)).await,
+            Self::Generic(_) => Ok(Subscriptions::default()),
         }
     }
 }
+
+#[cfg(test)]
+mod shop_tests;

@@ -27,7 +27,7 @@ pub struct EbaySettings {
     /// The application's secret.
     pub client_secret: Credential,
     /// The token that the seller granted. Without it, only public keys can be read, and no orders.
-    pub refresh_token: Option<Credential>,
+    pub refresh_token: Option<token::RefreshToken>,
 }
 
 impl EbaySettings {
@@ -39,7 +39,7 @@ impl EbaySettings {
             token_url: api.token_url(config::ChannelKind::Ebay),
             client_id: api.client_id.clone()?,
             client_secret: api.client_secret.as_ref()?.into(),
-            refresh_token: api.refresh_token.as_ref().map(Into::into),
+            refresh_token: token::RefreshToken::of(api),
         })
     }
 }

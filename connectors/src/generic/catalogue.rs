@@ -39,7 +39,11 @@ impl AdapterOrders {
     }
 
     /// The answer to a request; `None` for the answers that adapters give to a type which they do not know.
-    async fn optional(&self, kind: &str, data: Value) -> Result<Option<Bytes>, ApiError> {
+    pub(super) async fn optional(
+        &self,
+        kind: &str,
+        data: Value,
+    ) -> Result<Option<Bytes>, ApiError> {
         let answer = match self.adapter.ask(kind, &new_id(), data).await {
             Err(NoAnswer::NoJson(_)) => return Ok(None),
             answer => answer?,

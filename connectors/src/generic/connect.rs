@@ -1,26 +1,100 @@
-//! Connects a channel of this kind.
+//! Checks that an adapter answers, and which requests it knows. Its protocol has no subscriptions.
 
-use config::{CallLimits, ChannelConfig};
+use config::{CallLimits, ChannelKind};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::json;
 
+use super::{AdapterOrders, new_id, read, refusal};
 use crate::api::ApiError;
-use crate::connect::{Examination, Examined, KindGuide, Subscribing, Subscriptions};
+use crate::connect::{AskedKey, Examination, Examined, KeyNeed, KindGuide};
+use base::clock;
 
 pub(crate) const GUIDE: KindGuide = KindGuide {
-    steps: &[],
-    keys: &[],
+    steps: &[
+        "Run an adapter for the shop: docs/channels/generic.md has the protocol and an example.",
+        "Make a secret, with: echo \"whsec_$(openssl rand -base64 32)\"",
+        "Give the same secret to the adapter and here.",
+    ],
+    keys: &[
+        AskedKey { key: "api.base_url", label: "URL of the adapter", need: KeyNeed::Needed },
+        AskedKey { key: "secret", label: "Secret of the adapter", need: KeyNeed::Needed },
+    ],
     rate: CallLimits { per_second: 2.0, burst: 40, per_day: 0 },
 };
 
-pub(crate) async fn examine(_asked: Examined<'_>) -> Examination {
-    Examination::default()
+/// A SKU that no shop has.
+const PROBE: &str = "stockraft-check";
+const SAME_SECRET: &str = "Give the secret that the adapter has";
+
+#[derive(Deserialize)]
+struct Rows {
+    #[serde(rename = "rows")]
+    _rows: Vec<IgnoredAny>,
 }
 
-impl super::AdapterOrders {
-    pub(crate) async fn subscribe(
-        &self,
-        _channel: &ChannelConfig,
-        _how: Subscribing,
-    ) -> Result<Subscriptions, ApiError> {
-        Ok(Subscriptions::default())
+pub(crate) async fn examine(asked: Examined<'_>) -> Examination {
+    let mut exam = Examination::default();
+    if !asked.is_secret_given {
+        exam.fault("the secret is missing", SAME_SECRET);
+        return exam;
     }
+    // A slash at the end stays: for many servers it names another page.
+    let url = asked.settings.get("api.base_url").unwrap_or_default().trim();
+    exam.found
+        .set("api.base_url", format!("{}{url}", if url.contains("://") { "" } else { "https://" }));
+    let Some(channel) = exam.channel(asked.name, ChannelKind::Generic, asked.settings) else {
+        return exam;
+    };
+    let Some(shop) = AdapterOrders::new(&channel) else {
+        exam.fault("the settings name no adapter", "Check api.base_url");
+        return exam;
+    };
+    if let Err(error) = read_quantity(&shop).await {
+        exam.failed("asking the adapter for quantities.get", &error, SAME_SECRET);
+        return exam;
+    }
+    exam.good("the adapter answers, and accepts the signature");
+    if let Err(error) = try_optional(&mut exam, &shop).await {
+        exam.failed("asking the adapter for its changes and its catalogue", &error, SAME_SECRET);
+    }
+    let address = channel.webhook_address();
+    let address = address.unwrap_or_else(|| format!("/webhooks/{} of a node", asked.name));
+    exam.good(format!("the adapter must send its webhooks to {address}"));
+    exam
+}
+
+async fn read_quantity(shop: &AdapterOrders) -> Result<(), ApiError> {
+    let data = json!({ "rows": [{ "sku": PROBE, "listing": PROBE }] });
+    let answer = shop.adapter.ask("quantities.get", &new_id(), data).await?;
+    let body = refusal(&answer).map_or_else(|| answer.success(), Err)?;
+    read::<Rows>(&body).map(drop).map_err(ApiError::Unreadable)
+}
+
+/// Adds a warning for each request that the adapter does not know.
+async fn try_optional(exam: &mut Examination, shop: &AdapterOrders) -> Result<(), ApiError> {
+    let data = json!({ "since": clock::rfc3339(clock::now_ms()), "page": null });
+    let changes = shop.optional("changes.list", data).await?;
+    if changes
+        .is_none_or(|body| channels::generic::poll::deliveries(&body, &shop.settings).is_err())
+    {
+        exam.warn(
+            "the adapter lacks changes.list, so polls are off, and a lost webhook is a lost order",
+            "Add it to the adapter, and set poll.every",
+        );
+        exam.found.set("poll.every", "0s");
+    }
+    if shop.catalogue(None).await?.is_none() {
+        exam.warn(
+            "the adapter lacks catalogue.list",
+            "Add it, or link listings with `stockraft channel map`",
+        );
+    }
+    if shop.optional("catalogue.get", json!({ "id": PROBE })).await?.is_none() {
+        exam.warn(
+            "the adapter lacks catalogue.get",
+            "Add it, so that a new product is known at its first order",
+        );
+    }
+    Ok(())
 }

@@ -1,26 +1,265 @@
-//! Connects a channel of this kind.
+//! Checks a store and its app, and finds the location of its online orders.
+//!
+//! Source: shopify.dev, the references of `currentAppInstallation` and `Location`.
 
-use config::{CallLimits, ChannelConfig};
+use channels::json::shaped;
+use config::{CallLimits, ChannelKind};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
 
-use crate::api::ApiError;
-use crate::connect::{Examination, Examined, KindGuide, Subscribing, Subscriptions};
+use super::ShopifySettings;
+use super::orders::ShopifyOrders;
+use crate::api::{ApiError, quoted};
+use crate::connect::{AskedKey, Examination, Examined, KeyNeed, KindGuide};
 
 pub(crate) const GUIDE: KindGuide = KindGuide {
-    steps: &[],
-    keys: &[],
-    rate: CallLimits { per_second: 2.0, burst: 40, per_day: 0 },
+    steps: &[
+        "In the Dev Dashboard (dev.shopify.com) of the store's organisation, create an app.",
+        "Give its version the scopes read_orders, read_products, read_inventory, write_inventory, read_locations, \
+         read_fulfillments, read_merchant_managed_fulfillment_orders and read_third_party_fulfillment_orders.",
+        "Release the version, and install the app in the store.",
+        "Copy the client id and the client secret from the app's Settings.",
+        "An app from before 2026 has an access token instead. Give that, and its API secret key as the client secret.",
+    ],
+    keys: &[
+        AskedKey {
+            key: "api.base_url",
+            label: "Store (my-shop.myshopify.com)",
+            need: KeyNeed::Needed,
+        },
+        AskedKey { key: "api.client_id", label: "Client id", need: KeyNeed::Optional },
+        AskedKey { key: "api.client_secret", label: "Client secret", need: KeyNeed::Optional },
+        AskedKey {
+            key: "api.token",
+            label: "Access token of an older app",
+            need: KeyNeed::Optional,
+        },
+    ],
+    // The smallest plan restores 100 points a second. A push costs 10, and a reading more.
+    rate: CallLimits { per_second: 4.0, burst: 40, per_day: 0 },
 };
 
-pub(crate) async fn examine(_asked: Examined<'_>) -> Examination {
-    Examination::default()
+const STORE: &str = "query Store { shop { name myshopifyDomain } currentAppInstallation { accessScopes { handle } } }";
+const ORDER: &str = "query AnyOrder { orders(first: 1) { nodes { id } } }";
+const ONLINE: &str = "query Online { locations(first: 250) { nodes { id fulfillsOnlineOrders } } }";
+const LOCATION: &str = "gid://shopify/Location/";
+
+const CREDENTIALS: &str = "Check the store's address and the credentials, and that the app is installed. A client id \
+    works only if app and store belong to one organisation";
+/// The scopes without which the channel cannot work, each with its use.
+const NEEDED: [(&str, &str); 4] = [
+    ("read_orders", "orders cannot be read"),
+    ("read_products", "products cannot be read"),
+    ("read_inventory", "quantities cannot be read"),
+    ("write_inventory", "quantities cannot be set"),
+];
+/// The other scopes, each with the effect of its lack.
+const USEFUL: [(&str, &str); 4] = [
+    ("read_locations", "locations cannot be listed"),
+    ("read_fulfillments", "shipments send no webhook of their own"),
+    (ROUTING, "online orders count at the channel's own location until they are shipped"),
+    (
+        "read_third_party_fulfillment_orders",
+        "orders of fulfillment services count at the channel's own location until they are shipped",
+    ),
+];
+/// The scope that shows from which location an order will be shipped.
+pub(super) const ROUTING: &str = "read_merchant_managed_fulfillment_orders";
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct StoreAndApp {
+    shop: Shop,
+    current_app_installation: Installation,
 }
 
-impl super::orders::ShopifyOrders {
-    pub(crate) async fn subscribe(
-        &self,
-        _channel: &ChannelConfig,
-        _how: Subscribing,
-    ) -> Result<Subscriptions, ApiError> {
-        Ok(Subscriptions::default())
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Shop {
+    name: String,
+    myshopify_domain: String,
+}
+
+/// The app in a store.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Installation {
+    access_scopes: Vec<Scope>,
+}
+
+#[derive(Deserialize)]
+struct Scope {
+    handle: String,
+}
+
+/// One page of a list.
+#[derive(Deserialize)]
+pub(super) struct Nodes<T> {
+    pub(super) nodes: Vec<T>,
+}
+
+#[derive(Deserialize)]
+struct Locations {
+    locations: Nodes<Location>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Location {
+    id: String,
+    fulfills_online_orders: bool,
+}
+
+impl Installation {
+    /// Returns true if the app has a scope. The right to write includes that to read.
+    pub(super) fn has(&self, scope: &str) -> bool {
+        let writing = scope.replacen("read_", "write_", 1);
+        self.access_scopes.iter().any(|of| of.handle == scope || of.handle == writing)
     }
+}
+
+/// The cure for a missing scope.
+pub(super) fn grant(scope: &str) -> String {
+    format!("Add the scope {scope} to the app, release it, and approve it in the store")
+}
+
+impl ShopifyOrders {
+    /// The `data` of an answer without errors.
+    pub(super) async fn data<T: DeserializeOwned>(
+        &self,
+        query: &str,
+        variables: &Value,
+    ) -> Result<T, ApiError> {
+        let answer = self.answer(query, variables).await?;
+        shaped(answer.get("data").unwrap_or(&Value::Null)).map_err(ApiError::Unreadable)
+    }
+}
+
+pub(crate) async fn examine(asked: Examined<'_>) -> Examination {
+    let mut exam = Examination::default();
+    let base_url = base_url(asked.settings.get("api.base_url").unwrap_or_default());
+    exam.found.set("api.base_url", &base_url);
+    let Some(channel) = exam.channel(asked.name, ChannelKind::Shopify, asked.settings) else {
+        return exam;
+    };
+    let settings = channel.api.as_ref().and_then(ShopifySettings::of);
+    let Some(Ok(store)) = settings.map(ShopifyOrders::new) else {
+        exam.fault("the settings name no store", CREDENTIALS);
+        return exam;
+    };
+    let StoreAndApp { shop, current_app_installation: app } =
+        match store.data(STORE, &json!({})).await {
+            Ok(answer) => answer,
+            Err(error) => {
+                exam.failed("calling the store", &error, CREDENTIALS);
+                return exam;
+            }
+        };
+    let domain = quoted(&shop.myshopify_domain);
+    exam.good(format!("the store {:?} answers, as {domain}", quoted(&shop.name)));
+    // Webhooks name the store by its first domain, also after it got another.
+    if !store.is_on_loopback && base_url != format!("https://{domain}") && channel.sites.is_empty()
+    {
+        exam.found.set("sites", &domain);
+    }
+    exam.account = Some(domain);
+    for (scope, effect) in NEEDED.into_iter().filter(|(scope, _)| !app.has(scope)) {
+        exam.fault(format!("the app lacks {scope}: {effect}"), grant(scope));
+    }
+    for (scope, effect) in USEFUL.into_iter().filter(|(scope, _)| !app.has(scope)) {
+        exam.warn(format!("the app lacks {scope}: {effect}"), grant(scope));
+    }
+    if app.has("read_orders")
+        && let Err(error) = store.answer(ORDER, &json!({})).await
+    {
+        exam.failed(
+            "reading orders",
+            &error,
+            "Request access to protected customer data for the app",
+        );
+    }
+    let given = asked.settings.get("api.location_id");
+    let given = given.map(|id| format!("{LOCATION}{}", id.trim_start_matches(LOCATION)));
+    match (app.has("read_locations"), given) {
+        (true, given) => {
+            if let Err(error) = locate(&mut exam, &store, given).await {
+                exam.failed("listing locations", &error, &grant("read_locations"));
+            }
+        }
+        (false, Some(given)) => exam.found.set("api.location_id", given),
+        (false, None) => exam.fault(
+            "the store's location is not known",
+            "Grant read_locations, or give api.location_id",
+        ),
+    }
+    exam.check_webhook_url(&channel);
+    find_secret(&mut exam, asked);
+    exam
+}
+
+/// The address of a store's API, from its name, its domain, or the address of a page of its admin.
+fn base_url(given: &str) -> String {
+    let given = given.trim().to_ascii_lowercase();
+    let rest = given.split_once("://").map_or(given.as_str(), |(_, rest)| rest);
+    let rest = rest.strip_prefix("admin.shopify.com/store/").unwrap_or(rest);
+    let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    let plain = format!("http://{host}");
+    if config::check_base_url(&plain).is_ok() && !given.starts_with("https://") {
+        plain
+    } else if host.is_empty() || host.contains(['.', ':']) {
+        format!("https://{host}")
+    } else {
+        format!("https://{host}.myshopify.com")
+    }
+}
+
+/// Checks the given location, or chooses the first that fulfils online orders.
+async fn locate(
+    exam: &mut Examination,
+    store: &ShopifyOrders,
+    given: Option<String>,
+) -> Result<(), ApiError> {
+    let places = store.places().await?;
+    let own = if given.is_some() {
+        given
+    } else {
+        let listed: Locations = store.data(ONLINE, &json!({})).await?;
+        listed.locations.nodes.into_iter().find(|of| of.fulfills_online_orders).map(|of| of.id)
+    };
+    exam.choose_place(places, own.as_deref());
+    Ok(())
+}
+
+/// Shopify signs the webhooks of subscriptions that an app makes with the app's client secret.
+fn find_secret(exam: &mut Examination, asked: Examined<'_>) {
+    let subscribes =
+        exam.found.get("webhook_url").is_none() && asked.settings.get("webhook_url").is_some();
+    match asked.settings.get("api.client_secret") {
+        // Webhooks that a person made in the store's admin have another secret.
+        Some(secret) if subscribes || !asked.is_secret_given => exam.found.set("secret", secret),
+        None if subscribes && !asked.is_secret_given => {
+            exam.warn(
+                "webhooks cannot be verified without the app's secret, so only polls find sales",
+                "Give the app's API secret key as api.client_secret",
+            );
+            exam.found.set("webhook_url", "");
+        }
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+#[test]
+fn usual_addresses_name_the_store() {
+    for given in [
+        "my-shop",
+        " My-Shop.myshopify.com/ ",
+        "http://my-shop.myshopify.com/admin/products?x=1",
+        "admin.shopify.com/store/my-shop",
+        "https://admin.shopify.com/store/my-shop/orders/1",
+    ] {
+        assert_eq!(base_url(given), "https://my-shop.myshopify.com", "{given}");
+    }
+    assert_eq!(base_url("127.0.0.1:9/"), "http://127.0.0.1:9");
 }

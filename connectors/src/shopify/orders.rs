@@ -43,7 +43,7 @@ pub struct ShopifyOrders {
     store: ShopifyStore,
     /// Most orders on one page. Lowered if the store found a query too expensive.
     page: AtomicU32,
-    has_places: HasPlaces,
+    pub(super) has_places: HasPlaces,
     /// The reason why the store does not say from which places it ships.
     unplaced: Mutex<Option<String>>,
     /// How often each order was found not routed yet.

@@ -33,6 +33,8 @@ pub enum Access {
         id: String,
         /// The client secret.
         secret: Credential,
+        /// The token that the store of another organisation granted. It changes at each use.
+        refresh: Option<token::RefreshToken>,
     },
 }
 
@@ -41,11 +43,12 @@ impl ShopifySettings {
     #[must_use]
     pub fn of(api: &config::ApiConfig) -> Option<Self> {
         let access = match (&api.token, &api.client_id, &api.client_secret) {
-            (Some(token), ..) => Access::Token(token.into()),
-            (None, Some(id), Some(secret)) => Access::App {
+            (Some(token), ..) if api.refresh_token.is_none() => Access::Token(token.into()),
+            (_, Some(id), Some(secret)) => Access::App {
                 token_url: api.token_url(config::ChannelKind::Shopify),
                 id: id.clone(),
                 secret: secret.into(),
+                refresh: token::RefreshToken::of(api),
             },
             _ => return None,
         };
@@ -70,13 +73,14 @@ impl ShopifyStore {
     pub(super) fn new(settings: ShopifySettings) -> Result<Self, String> {
         let access = match settings.access {
             Access::Token(token) => StoreCredential::Token(token),
-            Access::App { token_url, id, secret } => {
+            Access::App { token_url, id, secret, refresh } => {
+                let granted = |token| TokenGrant::RefreshToken { token, scope: None };
                 StoreCredential::App(Box::new(ApiToken::new(token::TokenSettings {
                     url: token_url,
                     client_id: id,
                     client_secret: secret,
                     client_in: ClientIn::Form,
-                    grant: TokenGrant::ClientCredentials { scope: None },
+                    grant: refresh.map_or(TokenGrant::ClientCredentials { scope: None }, granted),
                     dress: std::convert::identity,
                 })?))
             }
@@ -141,6 +145,7 @@ mod tests {
             token_url: format!("{}/admin/oauth/access_token", fake.url),
             id: "app".into(),
             secret: "shpss_1".into(),
+            refresh: None,
         };
         let settings =
             ShopifySettings { base_url: fake.url.clone(), version: "2026-04".into(), access };

@@ -324,6 +324,6 @@ pub fn since(state: &State, channel: &str) -> Millis {
 #[cfg(test)]
 pub(crate) mod listing_tests;
 #[cfg(test)]
-mod shop_catalogues;
+pub(crate) mod shop_catalogues;
 #[cfg(test)]
 mod tests;

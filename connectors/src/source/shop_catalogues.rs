@@ -19,7 +19,7 @@ use crate::{OfferAddress, PushTarget, QuantityApi, QuantityRow};
 
 const OWN_PLACE: &str = "gid://shopify/Location/24826418";
 
-fn channel(lines: &str) -> ChannelConfig {
+pub(crate) fn channel(lines: &str) -> ChannelConfig {
     let text = format!("[node]\nid = 1\nregion = \"eu\"\ndata_dir = \"d\"\n[[channel]]\n{lines}");
     // Only a private file may have secrets.
     let path = std::env::temp_dir().join(format!("stockraft-{}.toml", getrandom::u64().unwrap()));

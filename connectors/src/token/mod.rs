@@ -1,15 +1,23 @@
 //! OAuth 2 access tokens that are renewed in time, for client credentials and refresh tokens (RFC 6749).
 //!
-//! A new refresh token in an answer is ignored: neither Amazon nor eBay replaces it when it is used.
+//! `refresh` keeps refresh tokens that change at each use.
 
+mod refresh;
+
+use std::sync::Arc;
 use std::time::Duration;
 
+use config::IssuedTokens;
 use serde::Deserialize;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use super::PushError;
 use super::api::{ApiAnswer, ApiCall, ApiError, ChannelApi, Credential, NoAnswer};
+use base::clock;
+
+pub(crate) use refresh::MemoryTokens;
+pub use refresh::RefreshToken;
 
 /// The error for an answer of the token's URL that is no JSON.
 const NO_JSON: &str = "no token: the answer is no JSON. Check api.base_url and api.token_url";
@@ -33,7 +41,7 @@ pub enum TokenGrant {
     /// In the name of the user who granted this refresh token.
     RefreshToken {
         /// The refresh token.
-        token: Credential,
+        token: RefreshToken,
         /// The scope, if the issuer requires one.
         scope: Option<String>,
     },
@@ -67,10 +75,14 @@ pub struct TokenSettings {
 
 /// A token that is fetched when it is first needed, and again after four fifths of its life.
 pub struct ApiToken {
-    api: ChannelApi,
-    settings: TokenSettings,
+    issuer: Arc<TokenIssuer>,
     /// Locked during a renewal: the other calls wait for it and share its result.
     kept: Mutex<TokenCache>,
+}
+
+struct TokenIssuer {
+    api: ChannelApi,
+    settings: TokenSettings,
 }
 
 #[derive(Default)]
@@ -82,6 +94,8 @@ struct TokenCache {
 struct HeldToken {
     token: Credential,
     since: Instant,
+    /// Another client asked for it, so its age is not known.
+    is_adopted: bool,
     renew_at: Instant,
     ends_at: Instant,
 }
@@ -101,13 +115,14 @@ enum TokenStep {
 struct TokenResponse {
     access_token: String,
     expires_in: Option<u64>,
+    refresh_token: Option<String>,
 }
 
 impl ApiToken {
     /// Creates the token without a call. The error says what is wrong with the URL.
     pub fn new(settings: TokenSettings) -> Result<Self, String> {
         let api = ChannelApi::of_json(&settings.url)?;
-        Ok(Self { api, settings, kept: Mutex::default() })
+        Ok(Self { issuer: Arc::new(TokenIssuer { api, settings }), kept: Mutex::default() })
     }
 
     /// Makes a call with the token. If it is refused (401, or 403, which Amazon answers to an expired token), makes the
@@ -166,20 +181,65 @@ impl ApiToken {
             TokenStep::Fail(error) => return Err(error),
             TokenStep::Renew => {}
         }
-        match self.ask().await {
-            Ok(given) => {
+        let renewed = match &self.issuer.settings.grant {
+            TokenGrant::ClientCredentials { .. } => {
+                self.issuer.ask(None).await.map(|given| HeldToken::new(given, asked))
+            }
+            TokenGrant::RefreshToken { token, .. } => {
+                let spent = refused.or(kept.held.as_ref().map(|held| &held.token)).cloned();
+                // A task of its own: a caller that is dropped meanwhile would lose the next refresh token.
+                let task = tokio::spawn(Arc::clone(&self.issuer).refresh(token.clone(), spent));
+                task.await.unwrap_or_else(|error| Err(ApiError::Unreachable(error.to_string())))
+            }
+        };
+        match renewed {
+            Ok(held) => {
                 kept.failed = None;
-                Ok(kept.held.insert(HeldToken::new(given, asked)).token.clone())
+                Ok(kept.held.insert(held).token.clone())
             }
             Err(error) => kept.failed(error, Instant::now()),
         }
     }
+}
 
-    async fn ask(&self) -> Result<TokenResponse, ApiError> {
+impl TokenIssuer {
+    /// Returns the stored access token while it lasts and is not `spent`. Otherwise renews it, and stores a new refresh
+    /// token before anybody uses the access token.
+    async fn refresh(
+        self: Arc<Self>,
+        token: RefreshToken,
+        spent: Option<Credential>,
+    ) -> Result<HeldToken, ApiError> {
+        let _turn = token.store.turn().await;
+        let newest = token.store.newest().await;
+        let (asked, now_ms) = (Instant::now(), clock::now_ms());
+        let refresh = newest.as_ref().map_or(token.first, |of| of.refresh.as_str().into());
+        if let Some(IssuedTokens { access, access_ends_ms, .. }) = newest
+            && let left_s @ 1.. = access_ends_ms.saturating_sub(now_ms) / 1_000
+            && spent.is_none_or(|spent| spent.expose() != access)
+        {
+            let stored = TokenResponse {
+                access_token: access,
+                expires_in: Some(left_s),
+                refresh_token: None,
+            };
+            return Ok(HeldToken { is_adopted: true, ..HeldToken::new(stored, asked) });
+        }
+        let mut given = self.ask(Some(&refresh)).await?;
+        let next = given.refresh_token.take();
+        if let Some(refresh) = next.filter(|next| !next.is_empty() && next != refresh.expose()) {
+            let (access, access_ends_ms) =
+                (given.access_token.clone(), now_ms + given.life_s() * 1_000);
+            token.store.keep(IssuedTokens { refresh, access, access_ends_ms }).await;
+        }
+        Ok(HeldToken::new(given, asked))
+    }
+
+    async fn ask(&self, refresh: Option<&Credential>) -> Result<TokenResponse, ApiError> {
         let of = &self.settings;
-        let (kind, scope, refresh) = match &of.grant {
-            TokenGrant::ClientCredentials { scope } => ("client_credentials", scope, None),
-            TokenGrant::RefreshToken { token, scope } => ("refresh_token", scope, Some(token)),
+        let (kind, scope) = match &of.grant {
+            TokenGrant::ClientCredentials { scope } => ("client_credentials", scope),
+            TokenGrant::RefreshToken { scope, .. } => ("refresh_token", scope),
         };
         let mut form = vec![("grant_type", kind)];
         form.extend(refresh.map(|token| ("refresh_token", token.expose())));
@@ -209,13 +269,19 @@ impl ApiToken {
     }
 }
 
+impl TokenResponse {
+    fn life_s(&self) -> u64 {
+        self.expires_in.unwrap_or(LIFE_S).clamp(1, LIFE_S_MAX)
+    }
+}
+
 impl HeldToken {
     fn new(given: TokenResponse, asked: Instant) -> Self {
-        let life = given.expires_in.unwrap_or(LIFE_S).clamp(1, LIFE_S_MAX);
-        let life = Duration::from_secs(life);
+        let life = Duration::from_secs(given.life_s());
         Self {
             token: given.access_token.into(),
             since: asked,
+            is_adopted: false,
             renew_at: asked + life * 4 / 5,
             ends_at: asked + life,
         }
@@ -231,7 +297,7 @@ impl TokenCache {
                 if now < held.renew_at || (now < held.ends_at && waits.is_some()) {
                     return TokenStep::Use(held.token.clone());
                 }
-            } else if now < held.since + YOUNG {
+            } else if !held.is_adopted && now < held.since + YOUNG {
                 return TokenStep::Fail(ApiError::Unauthorised(
                     "a new token is refused too".into(),
                 ));

@@ -118,8 +118,26 @@ async fn an_unreadable_answer_is_not_repeated() {
     assert!(matches!(&error, ApiError::Unreadable(why) if !why.contains("hunter22")), "{error}");
 }
 
+/// Without a store, a client that sent the first refresh token again would be locked out. A caller that gives up during a
+/// renewal must not lose the next one either.
+#[tokio::test]
+async fn the_next_refresh_token_is_kept_in_memory() {
+    let fake = Fake::always(200, r#"{"access_token":"one","refresh_token":"next"}"#).await;
+    let grant = TokenGrant::RefreshToken { token: "first".into(), scope: None };
+    let token = ApiToken::new(settings(&fake, ClientIn::Basic, grant)).unwrap();
+    assert!(futures::FutureExt::now_or_never(token.current(None)).is_none());
+    let adopted = token.current(None).await.unwrap();
+    token.current(Some(&adopted)).await.unwrap();
+    let sent: Vec<_> = fake.asked().into_iter().map(|asked| asked.body).collect();
+    assert_eq!(
+        sent,
+        ["first", "next"].map(|of| format!("grant_type=refresh_token&refresh_token={of}"))
+    );
+}
+
 fn kept(now: Instant) -> TokenCache {
-    let given = TokenResponse { access_token: "one".into(), expires_in: Some(1_000) };
+    let given =
+        TokenResponse { access_token: "one".into(), expires_in: Some(1_000), refresh_token: None };
     TokenCache { held: Some(HeldToken::new(given, now)), failed: None }
 }
 

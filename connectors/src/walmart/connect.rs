@@ -1,26 +1,158 @@
-//! Connects a channel of this kind.
+//! Checks a seller's key, and finds the ship nodes.
+//!
+//! Source: Walmart's references "Token Detail" and "Get Partner Configurations".
 
-use config::{CallLimits, ChannelConfig};
+use std::collections::BTreeMap;
 
-use crate::api::ApiError;
-use crate::connect::{Examination, Examined, KindGuide, Subscribing, Subscriptions};
+use config::{CallLimits, ChannelKind};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
+use super::WalmartSettings;
+use super::orders::WalmartOrders;
+use super::places::THIRD_PARTY;
+use crate::api::{ApiCall, ApiError, quoted};
+use crate::connect::{AskedKey, Examination, Examined, KeyNeed, KindGuide};
 
 pub(crate) const GUIDE: KindGuide = KindGuide {
-    steps: &[],
-    keys: &[],
-    rate: CallLimits { per_second: 2.0, burst: 40, per_day: 0 },
+    steps: &[
+        "Sign in at developer.walmart.com/generateKey as a Marketplace seller of the United States.",
+        "Copy the client id and the client secret of your own production key.",
+        "The key must have full access to inventory and feeds, and may view orders, items and reports.",
+    ],
+    keys: &[
+        AskedKey {
+            key: "api.base_url",
+            label: "Address of the API",
+            need: KeyNeed::Usually("https://marketplace.walmartapis.com"),
+        },
+        AskedKey { key: "api.client_id", label: "Client id", need: KeyNeed::Needed },
+        AskedKey { key: "api.client_secret", label: "Client secret", need: KeyNeed::Needed },
+    ],
+    // Readings and pushes each have a limit of 200 a minute.
+    rate: CallLimits { per_second: 3.3, burst: 20, per_day: 0 },
 };
 
-pub(crate) async fn examine(_asked: Examined<'_>) -> Examination {
-    Examination::default()
+const CREDENTIALS: &str =
+    "Copy the client id and secret again from developer.walmart.com/generateKey";
+
+/// A right of a key, by Walmart's name.
+struct Right {
+    name: &'static str,
+    /// Viewing is not enough.
+    writes: bool,
+    is_needed: bool,
+    effect: &'static str,
 }
 
-impl super::orders::WalmartOrders {
-    pub(crate) async fn subscribe(
+const RIGHTS: [Right; 5] = [
+    Right { name: "orders", writes: false, is_needed: true, effect: "orders cannot be read" },
+    Right { name: "item", writes: false, is_needed: true, effect: "items cannot be read" },
+    Right { name: "inventory", writes: true, is_needed: true, effect: "quantities cannot be set" },
+    Right {
+        name: "feeds",
+        writes: false,
+        is_needed: false,
+        effect: "large changes go by feed, and may fail",
+    },
+    Right {
+        name: "reports",
+        writes: false,
+        is_needed: false,
+        effect: "at most 10,000 items can be read",
+    },
+];
+
+#[derive(Deserialize)]
+struct TokenDetail {
+    /// `full_access`, `view_only` or `no_access`, by right. A right that is not named is not limited.
+    #[serde(default)]
+    scopes: BTreeMap<String, String>,
+}
+
+#[derive(Deserialize)]
+struct Profile {
+    partner: Partner,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Partner {
+    partner_id: String,
+}
+
+pub(crate) async fn examine(asked: Examined<'_>) -> Examination {
+    let mut exam = Examination::default();
+    let given = asked.settings.get("api.base_url").unwrap_or_default().trim();
+    let url = given.trim_end_matches('/').trim_end_matches("/v3");
+    exam.found
+        .set("api.base_url", format!("{}{url}", if url.contains("://") { "" } else { "https://" }));
+    let Some(channel) = exam.channel(asked.name, ChannelKind::Walmart, asked.settings) else {
+        return exam;
+    };
+    let settings = channel.api.as_ref().and_then(WalmartSettings::of);
+    let Some((Ok(seller), settings)) = settings.map(|of| (WalmartOrders::new(&of), of)) else {
+        exam.fault("the settings name no seller", CREDENTIALS);
+        return exam;
+    };
+    let call = || {
+        ApiCall::get("/v3/token/detail").basic(&settings.client_id, settings.client_secret.expose())
+    };
+    let detail: TokenDetail = match seller.parsed(call).await {
+        Ok(detail) => detail,
+        Err(error) => {
+            exam.failed("signing in at Walmart", &error, CREDENTIALS);
+            return exam;
+        }
+    };
+    exam.good("Walmart accepts the key");
+    for Right { name, writes, is_needed, effect } in RIGHTS {
+        let Some(access) = detail.scopes.get(name) else { continue };
+        if access == "no_access" || (writes && access == "view_only") {
+            let add = if is_needed { Examination::fault } else { Examination::warn };
+            let level = if writes { "Full Access" } else { "View Only" };
+            let cure =
+                format!("Give the key {level} to {name}, at developer.walmart.com/generateKey");
+            add(&mut exam, format!("the key has {access} to {name}: {effect}"), cure);
+        }
+    }
+    // A key may lack the right to read the seller's settings. All sellers share the address, so it cannot stand in.
+    let profile = seller.parsed::<Profile>(|| ApiCall::get("/v3/settings/partnerprofile")).await;
+    let account = profile.map_or(settings.client_id, |of| quoted(&of.partner.partner_id));
+    locate(&mut exam, &seller, asked.settings.get("api.location_id"), &account).await;
+    exam.account = Some(account);
+    exam.check_webhook_url(&channel);
+    exam
+}
+
+/// Checks the given ship node, or chooses one of several. The default node has the seller's partner id.
+async fn locate(
+    exam: &mut Examination,
+    seller: &WalmartOrders,
+    given: Option<&str>,
+    partner: &str,
+) {
+    match seller.places().await {
+        Ok(mut nodes) => {
+            nodes.retain(|node| node.is_active != Some(false) && !node.name.ends_with(THIRD_PARTY));
+            if given.is_some() || nodes.len() > 1 {
+                let usual = nodes.iter().find(|node| node.id == partner).or(nodes.first());
+                let own = given.map(String::from).or_else(|| usual.map(|node| node.id.clone()));
+                exam.choose_place(nodes, own.as_deref());
+            }
+        }
+        Err(error) => exam.warn(
+            format!("the ship nodes cannot be listed: {error}"),
+            "With several, give api.location_id, or let the key view the settings",
+        ),
+    }
+}
+
+impl WalmartOrders {
+    async fn parsed<T: DeserializeOwned>(
         &self,
-        _channel: &ChannelConfig,
-        _how: Subscribing,
-    ) -> Result<Subscriptions, ApiError> {
-        Ok(Subscriptions::default())
+        call: impl Fn() -> ApiCall + Send + Sync,
+    ) -> Result<T, ApiError> {
+        channels::json::read(&self.send(call).await?.success()?).map_err(ApiError::Unreadable)
     }
 }

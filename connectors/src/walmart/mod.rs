@@ -1,5 +1,5 @@
 //! Walmart's marketplace. `orders` reads orders. `quantities` sets quantities by single calls, and `feed` many at once.
-//! `catalogue` reads items.
+//! `catalogue` reads items. `connect` checks a new seller, and `subscriptions` keeps its webhooks.
 
 pub mod orders;
 pub mod quantities;
@@ -8,6 +8,7 @@ mod catalogue;
 pub(crate) mod connect;
 mod feed;
 mod places;
+mod subscriptions;
 
 use super::account::Account;
 use super::api::{ApiCall, Credential};

@@ -14,6 +14,8 @@ use crate::outcome::PushError;
 use crate::places::{ListedPlace, listed, text};
 
 const PATH: &str = "/v3/settings/shipping/shipnodes";
+/// The end of the name of a ship node that the seller does not run.
+pub(super) const THIRD_PARTY: &str = " (third party: cannot be synced)";
 /// How long the types of the ship nodes count as known.
 const KEEP: Duration = Duration::from_secs(3_600);
 
@@ -24,7 +26,7 @@ impl WalmartOrders {
         let answer: Option<Value> = serde_json::from_slice(&body).ok();
         listed(answer.as_ref(), |place| {
             let name = text(place, "shipNodeName").unwrap_or_default();
-            let note = if is_third_party(place) { " (third party: cannot be synced)" } else { "" };
+            let note = if is_third_party(place) { THIRD_PARTY } else { "" };
             Some(ListedPlace {
                 id: text(place, "shipNode")?,
                 name: name + note,

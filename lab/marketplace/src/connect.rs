@@ -54,6 +54,56 @@ pub fn shop_config(shop: &SimulatedShop, webhooks: &str) -> String {
     }
 }
 
+/// The settings that a person gives to `stockraft channel connect`, with the simulated addresses.
+#[must_use]
+pub fn shop_settings(shop: &SimulatedShop) -> Vec<(String, String)> {
+    let (options, url) = (shop.options(), shop.url());
+    let (id, key) = (options.api_id.as_str(), options.api_secret.as_str());
+    let (token_url, adapter) = (format!("{url}/auth/o2/token"), format!("{url}/stockraft"));
+    let queue = options.queue.as_ref().map(|queue| (queue.url(), queue.options()));
+    let client = |secret| [("api.client_id", id), ("api.client_secret", secret)];
+    let refresh = ("api.refresh_token", options.refresh_token.as_str());
+    let is_generic = options.kind == ShopKind::Generic;
+    let mut all = vec![("api.base_url", if is_generic { adapter.as_str() } else { url.as_str() })];
+    match options.kind {
+        ShopKind::Shopify => {
+            all.extend(
+                client(&options.secret)
+                    .into_iter()
+                    .chain(options.rotates_tokens.then_some(refresh)),
+            );
+        }
+        ShopKind::WooCommerce => {
+            all.extend([("api.consumer_key", id), ("api.consumer_secret", key)])
+        }
+        ShopKind::Amazon => {
+            all.extend(client(key));
+            all.extend([
+                refresh,
+                ("api.token_url", &token_url),
+                ("api.seller_id", &options.amazon.seller_id),
+            ]);
+        }
+        ShopKind::Ebay => all.extend(client(key).into_iter().chain([refresh])),
+        ShopKind::Walmart => all.extend(client(key)),
+        // JSON-RPC needs more than the key.
+        ShopKind::Odoo if options.odoo_version < 19 => {
+            all.extend([("api.token", key), ("api.login", id), ("api.database", &options.name)]);
+        }
+        ShopKind::Odoo => all.push(("api.token", key)),
+        ShopKind::Generic => all.push(("secret", &options.secret)),
+    }
+    if let Some((url, of)) = &queue {
+        all.extend([
+            ("sqs.queue_url", url.as_str()),
+            ("sqs.region", &of.region),
+            ("sqs.access_key_id", &of.credentials.access_key_id),
+            ("sqs.secret_access_key", &of.credentials.secret_access_key),
+        ]);
+    }
+    all.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+}
+
 fn amazon_config(shop: &SimulatedShop) -> String {
     let (options, url) = (shop.options(), shop.url());
     let sqs = options.queue.as_ref().map(|queue| {

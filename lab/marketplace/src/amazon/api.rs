@@ -195,7 +195,8 @@ impl AmazonDesk {
         if !is("client_id", &options.api_id) || !is("client_secret", &options.api_secret) {
             return wrong(401, "invalid_client", "Client authentication failed");
         }
-        if !is("refresh_token", &options.refresh_token) || self.revoked {
+        if !is("refresh_token", &self.tokens.refresh_token(&options.refresh_token)) || self.revoked
+        {
             return wrong(400, "invalid_grant", "The request has an invalid grant parameter");
         }
         let (token, life_s) = self.tokens.issue((), now);
@@ -203,7 +204,7 @@ impl AmazonDesk {
             200,
             json!({
                 "access_token": format!("{TOKEN_PREFIX}{token}"),
-                "refresh_token": options.refresh_token,
+                "refresh_token": self.tokens.use_refresh_token(&options.refresh_token, options.rotates_tokens),
                 "token_type": "bearer",
                 "expires_in": life_s,
             }),

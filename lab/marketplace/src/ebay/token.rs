@@ -31,7 +31,9 @@ pub(super) fn issue(seller: &mut EbaySeller, call: &ShopCall, now: Millis) -> An
     }
     let (grant, kind) = match call.form("grant_type").as_deref() {
         Some("client_credentials") => (SellerGrant::Application, "Application Access Token"),
-        Some("refresh_token") if call.form("refresh_token").as_ref() == Some(refresh_token) => {
+        Some("refresh_token")
+            if call.form("refresh_token") == Some(seller.tokens.refresh_token(refresh_token)) =>
+        {
             (SellerGrant::Seller, "User Access Token")
         }
         Some("refresh_token") => {
@@ -42,7 +44,12 @@ pub(super) fn issue(seller: &mut EbaySeller, call: &ShopCall, now: Millis) -> An
     };
     let (token, seconds) = seller.tokens.issue(grant, now);
     let token = format!("{PREFIX}{token}");
-    let body = json!({"access_token": token, "expires_in": seconds, "token_type": kind});
+    let mut body = json!({"access_token": token, "expires_in": seconds, "token_type": kind});
+    let rotates = seller.options.rotates_tokens && call.form("refresh_token").is_some();
+    if let Some(fields) = body.as_object_mut().filter(|_| rotates) {
+        let next = seller.tokens.use_refresh_token(&seller.options.refresh_token, rotates);
+        fields.insert("refresh_token".to_owned(), next.into());
+    }
     call::json(200, &body)
 }
 

@@ -33,7 +33,7 @@ pub(super) fn answer(
         return error(400, "the body is no JSON");
     };
     let data = asked.get("data").unwrap_or(&Value::Null);
-    match asked.get("type").and_then(Value::as_str) {
+    match asked.get("type").and_then(Value::as_str).filter(|of| !shop.unknown.contains(*of)) {
         Some("quantities.set") => {
             book.push_log.counts.pushes += 1;
             rows(data, |row| set(shop, book, row, now))

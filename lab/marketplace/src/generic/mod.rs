@@ -66,6 +66,8 @@ const MANNER: SendingRules = SendingRules {
 };
 
 pub(crate) struct GenericShop {
+    /// The types of requests that the adapter lacks.
+    unknown: std::collections::BTreeSet<String>,
     key: Vec<u8>,
     /// The revision of each item.
     revisions: Vec<u32>,
@@ -87,7 +89,12 @@ impl GenericShop {
             let sku = Some(options.label_of(item).sku).filter(|sku| known.insert(sku.clone()));
             ShopItem { sku: sku.unwrap_or_default(), ..item.clone() }
         });
-        Ok(Self { key, revisions: vec![0; options.items.len()], firsts: firsts.collect() })
+        Ok(Self {
+            unknown: options.missing_scopes.clone(),
+            key,
+            revisions: vec![0; options.items.len()],
+            firsts: firsts.collect(),
+        })
     }
 
     /// The id of a listing in payloads.

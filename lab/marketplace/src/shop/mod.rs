@@ -14,6 +14,7 @@
 //! | subscriptions that a client makes through the API | `subscriptions` |
 //! | customers, and what follows a sale | `customers` |
 //! | products that are renamed, deleted and made anew | `merchant` |
+//! | flaws of a catalogue, and orders from before | `untidy` |
 //! | unpaid orders, copies of orders, flash sales, a second program | `habits` |
 //! | the server of the API: a call, its tokens, and how many calls are allowed | `server`, `call`, `tokens`, `allowance` |
 //! | listings whose id is their SKU | `seller_skus` |
@@ -44,6 +45,7 @@ mod server;
 mod state;
 mod subscriptions;
 mod totals;
+mod untidy;
 mod virtual_shop;
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};

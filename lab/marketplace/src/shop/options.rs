@@ -126,8 +126,10 @@ pub struct ShopOptions {
     pub api_id: String,
     /// The access token (Shopify), consumer secret (`WooCommerce`), client secret (Amazon, eBay, Walmart) or API key (Odoo).
     pub api_secret: String,
-    /// The refresh token for access tokens of the seller (Amazon, eBay).
+    /// The refresh token for access tokens of the seller (Amazon, eBay, Shopify).
     pub refresh_token: String,
+    /// Each use of the refresh token replaces it, and the former one is refused from then on.
+    pub rotates_tokens: bool,
     /// The lifetime of an access token of Shopify, Amazon, eBay or Walmart. `None` is that of the real ones: a day, an hour,
     /// two hours, and a quarter of an hour. It is not scaled.
     pub token_life: Option<Duration>,
@@ -212,7 +214,7 @@ impl ShopOptions {
         };
         let (api_id, api_secret, refresh_token) = match kind {
             ShopKind::Amazon => amazon::CREDENTIALS,
-            ShopKind::Shopify => ("simulated-id", "shpat_simulated", ""),
+            ShopKind::Shopify => ("simulated-id", "shpat_simulated", "shprt_simulated"),
             _ => ("simulated-id", "simulated-api-secret", "simulated-refresh-token"),
         };
         Self {
@@ -223,6 +225,7 @@ impl ShopOptions {
             api_id: api_id.to_owned(),
             api_secret: api_secret.to_owned(),
             refresh_token: refresh_token.to_owned(),
+            rotates_tokens: false,
             token_life: None,
             verification_token: "simulated_verification_token_of_a_seller".to_owned(),
             endpoint: None,

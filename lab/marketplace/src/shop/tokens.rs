@@ -8,12 +8,14 @@ pub(crate) struct IssuedTokens<Grant> {
     life_ms: Millis,
     random: Random,
     live: BTreeMap<String, (Grant, Millis)>,
+    /// How often the refresh token was replaced.
+    rotations: u64,
 }
 
 impl<Grant: Copy> IssuedTokens<Grant> {
     pub(crate) fn new(life: Duration, seed: u64) -> Self {
         let life_ms = Millis::try_from(life.as_millis()).unwrap_or(Millis::MAX);
-        Self { life_ms, random: Random::new(seed), live: BTreeMap::new() }
+        Self { life_ms, random: Random::new(seed), live: BTreeMap::new(), rotations: 0 }
     }
 
     /// Issues a token. Returns it with its lifetime in seconds.
@@ -22,6 +24,17 @@ impl<Grant: Copy> IssuedTokens<Grant> {
         self.live.retain(|_, (_, until)| *until > now);
         self.live.insert(token.clone(), (grant, now.saturating_add(self.life_ms)));
         (token, self.life_ms / 1000)
+    }
+
+    /// The refresh token that is valid now. `first` is the one that the seller granted.
+    pub(crate) fn refresh_token(&self, first: &str) -> String {
+        if self.rotations == 0 { first.to_owned() } else { format!("{first}-{}", self.rotations) }
+    }
+
+    /// Counts a use of the refresh token, and returns the one for the next use.
+    pub(crate) fn use_refresh_token(&mut self, first: &str, rotates: bool) -> String {
+        self.rotations += u64::from(rotates);
+        self.refresh_token(first)
     }
 
     /// Makes all issued tokens invalid.

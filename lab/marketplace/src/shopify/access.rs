@@ -21,13 +21,15 @@ pub(super) const TOKEN_PATH: &str = "/admin/oauth/access_token";
 /// Shopify states a day less a second.
 const TOKEN_LIFE: Duration = Duration::from_secs(86_399);
 /// Each scope, with the fields that need it.
-const SCOPES: [(&str, &[&str]); 6] = [
+const SCOPES: [(&str, &[&str]); 8] = [
     ("read_orders", &["order", "orders"]),
     ("read_products", &["variant", "product", "productVariant", "bulkOperationRunQuery"]),
     ("read_inventory", &["inventoryLevel"]),
     ("write_inventory", &["inventorySetQuantities"]),
     ("read_locations", &["locations"]),
     ("read_merchant_managed_fulfillment_orders", &["fulfillmentOrders"]),
+    ("read_third_party_fulfillment_orders", &[]),
+    ("read_fulfillments", &[]),
 ];
 
 /// The credentials and rights of the app.
@@ -36,6 +38,8 @@ pub(super) struct AppAccess {
     client_secret: String,
     /// The token of an app from before 2026, which never expires.
     permanent_token: String,
+    refresh_token: String,
+    rotates_tokens: bool,
     pub(super) tokens: IssuedTokens<()>,
     missing_scopes: BTreeSet<String>,
 }
@@ -46,27 +50,43 @@ impl AppAccess {
             client_id: options.api_id.clone(),
             client_secret: options.secret.clone(),
             permanent_token: options.api_secret.clone(),
+            refresh_token: options.refresh_token.clone(),
+            rotates_tokens: options.rotates_tokens,
             tokens: IssuedTokens::new(options.token_life.unwrap_or(TOKEN_LIFE), options.seed),
             missing_scopes: options.missing_scopes.clone(),
         }
     }
 
-    /// Exchanges the app's id and secret for a token.
+    /// Exchanges the app's id and secret, with or without a refresh token, for a token.
     pub(super) fn issue(&mut self, call: &ShopCall, now: Millis) -> Answer {
         let is = |name, value: &str| call.form(name).as_deref() == Some(value);
-        if !is("grant_type", "client_credentials") {
+        let refreshes = is("grant_type", "refresh_token");
+        if !refreshes && !is("grant_type", "client_credentials") {
             return call::json(400, &json!({"error": "unsupported_grant_type"}));
         }
         if !is("client_id", &self.client_id) || !is("client_secret", &self.client_secret) {
             return call::json(400, &json!({"error": "invalid_client"}));
         }
+        if refreshes && !is("refresh_token", &self.tokens.refresh_token(&self.refresh_token)) {
+            return call::json(401, &json!({"error": "invalid_request"}));
+        }
         let (token, seconds) = self.tokens.issue((), now);
-        let scopes = SCOPES.iter().map(|(scope, _)| *scope);
-        let granted: Vec<&str> =
-            scopes.filter(|scope| !self.missing_scopes.contains(*scope)).collect();
-        let body =
-            json!({"access_token": token, "scope": granted.join(","), "expires_in": seconds});
+        let scope = self.scopes().collect::<Vec<_>>().join(",");
+        let mut body = json!({"access_token": token, "scope": scope, "expires_in": seconds});
+        if let Some(fields) = body.as_object_mut().filter(|_| refreshes) {
+            let next = self.tokens.use_refresh_token(&self.refresh_token, self.rotates_tokens);
+            fields.insert("refresh_token".to_owned(), next.into());
+        }
         call::json(200, &body)
+    }
+
+    /// The scopes that the app was granted.
+    pub(super) fn scopes(&self) -> impl Iterator<Item = &'static str> {
+        SCOPES.into_iter().map(|(scope, _)| scope).filter(|scope| self.has(scope))
+    }
+
+    pub(super) fn has(&self, scope: &str) -> bool {
+        !self.missing_scopes.contains(scope)
     }
 
     /// Returns true if a call carries a valid token.

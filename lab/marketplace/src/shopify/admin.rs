@@ -16,12 +16,14 @@ use super::{
     schema::{self, FieldType},
     select::{Selected, select},
     stock::StoreStock,
+    webhooks,
 };
 use crate::{clock::Millis, options::Costs, shop::ShopOptions};
 
 /// The state of the API between calls.
 pub(crate) struct ShopifyDesk {
     pub(super) access: AppAccess,
+    name: String,
     costs: Costs,
     bucket: CostBucket,
     keys: AnsweredMutations,
@@ -44,6 +46,7 @@ impl ShopifyDesk {
         let bulk_ms = Millis::try_from(options.feed_after.as_millis()).unwrap_or(Millis::MAX);
         Self {
             access,
+            name: options.name.clone(),
             costs,
             bucket,
             keys: AnsweredMutations::default(),
@@ -130,7 +133,10 @@ impl ShopifyDesk {
                 Some(self.costs.item_read.saturating_mul(ids))
             }
             "inventoryItem" if !has_variants(field) => Some(self.costs.item_read),
-            "inventorySetQuantities" | "bulkOperationRunQuery" => Some(self.costs.mutation),
+            "inventorySetQuantities"
+            | "bulkOperationRunQuery"
+            | "webhookSubscriptionCreate"
+            | "webhookSubscriptionDelete" => Some(self.costs.mutation),
             _ => None,
         }
     }
@@ -152,6 +158,18 @@ impl ShopifyDesk {
             select(&self.bulk.start(field, stock, now.saturating_add(self.bulk_ms)), kind, field)?
         } else if field.name == "bulkOperation" {
             select(&self.bulk.document(id_in(field), stock.origin, now), kind, field)?
+        } else if field.name.starts_with("webhookSubscription") {
+            select(&webhooks::resolve(field, stock.book, &self.access), kind, field)?
+        } else if field.name == "shop" {
+            select(
+                &json!({"name": self.name, "myshopifyDomain": super::domain(&self.name)}),
+                kind,
+                field,
+            )?
+        } else if field.name == "currentAppInstallation" {
+            let scopes: Value =
+                self.access.scopes().map(|scope| json!({"handle": scope})).collect();
+            select(&json!({"accessScopes": scopes}), kind, field)?
         } else if operation.mutation {
             let payload = inventory::set_quantities(field, stock, &mut self.keys, now)?;
             select(&payload, kind, field)?

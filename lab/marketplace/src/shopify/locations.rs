@@ -56,9 +56,10 @@ impl StoreLocations {
     pub(super) fn list(&self) -> Value {
         let locations: BTreeSet<u64> =
             self.items.keys().map(|(_, location)| *location).chain([self.own]).collect();
-        let locations = locations.into_iter().map(
-            |id| json!({"id": gid("Location", id), "name": format!("Location {id}"), "isActive": true}),
-        );
+        let locations = locations.into_iter().map(|id| {
+            json!({"id": gid("Location", id), "name": format!("Location {id}"), "isActive": true,
+                "fulfillsOnlineOrders": id == self.own})
+        });
         locations.collect()
     }
 }

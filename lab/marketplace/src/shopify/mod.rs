@@ -27,6 +27,7 @@ mod schema;
 mod search;
 mod select;
 mod stock;
+mod webhooks;
 
 use std::{collections::BTreeSet, time::Duration};
 

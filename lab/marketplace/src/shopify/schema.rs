@@ -12,7 +12,7 @@ const LIST_USUAL: u64 = 10;
 
 /// Types and their fields: `name(arguments):Type`. A field without a type is a scalar, `[Type]` is a list, and a
 /// `TypeConnection` has pages.
-const SCHEMA: [(&str, &str); 29] = [
+const SCHEMA: [(&str, &str); 34] = [
     (
         "QueryRoot",
         "inventoryItem(id):InventoryItem nodes(ids):[Node] order(id):Order \
@@ -20,13 +20,22 @@ const SCHEMA: [(&str, &str); 29] = [
          locations(first,after,includeInactive,includeLegacy):LocationConnection \
          product(id):Product productVariant(id):ProductVariant bulkOperation(id):BulkOperation \
          productVariants(first):ProductVariantConnection \
-         refund(id):Refund fulfillment(id):Fulfillment fulfillmentOrder(id):FulfillmentOrder",
+         refund(id):Refund fulfillment(id):Fulfillment fulfillmentOrder(id):FulfillmentOrder \
+         shop:Shop currentAppInstallation:AppInstallation \
+         webhookSubscriptions(first,after,uri):WebhookSubscriptionConnection",
     ),
     (
         "Mutation",
         "inventorySetQuantities(input):InventorySetQuantitiesPayload \
-         bulkOperationRunQuery(query,groupObjects):BulkOperationRunQueryPayload",
+         bulkOperationRunQuery(query,groupObjects):BulkOperationRunQueryPayload \
+         webhookSubscriptionCreate(topic,webhookSubscription):WebhookSubscriptionPayload \
+         webhookSubscriptionDelete(id):WebhookSubscriptionPayload",
     ),
+    ("Shop", "name myshopifyDomain"),
+    ("AppInstallation", "accessScopes:[AccessScope]"),
+    ("AccessScope", "handle"),
+    ("WebhookSubscription", "id topic uri"),
+    ("WebhookSubscriptionPayload", "userErrors:[UserError]"),
     ("BulkOperationRunQueryPayload", "bulkOperation:BulkOperation userErrors:[UserError]"),
     ("BulkOperation", "id status errorCode url"),
     (
@@ -50,7 +59,7 @@ const SCHEMA: [(&str, &str); 29] = [
         "name delta quantityAfterChange ledgerDocumentUri item:Reference location:Reference",
     ),
     ("Reference", "id"),
-    ("Location", "id name isActive"),
+    ("Location", "id name isActive fulfillsOnlineOrders"),
     // An item or an order, with the fields that fragments select.
     (
         "Node",

@@ -6,9 +6,11 @@ use serde_json::{Value, json};
 
 use super::{
     DAY_MS, ORDER_BASE, WalmartSeller, customer_order, feed::FEEDS, inventory, items, nodes, parts,
+    webhooks,
 };
 use crate::{
     clock::Millis,
+    random::name_hash,
     shop::{
         book::{OrderBook, ShopOrder, ShopOrderLine},
         call::{self, Answer, ShopCall},
@@ -18,6 +20,14 @@ use crate::{
 
 const TOKEN: &str = "/v3/token";
 const ORDERS: &str = "/v3/orders";
+/// The rights of a key, each with the start of the paths that need it.
+const RIGHTS: [(&str, &str); 5] = [
+    ("orders", ORDERS),
+    ("item", items::ITEMS),
+    ("inventory", "/v3/inventor"),
+    ("feeds", FEEDS),
+    ("reports", items::REPORTS),
+];
 const LIMIT_MAX: usize = 200;
 const LIMIT: usize = 100;
 /// Most orders that one query can find. Source: "All orders" in Walmart's API reference.
@@ -46,6 +56,12 @@ pub(super) fn answer(
     if call.header("wm_qos.correlation_id").is_none() || call.header("wm_svc.name").is_none() {
         let text = "WM_QOS.CORRELATION_ID and WM_SVC.NAME set null or not present.";
         return error(400, "INVALID_REQUEST_HEADER.GMP_GATEWAY_API", text);
+    }
+    if let Some(answer) = account(seller, path) {
+        return answer;
+    }
+    if path.starts_with(webhooks::PATH) {
+        return webhooks::answer(book, call);
     }
     if path.starts_with(FEEDS) {
         return seller.feeds.answer(book, call, now);
@@ -77,6 +93,27 @@ pub(super) fn answer(
         }
         None => nothing(),
     }
+}
+
+/// The answer to a call about the seller or the key, or to one for which the key lacks the right.
+fn account(seller: &WalmartSeller, path: &str) -> Option<Answer> {
+    let lacks = |right: &str| seller.options.missing_scopes.contains(right);
+    if RIGHTS.iter().any(|(right, paths)| lacks(right) && path.starts_with(paths)) {
+        return Some(error(403, "FORBIDDEN.GMP_GATEWAY_API", "Forbidden"));
+    }
+    let body = match path {
+        "/v3/token/detail" => {
+            let scopes = RIGHTS
+                .map(|(right, _)| (right, if lacks(right) { "no_access" } else { "full_access" }));
+            json!({"is_valid": true, "scopes": Value::from_iter(scopes)})
+        }
+        "/v3/settings/partnerprofile" => {
+            let id = 10_000_000_000 + name_hash(&seller.options.name) % 1_000_000_000;
+            json!({"partner": {"partnerId": id.to_string(), "partnerDisplayName": seller.options.name}})
+        }
+        _ => return None,
+    };
+    Some(call::json(200, &body))
 }
 
 fn nothing() -> Answer {

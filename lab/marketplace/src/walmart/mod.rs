@@ -15,6 +15,7 @@ mod feed;
 mod inventory;
 mod items;
 mod nodes;
+mod webhooks;
 
 use std::time::Duration;
 
@@ -104,7 +105,13 @@ impl WalmartSeller {
     }
 
     /// The payload of an event with these lines of an order.
-    fn event(&self, event: &'static str, order: &ShopOrder, wanted: Option<usize>) -> WebhookDraft {
+    fn event(
+        &self,
+        book: &OrderBook,
+        event: &'static str,
+        order: &ShopOrder,
+        wanted: Option<usize>,
+    ) -> WebhookDraft {
         let at = order.modified_ms;
         let lines = order.lines.iter().enumerate();
         let lines = lines.filter(|(index, _)| wanted.is_none_or(|wanted| wanted == *index));
@@ -119,7 +126,9 @@ impl WalmartSeller {
             "shipNodeType": "SellerFulfilled",
             "orderLines": lines,
         });
-        let topic = if self.options.walmart_order_updates { "ORDER_UPDATES" } else { event };
+        let is_newer =
+            self.options.walmart_order_updates || book.subscriptions.wants("ORDER_UPDATES");
+        let topic = if is_newer { "ORDER_UPDATES" } else { event };
         let mut notice = WebhookDraft::new(topic, order.id, order.version, at);
         notice.reference = self.order_name(order);
         notice.data = match topic {
@@ -154,7 +163,7 @@ impl Dialect for WalmartSeller {
             | ShopChange::QuantitiesSet => return Vec::new(),
         };
         let order = book.orders.get(&id).into_iter();
-        order.map(|order| self.event(event, order, line)).collect()
+        order.map(|order| self.event(book, event, order, line)).collect()
     }
 
     fn compose(&mut self, _book: &OrderBook, notice: &WebhookDraft, try_: &Try<'_>) -> WireMessage {
@@ -167,6 +176,9 @@ impl Dialect for WalmartSeller {
             "payload": notice.data,
         });
         let body = Bytes::from(body.to_string());
+        if let Some((user, password)) = try_.subscription.and_then(|of| of.secret.split_once(':')) {
+            return WireMessage::json(&[("authorization", &basic(user, password))], body);
+        }
         let secret = &self.options.secret;
         match self.options.walmart_auth {
             WalmartAuth::Basic => {

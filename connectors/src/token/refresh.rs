@@ -1,0 +1,63 @@
+//! Refresh tokens, which an issuer may replace at each use. It then refuses the former one, so all clients of a channel
+//! must share the newest.
+
+use std::fmt;
+use std::sync::Arc;
+
+use config::{IssuedTokens, Stored, TokenStore};
+use tokio::sync::Mutex;
+
+use crate::api::Credential;
+
+/// The refresh token that a seller granted, and the place of its successors.
+#[derive(Clone, Debug)]
+pub struct RefreshToken {
+    pub(super) first: Credential,
+    pub(super) store: Arc<dyn TokenStore>,
+}
+
+impl RefreshToken {
+    /// The refresh token of a config, if it has one. Without a store, its successors are kept in memory.
+    #[must_use]
+    pub fn of(api: &config::ApiConfig) -> Option<Self> {
+        let store = api.tokens.clone().unwrap_or_else(|| Arc::new(MemoryTokens::default()));
+        Some(Self { first: api.refresh_token.as_ref()?.into(), store })
+    }
+}
+
+impl From<&str> for RefreshToken {
+    fn from(text: &str) -> Self {
+        Self { first: text.into(), store: Arc::new(MemoryTokens::default()) }
+    }
+}
+
+/// A store that ends with its clients.
+#[derive(Default)]
+pub(crate) struct MemoryTokens {
+    turn: Arc<Mutex<()>>,
+    newest: Mutex<Option<IssuedTokens>>,
+}
+
+/// Hides the tokens.
+impl fmt::Debug for MemoryTokens {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("MemoryTokens")
+    }
+}
+
+impl TokenStore for MemoryTokens {
+    fn turn(&self) -> Stored<'_, Box<dyn Send + Sync>> {
+        Box::pin(async {
+            let turn: Box<dyn Send + Sync> = Box::new(Arc::clone(&self.turn).lock_owned().await);
+            turn
+        })
+    }
+
+    fn newest(&self) -> Stored<'_, Option<IssuedTokens>> {
+        Box::pin(async { self.newest.lock().await.clone() })
+    }
+
+    fn keep(&self, tokens: IssuedTokens) -> Stored<'_, ()> {
+        Box::pin(async { *self.newest.lock().await = Some(tokens) })
+    }
+}

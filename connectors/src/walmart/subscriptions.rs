@@ -1,0 +1,101 @@
+//! The subscriptions of a seller's webhooks.
+//!
+//! Source: Walmart's reference of the Notifications API.
+
+use config::ChannelConfig;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::orders::WalmartOrders;
+use crate::api::{ApiCall, ApiError};
+use crate::connect::{Subscribing, Subscriptions};
+
+const PATH: &str = "/v3/webhooks/subscriptions";
+/// The types of events, each with its resource.
+const EVENTS: [(&str, &str); 3] =
+    [("ORDER_UPDATES", "ORDER"), ("OFFER_PUBLISHED", "ITEM"), ("OFFER_UNPUBLISHED", "ITEM")];
+
+#[derive(Deserialize)]
+struct Listed {
+    #[serde(default, deserialize_with = "channels::json::or_default")]
+    events: Vec<Subscription>,
+}
+
+#[derive(Deserialize)]
+struct Subscription {
+    #[serde(rename = "subscriptionId")]
+    id: String,
+    #[serde(rename = "eventType")]
+    event: String,
+    #[serde(rename = "eventUrl")]
+    address: String,
+    status: String,
+}
+
+impl WalmartOrders {
+    pub(crate) async fn subscribe(
+        &self,
+        channel: &ChannelConfig,
+        how: Subscribing,
+    ) -> Result<Subscriptions, ApiError> {
+        let mut all = Subscriptions::default();
+        let Some(address) = channel.webhook_address() else { return Ok(all) };
+        // Walmart answers an empty list with a 404.
+        let body = self.send(|| ApiCall::get(PATH)).await?.known()?;
+        let listed = body.map(|body| channels::json::read::<Listed>(&body)).transpose();
+        let mut own = listed.map_err(ApiError::Unreadable)?.map(|of| of.events).unwrap_or_default();
+        own.retain(|of| of.address == address);
+        if how == Subscribing::End {
+            for subscription in own {
+                self.send(|| ApiCall::delete(PATH).segment(&subscription.id)).await?.known()?;
+            }
+            return Ok(all);
+        }
+        let Some(auth) = auth_details(channel) else {
+            all.missing = Some(
+                "only the scheme \"basic\" is subscribed. Remove `verify`, or subscribe by hand"
+                    .into(),
+            );
+            return Ok(all);
+        };
+        for (event, resource) in EVENTS {
+            let known =
+                own.iter().filter(|of| of.event == event).max_by_key(|of| of.status == "ACTIVE");
+            let is_on = known.is_some_and(|of| of.status == "ACTIVE");
+            if !is_on || how == Subscribing::Renew {
+                let wanted = json!({ "eventType": event, "eventVersion": "V1", "resourceName": resource,
+                    "eventUrl": address, "authDetails": auth, "status": "ACTIVE" });
+                let call = || match known {
+                    Some(known) => ApiCall::patch(PATH).segment(&known.id).json(&wanted),
+                    None => ApiCall::post(PATH).json(&json!({ "events": [wanted] })),
+                };
+                if let Err(error) = self.send(call).await?.success() {
+                    let (ApiError::Refused(why) | ApiError::Unauthorised(why)) = error else {
+                        return Err(error);
+                    };
+                    let why =
+                        channel.secrets.iter().fold(why, |why, of| why.replace(of.expose(), "…"));
+                    all.missing.get_or_insert(format!(
+                        "Walmart refuses {event}: {why}. Check webhook_url and the key's rights"
+                    ));
+                    continue;
+                }
+            }
+            if is_on { &mut all.found } else { &mut all.made }.push(event.into());
+        }
+        Ok(all)
+    }
+}
+
+/// The user and password that the channel expects in webhooks; `None` if it verifies them in another way.
+fn auth_details(channel: &ChannelConfig) -> Option<Value> {
+    let verify = channel.verify.as_ref();
+    let password =
+        channel.secrets.first().filter(|_| verify.is_none_or(|of| of.scheme == "basic"))?;
+    Some(json!({
+        "authMethod": "BASIC_AUTH",
+        "userName": verify.and_then(|of| of.user.as_deref()).unwrap_or(&channel.name),
+        "password": password.expose(),
+        "authHeaderName": verify.and_then(|of| of.header.as_deref()).unwrap_or("Authorization"),
+    }))
+}
