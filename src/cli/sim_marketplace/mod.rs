@@ -17,7 +17,7 @@ use base::terminal::{say, say_error, shutdown};
 use orders::ShopInstruction;
 use running::{Running, SimulatedKind};
 
-/// The opening quantity of a `generic` shop. Without an adapter it receives no quantities.
+/// The opening quantity of an untidy shop, and of a `generic` one, which receives no quantities without an adapter.
 const UNITS: i64 = 100;
 /// The shortest time between two reports of what happened.
 const EVERY: Duration = Duration::from_secs(5);
@@ -39,6 +39,18 @@ pub(super) struct SimulateArgs {
     /// URL of a node's webhooks, without the channel's name. With several, a retry goes to the next.
     #[arg(long = "target", value_name = "URL", default_value = "http://127.0.0.1:8080/webhooks/")]
     targets: Vec<String>,
+    /// Sends webhooks only to the subscriptions that a node makes, as a real shop does.
+    #[arg(long)]
+    no_target: bool,
+    /// Gives the catalogue the flaws of a real one, and the shop some open and shipped orders from before.
+    #[arg(long)]
+    untidy: bool,
+    /// A right that the credentials lack, by the marketplace's name of it. May be repeated.
+    #[arg(long, value_name = "RIGHT")]
+    lacks: Vec<String>,
+    /// Each use of the refresh token replaces it (Shopify, Amazon, eBay).
+    #[arg(long)]
+    rotates_tokens: bool,
     /// The secret of its webhooks' signatures. The default is not secret.
     #[arg(long)]
     secret: Option<String>,
@@ -46,8 +58,8 @@ pub(super) struct SimulateArgs {
     /// product that the variation belongs to).
     #[arg(long, value_name = "FILE|N", default_value = "10")]
     items: String,
-    /// The opening quantity of each SKU without one in the file. By default 100 in a generic shop, and 0 in others
-    /// until a node sets a quantity.
+    /// The opening quantity of each SKU without one in the file. By default 100 in a generic or untidy shop, and 0 in
+    /// others until a node sets a quantity.
     #[arg(long)]
     quantity: Option<i64>,
     /// Another place that has each SKU too, such as a shop beside the warehouse. May be repeated. Locations of Shopify
@@ -172,10 +184,16 @@ async fn serve(running: &Running, writes_every: Option<Duration>) {
 fn introduce(options: &SimulateArgs, running: &Running) -> Result<(), String> {
     let name = running.name();
     say(&format!("# A simulated {} at {}", options.kind.name(), running.url()));
-    for target in running.targets(&options.targets) {
-        say(&format!("# sends its webhooks to {target}"));
+    if options.no_target {
+        say("# sends its webhooks only to subscriptions. To connect it:\n");
+    } else {
+        for target in running.targets(&options.targets) {
+            say(&format!("# sends its webhooks to {target}"));
+        }
+        say("# and to subscriptions; with --no-target, only to those. To connect it:\n");
     }
-    say("# In the config of each node, which must be a file that only its owner can read:\n");
+    say(&running.connect_lines(options.targets.first().map_or("", String::as_str)));
+    say("# Or in the config of each node, which must be a file that only its owner can read:\n");
     say(&format!(
         "[[channel]]\n{}",
         running.config(options.targets.first().map_or("", String::as_str))
@@ -203,8 +221,8 @@ fn introduce(options: &SimulateArgs, running: &Running) -> Result<(), String> {
 }
 
 fn items(options: &SimulateArgs) -> Result<Vec<ItemArgument>, String> {
-    let units =
-        options.quantity.unwrap_or(if options.kind == SimulatedKind::Generic { UNITS } else { 0 });
+    let is_stocked = options.untidy || options.kind == SimulatedKind::Generic;
+    let units = options.quantity.unwrap_or(if is_stocked { UNITS } else { 0 });
     let file = Path::new(&options.items);
     if let (Ok(count), false) = (options.items.parse::<u64>(), file.is_file()) {
         let sku = |n| format!("SIM-{n:03}");

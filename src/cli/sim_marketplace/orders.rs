@@ -8,7 +8,7 @@ use marketplace::{OriginalOrder, Outage, ShopKind};
 pub(super) const ALL: &str = "outage none|slow MS|error STATUS|limit SECONDS|timeout|drop|down; fault NAME CHANCE; \
     rate ORDERS_PER_SECOND; sell SKU UNITS; set SKU UNITS; hold SKU UNITS; checkout SKU UNITS; orders; \
     pay|ship|cancel|resell [ORDER]; copy amazon|ebay|walmart NUMBER SKU UNITS; flash ORDERS; overwrite UNITS; expire; \
-    rename SKU TEXT; delete SKU; remake SKU UNITS; show";
+    rename SKU TEXT; delete SKU; remake SKU UNITS; subscriptions [off|delete]; show";
 
 /// One instruction.
 #[derive(Clone, Debug, PartialEq)]
@@ -45,6 +45,12 @@ pub(super) enum ShopInstruction {
     Remake(String, u32),
     /// Makes all access tokens invalid.
     Expire,
+    /// Prints the subscriptions that were made through its API.
+    Subscriptions,
+    /// Switches them off.
+    SwitchOff,
+    /// Deletes them.
+    Unsubscribe,
     /// Prints the shown quantities.
     Show,
 }
@@ -121,6 +127,9 @@ impl ShopInstruction {
                 Self::Remake((*sku).to_owned(), units.parse().map_err(|_| wrong())?)
             }
             ["expire"] => Self::Expire,
+            ["subscriptions"] => Self::Subscriptions,
+            ["subscriptions", "off"] => Self::SwitchOff,
+            ["subscriptions", "delete"] => Self::Unsubscribe,
             ["show"] => Self::Show,
             _ => return Err(wrong()),
         })

@@ -54,8 +54,11 @@ impl Running {
     ) -> Result<Self, String> {
         let failed = |error: marketplace::ShopError| error.to_string();
         let running = Self(SimulatedShop::start(shop).await.map_err(failed)?);
-        let targets: Vec<String> =
-            options.targets.iter().map(|node| running.target(node)).collect();
+        if options.untidy {
+            running.0.sell_earlier().map_err(failed)?;
+        }
+        let nodes = options.targets.iter().filter(|_| !options.no_target);
+        let targets: Vec<String> = nodes.map(|node| running.target(node)).collect();
         running.0.set_targets(&targets).map_err(failed)?;
         Ok(running)
     }
@@ -84,6 +87,31 @@ impl Running {
     /// Its part of a node's config, without the table's head.
     pub(super) fn config(&self, node: &str) -> String {
         connect::shop_config(&self.0, &format!("{}/", node.trim_end_matches('/')))
+    }
+
+    /// The lines for a shell that connect it. Credentials go through variables, since the command refuses them as text.
+    pub(super) fn connect_lines(&self, node: &str) -> String {
+        let (name, options) = (self.name(), self.0.options());
+        let mut exports = String::new();
+        let mut command =
+            format!("stockraft channel connect {} --kind {}", word(name), options.kind.as_str());
+        for (key, mut value) in connect::shop_settings(&self.0) {
+            if config::ChannelSettings::is_credential(&key) {
+                let variable = format!("SIM_{name}_{key}").to_ascii_uppercase();
+                let variable =
+                    variable.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
+                let _ = writeln!(exports, "export {variable}={}", word(&value));
+                value = format!("env:{variable}");
+            }
+            let (flag, key) =
+                key.strip_prefix("api.").map_or(("set", key.as_str()), |key| ("api", key));
+            let _ = write!(command, " --{flag} {key}={}", word(&value));
+        }
+        if options.queue.is_none() {
+            let url = node.trim_end_matches('/').trim_end_matches("/webhooks");
+            let _ = write!(command, " --webhook-url {}", word(url));
+        }
+        format!("{exports}{command}\n")
     }
 
     /// Whether a node's config has the locations of its places.
@@ -163,6 +191,11 @@ impl Running {
             ShopInstruction::Remake(sku, units) => {
                 shop.remake(&sku, units.into()).map_err(failed)?;
             }
+            ShopInstruction::Subscriptions => {
+                return Ok(shop.subscriptions().iter().map(subscription_line).collect());
+            }
+            ShopInstruction::SwitchOff => shop.switch_off_subscriptions(),
+            ShopInstruction::Unsubscribe => shop.delete_subscriptions(),
             ShopInstruction::Expire => shop.expire_tokens(),
             ShopInstruction::Fault(name, chance) => {
                 let mut faults = shop.faults();
@@ -239,6 +272,20 @@ fn order_line(order: &OpenOrder) -> String {
     format!("{} {status}: {}", order.name, lines.join(", "))
 }
 
+/// A subscription as `subscriptions` prints it. Odoo's address ends with a secret, so the rest after the name is cut.
+fn subscription_line(of: &marketplace::ShopSubscription) -> String {
+    let after = of.address.split_once("/webhooks/").and_then(|(_, rest)| rest.split_once('/'));
+    let address =
+        of.address.strip_suffix(after.map_or("", |(_, secret)| secret)).unwrap_or_default();
+    format!("{} {address} {}", of.topic, if of.is_on { "on" } else { "off" })
+}
+
+/// A text as one word of a shell.
+fn word(text: &str) -> String {
+    let is_plain = text.chars().all(|of| of.is_ascii_alphanumeric() || "-_.:/=".contains(of));
+    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', "'\\''")) }
+}
+
 /// The options of the simulation.
 pub(super) fn set_up(
     options: &SimulateArgs,
@@ -252,6 +299,12 @@ pub(super) fn set_up(
         of.parents.extend(item.parent.map(|parent| (listing, parent)));
         of.items.push(marketplace::ShopItem { sku: item.sku, listing, units: item.units });
     }
+    of.seed = options.seed;
+    if options.untidy {
+        of.make_untidy();
+    }
+    of.missing_scopes = options.lacks.iter().cloned().collect();
+    of.rotates_tokens = options.rotates_tokens;
     for place in &options.places {
         of.add_place(place).map_err(|error| match error {
             marketplace::ShopError::Options { reason, .. } => format!("--place {place}: {reason}"),
@@ -263,15 +316,8 @@ pub(super) fn set_up(
     of.odoo_version = options.odoo_version;
     of.listen = options.listen;
     of.orders_per_second = options.orders_per_second;
-    of.seed = options.seed;
     of.time_scale = options.time_scale;
-    if options.selling_limit.is_some() && options.kind != SimulatedKind::Ebay {
-        return Err("--selling-limit needs --kind ebay".into());
-    }
-    let lags = matches!(options.kind, SimulatedKind::Amazon | SimulatedKind::Walmart);
-    if options.reading_lag > 0 && !lags {
-        return Err("--reading-lag needs --kind amazon or --kind walmart".into());
-    }
+    check_kind(options)?;
     of.ebay.selling_limit = options.selling_limit.map(i64::from);
     of.reading_lag = Duration::from_secs(options.reading_lag);
     of.queue_runs_every = Duration::from_secs(options.webhook_queue);
@@ -293,6 +339,21 @@ pub(super) fn set_up(
         (_, Some(secret)) => of.secret.clone_from(secret),
     }
     Ok(of)
+}
+
+/// Refuses options that the kind does not have.
+fn check_kind(options: &SimulateArgs) -> Result<(), String> {
+    use SimulatedKind::{Amazon, Ebay, Shopify, Walmart};
+    if options.selling_limit.is_some() && options.kind != Ebay {
+        return Err("--selling-limit needs --kind ebay".into());
+    }
+    if options.reading_lag > 0 && !matches!(options.kind, Amazon | Walmart) {
+        return Err("--reading-lag needs --kind amazon or --kind walmart".into());
+    }
+    if options.rotates_tokens && !matches!(options.kind, Shopify | Amazon | Ebay) {
+        return Err("--rotates-tokens needs --kind shopify, amazon or ebay".into());
+    }
+    Ok(())
 }
 
 type Chances<'a> = Vec<(&'static str, &'a mut f64)>;

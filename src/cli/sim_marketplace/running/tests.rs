@@ -52,6 +52,26 @@ async fn what_it_prints_connects_a_node() {
     }
 }
 
+/// Users paste these lines into a shell. Amazon's refresh token has a `|`.
+#[tokio::test]
+async fn the_printed_command_survives_a_shell() {
+    let running =
+        start(SimulatedKind::Amazon, &["--name", "my-shop", "--no-target", "--untidy"]).await;
+    let lines = running.connect_lines("http://127.0.0.1:1/webhooks/");
+    let script =
+        format!("stockraft() {{ echo \"$*\" \"$SIM_MY_SHOP_API_REFRESH_TOKEN\"; }}\n{lines}");
+    let said = std::process::Command::new("sh").args(["-ec", &script]).output().unwrap();
+    let said = String::from_utf8(said.stdout).unwrap();
+    assert!(
+        said.starts_with("channel connect my-shop --kind amazon --api base_url=http"),
+        "{said}"
+    );
+    assert!(said.contains(" --set sqs.secret_access_key=env:SIM_MY_SHOP_SQS_SECRET_ACCESS_KEY "));
+    assert!(said.ends_with(&format!(" {}\n", running.0.options().refresh_token)), "{said}");
+    assert_eq!(running.0.open_orders().len(), 3);
+    running.shutdown().await;
+}
+
 /// A typing error in a place must name its cause. Otherwise the shop would have other places than its user believes.
 #[test]
 fn a_wrong_place_is_refused() {
