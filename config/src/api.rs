@@ -54,6 +54,8 @@ pub struct ApiConfig {
     pub login: Option<String>,
     /// `WooCommerce`, eBay, generic: the most quantities that one call may set, if fewer than usual.
     pub rows_max: Option<u16>,
+    /// eBay: the address for its alerts about notifications, if the application has none yet.
+    pub alert_email: Option<String>,
     /// Keeps a refresh token that changes at each use. Only a channel that the cluster keeps has one.
     #[serde(skip)]
     pub tokens: Option<Arc<dyn TokenStore>>,
@@ -107,9 +109,10 @@ const fn keys(kind: ChannelKind) -> (&'static [&'static str], &'static [&'static
                 &["client_id", "client_secret", "refresh_token", "marketplaces", "seller_id"];
             (needed, &["token_url", "applied_within"])
         }
-        ChannelKind::Ebay => {
-            (&["client_id", "client_secret"], &["refresh_token", "token_url", "rows_max"])
-        }
+        ChannelKind::Ebay => (
+            &["client_id", "client_secret"],
+            &["refresh_token", "token_url", "rows_max", "alert_email"],
+        ),
         ChannelKind::Walmart => (
             &["client_id", "client_secret"],
             &["token_url", "location_id", "feed_type", "adds_reserved", "applied_within"],
@@ -160,6 +163,9 @@ impl ApiConfig {
         if self.rows_max == Some(0) {
             faults.push("api.rows_max: at least 1".into());
         }
+        if self.alert_email.as_ref().is_some_and(|email| !email.contains('@')) {
+            faults.push("api.alert_email: an email address, like \"ops@shop.example\"".into());
+        }
         if let Some(version) = &self.version {
             faults.extend(check_version(version));
         }
@@ -169,7 +175,7 @@ impl ApiConfig {
         faults
     }
 
-    fn present(&self) -> [(&'static str, bool); 17] {
+    fn present(&self) -> [(&'static str, bool); 18] {
         [
             ("token", self.token.is_some()),
             ("version", self.version.is_some()),
@@ -188,6 +194,7 @@ impl ApiConfig {
             ("database", self.database.is_some()),
             ("login", self.login.is_some()),
             ("rows_max", self.rows_max.is_some()),
+            ("alert_email", self.alert_email.is_some()),
         ]
     }
 

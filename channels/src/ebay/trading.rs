@@ -212,6 +212,12 @@ impl TradingAnswer {
         if user.is_empty() { self.root.text("Item/Seller/UserID") } else { user }
     }
 
+    /// Returns true if `GetUserPreferences` says that the out-of-stock option is on.
+    #[must_use]
+    pub fn keeps_sold_out(&self) -> bool {
+        self.root.text("OutOfStockControlPreference") == "true"
+    }
+
     /// The rows that `ReviseInventoryStatus` has set.
     pub fn revised(&self) -> impl Iterator<Item = Revised<'_>> {
         self.root.all("InventoryStatus").map(|row| Revised {

@@ -1,5 +1,6 @@
 //! Amazon's Selling Partner API. `orders` reads orders. `quantities` sets quantities by single calls, and `feed` many
-//! at once. `catalogue` reads listings.
+//! at once. `catalogue` reads listings. `connect` checks a new channel, and `subscriptions` keeps its notifications
+//! coming.
 
 pub mod orders;
 pub mod quantities;
@@ -8,6 +9,7 @@ mod catalogue;
 pub(crate) mod connect;
 mod feed;
 mod places;
+mod subscriptions;
 
 use super::account::Account;
 use super::api::{ApiCall, Credential};
@@ -56,12 +58,18 @@ impl AmazonSettings {
 
 /// Creates a seller's account.
 fn account(settings: &AmazonSettings) -> Result<Account, String> {
+    let token = settings.refresh_token.clone();
+    account_with(settings, TokenGrant::RefreshToken { token, scope: None })
+}
+
+/// Creates the account of a grant: a seller's, or the application's own.
+fn account_with(settings: &AmazonSettings, grant: TokenGrant) -> Result<Account, String> {
     let token = token::TokenSettings {
         url: settings.token_url.clone(),
         client_id: settings.client_id.clone(),
         client_secret: settings.client_secret.clone(),
         client_in: ClientIn::Form,
-        grant: TokenGrant::RefreshToken { token: settings.refresh_token.clone(), scope: None },
+        grant,
         dress: std::convert::identity,
     };
     Account::new(&settings.base_url, token, dressed)

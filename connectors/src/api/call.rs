@@ -55,6 +55,12 @@ impl ApiCall {
         Self::new(Method::PATCH, path)
     }
 
+    /// A DELETE of a path that is already encoded.
+    #[must_use]
+    pub fn delete(path: &str) -> Self {
+        Self::new(Method::DELETE, path)
+    }
+
     fn new(method: Method, path: &str) -> Self {
         let (headers, body) = (HeaderMap::new(), Bytes::new());
         Self { method, target: path.into(), headers, body, fault: None }

@@ -1,39 +1,247 @@
-//! Connects a channel of this kind.
+//! Connects an eBay seller: the guide, the seller's consent, and the checks.
 
-use config::{CallLimits, ChannelConfig};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 
-use crate::api::ApiError;
-use crate::connect::{Examination, Examined, KindGuide, Subscribing, Subscriptions};
+use base::clock::{now_ms, rfc3339};
+use channels::ebay::catalogue::total;
+use config::{CallLimits, ChannelConfig, ChannelKind, ChannelSettings, check_base_url};
+use hyper::Uri;
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use serde::Deserialize;
+use serde_json::json;
+
+use super::orders::{PATH as ORDERS, SCOPE};
+use super::quantities::SET;
+use super::subscriptions::{NO_ALERT_ADDRESS, NO_SCOPE, SUBSCRIPTIONS};
+use super::{Ebay, EbaySettings};
+use crate::api::{ApiCall, ApiError, ChannelApi, NoAnswer};
+use crate::connect::{AskedKey, Examination, Examined, KeyNeed, KindGuide};
+
+const PRODUCTION: &str = "https://api.ebay.com";
+/// The scopes of a consent, below [`SCOPE`].
+const SCOPES: [&str; 4] =
+    ["", "/sell.inventory", "/sell.fulfillment", "/commerce.notification.subscription"];
+const WRONG_KEYSET: &str = "Copy the App ID and the Cert ID of one keyset from developer.ebay.com/my/keys. A keyset of \
+    the sandbox needs api.base_url=https://api.sandbox.ebay.com";
+const CONSENT_AGAIN: &str = "Connect again without api.refresh_token, and let the seller consent";
 
 pub(crate) const GUIDE: KindGuide = KindGuide {
-    steps: &[],
-    keys: &[],
-    rate: CallLimits { per_second: 2.0, burst: 40, per_day: 0 },
+    steps: &[
+        "At developer.ebay.com/my/keys, create a production keyset. Copy its App ID and its Cert ID.",
+        "eBay enables the keyset once you subscribe to marketplace account deletions there, or get an exemption.",
+        "Under User Tokens, add a sign-in with OAuth, and copy its RuName. Keep eBay's own accept page.",
+        "In the seller's account, switch on the out-of-stock option, and require immediate payment.",
+        "Open the consent page as the seller, agree, and paste the address at which the browser ends.",
+    ],
+    keys: &[
+        AskedKey { key: "api.base_url", label: "API address", need: KeyNeed::Usually(PRODUCTION) },
+        AskedKey { key: "api.client_id", label: "App ID (Client ID)", need: KeyNeed::Needed },
+        AskedKey {
+            key: "api.client_secret",
+            label: "Cert ID (Client Secret)",
+            need: KeyNeed::Needed,
+        },
+        AskedKey { key: "api.ru_name", label: "RuName", need: KeyNeed::ForConsent },
+        AskedKey { key: "api.refresh_token", label: "Refresh token", need: KeyNeed::ByConsent },
+        AskedKey {
+            key: "api.alert_email",
+            label: "Email address for eBay's alerts about notifications",
+            need: KeyNeed::Optional,
+        },
+    ],
+    // The Inventory API allows 2 million calls a day, however they are spread. A catalogue takes one for each SKU.
+    rate: CallLimits { per_second: 23.0, burst: 800, per_day: 0 },
 };
 
-pub(crate) fn consent_page(
-    _settings: &config::ChannelSettings,
-    _state: &str,
-) -> Result<String, String> {
-    todo!()
-}
-pub(crate) async fn consented(
-    _settings: &config::ChannelSettings,
-    _state: &str,
-    _result: &[u8],
-) -> Result<config::ChannelSettings, String> {
-    todo!()
-}
-pub(crate) async fn examine(_asked: Examined<'_>) -> Examination {
-    Examination::default()
+/// The address of the API: the scheme and the host of the given one.
+fn base_url(settings: &ChannelSettings) -> Result<String, String> {
+    let given = settings.get("api.base_url").unwrap_or(PRODUCTION).trim().to_ascii_lowercase();
+    let (scheme, rest) = given.split_once("://").unwrap_or(("https", &given));
+    let url = format!("{scheme}://{}", rest.split(['/', '?', '#']).next().unwrap_or_default());
+    check_base_url(&url).map_err(|why| format!("api.base_url: {why}"))?;
+    Ok(url)
 }
 
-impl super::Ebay {
-    pub(crate) async fn subscribe(
+fn needed<'a>(settings: &'a ChannelSettings, key: &str) -> Result<&'a str, String> {
+    settings.get(key).ok_or_else(|| format!("{key}: the seller's consent needs it"))
+}
+
+pub(crate) fn consent_page(settings: &ChannelSettings, state: &str) -> Result<String, String> {
+    let ru_name = needed(settings, "api.ru_name")?;
+    if ru_name.contains("://") {
+        return Err(
+            "api.ru_name: give the name that eBay shows under User Tokens, not a URL".into()
+        );
+    }
+    let scopes = SCOPES.map(|scope| format!("{SCOPE}{scope}")).join(" ");
+    let [id, ru_name, scopes, state] =
+        [needed(settings, "api.client_id")?, ru_name, &scopes, state]
+            .map(|text| utf8_percent_encode(text, NON_ALPHANUMERIC));
+    Ok(format!(
+        "{}/oauth2/authorize?client_id={id}&response_type=code&redirect_uri={ru_name}&scope={scopes}&state={state}",
+        base_url(settings)?.replacen("://api.", "://auth.", 1)
+    ))
+}
+
+/// The code in a pasted address, or the pasted code itself. A decoded code has `#` and `+`, so both stay as they are.
+fn pasted_code(pasted: &str, state: &str) -> Result<String, String> {
+    let decoded = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
+    let query = pasted.split_once('?').map_or(pasted, |(_, query)| query);
+    let fields: BTreeMap<_, _> = query.split('&').filter_map(|one| one.split_once('=')).collect();
+    if fields.contains_key("error") || fields.get("isAuthSuccessful") == Some(&"false") {
+        return Err("eBay gave no consent: the seller declined, or the request was refused. Open the consent page \
+            again, and agree"
+            .into());
+    }
+    let is_address = pasted.contains("://") || pasted.contains('?');
+    let repeated = fields.get("state").and_then(|text| text.split('#').next()).map(decoded);
+    let bare = pasted.split('&').next().filter(|code| !is_address && !code.is_empty());
+    let code = fields.get("code").copied().or(bare).ok_or(
+        "this address has no code. Agree on the consent page, and paste the address at which the browser ends",
+    )?;
+    if repeated.map_or(is_address, |repeated| repeated != state) {
+        return Err("this address belongs to another consent: its state differs. Open the newest consent page, and \
+            paste the whole address"
+            .into());
+    }
+    Ok(decoded(code))
+}
+
+#[derive(Deserialize)]
+struct GrantedToken {
+    refresh_token: String,
+    /// In seconds.
+    refresh_token_expires_in: Option<u32>,
+}
+
+pub(crate) async fn consented(
+    settings: &ChannelSettings,
+    state: &str,
+    result: &[u8],
+) -> Result<ChannelSettings, String> {
+    let code = pasted_code(String::from_utf8_lossy(result).trim(), state)?;
+    let usual = format!("{}/identity/v1/oauth2/token", base_url(settings)?);
+    let issuer = ChannelApi::of_json(settings.get("api.token_url").unwrap_or(&usual))?;
+    let ru_name = needed(settings, "api.ru_name")?;
+    let call = ApiCall::post("")
+        .basic(needed(settings, "api.client_id")?, needed(settings, "api.client_secret")?)
+        .form(&[("grant_type", "authorization_code"), ("code", &code), ("redirect_uri", ru_name)]);
+    // The text of another answer could be a token.
+    let unreadable = || "the answer has no refresh token. Check api.base_url".to_owned();
+    let answer = issuer.send(call).await.map_err(|error| match error {
+        NoAnswer::NoJson(_) => unreadable(),
+        error => format!("eBay does not answer: {error}. Check api.base_url, and try again"),
+    })?;
+    let body = answer.success().map_err(|error| {
+        let cure = match error {
+            ApiError::Unauthorised(_) => WRONG_KEYSET,
+            _ => {
+                "A code works once, for 5 minutes, and with its RuName. Open the consent page again"
+            }
+        };
+        settings.without_credentials(&format!("eBay gave no token: {error}. {cure}"))
+    })?;
+    let granted: GrantedToken = serde_json::from_slice(&body).map_err(|_| unreadable())?;
+    let mut given = ChannelSettings::from_iter([("api.refresh_token", granted.refresh_token)]);
+    if let Some(seconds) = granted.refresh_token_expires_in {
+        let ends = rfc3339(now_ms().saturating_add(u64::from(seconds) * 1_000));
+        given.set("credential_ends", ends.split('T').next().unwrap_or_default());
+    }
+    Ok(given)
+}
+
+/// Returns true if the eBay at `base` can send to an address. Only a simulated one is reached by http.
+fn can_deliver(base: &str, url: &str) -> bool {
+    let uri: Uri = url.parse().unwrap_or_default();
+    let is_name = |host: &str| host.contains('.') && host.parse::<IpAddr>().is_err();
+    let is_public = uri.scheme_str() == Some("https") && uri.host().is_some_and(is_name);
+    is_public || base.starts_with("http://") && check_base_url(url).is_ok()
+}
+
+pub(crate) async fn examine(Examined { name, settings, .. }: Examined<'_>) -> Examination {
+    let mut result = Examination::default();
+    let Ok(base) = base_url(settings).map_err(|why| result.fault(why, "")) else { return result };
+    if settings.get("webhook_url").is_some_and(|url| !can_deliver(&base, url)) {
+        result.found.set("webhook_url", "");
+        result.warn(
+            "eBay cannot send to this webhook address, so polls find the sales",
+            "Give --webhook-url a public https address with a host name",
+        );
+    }
+    result.found.set("api.base_url", &base);
+    result.found.set("api.ru_name", "");
+    let Some(channel) = result.channel(name, ChannelKind::Ebay, settings) else { return result };
+    let ebay = channel.api.as_ref().and_then(EbaySettings::of).map(|of| Ebay::new(&of));
+    let Some(Ok(ebay)) = ebay else {
+        result.fault("the settings of the API cannot be used", "Check api.base_url");
+        return result;
+    };
+    if let Err(error) = ebay.check(&channel, settings, &mut result).await {
+        // The issuer answers 400 to a wrong grant, and 401 to a wrong client.
+        let is_grant = matches!(&error, ApiError::Unauthorised(why) if !why.starts_with("401"));
+        result.failed("calling eBay", &error, if is_grant { CONSENT_AGAIN } else { WRONG_KEYSET });
+    }
+    result.account = result.account.take().map(|user| format!("{user} at {base}"));
+    result
+}
+
+impl Ebay {
+    /// Adds the findings. An error ends the checks, because further calls would fail too.
+    async fn check(
         &self,
-        _channel: &ChannelConfig,
-        _how: Subscribing,
-    ) -> Result<Subscriptions, ApiError> {
-        Ok(Subscriptions::default())
+        channel: &ChannelConfig,
+        given: &ChannelSettings,
+        result: &mut Examination,
+    ) -> Result<(), ApiError> {
+        let items = self.count("/sell/inventory/v1/inventory_item").await?;
+        // A token with `sell.inventory.readonly` reads too. An update without rows changes nothing.
+        let no_rows = || ApiCall::post(SET).json(&json!({ "requests": [] }));
+        if items.is_none() || self.of_seller(no_rows).await?.status == 403 {
+            result.fault("the token lacks the scope sell.inventory, for quantities", CONSENT_AGAIN);
+        }
+        if self.count(ORDERS).await?.is_none() {
+            result.fault("the token lacks the scope sell.fulfillment, for orders", CONSENT_AGAIN);
+        }
+        let user = self.user().await?;
+        if user.is_empty() {
+            return Err(ApiError::Unreadable("it names no seller".into()));
+        }
+        result.good(format!("eBay knows the seller {}", crate::api::quoted(&user)));
+        result.account = Some(user);
+        if !self.keeps_sold_out().await? {
+            result.warn(
+                "the out-of-stock option is off: eBay refuses a quantity of 0, and goes on selling",
+                "Switch it on in the seller's account, under Selling preferences",
+            );
+        }
+        if items == Some(0) && given.get("rate.per_day").is_none_or(|calls| calls == "0") {
+            result.good("all listings are of Seller Hub, for which eBay allows 5,000 calls a day");
+            result.found.set("rate.per_day", "5000");
+            if given.get("rate.per_second").is_none() {
+                result.found.set("rate.per_second", GUIDE.rate.per_second.to_string());
+                result.found.set("rate.burst", GUIDE.rate.burst.to_string());
+            }
+        }
+        if channel.webhook_url.is_none() {
+            return Ok(());
+        }
+        let polls = "eBay cannot send notifications, so polls find the sales";
+        if self.of_seller(|| ApiCall::get(SUBSCRIPTIONS)).await?.status == 403 {
+            result.warn(polls, NO_SCOPE);
+        }
+        if given.get("api.alert_email").is_none() && !self.has_alert_address().await? {
+            result.warn(polls, NO_ALERT_ADDRESS);
+        }
+        Ok(())
+    }
+
+    /// The number of records in a list; `None` if the token lacks its scope.
+    async fn count(&self, path: &str) -> Result<Option<u64>, ApiError> {
+        let answer = self.of_seller(|| ApiCall::get(path).query("limit", "1")).await?;
+        if answer.status == 403 {
+            return Ok(None);
+        }
+        total(&answer.success()?).map(Some).map_err(ApiError::Unreadable)
     }
 }

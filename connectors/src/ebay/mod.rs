@@ -1,11 +1,15 @@
 //! eBay. `orders` reads orders and public keys, in the spans of time that `span` chooses. `quantities` sets and reads
 //! quantities, and `catalogue` reads listings. Both use the Inventory API and, through `trading`, the Trading API.
+//! `connect` checks a new channel, and `subscriptions` keeps its notifications coming.
 
 mod catalogue;
 pub(crate) mod connect;
+#[cfg(test)]
+mod connect_tests;
 mod orders;
 pub mod quantities;
 mod span;
+mod subscriptions;
 #[cfg(test)]
 mod tests;
 mod trading;

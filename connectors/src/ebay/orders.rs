@@ -9,11 +9,11 @@ use crate::token::{self, ApiToken, ClientIn, TokenGrant};
 use super::catalogue::CatalogueCache;
 use super::span::Span;
 
-const PATH: &str = "/sell/fulfillment/v1/order";
+pub(super) const PATH: &str = "/sell/fulfillment/v1/order";
 /// Most orders on one page, as the API allows.
 pub(crate) const PAGE: usize = 200;
 /// The scope of calls that need no seller, such as reading public keys.
-const SCOPE: &str = "https://api.ebay.com/oauth/api_scope";
+pub(super) const SCOPE: &str = "https://api.ebay.com/oauth/api_scope";
 
 /// The address and credentials of a seller at eBay.
 #[derive(Clone, Debug)]
@@ -47,10 +47,10 @@ impl EbaySettings {
 /// A client of eBay's API.
 pub struct Ebay {
     api: ChannelApi,
-    /// The same address, for answers in XML.
+    /// The same address, for answers in XML or without a body.
     pub(super) trading: ChannelApi,
     pub(super) cache: CatalogueCache,
-    application: ApiToken,
+    pub(super) application: ApiToken,
     seller: Option<ApiToken>,
 }
 
@@ -109,7 +109,14 @@ impl Ebay {
     /// The record of a public key; `None` if there is none with this id.
     pub async fn public_key(&self, id: &str) -> Result<Option<Bytes>, ApiError> {
         let call = || ApiCall::get("/commerce/notification/v1/public_key").segment(id);
-        self.application.call(&self.api, |token| call().bearer(token)).await?.known()
+        self.of_application(call).await?.known()
+    }
+
+    pub(super) async fn of_application(
+        &self,
+        call: impl Fn() -> ApiCall + Send + Sync,
+    ) -> Result<ApiAnswer, ApiError> {
+        self.application.call(&self.api, |token| call().bearer(token)).await
     }
 
     pub(super) async fn of_seller(

@@ -170,6 +170,12 @@ impl Ebay {
         Ok(succeeded(answer)?.user().into())
     }
 
+    /// Returns true if the seller's out-of-stock option is on.
+    pub(super) async fn keeps_sold_out(&self) -> Result<bool, ApiError> {
+        let fields = element("ShowOutOfStockControlPreference", "true");
+        Ok(succeeded(self.get("GetUserPreferences", &fields).await?)?.keeps_sold_out())
+    }
+
     /// A page of the seller's listings; only of those with these custom labels, if there are any.
     pub(super) async fn list(
         &self,

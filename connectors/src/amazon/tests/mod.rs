@@ -10,6 +10,7 @@ use super::*;
 use crate::api::gate;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 
+mod connect;
 mod own_stock;
 mod sources;
 

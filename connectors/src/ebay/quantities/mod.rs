@@ -23,7 +23,7 @@ use crate::outcome::{
 
 /// Most rows of a bulk call.
 pub(super) const ROWS_MAX: usize = 25;
-const SET: &str = "/sell/inventory/v1/bulk_update_price_quantity";
+pub(super) const SET: &str = "/sell/inventory/v1/bulk_update_price_quantity";
 pub(super) const GET: &str = "/sell/inventory/v1/bulk_get_inventory_item";
 /// The error of a fault at eBay.
 const SYSTEM: u64 = 25_001;

@@ -23,6 +23,7 @@ use super::{
     order_id, order_number,
     reports::{self, AmazonReports},
     sources,
+    subscriptions::{self, Destinations},
 };
 use crate::{
     clock::{self, Millis},
@@ -43,6 +44,15 @@ const TOKEN_PATH: &str = "/auth/o2/token";
 const TOKEN_PREFIX: &str = "Atza|";
 const ORDERS_PATH: &str = "/orders/2026-01-01/orders";
 const PAGE_MAX: usize = 100;
+const DENIED: &str = "Access to requested resource is denied.";
+/// The role that the calls below a path need.
+const ROLES: [(&str, &str); 5] = [
+    (listings::PATH, "Product Listing"),
+    (ORDERS_PATH, "Inventory and Order Tracking"),
+    ("/notifications/v1/subscriptions/ORDER_CHANGE", "Inventory and Order Tracking"),
+    (subscriptions::PARTICIPATIONS, "Selling Partner Insights"),
+    (sources::PATH, "Selling Partner Insights"),
+];
 
 /// The answer to a call.
 pub(crate) struct AmazonReply {
@@ -105,6 +115,9 @@ pub(crate) struct AmazonDesk {
     listings: Plans,
     pub(super) feeds: AmazonFeeds,
     reports: AmazonReports,
+    pub(super) destinations: Destinations,
+    /// The tokens of the application itself.
+    grantless: IssuedTokens<()>,
     search: UsageBucket,
     order: UsageBucket,
 }
@@ -121,6 +134,8 @@ impl AmazonDesk {
             listings: Plans::new(options),
             feeds: AmazonFeeds::new(options),
             reports: AmazonReports::new(options),
+            destinations: Destinations::default(),
+            grantless: IssuedTokens::new(TOKEN_LIFE, options.seed ^ name_hash("grantless")),
             search: UsageBucket::full(plans.search, options.time_scale),
             order: UsageBucket::full(plans.order, options.time_scale),
         }
@@ -135,6 +150,26 @@ impl AmazonDesk {
         let path = visit.call.path.as_str();
         if AmazonFeeds::is_storage(path) {
             return self.feeds.storage(visit);
+        }
+        if ROLES.iter().any(|(api, role)| {
+            path.starts_with(api) && visit.options.missing_scopes.contains(*role)
+        }) {
+            return refusal(403, "Unauthorized", DENIED, "");
+        }
+        if subscriptions::is_grantless(path) {
+            let token = visit.call.header("x-amz-access-token").unwrap_or_default();
+            if self.grantless.grant(token, visit.now).is_none() {
+                return refusal(403, "Unauthorized", DENIED, "");
+            }
+            return self.destinations.answer(visit);
+        }
+        if path.starts_with(subscriptions::PATH) {
+            let refused = self.refuse_token(visit.call, visit.now);
+            return refused.unwrap_or_else(|| self.destinations.answer(visit));
+        }
+        if path == subscriptions::PARTICIPATIONS {
+            let refused = self.refuse_token(visit.call, visit.now);
+            return refused.unwrap_or_else(|| subscriptions::participations(visit.options));
         }
         let (is_listings, is_sources) = (path.starts_with(listings::PATH), path == sources::PATH);
         let is_reports = path.starts_with(reports::PATH);
@@ -188,12 +223,18 @@ impl AmazonDesk {
             AmazonReply::new(status, json!({"error": error, "error_description": text}))
         };
         let is = |name: &str, right: &str| call.form(name).as_deref() == Some(right);
-        if !is("grant_type", "refresh_token") {
+        let is_grantless =
+            is("grant_type", "client_credentials") && is("scope", subscriptions::SCOPE);
+        if !is("grant_type", "refresh_token") && !is_grantless {
             let text = "The authorization grant type is not supported by the authorization server";
             return wrong(400, "unsupported_grant_type", text);
         }
         if !is("client_id", &options.api_id) || !is("client_secret", &options.api_secret) {
             return wrong(401, "invalid_client", "Client authentication failed");
+        }
+        if is_grantless {
+            let (token, life_s) = self.grantless.issue((), now);
+            return AmazonReply::new(200, json!({"access_token": token, "expires_in": life_s}));
         }
         if !is("refresh_token", &options.refresh_token) || self.revoked {
             return wrong(400, "invalid_grant", "The request has an invalid grant parameter");
@@ -211,10 +252,7 @@ impl AmazonDesk {
     }
 
     fn refuse_token(&self, call: &ShopCall, now: Millis) -> Option<AmazonReply> {
-        let denied = |details| {
-            let message = "Access to requested resource is denied.";
-            Some(refusal(403, "Unauthorized", message, details))
-        };
+        let denied = |details| Some(refusal(403, "Unauthorized", DENIED, details));
         let Some(token) = call.header("x-amz-access-token") else {
             return denied("Access token is missing in the request header.");
         };

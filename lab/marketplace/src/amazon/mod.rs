@@ -21,6 +21,7 @@ mod notification;
 mod options;
 mod reports;
 mod sources;
+mod subscriptions;
 
 use std::time::Duration;
 
@@ -165,7 +166,7 @@ impl Dialect for AmazonDialect {
             _ => None,
         };
         let mut notices = Vec::new();
-        if let Some(order) = order {
+        if let Some(order) = order.filter(|_| self.desk.destinations.sends_orders(book)) {
             notices = self.order_changes(order, change);
         }
         if let ShopChange::Product { item, .. } = change {

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::{
-    EbaySeller, inventory,
+    EbaySeller, consent, inventory, subscriptions,
     token::{self, SellerGrant, error},
     trading,
 };
@@ -36,6 +36,15 @@ pub(super) fn answer(
     }
     if call.method == Method::POST && path == trading::PATH {
         return trading::answer(seller, book, call, now);
+    }
+    if path == consent::PATH {
+        return consent::page(seller, call, now);
+    }
+    if path == consent::ACCEPTED {
+        return call::json(200, &json!({"message": "Paste the address of this page."}));
+    }
+    if path.starts_with(subscriptions::BASE) && !path.starts_with(PUBLIC_KEY) {
+        return subscriptions::answer(seller, book, call, now);
     }
     if path.starts_with(inventory::BASE) {
         let refused = token::refused(seller, SellerGrant::Seller, call, now);

@@ -12,7 +12,9 @@
 //! Notification, Fulfillment and Inventory APIs. eBay does not publish the times of its retries, so these are invented.
 
 mod api;
+mod consent;
 mod inventory;
+mod subscriptions;
 mod token;
 mod trading;
 
@@ -118,6 +120,8 @@ pub(crate) struct EbaySeller {
     hub: BTreeSet<usize>,
     /// The revisions by the Trading API, by day and item number.
     revisions: BTreeMap<(Millis, u64), u32>,
+    consent: Option<consent::ConsentCode>,
+    notifications: subscriptions::NotificationSettings,
 }
 
 /// The item number of a listing id: that of its parent, for a variation.
@@ -168,6 +172,8 @@ impl EbaySeller {
             ended: BTreeSet::new(),
             hub: hub_items(options),
             revisions: BTreeMap::new(),
+            consent: None,
+            notifications: subscriptions::NotificationSettings::default(),
         }
     }
 
@@ -250,24 +256,12 @@ impl Dialect for EbaySeller {
     }
 
     fn handshake(&self, target: &Uri, nonce: &str) -> Option<Handshake> {
-        let code = nonce.replace('-', "");
-        let text = target.to_string();
-        let join = if text.contains('?') { '&' } else { '?' };
-        let asked: Uri = format!("{text}{join}challenge_code={code}").parse().ok()?;
-        let mut request = sign::request(&asked, HeaderMap::new(), Bytes::new());
-        *request.method_mut() = Method::GET;
-        let endpoint = self.options.endpoint.as_ref().unwrap_or(&text);
-        let hash = Sha256::new()
-            .chain_update(&code)
-            .chain_update(&self.options.verification_token)
-            .chain_update(endpoint);
-        let wanted = hex(&hash.finalize());
-        let proves = move |status: StatusCode, body: &str| {
-            let answer: Value = serde_json::from_str(body).unwrap_or_default();
-            let response = answer.get("challengeResponse").and_then(Value::as_str);
-            status == StatusCode::OK && response == Some(&*wanted)
-        };
-        Some(Handshake { request, proves: Box::new(proves) })
+        let endpoint = self.options.endpoint.clone().unwrap_or_else(|| target.to_string());
+        challenge(target, nonce, &self.options.verification_token, &endpoint)
+    }
+
+    fn proof_for(&self, _book: &OrderBook, call: &ShopCall) -> Option<Handshake> {
+        subscriptions::challenge(self, call, crate::clock::now_ms())
     }
 
     fn answer(&mut self, book: &mut OrderBook, call: &ShopCall, now: Millis) -> Answer {
@@ -297,6 +291,24 @@ impl Dialect for EbaySeller {
         let (second, third) = rest.split_at_checked(5).unwrap_or((rest, ""));
         format!("{first}-{second}-{third}")
     }
+}
+
+/// The challenge for a target. The right answer covers the verification token and the registered endpoint.
+fn challenge(target: &Uri, nonce: &str, token: &str, endpoint: &str) -> Option<Handshake> {
+    let code = nonce.replace('-', "");
+    let text = target.to_string();
+    let join = if text.contains('?') { '&' } else { '?' };
+    let asked: Uri = format!("{text}{join}challenge_code={code}").parse().ok()?;
+    let mut request = sign::request(&asked, HeaderMap::new(), Bytes::new());
+    *request.method_mut() = Method::GET;
+    let hash = Sha256::new().chain_update(&code).chain_update(token).chain_update(endpoint);
+    let wanted = hex(&hash.finalize());
+    let proves = move |status: StatusCode, body: &str| {
+        let answer: Value = serde_json::from_str(body).unwrap_or_default();
+        let response = answer.get("challengeResponse").and_then(Value::as_str);
+        status == StatusCode::OK && response == Some(&*wanted)
+    };
+    Some(Handshake { request, proves: Box::new(proves) })
 }
 
 /// A key pair that depends only on the seed. It is not secret.

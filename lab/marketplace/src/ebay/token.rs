@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// The prefix of access tokens.
-const PREFIX: &str = "v^1.1#i^1#";
+pub(super) const PREFIX: &str = "v^1.1#i^1#";
 
 /// The account that a token acts for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +38,7 @@ pub(super) fn issue(seller: &mut EbaySeller, call: &ShopCall, now: Millis) -> An
             let text = "the provided authorization refresh token is invalid";
             return refusal(400, "invalid_grant", text);
         }
+        Some("authorization_code") => return super::consent::exchange(seller, call, now),
         _ => return refusal(400, "unsupported_grant_type", "grant type is not supported"),
     };
     let (token, seconds) = seller.tokens.issue(grant, now);
@@ -54,9 +55,13 @@ pub(super) fn refused(
     now: Millis,
 ) -> Option<Answer> {
     let token = call.bearer().and_then(|token| token.strip_prefix(PREFIX));
+    // A scope is named like the path of its calls: `sell.inventory`, `commerce.notification.subscription`.
+    let api = call.path.replacen("/v1", "", 1).replace('/', ".");
+    let is_lacking =
+        seller.options.missing_scopes.iter().any(|scope| api.starts_with(&format!(".{scope}")));
     match token.and_then(|token| seller.tokens.grant(token, now)) {
         None => Some(error(401, 1001, "OAuth", "Invalid access token")),
-        Some(grant) if grant != wanted => {
+        Some(grant) if grant != wanted || is_lacking => {
             let message = "Insufficient permissions to fulfill the request.";
             Some(error(403, 1100, "ACCESS", message))
         }
@@ -79,6 +84,6 @@ pub(super) fn error(status: u16, id: u32, domain: &str, message: &str) -> Answer
     call::json(status, &json!({"errors": [error]}))
 }
 
-fn refusal(status: u16, code: &str, text: &str) -> Answer {
+pub(super) fn refusal(status: u16, code: &str, text: &str) -> Answer {
     call::json(status, &json!({"error": code, "error_description": text}))
 }

@@ -64,6 +64,10 @@ pub(super) fn answer(
         }
         _ if !is_whole => Err(INVALID),
         "GetUser" => Ok(format!("<User>{USER}</User>")),
+        "GetUserPreferences" if text(&body, "ShowOutOfStockControlPreference") == "true" => {
+            let is_on = seller.options.ebay.out_of_stock_control;
+            Ok(format!("<OutOfStockControlPreference>{is_on}</OutOfStockControlPreference>"))
+        }
         "GetItem" => {
             book.push_log.counts.reads += 1;
             let number = text(&body, "ItemID").parse().ok();

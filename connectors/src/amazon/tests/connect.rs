@@ -1,0 +1,131 @@
+//! The checks and the subscription, against the simulated Amazon.
+
+use config::{ChannelKind, ChannelSettings};
+use marketplace::sqs::{QueueOptions, SimulatedQueue};
+
+use super::*;
+use crate::connect::{Examination, Subscribing, Verdict, examine};
+use crate::source::ChannelSource;
+
+async fn shop(change: impl FnOnce(&mut ShopOptions)) -> (SimulatedShop, ChannelSettings) {
+    let mut options = ShopOptions::new("amazon", ShopKind::Amazon);
+    let item = |sku: &str| ShopItem { sku: sku.into(), listing: 1, units: 9 };
+    options.items = vec![item("MUG"), item("MUG@outlet")];
+    change(&mut options);
+    let shop = SimulatedShop::start(options).await.unwrap();
+    let of = shop.options();
+    let settings = ChannelSettings::from_iter([
+        ("api.base_url", shop.url().as_str()),
+        ("api.token_url", &format!("{}/auth/o2/token", shop.url())),
+        ("api.client_id", &of.api_id),
+        ("api.client_secret", &of.api_secret),
+        ("api.refresh_token", &of.refresh_token),
+        ("api.seller_id", &of.amazon.seller_id),
+        ("secret", "0123456789abcdef0123456789abcdef"),
+    ]);
+    (shop, settings)
+}
+
+fn with(settings: &ChannelSettings, more: &[(&str, &str)]) -> ChannelSettings {
+    let mut all = settings.clone();
+    all.0.extend(ChannelSettings::from_iter(more.iter().copied()).0);
+    all
+}
+
+fn said(result: &Examination, verdict: Verdict) -> String {
+    let findings = result.findings.iter().filter(|one| one.verdict == verdict);
+    findings.flat_map(|one| [&one.what, " ", &one.cure]).collect()
+}
+
+/// A region is no URL, and the config's rules would refuse it.
+#[test]
+fn the_regions_are_found_without_a_call() {
+    let queue = "https://sqs.eu-west-1.amazonaws.com/123456789012/spapi";
+    let corrected = |region, queue| {
+        let mut result = Examination::default();
+        let given = [("api.base_url", region), ("sqs.queue_url", queue)].into_iter().collect();
+        crate::amazon::connect::correct(&given, &mut result);
+        result
+    };
+    for region in ["EU", "sellingpartnerapi-eu.amazon.com/"] {
+        let found = corrected(region, queue).found;
+        assert_eq!(found.get("api.base_url"), Some("https://sellingpartnerapi-eu.amazon.com"));
+        assert_eq!(
+            (found.get("sqs.region"), found.get("webhook_url")),
+            (Some("eu-west-1"), Some(""))
+        );
+    }
+    assert!(said(&corrected("europe", queue), Verdict::Fault).contains("na, eu or fe"));
+    assert!(said(&corrected("eu", &format!("{queue}.fifo")), Verdict::Fault).contains("standard"));
+}
+
+/// With a wrong merchant token or without a role, orders or quantities would fail only later.
+#[tokio::test]
+async fn the_checks_find_marketplaces_and_name_each_missing_role() {
+    let examined = async |settings: &ChannelSettings, more: &[(&str, &str)]| {
+        examine("amazon", ChannelKind::Amazon, &with(settings, more), false).await
+    };
+    let (good, settings) = shop(|_| {}).await;
+    let mut result = examined(&settings, &[]).await;
+    assert_eq!(said(&result, Verdict::Fault), "");
+    assert!(said(&result, Verdict::Warning).contains("437568002678"));
+    assert_eq!(result.account, Some(format!("A0SELLER at {}", good.url())));
+    assert!(result.other_places.iter().any(|place| place.id == "outlet"));
+    let channel = result.channel("amazon", ChannelKind::Amazon, &settings).unwrap();
+    assert_eq!(channel.api.unwrap().marketplaces, ["ATVPDKIKX0DER"]);
+    for (key, value, cure) in [
+        ("api.client_secret", "another-secret", "LWA credentials"),
+        ("api.refresh_token", "another-token", "Authorize"),
+        ("api.seller_id", "A0OTHER", "merchant token"),
+        ("api.marketplaces", "ATVPDKIKX0DER,A0OTHER", "marketplace A0OTHER"),
+    ] {
+        let faults = said(&examined(&settings, &[(key, value)]).await, Verdict::Fault);
+        assert!(faults.contains(cure), "{key}: {faults}");
+    }
+    let roles = ["Selling Partner Insights", "Product Listing", "Inventory and Order Tracking"];
+    let (_poor, settings) = shop(|of| of.missing_scopes = roles.map(String::from).into()).await;
+    assert!(said(&examined(&settings, &[]).await, Verdict::Fault).contains(roles[0]));
+    let result = examined(&settings, &[("api.marketplaces", "ATVPDKIKX0DER")]).await;
+    assert_eq!(roles.map(|role| said(&result, Verdict::Fault).contains(role)), [false, true, true]);
+}
+
+/// Without the subscription, sales come minutes late. Another program's subscription must go on working.
+#[tokio::test]
+async fn the_subscription_is_made_anew_and_ended() {
+    let queue = SimulatedQueue::start(QueueOptions::new("spapi")).await.unwrap();
+    let (shop, settings) = shop(|options| options.queue = Some(queue.clone())).await;
+    let subscribe = async |url: &str, how| {
+        let more = [
+            ("api.marketplaces", "ATVPDKIKX0DER"),
+            ("sqs.queue_url", url),
+            ("sqs.region", "us-east-1"),
+            ("sqs.access_key_id", "AKIA0000EXAMPLE"),
+            ("sqs.secret_access_key", "a-secret-of-a-test"),
+        ];
+        let channel = with(&settings, &more).channel("amazon", ChannelKind::Amazon).unwrap();
+        ChannelSource::new(&channel).unwrap().subscriptions(&channel, how).await.unwrap()
+    };
+    let is_notified = async || {
+        let orders = || shop.webhooks().iter().filter(|of| of.topic == "ORDER_CHANGE").count();
+        let before = orders();
+        shop.sell_one("MUG", 1).unwrap();
+        shop.drained().await;
+        orders() > before
+    };
+    let (own, other) = (queue.url(), queue.url() + "-2");
+    assert!(subscribe(&other, Subscribing::Repair).await.missing.unwrap().contains("policy"));
+    for _ in 0..2 {
+        assert_eq!(subscribe(&own, Subscribing::Repair).await.made, ["ORDER_CHANGE"]);
+        assert_eq!(subscribe(&own, Subscribing::Renew).await.found, ["ORDER_CHANGE"]);
+        assert!(is_notified().await);
+        shop.delete_subscriptions();
+        assert!(!is_notified().await);
+    }
+    subscribe(&own, Subscribing::Repair).await;
+    let taken = subscribe(&other, Subscribing::Repair).await.missing.unwrap();
+    assert!(taken.contains("another destination"));
+    subscribe(&other, Subscribing::End).await;
+    assert_eq!(shop.subscriptions().len(), 1);
+    subscribe(&own, Subscribing::End).await;
+    assert_eq!(shop.subscriptions(), []);
+}
