@@ -105,11 +105,10 @@ async fn the_subscription_is_made_anew_and_ended() {
         let channel = with(&settings, &more).channel("amazon", ChannelKind::Amazon).unwrap();
         ChannelSource::new(&channel).unwrap().subscriptions(&channel, how).await.unwrap()
     };
-    let is_notified = async || {
+    let is_notified = || {
         let orders = || shop.webhooks().iter().filter(|of| of.topic == "ORDER_CHANGE").count();
         let before = orders();
         shop.sell_one("MUG", 1).unwrap();
-        shop.drained().await;
         orders() > before
     };
     let (own, other) = (queue.url(), queue.url() + "-2");
@@ -117,9 +116,9 @@ async fn the_subscription_is_made_anew_and_ended() {
     for _ in 0..2 {
         assert_eq!(subscribe(&own, Subscribing::Repair).await.made, ["ORDER_CHANGE"]);
         assert_eq!(subscribe(&own, Subscribing::Renew).await.found, ["ORDER_CHANGE"]);
-        assert!(is_notified().await);
+        assert!(is_notified());
         shop.delete_subscriptions();
-        assert!(!is_notified().await);
+        assert!(!is_notified());
     }
     subscribe(&own, Subscribing::Repair).await;
     let taken = subscribe(&other, Subscribing::Repair).await.missing.unwrap();
