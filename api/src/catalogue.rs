@@ -34,6 +34,12 @@ pub(super) fn details(state: &state::State, channel: &str) -> CatalogueDetails {
     }
 }
 
+/// The mode of this name.
+pub(super) fn mode(linking: &str) -> Result<LinkMode, Problem> {
+    let found = MODES.into_iter().find(|(name, _)| *name == linking).map(|(_, mode)| mode);
+    found.ok_or_else(|| Problem::unprocessable("invalid", "linking: manual, match or create"))
+}
+
 /// The kind of a channel that exists.
 pub(super) fn kind_of(state: &state::State, channel: &str) -> Result<String, Problem> {
     let known = state.data().channels.get(channel).map(|known| known.definition.kind.clone());
@@ -177,9 +183,7 @@ pub(super) async fn put(
     Path(channel): Path<String>,
     Json(CatalogueSettings { linking }): Json<CatalogueSettings>,
 ) -> Result<Json<CatalogueDetails>, Problem> {
-    let wrong = || Problem::unprocessable("invalid", "linking: manual, match or create");
-    let (_, mode) = MODES.into_iter().find(|(name, _)| *name == linking).ok_or_else(wrong)?;
-    request(&admin, &channel, CatalogueRequest::Mode(mode)).await
+    request(&admin, &channel, CatalogueRequest::Mode(mode(&linking)?)).await
 }
 
 /// Has the catalogue read now. `requested` is false again once that has ended.

@@ -216,6 +216,7 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
             .chain(channel.places.unknown.iter().map(|place| unplaced(name, place)))
             .chain(warnings(state.data(), name, channel))
             .chain(erp::waiting(state, channel))
+            .chain(super::connect::notes(admin, state.data(), name))
             .chain(admin.measures.notes.of(name))
             .collect(),
     })

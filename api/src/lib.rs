@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `stock`, `stock_at`, `movements`, `skus`, `lifecycle`, `locations`, `reservations`, `shortfalls` | stock |
 //! | `channels`, `places`, `listings`, `allocation`, `pushes`, `drifts`, `explain` | channels and what they show |
+//! | `connect` | the steps that connect a channel, and the cluster's key |
 //! | `imports`, `changes`, `feeds` | files, their previews and their undo |
 //! | `topics`, `messages`, `bodies`, `dead_letters`, `schedules` | the queue |
 //! | `orders`, `deliveries`, `delivery_status`, `notices` | orders and dead letters, the way of one delivery, notices |
@@ -21,6 +22,7 @@ mod catalogue;
 mod changes;
 mod channels;
 mod cluster_api;
+mod connect;
 mod dead_letters;
 mod deliveries;
 mod delivery_status;
@@ -74,6 +76,7 @@ use utoipa_axum::router::OpenApiRouter;
 
 use self::route::routes;
 use config::{Config, Scope};
+use node::credentials::Vault;
 use node::escrow::Escrow;
 use node::inbox::Inbox;
 use node::listen;
@@ -81,6 +84,7 @@ use node::metrics::NodeMetrics;
 use node::queue::client::TopicsClient;
 use node::replica::agreed::{ClusterMember, ClusterView as _};
 use node::replica::history::History;
+use node::webhook::{CONSENTS, FeedUploads};
 use node::replica::{Frozen, Replica, Shared};
 use problem::Problem;
 
@@ -113,6 +117,8 @@ pub struct AdminApi {
     pub measures: Arc<NodeMetrics>,
     /// The client of the topics.
     pub topics: TopicsClient,
+    /// The credentials of connected channels.
+    pub vault: Vault,
     /// Limits on requests that run at once.
     pub turns: Turns,
     /// Set a while before this node stops.
@@ -271,6 +277,7 @@ fn reading() -> OpenApiRouter<AdminApi> {
         .routes(routes!(listings::list))
         .routes(routes!(catalogue::get))
         .routes(routes!(catalogue::list))
+        .merge(connect::reading())
         .routes(routes!(cluster_api::status))
         .routes(routes!(health::metrics))
 }
@@ -316,6 +323,7 @@ fn writing() -> OpenApiRouter<AdminApi> {
         .routes(routes!(imports::stock))
         .routes(routes!(imports::receive))
         .routes(routes!(imports::listings))
+        .routes(routes!(connect::opening::post))
         .routes(routes!(changes::undo))
         .routes(routes!(feeds::send))
         .routes(routes!(feeds::accept))
@@ -329,6 +337,7 @@ fn operating() -> OpenApiRouter<AdminApi> {
         .routes(routes!(topics::disband))
         .routes(routes!(feeds::put))
         .routes(routes!(feeds::delete))
+        .merge(connect::operating())
         .routes(routes!(verify::verify))
         .routes(routes!(cluster_api::init))
         .routes(routes!(cluster_api::add))
@@ -381,6 +390,19 @@ pub fn api(admin: AdminApi) -> Api {
         .layer(axum::extract::DefaultBodyLimit::max(BODY_BYTES_MAX))
         .with_state(admin);
     TowerToHyperService::new(app)
+}
+
+/// Answers the requests to the public listener that are no webhooks.
+#[must_use]
+pub fn public(admin: AdminApi) -> FeedUploads {
+    let uploads = feeds::uploads(admin.clone());
+    Arc::new(move |request| {
+        if request.uri().path().starts_with(CONSENTS) {
+            Box::pin(connect::consent::posted(admin.clone(), request))
+        } else {
+            uploads(request)
+        }
+    })
 }
 
 /// Serves until `stop`, then finishes what is in progress. Each request is answered by the newest `api`.

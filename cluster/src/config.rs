@@ -51,10 +51,15 @@ pub struct ClusterConfig {
     pub clock: Clock,
     /// Receives the duration of each sync of the log.
     pub on_sync: Option<SyncObserver>,
+    /// Answers a member's [`Raft::exchange_keys`](crate::Raft::exchange_keys).
+    pub on_keys: Option<KeyExchange>,
     /// Addresses of peers by id, for peers that this node reaches at another address than the members list says, for
     /// instance through a tunnel. Usually empty.
     pub routes: BTreeMap<u64, String>,
 }
+
+/// Keeps a member's keys, and returns this node's. It may block.
+pub type KeyExchange = Arc<dyn Fn(&[u8]) -> std::io::Result<Vec<u8>> + Send + Sync>;
 
 /// Certificates and key as PEM files. The certificate must carry the DNS name `node-{id}.stockraft` of its node.
 #[derive(Clone)]
@@ -103,6 +108,7 @@ impl ClusterConfig {
             append_window_bytes: 16 * 1024 * 1024,
             clock,
             on_sync: None,
+            on_keys: None,
             routes: BTreeMap::new(),
         }
     }

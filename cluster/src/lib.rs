@@ -99,7 +99,7 @@ mod transport;
 mod types;
 
 pub use backup::Backup;
-pub use config::{CLOCK_SKEW_MS_MAX, COMMAND_BYTES_MAX, Clock, ClusterConfig, PeerTls, Timing};
+pub use config::{CLOCK_SKEW_MS_MAX, COMMAND_BYTES_MAX, Clock, ClusterConfig, KeyExchange, PeerTls, Timing};
 pub use error::{ChangeError, InitError, NodeStartError, ProposeError, RestoreError};
 pub use machine::{CommittedCommand, Halt, Snapshot, SnapshotTransfer, StateMachine, Swap};
 pub use raft::{ProposalReply, Raft};

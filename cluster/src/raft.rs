@@ -30,17 +30,19 @@ use crate::removal::{self, Heard, MembershipStatus};
 use crate::route::LeaderRouter;
 use crate::status::{NodeStatus, View, wait_for};
 use crate::transport::dial::Dialer;
-use crate::transport::message::{Lead, LeaderRefusal, Led, MemberChange};
+use crate::transport::message::{Lead, LeaderRefusal, Led, MemberChange, PeerReply, PeerRequest};
 use crate::transport::network::Factory;
 use crate::transport::peers::Peers;
 use crate::transport::serve::Server;
 use crate::transport::session::Services;
 use crate::transport::snapshot::Installer;
 use crate::transport::tls::Tls;
-use crate::types::{Core, Member};
+use crate::types::{Blob, Core, Member};
 
 /// Timeout for a change of the members. It takes a few round trips, and a promotion needs two commits.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a member may take to keep keys.
+const KEYS_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a shutdown waits for the node's own threads and tasks to end.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -134,6 +136,7 @@ impl Raft {
             clock,
             heard: Heard::new(),
             recovery: recovery.clone(),
+            on_keys: config.on_keys.clone(),
         };
         let tasks = TaskTracker::new();
         let standing = MembershipStatus::new();
@@ -248,6 +251,21 @@ impl Raft {
     #[must_use]
     pub fn status(&self) -> NodeStatus {
         self.0.view.status(&self.0.core.metrics().borrow_watched())
+    }
+
+    /// Gives bytes that must never be in the log to each other member, and returns the bytes of those that answer, by id.
+    /// Call it only once all members know format 3.
+    pub async fn exchange_keys(&self, own: Vec<u8>) -> Vec<(u64, Vec<u8>)> {
+        let (status, own) = (self.status(), Blob::from(own));
+        let ask = async |member: &Member| {
+            let peer = self.0.view.peers.get(member);
+            match tokio::time::timeout(KEYS_TIMEOUT, peer.forward.call(PeerRequest::Keys(own.clone()))).await {
+                Ok(Ok(PeerReply::Keys(theirs))) => Some((member.id, theirs.0.to_vec())),
+                _ => None,
+            }
+        };
+        let others: Vec<_> = status.members.iter().filter(|known| known.member.id != status.id).map(|known| ask(&known.member)).collect();
+        futures::future::join_all(others).await.into_iter().flatten().collect()
     }
 
     /// A receiver of the status and all its changes.

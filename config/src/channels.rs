@@ -93,6 +93,9 @@ pub struct ChannelConfig {
     /// True if the cluster keeps it, and no file.
     #[serde(skip)]
     pub is_connected: bool,
+    /// The version of its connection; 0 for a channel of a file.
+    #[serde(skip)]
+    pub connection_version: u64,
 }
 
 /// The settings that the parsers of some kinds need.
@@ -194,6 +197,12 @@ impl ChannelConfig {
             Some(secret) => format!("{base}/webhooks/{name}/{}", secret.expose()),
             None => format!("{base}/webhooks/{name}"),
         })
+    }
+
+    /// Replaces the secrets of its webhooks in a text, such as the error of a service that repeats their address.
+    #[must_use]
+    pub fn without_secrets(&self, text: &str) -> String {
+        self.secrets.iter().fold(text.into(), |text, secret| text.replace(secret.expose(), "…"))
     }
 
     /// Returns true if only polls find its sales.

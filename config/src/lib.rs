@@ -50,7 +50,7 @@ pub use log::{LogConfig, LogFormat};
 pub use policies::PolicyConfig;
 pub use policies::{Fraction, in_percent};
 pub use queue::{Builtin, EndpointConfig, QueueConfig, Route, TopicConfig};
-pub use secret::{Secret, log_filter, log_format, named_secret, planted_bug};
+pub use secret::{Secret, log_filter, log_format, named_secret, named_text, planted_bug};
 pub use settings::ChannelSettings;
 pub use sources::{OdooConfig, PollConfig, SnsConfig, Sqs};
 pub use tokens::{IssuedTokens, Stored, TokenStore};
@@ -485,6 +485,18 @@ impl Config {
             }
         }
         notes.into_iter().collect()
+    }
+
+    /// Adds the channels that the cluster keeps. One of the file goes before one of the same name.
+    #[must_use]
+    pub fn with_connected(mut self, connected: &[ChannelConfig]) -> Self {
+        for channel in connected {
+            if self.channel(&channel.name).is_none() {
+                self.written.note_connection(&channel.name, channel.connection_version);
+                self.channels.push(channel.clone());
+            }
+        }
+        self
     }
 
     /// The channel with this name, with its secrets.

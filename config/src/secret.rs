@@ -42,13 +42,8 @@ impl Secret {
     pub(super) fn resolve(&mut self, config: &Path, private: bool) -> Result<(), String> {
         let value = if !self.value.is_empty() {
             self.value.clone()
-        } else if let Some(name) = self.source.strip_prefix("env:") {
-            std::env::var(name).map_err(|_| format!("the environment has no {name}"))?
-        } else if let Some(file) = self.source.strip_prefix("file:") {
-            let path = config.parent().unwrap_or(Path::new(".")).join(file);
-            let text = std::fs::read_to_string(&path)
-                .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-            text.trim_end_matches(['\n', '\r']).to_string()
+        } else if let Some(value) = read(&self.source, config) {
+            value?
         } else if private {
             self.source.clone()
         } else {
@@ -62,6 +57,22 @@ impl Secret {
         self.value = value;
         Ok(())
     }
+}
+
+/// Reads `env:NAME`, or `file:PATH` relative to a config; `None` for any other text.
+fn read(source: &str, config: &Path) -> Option<Result<String, String>> {
+    if let Some(name) = source.strip_prefix("env:") {
+        return Some(std::env::var(name).map_err(|_| format!("the environment has no {name}")));
+    }
+    let path = config.parent().unwrap_or(Path::new(".")).join(source.strip_prefix("file:")?);
+    let text = std::fs::read_to_string(&path).map_err(|error| format!("cannot read {}: {error}", path.display()));
+    Some(text.map(|text| text.trim_end_matches(['\n', '\r']).to_string()))
+}
+
+/// Reads the value that a command line names as `env:NAME` or `file:PATH`; `None` for any other text.
+#[must_use]
+pub fn named_text(source: &str) -> Option<Result<String, String>> {
+    read(source, Path::new(""))
 }
 
 /// Reads a secret that a command line names, as `env:NAME` or `file:PATH`. Other users can see a command line, so it

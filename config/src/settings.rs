@@ -4,19 +4,21 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
+use std::sync::Arc;
 
 use toml::{Table, Value};
 
 use super::channels::{self, ChannelConfig};
 use super::faults::reword;
 use super::kind::ChannelKind;
+use super::tokens::TokenStore;
 
 /// Most keys of one channel, and most bytes of a value. Tokens of eBay and Amazon have some thousands.
 const KEYS_MAX: usize = 200;
 const VALUE_LEN_MAX: usize = 8_192;
 
 /// Keys whose values nobody may see.
-const CREDENTIALS: [&str; 8] = [
+const CREDENTIALS: [&str; 9] = [
     "api.token",
     "api.consumer_key",
     "api.consumer_secret",
@@ -25,6 +27,8 @@ const CREDENTIALS: [&str; 8] = [
     "sqs.secret_access_key",
     "sqs.session_token",
     "secret",
+    // The random text of a consent that is not finished.
+    "consent",
 ];
 /// Keys that say where credentials are sent.
 const ADDRESSES: [&str; 3] = ["api.base_url", "api.token_url", "sqs.queue_url"];
@@ -58,19 +62,25 @@ const SCALARS: [&str; 13] = [
 
 /// Values by the keys of a `[[channel]]`, with dots: `api.base_url`, `odoo.locations.8`. Commas divide a list. `secret`
 /// is the one secret of its webhooks. A credential is its value: `env:` and `file:` mean nothing here.
-#[derive(Clone, Default, PartialEq, Eq)]
-pub struct ChannelSettings(pub BTreeMap<String, String>);
+#[derive(Clone, Default)]
+pub struct ChannelSettings {
+    /// The values.
+    pub values: BTreeMap<String, String>,
+    /// Keeps the tokens that replace `api.refresh_token`.
+    pub tokens: Option<Arc<dyn TokenStore>>,
+}
 
 /// Shows the keys only.
 impl fmt::Debug for ChannelSettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_set().entries(self.0.keys()).finish()
+        f.debug_set().entries(self.values.keys()).finish()
     }
 }
 
 impl<K: Into<String>, V: Into<String>> FromIterator<(K, V)> for ChannelSettings {
     fn from_iter<I: IntoIterator<Item = (K, V)>>(pairs: I) -> Self {
-        Self(pairs.into_iter().map(|(key, value)| (key.into(), value.into())).collect())
+        let values = pairs.into_iter().map(|(key, value)| (key.into(), value.into())).collect();
+        Self { values, tokens: None }
     }
 }
 
@@ -84,12 +94,12 @@ impl ChannelSettings {
     /// The value of a key.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&str> {
-        self.0.get(key).map(String::as_str)
+        self.values.get(key).map(String::as_str)
     }
 
     /// Sets a key.
     pub fn set(&mut self, key: impl Into<String>, value: impl Into<String>) {
-        self.0.insert(key.into(), value.into());
+        self.values.insert(key.into(), value.into());
     }
 
     /// The first key by which the other settings would send credentials to another address.
@@ -126,16 +136,17 @@ impl ChannelSettings {
         channels::check(&mut channel, Path::new(""), false, &mut |_, why| {
             faults.push(why.strip_prefix(&own).unwrap_or(&why).to_string());
         });
-        let [channel] = channel;
+        let [mut channel] = channel;
+        channel.api.iter_mut().for_each(|api| api.tokens.clone_from(&self.tokens));
         if faults.is_empty() { Ok(channel) } else { Err(faults) }
     }
 
     fn table(&self) -> Result<Table, String> {
-        if self.0.len() > KEYS_MAX {
+        if self.values.len() > KEYS_MAX {
             return Err(format!("a channel has at most {KEYS_MAX} settings"));
         }
         let mut all = Table::new();
-        for (key, text) in &self.0 {
+        for (key, text) in &self.values {
             if key.len().max(text.len()) > VALUE_LEN_MAX {
                 return Err(format!("a setting has at most {VALUE_LEN_MAX} bytes"));
             }

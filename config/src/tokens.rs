@@ -3,8 +3,10 @@
 use std::fmt;
 use std::pin::Pin;
 
+use serde::{Deserialize, Serialize};
+
 /// The tokens that an issuer gave last.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IssuedTokens {
     /// The refresh token for the next renewal.
     pub refresh: String,

@@ -82,6 +82,10 @@ impl WrittenSettings {
         }
     }
 
+    pub(super) fn note_connection(&mut self, channel: &str, version: u64) {
+        self.0.insert(format!("channel.{channel}.connection"), Sha256::digest(version.to_be_bytes()).into());
+    }
+
     /// The keys whose values differ, or that only one of the two has.
     #[must_use]
     pub fn changed(&self, other: &Self) -> BTreeSet<String> {

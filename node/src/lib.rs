@@ -21,6 +21,7 @@
 //! | metrics | [`metrics`] |
 //! | backups on a schedule | [`backup`] |
 //! | **shared** | |
+//! | the cluster's key, and the credentials of connected channels | [`credentials`] |
 //! | signatures of Amazon's services | `sigv4` |
 //! | bugs that tests plant, to see whether they are caught | [`planted`] |
 //!
@@ -28,6 +29,7 @@
 #![forbid(unsafe_code)]
 
 pub mod backup;
+pub mod credentials;
 pub mod escrow;
 pub mod inbox;
 pub mod leader;

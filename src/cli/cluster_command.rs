@@ -9,7 +9,7 @@ use clap::Subcommand;
 
 use super::ask::{ask, ask_all, ask_patiently, client};
 use super::output::{Rows, cell, headings, show};
-use super::{CommandError, NodeAddress, export};
+use super::{CommandError, NodeAddress, export, key};
 use base::terminal::say;
 use client::{Answer, ApiCall, ApiClient};
 use config::BackupKey;
@@ -126,6 +126,22 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
+    /// Writes the key that encrypts the credentials of connected channels. No backup has it, so keep it apart from them.
+    #[command(after_help = "Example:\n  stockraft cluster export-key cluster.key")]
+    ExportKey {
+        /// The file to write, which must be new, or - for standard output.
+        file: PathBuf,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Gives a restored cluster the key of the former one, so that its channels need not be connected again.
+    #[command(after_help = "Example:\n  stockraft cluster import-key cluster.key")]
+    ImportKey {
+        /// A file that `cluster export-key` wrote.
+        file: PathBuf,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
     /// Checks a backup by restoring it to a temporary directory beside it. No node is needed.
     #[command(after_help = "Example:\n  stockraft cluster check-backup monday.stockraft")]
     CheckBackup {
@@ -167,6 +183,8 @@ pub(super) async fn run(command: ClusterCommand) -> Result<(), CommandError> {
             return Ok(());
         }
         ClusterCommand::Verify { wait_s, target } => return verify(&target, wait_s).await,
+        ClusterCommand::ExportKey { file, target } => return key::export(&target, &file).await,
+        ClusterCommand::ImportKey { file, target } => return key::import(&target, &file).await,
         ClusterCommand::Backup { file, target } => {
             let other = |error: &dyn std::fmt::Display| {
                 CommandError::Operation(format!("{}: {error}", file.display()))

@@ -2,10 +2,12 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::durable;
 use config::Config;
+use node::credentials::ClusterKeys;
 use node::inbox::Inbox;
 use node::replica::agreed::ClusterView;
 use node::replica::versions;
@@ -74,6 +76,12 @@ impl DataDir {
         }
         versions::check_known(version).map_err(failed)?;
         Ok(Self { version, ..this })
+    }
+
+    /// The cluster's keys that this node has.
+    pub(super) fn keys(&self) -> Result<Arc<ClusterKeys>, StartError> {
+        let failed = |error: std::io::Error| StartError::DataDir { dir: self.dir.display().to_string(), why: error.to_string() };
+        ClusterKeys::open(&self.dir).map(Arc::new).map_err(failed)
     }
 
     /// Lets the inbox take data of the version that the cluster uses, once the file names that version. Returns when

@@ -24,6 +24,7 @@ use connectors::PushTarget;
 use connectors::odoo::CountedSince;
 use connectors::shopify::orders::HasPlaces;
 use connectors::source::{self, ChannelSource};
+use node::credentials::{ClusterKeys, Vault};
 use node::escrow::{self, Escrow};
 use node::inbox::accept::Intake;
 use node::inbox::delivery::{WebhookAction, deliver};
@@ -122,7 +123,8 @@ impl Node {
         let inbox = Inbox::open(&dir.join("inbox"), config.node.id, bounds, Arc::clone(&measures))?;
         let replica: Shared =
             Arc::new(RwLock::new(Replica::open(&dir.join("state"), Arc::clone(&measures))?));
-        let raft = take_part(&config, &replica, &measures).await?;
+        let keys = data_dir.keys()?;
+        let raft = take_part(&config, &replica, &measures, Arc::clone(&keys)).await?;
         let addresses = (public.local_addr(), api.local_addr());
         let (tasks, stopping) = (TaskTracker::new(), CancellationToken::new());
         let stop = || stopping.child_token();
@@ -152,12 +154,15 @@ impl Node {
             inbox,
             escrow,
             measures,
+            vault: Vault::new(keys, member.clone()),
             topics: TopicsClient::start(member, &tasks, stop()),
             turns: api::Turns::default(),
             is_stopping: Arc::default(),
         };
         let is_stopping = Arc::clone(&admin.is_stopping);
         let parts = NodeParts::start(admin, clock, public, api, tasks.clone(), stop()).await;
+        let parts = Arc::new(parts);
+        task::spawn_in(&tasks, stop().run_until_cancelled_owned(Arc::clone(&parts).follow_connections()));
         tasks.close();
         Ok(Self {
             public: addresses.0.unwrap_or(config.listen.public),
@@ -165,7 +170,7 @@ impl Node {
             raft,
             tasks,
             stop: stopping,
-            parts: Arc::new(parts),
+            parts,
             is_stopping,
         })
     }
@@ -336,9 +341,13 @@ async fn take_part(
     config: &Config,
     replica: &Shared,
     measures: &NodeMetrics,
+    keys: Arc<ClusterKeys>,
 ) -> Result<Raft, StartError> {
     let on_sync = Some(measures.syncs("log"));
-    let cluster_config = cluster::ClusterConfig { on_sync, ..cluster_config(config)? };
+    let on_keys: Option<cluster::KeyExchange> = Some(Arc::new(move |theirs| {
+        keys.import(&String::from_utf8_lossy(theirs)).map(|()| keys.export().into_bytes())
+    }));
+    let cluster_config = cluster::ClusterConfig { on_sync, on_keys, ..cluster_config(config)? };
     let raft = Raft::start(cluster_config, Arc::clone(replica)).await?;
     let replica = Arc::clone(replica);
     // The first reader of data of release 0.1 converts them, which takes seconds for a million SKUs.

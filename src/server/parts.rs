@@ -16,15 +16,22 @@ use tokio_util::task::TaskTracker;
 use super::{STOP, Sources, peer_tls, router};
 use api::AdminApi;
 use base::task;
-use config::{Config, SettingScope, WrittenSettings};
+use config::{ChannelConfig, Config, SettingScope, WrittenSettings};
 use node::backup;
 use node::inbox::accept::Intake;
 use node::leader::chores;
 use node::leader::velocity;
 use node::queue::endpoint::{self, Endpoint};
+use node::replica::agreed::ClusterView as _;
 use node::replica::versions;
+use state::connections::Connection;
 use node::webhook::issuers::Issuers;
 use node::webhook::{self, WebhookServer};
+
+/// The shortest time between two looks at the connections.
+const LOOK: Duration = Duration::from_millis(50);
+/// The time between two requests for a missing key.
+const KEYS_PAUSE: Duration = Duration::from_secs(1);
 
 /// All parts of a node that depend on its config.
 pub struct NodeParts {
@@ -39,6 +46,11 @@ pub struct NodeParts {
 }
 
 struct RunningParts {
+    /// The config file, as far as it applies.
+    file: Config,
+    /// The channels that the cluster keeps.
+    connected: Vec<ChannelConfig>,
+    /// Both together.
     config: Arc<Config>,
     /// The settings with which the node started.
     started: WrittenSettings,
@@ -100,7 +112,7 @@ impl NodeParts {
         let issuers = Arc::new(Issuers::new(&config.channels, &config.node.data_dir));
         let webhooks = watch::Sender::new(Arc::new(webhooks(&admin, issuers)));
         let apis = watch::Sender::new(api::api(admin.clone()));
-        let feeds = api::feeds::uploads(admin.clone());
+        let feeds = api::public(admin.clone());
         task::spawn_in(
             &tasks,
             webhook::serve(public, webhooks.subscribe(), feeds, stop.child_token()),
@@ -109,7 +121,8 @@ impl NodeParts {
         task::spawn_in(&tasks, stop.child_token().run_until_cancelled_owned(fetch));
         task::spawn_in(&tasks, api::serve(api, apis.subscribe(), stop.child_token()));
         let started = config.written.clone();
-        let running = RunningParts { config, started, parts: BTreeMap::new() };
+        let file = Config::clone(&config);
+        let running = RunningParts { file, connected: Vec::new(), config, started, parts: BTreeMap::new() };
         let running = Mutex::new(running);
         let parts = Self { admin, clock, tasks, stop, webhooks, api: apis, running };
         parts.follow(&mut *parts.running.lock().await).await;
@@ -125,7 +138,7 @@ impl NodeParts {
     /// stays in use.
     pub async fn reload(&self, mut config: Config) -> Result<(), String> {
         let mut running = self.running.lock().await;
-        let before = Arc::clone(&running.config);
+        let before = running.file.clone();
         let has_tls = before.peer_tls.is_some();
         if has_tls && let Some(pem) = peer_tls(&config).map_err(|error| error.to_string())? {
             self.admin.raft.renew_certificates(&pem).map_err(|error| error.to_string())?;
@@ -153,7 +166,46 @@ impl NodeParts {
         if has_tls != config.peer_tls.is_some() {
             config.peer_tls.clone_from(&before.peer_tls);
         }
-        running.config = Arc::new(config);
+        running.file = config;
+        self.switch(&mut running).await;
+        Ok(())
+    }
+
+    /// Follows the channels that the cluster keeps. Asks the members for a key that this node lacks.
+    pub(super) async fn follow_connections(self: Arc<Self>) {
+        let (vault, mut changed) = (&self.admin.vault, self.admin.read().watch());
+        let mut followed = BTreeMap::new();
+        loop {
+            changed.borrow_and_update();
+            // The version of each connection; `None` while its key is missing.
+            let versions: BTreeMap<String, Option<u64>> = self.admin.member().look(|state| {
+                let version = |of: &Connection| vault.keys.fits(&of.settings.credentials).then_some(of.version);
+                state.data().connections.known.iter().map(|(name, of)| (name.clone(), version(of))).collect()
+            });
+            if versions != followed {
+                let open = |name: &String| {
+                    vault.channel(name).inspect_err(|why| tracing::warn!(channel = name, "{why}")).ok()
+                };
+                let mut running = self.running.lock().await;
+                running.connected = versions.keys().filter_map(open).collect();
+                self.switch(&mut running).await;
+                followed = versions;
+            }
+            if followed.values().any(Option::is_none) {
+                vault.exchange_keys().await;
+                tokio::time::sleep(KEYS_PAUSE).await;
+            } else if changed.changed().await.is_ok() {
+                tokio::time::sleep(LOOK).await;
+            } else {
+                return;
+            }
+        }
+    }
+
+    /// Makes the listeners and the parts use the file and the connected channels as they are now.
+    async fn switch(&self, running: &mut RunningParts) {
+        let config = Arc::new(running.file.clone().with_connected(&running.connected));
+        let before = std::mem::replace(&mut running.config, config);
         let admin = AdminApi { config: Arc::clone(&running.config), ..self.admin.clone() };
         let channels = |config: &Config| config.written.sections(&["channel"]);
         let issuers = if channels(&before) == channels(&running.config) {
@@ -165,8 +217,7 @@ impl NodeParts {
         let (webhooks, api) = (webhooks(&admin, issuers), api::api(admin));
         self.webhooks.send_replace(Arc::new(webhooks));
         self.api.send_replace(api);
-        self.follow(&mut running).await;
-        Ok(())
+        self.follow(running).await;
     }
 
     /// Stops the parts whose settings changed or are gone, and starts the missing ones.

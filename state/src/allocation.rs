@@ -179,7 +179,8 @@ impl Data {
 
     /// Returns true if a person ever stated how much of a SKU there is at a location. If more was shipped since than
     /// that, the statement was wrong and does not count.
-    pub(crate) fn is_counted(&self, sku: &str, location: &str) -> bool {
+    #[must_use]
+    pub fn is_counted(&self, sku: &str, location: &str) -> bool {
         let is_count = |level: &Level| level.is_counted && level.on_hand >= 0;
         let counted = |part: &str| self.level(part, location).is_some_and(is_count);
         self.stocked_parts(sku).iter().all(|(part, _)| counted(part))

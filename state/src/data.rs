@@ -14,6 +14,7 @@ use crate::catalogue::Catalogues;
 use crate::changes::Changes;
 use crate::channel::Channel;
 use crate::command::CheckReport;
+use crate::connections::Connections;
 use crate::dedup::{Expiring, Seen};
 use crate::drift::Drifts;
 use crate::escrow::Quotas;
@@ -107,6 +108,9 @@ pub struct Data {
     /// The listings that channels have.
     #[serde(with = "formats::since_3")]
     pub catalogues: Catalogues,
+    /// The settings and sealed credentials of the channels that the cluster keeps.
+    #[serde(with = "formats::since_3")]
+    pub connections: Connections,
 }
 
 /// An order that must be fetched.
@@ -236,6 +240,9 @@ impl Data {
         }
         self.changes.visit(visitor);
         self.catalogues.visit(visitor);
+        if self.connections != Connections::default() {
+            visitor.part("connections", &self.connections);
+        }
         if !self.names.spaced().is_empty() {
             visitor.part("spaced", self.names.spaced());
         }

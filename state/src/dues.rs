@@ -32,6 +32,8 @@ pub struct ListingCounts {
     pub open: u64,
     /// Listings that are left alone, because the ledger never counted their stock.
     pub uncounted: u64,
+    /// Listings that wait for their first reading.
+    pub unread: u64,
     /// Units that readings found gone: they were sold and their orders have not arrived, or a lost push took them off
     /// sale.
     pub missing: i64,
@@ -61,6 +63,7 @@ impl Dues {
             change(&mut counts.listed, before.is_listed, after.is_listed);
             change(&mut counts.open, before.is_open, after.is_open);
             change(&mut counts.uncounted, before.is_uncounted, after.is_uncounted);
+            change(&mut counts.unread, before.is_unread, after.is_unread);
             counts.missing += after.missing - before.missing;
             counts.held += after.held - before.held;
         }
@@ -80,6 +83,7 @@ pub(crate) struct Times {
     is_listed: bool,
     is_open: bool,
     is_uncounted: bool,
+    is_unread: bool,
     missing: i64,
     held: i64,
     leaves: bool,
@@ -87,8 +91,8 @@ pub(crate) struct Times {
 
 impl Times {
     /// The values that are counted by channel.
-    const fn counted(&self) -> (bool, bool, bool, i64, i64) {
-        (self.is_listed, self.is_open, self.is_uncounted, self.missing, self.held)
+    const fn counted(&self) -> ([bool; 4], i64, i64) {
+        ([self.is_listed, self.is_open, self.is_uncounted, self.is_unread], self.missing, self.held)
     }
 
     pub(crate) fn of(listing: &Listing) -> Self {
@@ -104,6 +108,7 @@ impl Times {
             is_listed: true,
             is_open: listing.is_open(),
             is_uncounted: listing.uncounted,
+            is_unread: stale.is_some() && listing.shown.is_none(),
             missing: (listing.missing() + listing.doubtful()).min(limits::QUANTITY_MAX),
             held: listing.held().min(limits::QUANTITY_MAX),
             leaves: listing.leaves,

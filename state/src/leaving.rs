@@ -175,6 +175,7 @@ impl State {
             if let Some(gone) = self.data.channels.remove(name) {
                 self.keep_catalogue(name, &gone.definition);
             }
+            self.data.connections.forget(name);
             if self.data.former.len() < CHANNELS_MAX {
                 self.data.former.insert(name.to_string());
             }

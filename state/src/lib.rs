@@ -53,6 +53,7 @@ pub mod catalogue;
 pub mod changes;
 pub mod channel;
 pub mod command;
+pub mod connections;
 pub mod data;
 pub mod dedup;
 pub mod drift;

@@ -9,6 +9,7 @@ use crate::allocation::Exposures;
 use crate::catalogue::CatalogueIndex;
 use crate::channel::Channel;
 use crate::command::{CheckReport, Command};
+use crate::connections::Stage;
 use crate::data::Data;
 use crate::dues::{Dues, ListingCounts, Times};
 use crate::escrow::Holder;
@@ -189,6 +190,7 @@ impl State {
     #[must_use]
     pub fn has_doubts(&self, channel: &str) -> bool {
         let is_opening = self.data.channels.get(channel).is_some_and(|of| of.erp.opening.is_some());
+        let is_opening = is_opening || matches!(self.data.connections.stage(channel), Stage::LateOrders(_));
         self.dues.wakes.count(channel) > 0 || self.restored_at(channel).is_some() || is_opening
     }
 
@@ -220,7 +222,7 @@ impl State {
             [since + first, since + listed]
         });
         let times = times.chain(self.restored_at(channel)).chain([known.erp.poll_at]);
-        times.filter(|time| asked < *time).min()
+        times.chain(self.data.connections.polls_at(channel)).filter(|time| asked < *time).min()
     }
 
     /// Since when units are missing on a channel, by the listings whose wait ends first.
@@ -391,6 +393,7 @@ impl State {
             Command::Catalogue { channel, request } => {
                 self.catalogue_request(work, &channel, request)
             }
+            Command::Connection { channel, event } => self.connection_event(work, &channel, event),
         }
     }
 
@@ -430,6 +433,7 @@ impl State {
         if work.walked {
             self.data.walk = None;
         }
+        self.follow_connections();
         self.give_notices(work);
     }
 

@@ -88,6 +88,14 @@ pub enum NoticeEvent {
         /// True if the listing is linked to the other SKU now.
         is_moved: bool,
     },
+    /// A channel's subscriptions were made anew or cannot be made, or a credential ends. The notice has no SKU.
+    #[serde(rename = "since 3: Connection")]
+    Connection {
+        /// The channel.
+        channel: String,
+        /// The cause and the cure.
+        why: String,
+    },
 }
 
 /// A SKU as it was before a command.

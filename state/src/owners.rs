@@ -288,6 +288,7 @@ impl State {
         let through = began.saturating_sub(self.lists_within_ms(known));
         let asked_by = began.saturating_sub(known.lists_most_within_ms());
         self.stop_awaiting(work, |restored, name| name == channel && restored.at <= began);
+        self.data.connections.looked(channel, began);
         if let Some(known) = self.data.channels.get_mut(channel) {
             known.erp.opening.take_if(|asked| *asked <= began);
         }

@@ -47,7 +47,8 @@ impl Data {
             let (definition, delivers) = (&mut channel.definition, channel.erp.delivers);
             definition.shadow |= (definition.pushes || delivers)
                 && plan.shadow.as_ref().is_none_or(|all| all.contains(name));
-            if definition.fetches && plan.polled.contains(name) {
+            let is_polled = plan.polled.contains(name) || self.connections.known.get(name).is_some_and(|of| of.is_polled);
+            if definition.fetches && is_polled {
                 awaited.insert(name.clone());
             }
             channel.reading = definition.pushes.then(Reading::default);

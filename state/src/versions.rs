@@ -49,6 +49,8 @@ pub enum Feature {
     Changes,
     /// Listings link themselves, and SKUs can be renamed, merged and without stock.
     Catalogue,
+    /// The cluster keeps the settings and credentials of channels, and watches their subscriptions.
+    Connections,
 }
 
 impl Feature {
@@ -60,6 +62,7 @@ impl Feature {
             | Self::Orders
             | Self::Erp
             | Self::Changes
+            | Self::Connections
             | Self::Catalogue => 2,
         }
     }

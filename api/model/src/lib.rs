@@ -26,6 +26,7 @@ pub mod catalogue;
 pub mod changes;
 pub mod channels;
 pub mod cluster;
+pub mod connect;
 pub mod explain;
 pub mod export;
 pub mod feeds;

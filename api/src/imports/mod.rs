@@ -26,12 +26,14 @@ use state::policy::Policy;
 
 use super::extract::{Json, Path, Query};
 use super::{AdminApi, Problem, changes};
+use super::connect::opening::shop_levels;
 use model::catalogue::Links;
+use model::connect::ShopLevel;
 use model::changes::{
     FileQuery, ImportQuery, Imported, LocationQuery, MappingQuery, ReceiptDetails, ReceiptQuery,
     StockImportQuery,
 };
-use pieces::{Plan, PlannedRows};
+use pieces::{Lined, Plan, PlannedLevel, PlannedRows};
 use run::Import;
 pub use stock::{file_id, movement_input};
 pub use upload::{FILE_BYTES_MAX, WORKBOOK_COMMAND};
@@ -175,6 +177,23 @@ pub(super) async fn receipt(
     found
         .map(Json)
         .ok_or_else(|| Problem::missing(format!("no file was received against {reference:?}")))
+}
+
+/// Takes a channel's quantities as a count, as a change. With `only_new`, counted levels stay.
+pub(super) async fn opening(admin: &AdminApi, headers: &HeaderMap, channel: String, only_new: bool, dry_run: bool) -> Result<Imported, Problem> {
+    let query = ImportQuery { name: Some(format!("opening count of {channel}")), dry_run, unless_large: false };
+    let import = Import::without_file(admin, query, changes::token(headers)?).await?;
+    let plan = move |data: &state::Data| {
+        let is_available = !data.channels.get(&channel).is_some_and(|of| of.definition.shows_on_hand());
+        // The polls of an ERP take the counts that are missing.
+        let is_wanted = |of: &ShopLevel| of.ledger.map_or(is_available, |ledger| !only_new && ledger != of.shop);
+        let levels: Vec<ShopLevel> = shop_levels(data, &channel).filter(is_wanted).collect();
+        let digest = connectors::key(&serde_json::to_vec(&levels).unwrap_or_default());
+        let row = |(line, ShopLevel { sku, location, shop, .. })| Lined { line, row: PlannedLevel { sku, location, units: shop, at: None } };
+        let (rows, id) = ((1..).zip(levels).map(row).collect(), format!("opening:{}", connectors::hex(&digest)));
+        Ok(Plan { is_of_state: true, ..Plan::new(PlannedRows::Levels { rows, is_available, id }, digest) })
+    };
+    import.run(plan).await
 }
 
 /// Replaces the policies, as a change.

@@ -70,6 +70,8 @@ pub(crate) struct Plan {
     pub(super) new_locations: Vec<NewName>,
     /// The references under which it receives goods.
     pub(super) references: Vec<String>,
+    /// True if its counts are computed from the state, so that they have all movements up to then.
+    pub(super) is_of_state: bool,
 }
 
 impl Plan {
@@ -80,6 +82,7 @@ impl Plan {
             reading: Reading::default(),
             new_locations: Vec::new(),
             references: Vec::new(),
+            is_of_state: false,
         }
     }
 

@@ -133,13 +133,14 @@ impl Import {
     }
 
     async fn run_boxed(self, plan: Planner) -> Result<Imported, Problem> {
-        let import = Arc::new(self);
-        let own = Arc::clone(&import);
-        let rehearsed = import.admin.rehearse(move |rehearsal| {
+        let admin = self.admin.clone();
+        let rehearsed = admin.rehearse(move |rehearsal| {
             let plan = plan(rehearsal.state())?;
-            own.rehearse(rehearsal, Arc::new(plan))
+            let came = if plan.is_of_state { rehearsal.index } else { self.came };
+            let import = Self { came, ..self };
+            Ok((import.rehearse(rehearsal, Arc::new(plan))?, import))
         });
-        let Rehearsed { plan, answer, header } = rehearsed.await?;
+        let (Rehearsed { plan, answer, header }, import) = rehearsed.await?;
         let Some(header) = header else { return Ok(answer) };
         let done = tokio::spawn(async move { import.carry_out(plan, header, answer).await });
         done.await.map_err(|error| Problem::internal(error.to_string()))?

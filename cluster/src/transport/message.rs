@@ -134,6 +134,9 @@ pub(crate) enum PeerRequest {
     Lead(Lead),
     /// Asks whether the calling node belongs to the newest membership.
     Membership,
+    /// The caller's keys, in exchange for the peer's.
+    #[serde(rename = "since 3: Keys")]
+    Keys(Blob),
 }
 
 /// A request that only the leader can carry out.
@@ -175,6 +178,9 @@ pub(crate) enum PeerReply {
         yours: bool,
         leader: Option<Member>,
     },
+    /// The peer's keys. It has kept the caller's.
+    #[serde(rename = "since 3: Keys")]
+    Keys(Blob),
 }
 
 /// The result of a request to the leader.

@@ -15,12 +15,12 @@ use super::message::{
 };
 use super::snapshot::{Installer, WORKING_EVERY};
 use super::wire::{self, Wire};
-use crate::config::Clock;
+use crate::config::{Clock, KeyExchange};
 use crate::form::LogId;
 use crate::leader::Leader;
 use crate::log::Recovery;
 use crate::removal::{self, Heard};
-use crate::types::{Core, TypeConfig};
+use crate::types::{Blob, Core, TypeConfig};
 
 /// The most calls of one connection that are processed at once. Further calls wait in the connection, and so at the
 /// peer. A distant peer has thousands of small calls in flight.
@@ -39,6 +39,7 @@ pub(crate) struct Services {
     pub(crate) clock: Clock,
     pub(crate) heard: Heard,
     pub(crate) recovery: Recovery,
+    pub(crate) on_keys: Option<KeyExchange>,
 }
 
 impl Services {
@@ -94,6 +95,7 @@ impl Services {
         match ask {
             PeerRequest::Ping => PeerReply::Pong { at_ms: (self.clock)() },
             PeerRequest::Membership => removal::answer(&self.core.metrics().borrow_watched(), from),
+            PeerRequest::Keys(theirs) => self.keys(theirs, from).await.map_or_else(|e| failed(&e), PeerReply::Keys),
             PeerRequest::Lead(lead) if purpose == Purpose::Forward => {
                 PeerReply::Led(self.leader.lead(lead).await)
             }
@@ -145,6 +147,14 @@ impl Services {
             }
             _ => PeerReply::Failed("not this peer's to ask".to_owned()),
         }
+    }
+
+    /// Exchanges keys with a member. A removed node still has its certificate, so that is not enough.
+    async fn keys(&self, theirs: Blob, from: u64) -> io::Result<Blob> {
+        let is_member = self.core.metrics().borrow_watched().membership_config.get_node(&from).is_some();
+        let exchange = self.on_keys.clone().filter(|_| is_member);
+        let exchange = exchange.ok_or_else(|| io::Error::other("only members get keys"))?;
+        Ok(tokio::task::spawn_blocking(move || exchange(&theirs.0)).await??.into())
     }
 
     /// Passes requests to Raft in order, and returns its answers in the same order.

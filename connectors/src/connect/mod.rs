@@ -9,7 +9,6 @@ use state::Millis;
 use crate::api::{ApiError, quoted};
 use crate::places::ListedPlace;
 use crate::source::ChannelSource;
-use crate::token::MemoryTokens;
 use crate::{amazon, ebay, generic, odoo, shopify, walmart, woocommerce};
 
 /// What a person must know and give to connect a kind of channel.
@@ -70,8 +69,6 @@ pub struct Examination {
     pub other_places: Vec<ListedPlace>,
     /// When a credential ends, if the service says so.
     pub credential_ends: Option<Millis>,
-    /// The tokens that the checks were given.
-    tokens: Arc<MemoryTokens>,
 }
 
 /// The result of one check.
@@ -142,12 +139,9 @@ impl Examination {
         given: &ChannelSettings,
     ) -> Option<ChannelConfig> {
         let mut all = given.clone();
-        all.0.extend(self.found.0.clone());
-        all.0.retain(|_, value| !value.is_empty());
-        let mut channel = all.channel(name, kind);
-        if let Ok(ChannelConfig { api: Some(api), .. }) = &mut channel {
-            api.tokens = Some(Arc::<MemoryTokens>::clone(&self.tokens));
-        }
+        all.values.extend(self.found.values.clone());
+        all.values.retain(|_, value| !value.is_empty());
+        let channel = all.channel(name, kind);
         channel.map_err(|faults| faults.into_iter().for_each(|fault| self.fault(fault, ""))).ok()
     }
 
@@ -290,7 +284,7 @@ pub async fn examine(
     is_secret_given: bool,
 ) -> Examination {
     let asked = Examined { name, settings, is_secret_given };
-    let mut exam = match kind {
+    match kind {
         ChannelKind::Shopify => Box::pin(shopify::connect::examine(asked)).await,
         ChannelKind::Woocommerce => Box::pin(woocommerce::connect::examine(asked)).await,
         ChannelKind::Amazon => Box::pin(amazon::connect::examine(asked)).await,
@@ -298,12 +292,7 @@ pub async fn examine(
         ChannelKind::Walmart => Box::pin(walmart::connect::examine(asked)).await,
         ChannelKind::Odoo => Box::pin(odoo::connect::examine(asked)).await,
         ChannelKind::Generic => Box::pin(generic::connect::examine(asked)).await,
-    };
-    // The checks have used up a refresh token that changes at each use.
-    if let Some(newest) = exam.tokens.newest().await {
-        exam.found.set("api.refresh_token", newest.refresh);
     }
-    exam
 }
 
 /// The arguments of [`examine`].

@@ -30,12 +30,13 @@ impl Checked {
     async fn of(shop: &SimulatedShop, kind: ChannelKind, more: &[(&str, &str)]) -> Self {
         let mut settings: ChannelSettings = shop_settings(shop).into_iter().collect();
         more.iter().for_each(|(key, value)| settings.set(*key, *value));
-        settings.0.retain(|_, value| !value.is_empty());
+        settings.values.retain(|_, value| !value.is_empty());
         let is_given = settings.get("secret").is_some();
-        settings.0.entry("secret".into()).or_insert_with(|| "ab".repeat(32));
+        settings.tokens = Some(Arc::new(MemoryTokens::default()));
+        settings.values.entry("secret".into()).or_insert_with(|| "ab".repeat(32));
         let exam = examine("shop", kind, &settings, is_given).await;
-        settings.0.extend(exam.found.0.clone());
-        settings.0.retain(|_, value| !value.is_empty());
+        settings.values.extend(exam.found.values.clone());
+        settings.values.retain(|_, value| !value.is_empty());
         Self { exam, settings, kind }
     }
 
@@ -206,7 +207,6 @@ async fn clients_share_a_refresh_token_that_changes() {
         let more = if kind == ChannelKind::Amazon { &more[..] } else { &[] };
         let mut channel = Checked::of(&shop, kind, more).await.channel();
         let alone = ChannelSource::new(&channel).unwrap();
-        channel.api.as_mut().unwrap().tokens = Some(Arc::new(MemoryTokens::default()));
         let id = shop.order_name(shop.sell_one("MUG", 1).unwrap()).unwrap();
         for _ in 0..2 {
             let [one, other] = [(); 2].map(|()| ChannelSource::new(&channel).unwrap());

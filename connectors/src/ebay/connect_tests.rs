@@ -29,7 +29,7 @@ async fn shop(change: impl FnOnce(&mut ShopOptions)) -> (SimulatedShop, ChannelS
 
 fn with(settings: &ChannelSettings, more: &[(&str, &str)]) -> ChannelSettings {
     let mut all = settings.clone();
-    all.0.extend(ChannelSettings::from_iter(more.iter().copied()).0);
+    all.values.extend(ChannelSettings::from_iter(more.iter().copied()).values);
     all
 }
 
@@ -66,7 +66,7 @@ async fn a_pasted_address_or_code_gives_the_refresh_token() {
         }
         let given = paste(&text).await.unwrap();
         assert_eq!(given.get("api.refresh_token"), settings.get("api.refresh_token"));
-        let ends = config::Day::try_from(given.0["credential_ends"].clone()).unwrap();
+        let ends = config::Day::try_from(given.values["credential_ends"].clone()).unwrap();
         assert!((546..=547).contains(&((ends.0 - base::clock::now_ms()) / 86_400_000)));
         assert!(paste(&text).await.unwrap_err().contains("works once"));
     }

@@ -16,6 +16,7 @@ use super::PushError;
 use super::api::{ApiAnswer, ApiCall, ApiError, ChannelApi, Credential, NoAnswer};
 use base::clock;
 
+#[cfg(test)]
 pub(crate) use refresh::MemoryTokens;
 pub use refresh::RefreshToken;
 

@@ -26,6 +26,7 @@ pub(super) const fn of_command(command: &Command) -> &'static str {
         Command::Rebalance(_) => "command rebalance",
         Command::Read { .. } => "command read",
         Command::TakeOpening { .. } => "command take opening",
+        Command::Connection { .. } => "command connection",
         Command::Overrule { .. } => "command overrule",
         Command::Change { .. } => "command change",
         Command::RemoveChannel { .. } => "command remove channel",

@@ -13,6 +13,7 @@ use connectors::OrderSource;
 use connectors::api::ApiError;
 use state::catalogue::{CatalogueFact, Presence, Product};
 use state::command::Fact;
+use state::connections::Stage;
 use state::limits::DAY_MS;
 use state::versions::Feature;
 use state::{Data, Id};
@@ -44,7 +45,7 @@ const GIVES_WAY: Duration = Duration::from_secs(10);
 /// that asks for one.
 const FETCHED_REST: Duration = Duration::from_secs(20);
 /// These calls take one of so many that the channel allows in a second, and in a day.
-const RATE_PARTS: u64 = 4;
+const RATE_PARTS: u32 = 4;
 const DAY_PARTS: u64 = 10;
 
 /// A reading of the whole catalogue.
@@ -177,8 +178,10 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
             return false;
         }
         // A slow shop rests as long as it has worked.
-        let interval = Duration::from_millis(RATE_PARTS * 1_000_000 / allowed.rate_milli.max(1));
-        progress.call_at = now + interval.max(2 * now.elapsed());
+        let interval = Duration::from_millis(1_000_000 / allowed.rate_milli.max(1));
+        // While a channel is being connected, nothing else calls it.
+        let is_alone = self.stage() == Stage::Catalogue;
+        progress.call_at = now + if is_alone { interval } else { (RATE_PARTS * interval).max(2 * now.elapsed()) };
         progress.calls = (day, calls + 1);
         true
     }
@@ -213,6 +216,9 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
         let name = self.channel.name.as_str();
         let outcome = match self.source.catalogue(reading.page.as_deref()).await {
             Ok(Some(page)) => self.keep_catalogue_page(progress, &mut reading, page).await,
+            Ok(None) if self.stage() == Stage::Catalogue => {
+                self.keep_catalogue_page(progress, &mut reading, CataloguePage::default()).await
+            }
             Ok(None) => {
                 (progress.began, progress.has_failed) = (Some(reading.began), false);
                 let is_asked =

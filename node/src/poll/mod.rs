@@ -15,7 +15,8 @@
 //! | `round`, `pages` | keep one poll from page to page; bound its pages |
 //! | `deleted` | finds orders that were deleted without a webhook |
 //! | `shipped` | finds listings that put shipped units back on sale |
-//! | `silenced` | finds webhooks that the channel has switched off |
+//! | `watch` | repairs subscriptions, and announces the end of credentials |
+//! | `silenced` | finds webhooks that were made by hand, and that the channel has switched off |
 //! | `erp`, `deliveries` | report the stock and the kits of an ERP; make its deliveries |
 //! | `catalogue` | reads the catalogue, and fetches single listings |
 //! | `fault` | says what to do about a failing API |
@@ -31,6 +32,7 @@ mod quick;
 mod round;
 mod shipped;
 mod silenced;
+pub mod watch;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -43,8 +45,9 @@ use cluster::{Clock, Role};
 use futures::future::try_join_all;
 use sha2::{Digest, Sha256};
 use state::command::{Delivery, Fact};
+use state::connections::Stage;
 use state::order::Order;
-use tokio::sync::watch;
+use tokio::sync::watch::Receiver;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -59,6 +62,7 @@ use config::{ChannelConfig, ChannelKind};
 use connectors::OrderSource;
 use connectors::api::ApiError;
 use full::{ClusterTime, FullPolls};
+pub use quick::without_webhooks;
 use quick::{AllowedCalls, QuickPolls};
 use round::PollRound;
 
@@ -123,8 +127,9 @@ pub async fn run<S: RecordStore>(
     poller: Poller<impl OrderSource, impl ClusterView, S>,
     stop: CancellationToken,
 ) {
-    let asked = futures::future::join3(
+    let asked = futures::future::join4(
         poller.ask(),
+        Box::pin(poller.watch()),
         Box::pin(poller.deliver()),
         Box::pin(poller.follow_catalogue()),
     );
@@ -153,7 +158,7 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
         loop {
             changed.borrow_and_update();
             time.follow(self.cluster.look(|state| state.data().now));
-            if !self.is_mine() {
+            if !self.is_mine() || self.stage() == Stage::Catalogue {
                 self.measures.poll_pace(name, None);
                 if Instant::now() >= prepare_at {
                     prepare_at = Instant::now() + every.max(PREPARED);
@@ -231,6 +236,10 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
             let (rate_milli, per_day) = known.map_or((0, 0), |of| (of.rate_milli, of.per_day));
             AllowedCalls { rate_milli, per_day }
         })
+    }
+
+    fn stage(&self) -> Stage {
+        self.cluster.look(|state| state.data().connections.stage(&self.channel.name))
     }
 
     /// When the channel was last checked for drift.
@@ -496,7 +505,7 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
 async fn rest(
     poll_at: Option<Instant>,
     tried: &BTreeMap<String, Tried>,
-    changed: &mut watch::Receiver<u64>,
+    changed: &mut Receiver<u64>,
 ) {
     let now = Instant::now();
     let latest = poll_at.map_or(now + IDLE, |at| at.min(now + IDLE));

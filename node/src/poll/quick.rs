@@ -35,7 +35,7 @@ const RATE_PARTS: u64 = 4;
 const DAY_PARTS: u64 = 10;
 /// Longest pause after calls without an answer. Sales must be found soon once the shop is back.
 const OUTAGE_PAUSE_MAX: Duration = Duration::from_secs(30);
-/// Least time between quick polls of a kind that has none by default, if unreadable webhooks start them.
+/// Least time between quick polls of a kind that has none by default, if it has no webhooks or unreadable ones.
 const SCARCE: Duration = Duration::from_secs(60);
 /// Time between the quick polls that notice when prompt webhooks stop.
 const WATCHFUL: Duration = Duration::from_secs(30);
@@ -53,6 +53,21 @@ const fn usual_interval(kind: ChannelKind) -> Option<Duration> {
         // Amazon allows few calls, a poll of Odoo reads all stock, and an adapter's costs are unknown.
         ChannelKind::Amazon | ChannelKind::Odoo | ChannelKind::Generic => None,
     }
+}
+
+/// The time between the quick polls of a channel, if it has any.
+fn quick_interval(channel: &ChannelConfig) -> Option<Duration> {
+    let usual = usual_interval(channel.kind).or(channel.has_polls_only().then_some(SCARCE));
+    // Whoever sets `poll.every` has chosen how often the channel is asked.
+    let usual = usual.filter(|_| channel.poll.every.is_none());
+    channel.poll.quick.map(config::Millis::duration).or(usual).filter(|interval| !interval.is_zero())
+}
+
+/// The time between the polls of a channel while no webhook comes.
+#[must_use]
+pub fn without_webhooks(channel: &ChannelConfig) -> Duration {
+    let every = channel.poll.every().duration();
+    quick_interval(channel).map_or(every, |quick| quick.min(every))
 }
 
 /// The time within which a kind lists most changes.
@@ -80,6 +95,7 @@ impl AllowedCalls {
 /// The schedule of a channel's quick polls.
 pub(super) struct QuickPolls {
     kind: ChannelKind,
+    has_polls_only: bool,
     /// Time between two quick polls while webhooks are late; `None` if only unreadable webhooks start one.
     interval: Option<Duration>,
     /// Time between two full polls; zero if all polls are off.
@@ -108,12 +124,10 @@ pub(super) struct QuickPolls {
 impl QuickPolls {
     pub(super) fn new(channel: &ChannelConfig, now: Millis, unreadable: u64) -> Self {
         let poll = &channel.poll;
-        // Whoever sets `poll.every` has chosen how often the channel is asked.
-        let usual = usual_interval(channel.kind).filter(|_| poll.every.is_none());
-        let interval = poll.quick.map(config::Millis::duration).or(usual);
         Self {
             kind: channel.kind,
-            interval: interval.filter(|interval| !interval.is_zero()),
+            has_polls_only: channel.has_polls_only(),
+            interval: quick_interval(channel),
             every: poll.every().duration(),
             overlap_ms: poll.overlap.0,
             round: None,
@@ -145,6 +159,7 @@ impl QuickPolls {
             _ if self.every.is_zero() => (None, "poll.every is 0"),
             (None, Punctuality::Late) => (None, "webhooks are late: set poll.quick to poll sooner"),
             (None, _) => (None, "poll.every"),
+            (interval, _) if self.has_polls_only => (interval, "it has no webhooks"),
             (interval, _) if self.kind == ChannelKind::Generic => (interval, "poll.quick"),
             (interval, Punctuality::Late) => (interval, "webhooks are late"),
             // WooCommerce queues its webhooks by default, and switches them off after failures.

@@ -18,7 +18,7 @@ const EVERY_WHILE_OFF: Duration = Duration::from_secs(60);
 impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
     /// Shows operators which webhooks the channel no longer sends, if the check is `due`.
     pub(super) async fn note_silenced(&self, due: &mut Instant) {
-        if Instant::now() < *due {
+        if Instant::now() < *due || self.channel.webhook_url.is_some() {
             return;
         }
         *due = Instant::now() + EVERY;

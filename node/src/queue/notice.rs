@@ -17,13 +17,13 @@ pub struct OperatorNotice {
     /// available units of all locations fell to the SKU's `low_at`. `drift`: a channel showed a quantity that nothing
     /// explains. `large_change`: a large change was made. `feed`: a feed's file is held, or cannot be had. `twin`: the SKU
     /// differs from another only by spaces around it. `relabelled`: a listing of the SKU got the text or the barcode
-    /// of another SKU.
+    /// of another SKU. `connection`: a channel's webhooks were made anew or cannot be made, or its credential ends.
     event: &'static str,
-    /// Empty for a large change and a feed.
+    /// Empty for a large change, a feed and a connection.
     sku: String,
     /// For a shortfall and its end: the location.
     location: Option<String>,
-    /// For a drift: the channel.
+    /// For a drift, a relabelled listing and a connection: the channel.
     #[serde(skip_serializing_if = "Option::is_none")]
     channel: Option<String>,
     /// For a shortfall: the units that were missing when it began. For a drift: how many units too many the channel
@@ -39,7 +39,7 @@ pub struct OperatorNotice {
     /// For a feed: its name.
     #[serde(skip_serializing_if = "Option::is_none")]
     feed: Option<String>,
-    /// For a large change, a feed, a twin and a relabelled listing: the cause and the cure.
+    /// For a large change, a feed, a twin, a relabelled listing and a connection: the cause and the cure.
     #[serde(skip_serializing_if = "Option::is_none")]
     detail: Option<String>,
 }
@@ -108,6 +108,9 @@ impl OperatorNotice {
                     detail: Some(detail),
                     ..empty
                 }
+            }
+            NoticeEvent::Connection { channel, why } => {
+                Self { event: "connection", channel: Some(channel.clone()), detail: Some(why.clone()), ..empty }
             }
             NoticeEvent::Twin(other) => {
                 let detail = format!(

@@ -53,11 +53,13 @@ pub struct WebhookServer {
     pub measures: Arc<NodeMetrics>,
 }
 
-/// Answers the requests below [`FEEDS`].
+/// Answers the requests below [`FEEDS`] and [`CONSENTS`].
 pub type FeedUploads =
     Arc<dyn Fn(Request<Incoming>) -> BoxFuture<'static, (StatusCode, Value)> + Send + Sync>;
 /// The beginning of the addresses to which feeds send their files.
 pub const FEEDS: &str = "/feeds/";
+/// The beginning of the addresses to which shops post the keys that a seller has granted.
+pub const CONSENTS: &str = "/webhooks/~consent/";
 
 /// Serves webhooks until `stop`, then finishes what is in progress. Each is answered by the newest `server`.
 pub async fn serve(
@@ -70,7 +72,8 @@ pub async fn serve(
     let connections_max = listen::room("webhooks", wanted, 2);
     let service = service_fn(move |request: Request<Incoming>| {
         let server = Arc::clone(&server.borrow());
-        let feeds = request.uri().path().starts_with(FEEDS).then(|| Arc::clone(&feeds));
+        let is_other = [FEEDS, CONSENTS].iter().any(|start| request.uri().path().starts_with(start));
+        let feeds = is_other.then(|| Arc::clone(&feeds));
         async move {
             Ok::<_, Infallible>(match feeds {
                 Some(feeds) => respond(feeds(request).await),

@@ -107,6 +107,11 @@ impl Catalogues {
         self.channels.get(channel).cloned().unwrap_or_default()
     }
 
+    /// Returns true once the reading that was last requested has ended, and its listings are linked.
+    pub(crate) fn is_linked(&self, channel: &str) -> bool {
+        self.channels.get(channel).is_some_and(|of| of.read >= Some(of.asked) && of.sweep.is_none())
+    }
+
     /// When a tick has work: a sweep, or the end of a wait.
     pub(crate) fn wakes_at(&self) -> Option<Millis> {
         let sweeps = self.channels.values().filter_map(|known| Some(known.sweep?.at));

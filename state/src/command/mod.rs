@@ -18,6 +18,7 @@ use crate::allocation::Policy;
 use crate::catalogue::{CatalogueFact, CatalogueRequest};
 use crate::changes::ChangeStep;
 use crate::channel::Definition;
+use crate::connections::ConnectionEvent;
 use crate::erp::ErpFact;
 use crate::escrow::events::QuotaEvent;
 use crate::escrow::{QuotaGrant, Size};
@@ -265,6 +266,14 @@ pub enum Command {
         channel: String,
         /// The request.
         request: CatalogueRequest,
+    },
+    /// An event of a channel's [connection](crate::connections).
+    #[serde(rename = "since 3: Connection")]
+    Connection {
+        /// The channel.
+        channel: String,
+        /// The event.
+        event: ConnectionEvent,
     },
 }
 

@@ -110,6 +110,7 @@ pub fn noticed(notice: &Notice) -> String {
         }
         NoticeEvent::LargeChange { change, why } => format!("notice: change {change}: {why}\n"),
         NoticeEvent::Feed { feed, why } => format!("notice: feed {feed}: {why}\n"),
+        NoticeEvent::Connection { channel, why } => format!("{channel}: {why}"),
         NoticeEvent::Relabelled { listing, other, is_moved, .. } => {
             let outcome = if *is_moved { "moves" } else { "stays" };
             format!("notice: {listing} of {sku} is called {other}, and {outcome}\n")

@@ -32,7 +32,7 @@ async fn the_database_and_its_locations_are_found() {
         ];
         found.extend((version == 19).then_some(("api.login", "")));
         assert_eq!(
-            exam.found.0,
+            exam.found.values,
             found.into_iter().collect::<config::ChannelSettings>().0,
             "{exam:?}"
         );

@@ -1,0 +1,143 @@
+//! The steps that connect a channel.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// What a person must know and give to connect a kind of channel.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct KindDetails {
+    pub kind: String,
+    /// Where to get the credentials.
+    pub steps: Vec<String>,
+    /// The settings to ask for, in order.
+    pub keys: Vec<KindKey>,
+    /// How the result of the seller's consent comes back: `posted` to the public address, or `pasted`. Null if the kind has
+    /// no page for it.
+    pub consent: Option<String>,
+}
+
+/// A setting that a person is asked for.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct KindKey {
+    pub key: String,
+    /// Its name at the service.
+    pub label: String,
+    /// `needed`, `optional`, `by_consent`: needed, and the consent gives it, or `for_consent`: only that needs it.
+    pub need: String,
+    /// Its value unless another is given.
+    pub usually: Option<String>,
+    /// True if it is never shown again.
+    pub credential: bool,
+}
+
+/// The settings of a connection. You can send back the answer of `GET`: its other fields are ignored.
+#[derive(Clone, Default, Deserialize, Serialize, ToSchema)]
+pub struct ConnectRequest {
+    /// Needed for a new channel.
+    pub kind: Option<String>,
+    /// Values by the keys of a `[[channel]]`, with dots: `api.base_url`, `webhook_url`, `location`, `poll.every`. `secret` is
+    /// that of its webhooks. Keys that are left out stay as they are, and an empty value removes one. With a new address,
+    /// all credentials must be given again.
+    #[serde(default)]
+    pub settings: BTreeMap<String, String>,
+    /// How far its listings link themselves; `create` for a new channel.
+    pub linking: Option<String>,
+}
+
+/// A connection, and how far it is.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct ConnectionDetails {
+    pub kind: String,
+    /// Its settings, without the credentials.
+    pub settings: BTreeMap<String, String>,
+    /// The keys of the credentials that it has.
+    pub credentials: Vec<String>,
+    /// `catalogue`, `orders`, `webhooks`, `quantities`, `opening` and `live`. The first four go on by themselves.
+    pub steps: Vec<ConnectionStep>,
+    /// Causes that keep it from working, with their cures.
+    pub notes: Vec<String>,
+    /// After a `PUT`: the results of the checks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub checks: Vec<CheckResult>,
+}
+
+/// One step of a connection.
+#[derive(Clone, PartialEq, Eq, Deserialize, Serialize, ToSchema)]
+pub struct ConnectionStep {
+    pub step: String,
+    pub done: bool,
+    /// Its progress or its result, in words.
+    pub detail: String,
+}
+
+/// The result of one check.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct CheckResult {
+    pub what: String,
+    /// Set if the channel works only with a limit.
+    pub cure: Option<String>,
+}
+
+/// The page on which a seller consents.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct ConsentPage {
+    /// Its address. It works for an hour.
+    pub url: String,
+}
+
+/// The result of a consent that a seller has pasted.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PastedConsent {
+    /// The address at which the browser ended.
+    pub address: String,
+}
+
+/// Whether the seller has consented.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct ConsentState {
+    /// True once the cluster has the credentials. A `PUT` of the connection then takes them.
+    pub granted: bool,
+}
+
+/// A quantity of a channel beside the ledger's: available units, or for an ERP the units on hand.
+#[derive(Clone, Deserialize, Serialize, ToSchema)]
+pub struct ShopLevel {
+    pub sku: String,
+    pub location: String,
+    /// The lowest quantity of the SKU's listings.
+    pub shop: i64,
+    /// Null if the ledger never counted it.
+    pub ledger: Option<i64>,
+}
+
+/// Where a channel and the ledger differ.
+#[derive(Default, Deserialize, Serialize, ToSchema)]
+pub struct OpeningDetails {
+    /// Levels in which both agree. An ERP does not list these.
+    pub same: u64,
+    /// Levels that the ledger never counted.
+    pub uncounted: u64,
+    /// Counted levels of which the channel has another quantity.
+    pub different: u64,
+    /// The first 1,000 of these, the largest difference first.
+    pub differences: Vec<ShopLevel>,
+}
+
+/// The choice of the opening count.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OpeningChoice {
+    /// `shop`: the channel's quantities. `ledger`: nothing is counted. `new`: the channel's, where the ledger has no count.
+    pub source: String,
+}
+
+/// The cluster's key.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ClusterKey {
+    /// The text of its file.
+    pub key: String,
+}

@@ -1,0 +1,127 @@
+//! `/v1/channels/{channel}/opening`: where a channel and the ledger differ, and which of them gives the opening count.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use axum::extract::State;
+use axum::http::HeaderMap;
+use model::changes::{DryRun, Imported};
+use model::connect::{OpeningChoice, OpeningDetails, ShopLevel};
+use state::channel::Channel;
+use state::connections::{ConnectionEvent, Stage};
+use state::ledger::Stock;
+use state::{Command, Data};
+
+use crate::extract::{Json, Path, Query};
+use crate::{AdminApi, Problem, imports};
+
+/// Differences that an answer lists.
+const LISTED_MAX: usize = 1_000;
+
+/// The quantities of a channel, beside the ledger's. A kit has no stock of its own.
+pub(crate) fn shop_levels<'a>(data: &'a Data, name: &'a str) -> impl Iterator<Item = ShopLevel> + 'a {
+    let stocked = data.stock.iter().filter(|(sku, _)| data.kits.components(sku).is_none());
+    let channel = data.channels.get(name);
+    stocked.flat_map(move |(sku, stock)| {
+        let is_erp = channel.is_some_and(|of| of.definition.shows_on_hand());
+        let shown = channel.map(|channel| shown(data, name, channel, sku, stock)).unwrap_or_default();
+        shown.into_iter().map(move |(location, shop)| {
+            let level = data.level(sku, &location).filter(|_| data.is_counted(sku, &location));
+            // A shop shows no less than 0, unless it takes orders ahead of stock.
+            let ledger = level.map(|of| if is_erp { of.on_hand } else { of.available().max(shop.min(0)) });
+            ShopLevel { sku: sku.to_string(), location, shop, ledger }
+        })
+    })
+}
+
+/// The units that a channel has of a SKU by location, once it has counted all orders that the ledger knows and no others.
+fn shown(data: &Data, name: &str, channel: &Channel, sku: &str, stock: &Stock) -> BTreeMap<String, i64> {
+    if channel.definition.shows_on_hand() {
+        let levels = stock.levels.iter();
+        return levels.filter_map(|(at, level)| Some((at.to_string(), level.compared_with(name)?.on_hand))).collect();
+    }
+    let mut lowest = BTreeMap::new();
+    for listing in data.listed_on(name, sku).map(|(_, listing)| listing.get()) {
+        let location = channel.location_of(&listing);
+        if let Some(least) = listing.least().filter(|_| !listing.leaves && !location.is_empty()) {
+            let units = least + listing.open.restocked + listing.missing();
+            lowest.entry(location.into()).and_modify(|of: &mut i64| *of = units.min(*of)).or_insert(units);
+        }
+    }
+    lowest
+}
+
+/// The channel, once its orders and quantities are read.
+fn ready(admin: &AdminApi, name: &str) -> Result<Channel, Problem> {
+    let replica = admin.read();
+    let data = replica.state().data();
+    let channel = data.channels.get(name).ok_or_else(|| Problem::missing(format!("there is no channel {name:?}")))?;
+    if data.connections.stage(name) < Stage::Opening {
+        let why = format!("its orders and quantities are still being read: `stockraft channel connect {name}` shows how far");
+        return Err(Problem::conflict("connecting", why));
+    }
+    Ok(channel.clone())
+}
+
+/// Where a channel and the ledger differ.
+#[utoipa::path(get, path = "/v1/channels/{channel}/opening", operation_id = "get_opening", tag = "channels",
+    params(("channel" = String, Path)),
+    responses((status = 200, body = OpeningDetails), (status = 404, body = Problem),
+        (status = 409, description = "It is still being read", body = Problem)))]
+pub(super) async fn get(State(admin): State<AdminApi>, Path(name): Path<String>) -> Result<Json<OpeningDetails>, Problem> {
+    ready(&admin, &name)?;
+    let details = admin.look(move |frozen, _| {
+        let mut details = OpeningDetails::default();
+        for level in shop_levels(&frozen.data, &name) {
+            match level.ledger {
+                None => details.uncounted += 1,
+                Some(ledger) if ledger == level.shop => details.same += 1,
+                Some(_) => details.differences.push(level),
+            }
+        }
+        details.different = crate::changes::preview::count(details.differences.len());
+        details.differences.sort_by_cached_key(|of| (Reverse(of.ledger.map(|ledger| ledger.abs_diff(of.shop))), of.sku.clone()));
+        details.differences.truncate(LISTED_MAX);
+        Ok(details)
+    });
+    details.await.map(Json)
+}
+
+/// Chooses the opening count.
+///
+/// A shop's quantity becomes the available one, so the units of open orders come on top. That is a change, which can be
+/// undone. The polls of an ERP take its quantities for the levels that were never counted.
+#[utoipa::path(post, path = "/v1/channels/{channel}/opening", operation_id = "choose_opening", tag = "channels",
+    params(("channel" = String, Path), DryRun), request_body = OpeningChoice,
+    responses((status = 200, body = Imported), (status = 404, body = Problem), (status = 422, body = Problem),
+        (status = 409, description = "It is still being read, or shows the ledger's quantities already", body = Problem)))]
+pub(crate) async fn post(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    Query(DryRun { dry_run }): Query<DryRun>,
+    headers: HeaderMap,
+    Json(OpeningChoice { source }): Json<OpeningChoice>,
+) -> Result<Json<Imported>, Problem> {
+    admin.barrier().await?;
+    let channel = ready(&admin, &name)?;
+    let answer = match source.as_str() {
+        "ledger" => Imported { kind: "levels".into(), dry_run, ..Imported::default() },
+        // Its quantities lack the buffers and the shares of the others.
+        "shop" if channel.definition.is_told() => {
+            let why = format!("{name:?} is live, so it shows what the ledger has told it: count the stock instead");
+            return Err(Problem::conflict("live", why));
+        }
+        "new" if channel.closed.is_some() => {
+            return Err(Problem::conflict("closed", format!("{name:?} is closed, so it shows 0: open it first")));
+        }
+        "shop" | "new" => imports::opening(&admin, &headers, name.clone(), source == "new", dry_run).await?,
+        _ => return Err(Problem::unprocessable("source", "source: \"shop\", \"ledger\" or \"new\"")),
+    };
+    if !dry_run {
+        if channel.definition.shows_on_hand() && source != "ledger" {
+            admin.change(&Command::TakeOpening { channel: name.clone() }).await?;
+        }
+        admin.change(&Command::Connection { channel: name, event: ConnectionEvent::Opened }).await?;
+    }
+    Ok(Json(answer))
+}

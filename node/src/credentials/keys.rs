@@ -1,0 +1,155 @@
+//! The cluster's key, in a file of each node. It seals the credentials of connected channels.
+//!
+//! A cluster has several keys if two nodes made one at once, or if a backup was restored without its key. So the file
+//! is a set with one key a line, and sealed bytes name theirs.
+
+use std::collections::BTreeMap;
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use sha2::{Digest, Sha256};
+use state::connections::Sealed;
+
+/// The name of the file in the data directory.
+const FILE: &str = "cluster.key";
+/// The beginning of a key's line.
+const PREFIX: &str = "stockraft-key-";
+const KEYS_MAX: usize = 64;
+
+type KeyBytes = [u8; 32];
+
+/// The keys that this node has.
+pub struct ClusterKeys {
+    path: PathBuf,
+    keys: Mutex<BTreeMap<u64, KeyBytes>>,
+}
+
+fn id_of(key: &KeyBytes) -> u64 {
+    Sha256::digest(key).first_chunk().map_or(0, |first| u64::from_be_bytes(*first))
+}
+
+/// Reads the text of a file of keys.
+fn parse(text: &str) -> io::Result<BTreeMap<u64, KeyBytes>> {
+    let key = |line: &str| {
+        let digits = line.strip_prefix(PREFIX).filter(|of| of.bytes().all(|c| c.is_ascii_hexdigit()))?;
+        let byte = |at| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok();
+        let bytes: Vec<u8> = (0..digits.len()).step_by(2).map(byte).collect::<Option<_>>()?;
+        KeyBytes::try_from(bytes).ok().map(|key| (id_of(&key), key))
+    };
+    let keys: Option<_> = text.trim_start_matches('\u{feff}').split_whitespace().map(key).collect();
+    let why = || format!("this is no key of a cluster: that is {PREFIX} and 64 hexadecimal digits");
+    keys.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, why()))
+}
+
+fn text_of(keys: &BTreeMap<u64, KeyBytes>) -> String {
+    keys.values().map(|key| [PREFIX, &connectors::hex(key), "\n"].concat()).collect()
+}
+
+fn cipher(key: &KeyBytes) -> Option<LessSafeKey> {
+    UnboundKey::new(&CHACHA20_POLY1305, key).ok().map(LessSafeKey::new)
+}
+
+impl ClusterKeys {
+    /// Reads the keys in a data directory, if it has any.
+    pub fn open(dir: &Path) -> io::Result<Self> {
+        let path = dir.join(FILE);
+        let keys = match std::fs::read_to_string(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeMap::new()),
+            text => text.and_then(|text| parse(&text)),
+        };
+        let cure = "Delete the file: the node gets the key from the other members";
+        let keys = keys.map_err(|error| io::Error::other(format!("{FILE}: {error}. {cure}")))?;
+        Ok(Self { path, keys: Mutex::new(keys) })
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, KeyBytes>> {
+        self.keys.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns true if this node has the key of some sealed bytes.
+    #[must_use]
+    pub fn fits(&self, sealed: &Sealed) -> bool {
+        self.lock().contains_key(&sealed.key)
+    }
+
+    /// The keys as the text of their file. Never log it.
+    #[must_use]
+    pub fn export(&self) -> String {
+        text_of(&self.lock())
+    }
+
+    /// Adds the keys in a text, and returns once they are on the disk.
+    pub fn import(&self, text: &str) -> io::Result<()> {
+        let (mut all, mut keys) = (parse(text)?, self.lock());
+        all.extend(keys.iter());
+        if all.len() > KEYS_MAX {
+            return Err(io::Error::new(io::ErrorKind::InvalidData, format!("at most {KEYS_MAX} keys")));
+        } else if all.len() > keys.len() {
+            // A kill must not leave half a file behind.
+            let (new, mut options) = (self.path.with_extension("new"), std::fs::OpenOptions::new());
+            let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;
+            file.write_all(text_of(&all).as_bytes())?;
+            file.sync_all()?;
+            std::fs::rename(&new, &self.path)?;
+            cluster::durable::sync_dir(self.path.parent().unwrap_or(Path::new(".")))?;
+            *keys = all;
+        }
+        Ok(())
+    }
+
+    /// Makes a key if this node has none.
+    pub(super) fn make_first(&self) -> io::Result<()> {
+        if !self.lock().is_empty() {
+            return Ok(());
+        }
+        let mut key = KeyBytes::default();
+        getrandom::fill(&mut key).map_err(io::Error::other)?;
+        self.import(&text_of(&[(0, key)].into()))
+    }
+
+    /// Encrypts bytes. They open only with the same `context`.
+    pub(super) fn seal(&self, context: &[u8], mut bytes: Vec<u8>) -> Option<Sealed> {
+        let (id, key) = self.lock().first_key_value().map(|(id, key)| (*id, *key))?;
+        let mut nonce = [0; NONCE_LEN];
+        getrandom::fill(&mut nonce).ok()?;
+        let unique = Nonce::assume_unique_for_key(nonce);
+        cipher(&key)?.seal_in_place_append_tag(unique, Aad::from(context), &mut bytes).ok()?;
+        Some(Sealed { key: id, bytes: [&nonce[..], &bytes].concat() })
+    }
+
+    /// Decrypts bytes; `None` if this node lacks their key.
+    pub(super) fn unseal(&self, context: &[u8], sealed: &Sealed) -> Option<Vec<u8>> {
+        let key = *self.lock().get(&sealed.key)?;
+        let (nonce, rest) = sealed.bytes.split_first_chunk()?;
+        let (nonce, mut bytes) = (Nonce::assume_unique_for_key(*nonce), rest.to_vec());
+        Some(cipher(&key)?.open_in_place(nonce, Aad::from(context), &mut bytes).ok()?.to_vec())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+
+    // Credentials that opened for another address, or without the key, would be no secret.
+    #[test]
+    fn sealed_bytes_need_their_key_and_their_context() {
+        let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let [one, other] = dirs.each_ref().map(|dir| ClusterKeys::open(dir.path()).unwrap());
+        one.make_first().unwrap();
+        other.make_first().unwrap();
+        let sealed = one.seal(b"a.example", b"ck_12345678".to_vec()).unwrap();
+        assert_eq!(other.unseal(b"a.example", &sealed), None);
+        assert!(other.import(&one.export()[..40]).is_err() && other.import("stockraft-key-é").is_err());
+        other.import(&format!("\u{feff}{}\r\n", one.export().trim())).unwrap();
+        let again = ClusterKeys::open(dirs[1].path()).unwrap();
+        assert_eq!(again.unseal(b"a.example", &sealed).unwrap(), b"ck_12345678");
+        assert_eq!(again.unseal(b"b.example", &sealed), None);
+        assert_eq!(again.export().lines().count(), 2);
+        assert_eq!(std::fs::metadata(&again.path).unwrap().permissions().mode() & 0o777, 0o600);
+    }
+}

@@ -1,0 +1,124 @@
+//! The credentials of connected channels. The state has them sealed, and each node opens them with the cluster's key.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `keys` | the key and its file |
+//! | `tokens` | refresh tokens that change at each use |
+
+mod keys;
+mod tokens;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+
+use cluster::codec;
+use config::{ChannelConfig, ChannelKind, ChannelSettings, TokenStore};
+use state::Key;
+use state::connections::SealedSettings;
+
+use crate::replica::agreed::{ClusterMember, ClusterView as _};
+pub use keys::ClusterKeys;
+use tokens::KeptTokens;
+
+/// Seals and opens credentials. Cheap to clone.
+#[derive(Clone)]
+pub struct Vault {
+    /// This node's keys.
+    pub keys: Arc<ClusterKeys>,
+    member: ClusterMember,
+    tokens: Arc<Mutex<Vec<Weak<KeptTokens>>>>,
+}
+
+/// What a person must do for a channel whose credentials do not open.
+#[must_use]
+pub fn locked(channel: &str) -> String {
+    format!(
+        "this node lacks the key of its credentials, and no member that answers has it. Nothing is received, polled or \
+         pushed here. Run `stockraft cluster import-key FILE`, or `stockraft channel connect {channel}` with the credentials"
+    )
+}
+
+/// The hash by which the state knows a channel's refresh token.
+#[must_use]
+pub fn refresh_token(settings: &ChannelSettings) -> Option<Key> {
+    settings.get("api.refresh_token").map(|token| connectors::key(token.as_bytes()))
+}
+
+/// Binds credentials to their channel and its addresses.
+fn context(channel: &str, open: &BTreeMap<String, String>) -> Vec<u8> {
+    serde_json::to_vec(&(channel, open)).unwrap_or_default()
+}
+
+impl Vault {
+    /// The vault of a member.
+    #[must_use]
+    pub fn new(keys: Arc<ClusterKeys>, member: ClusterMember) -> Self {
+        Self { keys, member, tokens: Arc::default() }
+    }
+
+    /// Gives this node's keys to the members, and takes theirs. Returns true if a majority of the voters has them now.
+    pub async fn exchange_keys(&self) -> bool {
+        let status = self.member.status();
+        let mut holders = vec![status.id];
+        for (id, theirs) in self.member.raft.exchange_keys(self.keys.export().into_bytes()).await {
+            match self.keys.import(&String::from_utf8_lossy(&theirs)) {
+                Ok(()) => holders.push(id),
+                Err(error) => tracing::warn!(%error, "the key of node {id} cannot be kept"),
+            }
+        }
+        let voters = || status.members.iter().filter(|known| known.voter);
+        2 * voters().filter(|known| holders.contains(&known.member.id)).count() > voters().count()
+    }
+
+    /// Makes sure that the cluster has a key, which outlives this node. Call it before [`seal`](Self::seal).
+    pub async fn prepare(&self) -> Result<(), String> {
+        self.exchange_keys().await;
+        self.keys.make_first().map_err(|error| format!("the cluster's key cannot be kept: {error}"))?;
+        let is_shared = self.exchange_keys().await;
+        is_shared.then_some(()).ok_or_else(|| "no majority of the nodes has taken the cluster's key".into())
+    }
+
+    /// Seals the credentials among some settings; `None` without a key.
+    #[must_use]
+    pub fn seal(&self, channel: &str, settings: &ChannelSettings) -> Option<SealedSettings> {
+        let (credentials, open): (BTreeMap<_, _>, _) =
+            settings.values.clone().into_iter().partition(|(key, _)| ChannelSettings::is_credential(key));
+        let sealed = self.keys.seal(&context(channel, &open), codec::encode(&credentials))?;
+        Some(SealedSettings { open, credential_keys: credentials.into_keys().collect(), credentials: sealed })
+    }
+
+    /// The settings with their credentials; `None` if this node lacks the key.
+    #[must_use]
+    pub fn open(&self, channel: &str, sealed: &SealedSettings) -> Option<ChannelSettings> {
+        let bytes = self.keys.unseal(&context(channel, &sealed.open), &sealed.credentials)?;
+        let credentials: BTreeMap<String, String> = codec::decode(&bytes).ok()?;
+        Some(self.with_tokens(channel, credentials.into_iter().chain(sealed.open.clone()).collect()))
+    }
+
+    /// Adds the store for the tokens that replace the refresh token. All clients of the channel share it.
+    #[must_use]
+    pub fn with_tokens(&self, channel: &str, settings: ChannelSettings) -> ChannelSettings {
+        let store = |given| -> Arc<dyn TokenStore> {
+            let (mut all, id) = (self.tokens.lock().unwrap_or_else(PoisonError::into_inner), (channel.into(), given));
+            all.retain(|store| store.strong_count() > 0);
+            all.iter().filter_map(Weak::upgrade).find(|store| store.id == id).unwrap_or_else(|| {
+                let new = Arc::new(KeptTokens::new(id, Arc::clone(&self.keys), self.member.clone()));
+                all.push(Arc::downgrade(&new));
+                new
+            })
+        };
+        ChannelSettings { tokens: refresh_token(&settings).map(store), ..settings }
+    }
+
+    /// The config of a connected channel. The error is for people.
+    pub fn channel(&self, name: &str) -> Result<ChannelConfig, String> {
+        let known = self.member.look(|state| {
+            let (data, connection) = (state.data(), state.data().connections.known.get(name)?);
+            Some((ChannelKind::named(&data.channels.get(name)?.definition.kind)?, connection.clone()))
+        });
+        let (kind, connection) = known.ok_or("it is not connected")?;
+        let settings = self.open(name, &connection.settings).ok_or_else(|| locked(name))?;
+        let channel = settings.channel(name, kind).map_err(|faults| faults.join("; "))?;
+        Ok(ChannelConfig { connection_version: connection.version, ..channel })
+    }
+}

@@ -1,0 +1,81 @@
+//! Keeps the tokens that replace a channel's refresh token, so that another node can go on with them.
+
+use std::fmt;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use config::{IssuedTokens, Stored, TokenStore};
+use state::connections::ConnectionEvent;
+use state::{Command, Key};
+
+use super::ClusterKeys;
+use crate::replica::agreed::{ClusterMember, ClusterView as _};
+
+/// How long a renewal waits for the cluster.
+const PATIENCE: Duration = Duration::from_secs(3);
+
+/// The tokens of one channel.
+pub(super) struct KeptTokens {
+    /// The channel, and the hash of the refresh token that a person gave.
+    pub(super) id: (String, Key),
+    keys: Arc<ClusterKeys>,
+    member: ClusterMember,
+    turn: Arc<tokio::sync::Mutex<()>>,
+    /// Tokens that this node got, until they are committed.
+    uncommitted: Arc<Mutex<Option<IssuedTokens>>>,
+}
+
+impl fmt::Debug for KeptTokens {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("KeptTokens")
+    }
+}
+
+impl KeptTokens {
+    pub(super) fn new(id: (String, Key), keys: Arc<ClusterKeys>, member: ClusterMember) -> Self {
+        Self { id, keys, member, turn: Arc::default(), uncommitted: Arc::default() }
+    }
+}
+
+impl TokenStore for KeptTokens {
+    fn turn(&self) -> Stored<'_, Box<dyn Send + Sync>> {
+        Box::pin(async {
+            let turn: Box<dyn Send + Sync> = Box::new(Arc::clone(&self.turn).lock_owned().await);
+            turn
+        })
+    }
+
+    fn newest(&self) -> Stored<'_, Option<IssuedTokens>> {
+        Box::pin(async {
+            let own = self.uncommitted.lock().unwrap_or_else(PoisonError::into_inner).clone();
+            if own.is_some() {
+                return own;
+            }
+            // Without a leader, this node's replica is all that there is.
+            let _ = self.member.raft.barrier(PATIENCE).await;
+            let sealed = self.member.look(|state| state.data().connections.tokens.get(&self.id).cloned())?;
+            serde_json::from_slice(&self.keys.unseal(&self.id.1, &sealed)?).ok()
+        })
+    }
+
+    fn keep(&self, tokens: IssuedTokens) -> Stored<'_, ()> {
+        let sealed = serde_json::to_vec(&tokens).ok().and_then(|bytes| self.keys.seal(&self.id.1, bytes));
+        let (member, own) = (self.member.clone(), Arc::clone(&self.uncommitted));
+        *own.lock().unwrap_or_else(PoisonError::into_inner) = Some(tokens.clone());
+        let Some(sealed) = sealed else { return Box::pin(std::future::ready(())) };
+        let command = Command::Connection { channel: self.id.0.clone(), event: ConnectionEvent::Tokens(self.id.1, sealed) };
+        // The former token is of no use any more. So this goes on, even if the client that asked is stopped.
+        let committed = tokio::spawn(async move {
+            let is_these = |of: &IssuedTokens| *of == tokens;
+            while own.lock().unwrap_or_else(PoisonError::into_inner).as_ref().is_some_and(is_these) {
+                if let Ok(reply) = member.propose(&command, PATIENCE).await {
+                    member.applied(reply.index).await;
+                    own.lock().unwrap_or_else(PoisonError::into_inner).take_if(|of| is_these(of));
+                } else {
+                    tokio::time::sleep(PATIENCE / 3).await;
+                }
+            }
+        });
+        Box::pin(async { drop(tokio::time::timeout(PATIENCE, committed).await) })
+    }
+}

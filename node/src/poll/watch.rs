@@ -1,0 +1,121 @@
+//! Keeps a channel's subscriptions in order, and announces the end of its credentials.
+
+use std::time::Duration;
+
+use connectors::OrderSource;
+use connectors::api::ApiError;
+use connectors::connect::Subscribing;
+use state::Command;
+use state::connections::{ChannelWatch, ConnectionEvent, Stage, SubscriptionCheck};
+use state::limits::DAY_MS;
+use state::versions::Feature;
+use tokio::time::Instant;
+
+use super::{IDLE, LOOK, PROPOSE_TIMEOUT, Poller};
+use crate::inbox::RecordStore;
+use crate::replica::agreed::ClusterView;
+use config::ChannelConfig;
+
+/// The longest time between two checks of the subscriptions. A shorter `poll.every` counts instead, and each check for
+/// drift that a person asks for.
+const EVERY: Duration = Duration::from_secs(300);
+/// The pause after a check that failed. Each further failure doubles it.
+const PAUSE: Duration = Duration::from_secs(2);
+/// Failures in a row after which a person is told.
+const FAILURES_MAX: u32 = 3;
+/// How long before its end a credential is announced.
+const ANNOUNCED_MS: u64 = 14 * DAY_MS;
+
+/// The words for a credential that ends soon, or has ended.
+#[must_use]
+pub fn ending(channel: &ChannelConfig, now: u64) -> Option<String> {
+    let ends = channel.credential_ends.filter(|ends| ends.0 <= now + ANNOUNCED_MS)?.0;
+    let cure = if channel.is_connected {
+        format!("run `stockraft channel connect {} --renew`", channel.name)
+    } else {
+        "put it into the config file, with its credential_ends".into()
+    };
+    let (time, verb) = (base::clock::rfc3339(ends), if ends <= now { "ended" } else { "ends" });
+    let day = time.split('T').next().unwrap_or_default();
+    Some(format!("a credential {verb} on {day}, and then nothing is polled or pushed. Get a new one, and {cure}"))
+}
+
+impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
+    pub(super) async fn watch(&self) {
+        let (channel, name) = (&self.channel, self.channel.name.as_str());
+        let subscribes = channel.webhook_url.is_some() || channel.is_connected && channel.sqs.is_some();
+        if !subscribes && channel.credential_ends.is_none() {
+            return;
+        }
+        let every = Some(channel.poll.every().duration()).filter(|every| !every.is_zero());
+        let (every, mut changed) = (every.unwrap_or(EVERY).clamp(PAUSE, EVERY), self.cluster.watch());
+        let (mut due, mut failures, mut reconciled) = (Instant::now(), 0, self.reconciled());
+        loop {
+            changed.borrow_and_update();
+            let known = self.cluster.look(|state| {
+                let (data, all) = (state.data(), &state.data().connections);
+                let stays = data.channels.get(name)?.leaving.is_none();
+                let is_due = stays && state.uses(Feature::Connections) && all.stage(name) > Stage::Catalogue;
+                is_due.then(|| all.watches.get(name).cloned().unwrap_or_default())
+            });
+            if let Some(known) = known.filter(|_| self.is_mine()) {
+                self.announce_end(&known).await;
+                let is_asked = std::mem::replace(&mut reconciled, self.reconciled()) < reconciled;
+                if subscribes && (due <= Instant::now() || is_asked) {
+                    failures = if self.check_subscriptions(known, failures).await { 0 } else { failures + 1 };
+                    let pause = failures.checked_sub(1).map_or(every, |of| PAUSE * 2_u32.pow(of.min(8)));
+                    due = Instant::now() + pause.min(every);
+                }
+            }
+            tokio::time::sleep(LOOK).await;
+            // Both a change and the timeout lead to another look.
+            let _ = tokio::time::timeout(IDLE.min(every), changed.changed()).await;
+        }
+    }
+
+    async fn announce_end(&self, known: &ChannelWatch) {
+        let at = self.channel.credential_ends.map(|day| day.0).filter(|at| known.announced != Some(*at));
+        if let Some((at, why)) = at.zip(ending(&self.channel, (self.clock)())) {
+            tracing::warn!(channel = self.channel.name, "{why}");
+            self.tell(ConnectionEvent::Ends { at, why }).await;
+        }
+    }
+
+    /// Checks and repairs the subscriptions, and commits the news. Returns false if that must be tried again.
+    async fn check_subscriptions(&self, known: ChannelWatch, failures: u32) -> bool {
+        let (version, former) = (self.channel.connection_version, known.subscriptions.clone());
+        let is_renewed = former.as_ref().is_some_and(|of| of.version == version);
+        let how = if is_renewed { Subscribing::Repair } else { Subscribing::Renew };
+        let (check, made, is_done) = match self.source.subscribe(&self.channel, how).await {
+            Ok(all) => {
+                let working = u32::try_from(all.found.len() + all.made.len()).unwrap_or(u32::MAX);
+                (SubscriptionCheck { version, working, trouble: all.missing }, all.made, true)
+            }
+            Err(error) => {
+                let passes = matches!(error, ApiError::Limited { .. } | ApiError::Unreachable(_));
+                let why = format!("its webhooks cannot be subscribed to, so polls may find sales late: {error}");
+                let why = self.channel.without_secrets(&why);
+                tracing::warn!(channel = self.channel.name, "{why}");
+                // The words of an error may change with each try.
+                if passes && failures < FAILURES_MAX || former.as_ref().is_some_and(|of| of.trouble.is_some()) {
+                    return false;
+                }
+                (SubscriptionCheck { trouble: Some(why), ..former.clone().unwrap_or_default() }, Vec::new(), false)
+            }
+        };
+        if made.is_empty() && former.as_ref() == Some(&check) {
+            return is_done;
+        } else if is_renewed && !made.is_empty() {
+            tracing::warn!(channel = self.channel.name, topics = made.join(", "), "webhooks were made anew");
+        }
+        self.tell(ConnectionEvent::Subscribed { check, made }).await && is_done
+    }
+
+    /// Commits an event, and returns true once this node has applied it.
+    async fn tell(&self, event: ConnectionEvent) -> bool {
+        let command = Command::Connection { channel: self.channel.name.clone(), event };
+        let Ok(reply) = self.cluster.propose(&command, PROPOSE_TIMEOUT).await else { return false };
+        self.cluster.applied(reply.index).await;
+        true
+    }
+}

@@ -1,0 +1,118 @@
+//! The questions of `channel connect` on a terminal, and the seller's consent.
+
+use std::io::Write as _;
+
+use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
+
+use super::{ConnectArgs, LOOK};
+use crate::cli::CommandError;
+use crate::cli::ask::{ask, ask_patiently};
+use crate::cli::change::PATIENCE;
+use crate::cli::output::line;
+use base::terminal::say_error;
+use client::ApiCall;
+use config::ChannelKind;
+use model::connect::{ConnectRequest, ConnectionDetails, ConsentPage, ConsentState, KindDetails, KindKey, PastedConsent};
+
+/// Reads one line. What is hidden does not appear on the terminal.
+fn answer(question: &str, is_hidden: bool) -> Result<String, CommandError> {
+    let (stdin, mut text) = (std::io::stdin(), String::new());
+    let usual = tcgetattr(&stdin).ok().filter(|_| is_hidden);
+    if let Some(mut hidden) = usual.clone() {
+        hidden.local_modes.remove(LocalModes::ECHO);
+        hidden.local_modes.insert(LocalModes::ECHONL);
+        let _ = tcsetattr(&stdin, OptionalActions::Now, &hidden);
+    }
+    let read = write!(std::io::stderr(), "{}: ", line(question)).and_then(|()| stdin.read_line(&mut text));
+    if let Some(usual) = usual {
+        let _ = tcsetattr(&stdin, OptionalActions::Now, &usual);
+    }
+    let read = read.ok().filter(|bytes| *bytes > 0);
+    read.map(|_| text.trim().into()).ok_or_else(|| CommandError::Operation("there was no answer".into()))
+}
+
+/// Asks until the answer is one of some words. An empty one is `usual`.
+fn choice(question: &str, words: &[&str], usual: Option<&str>) -> Result<String, CommandError> {
+    let question = format!("{question} ({}){}", words.join(", "), usual.map(|of| format!(" [{of}]")).unwrap_or_default());
+    loop {
+        let given = answer(&question, false)?.to_lowercase();
+        if let Some(word) = words.iter().copied().find(|word| *word == given).or(usual.filter(|_| given.is_empty())) {
+            return Ok(word.into());
+        }
+    }
+}
+
+pub(super) fn opening(has_differences: bool) -> Result<String, CommandError> {
+    say_error(
+        "\nshop: take the shop's quantities as the count\nledger: keep the ledger's; SKUs that it never counted stay as \
+         the shop has them, and are not kept in step\nnew: keep the ledger's, and take the shop's for SKUs that it never counted",
+    );
+    choice("Opening count", &["shop", "ledger", "new"], (!has_differences).then_some("shop"))
+}
+
+fn ask_key(key: &KindKey, note: &str, request: &mut ConnectRequest) -> Result<(), CommandError> {
+    let note = key.usually.as_ref().map_or(note.into(), |usual| format!(" [{usual}]"));
+    loop {
+        let given = answer(&format!("{}{note}", key.label), key.credential)?;
+        if !given.is_empty() {
+            request.settings.insert(key.key.clone(), given);
+            return Ok(());
+        } else if !note.is_empty() {
+            return Ok(());
+        }
+    }
+}
+
+/// Asks for the settings that the command line lacks, and gets the seller's consent.
+pub(super) async fn complete(args: &ConnectArgs, known: Option<&ConnectionDetails>, request: &mut ConnectRequest) -> Result<(), CommandError> {
+    let asks = args.asking().asks() && (known.is_none() || args.renew);
+    let kind = match request.kind.clone().or(known.map(|of| of.kind.clone())) {
+        Some(kind) => kind,
+        None if asks => choice("Kind", &ChannelKind::ALL.map(ChannelKind::name), None)?,
+        None => return Err(CommandError::Usage("a new channel needs --kind".into())),
+    };
+    let guide = ask::<KindDetails>(&args.target, ApiCall::get(&["v1", "kinds", &kind])).await?;
+    request.kind = Some(kind);
+    let has = |request: &ConnectRequest, key: &str| request.settings.contains_key(key) || known.is_some_and(|of| of.settings.contains_key(key));
+    let lacks = |of: &KindKey| matches!(of.need.as_str(), "needed" | "by_consent") && !has(request, &of.key);
+    let is_complete = !guide.keys.iter().any(lacks) && guide.keys.iter().any(|of| of.credential && has(request, &of.key));
+    if !is_complete && (known.is_none() || args.renew) {
+        (1..).zip(&guide.steps).for_each(|(n, step)| say_error(&line(&format!("{n}. {step}"))));
+    }
+    if asks && !has(request, "webhook_url") && guide.kind != ChannelKind::Amazon.name() {
+        let url = answer("\nPublic address of the nodes, for webhooks (Enter if there is none)", false)?;
+        request.settings.extend((!url.is_empty()).then(|| ("webhook_url".into(), url)));
+    }
+    let can_consent = guide.consent.as_deref().is_some_and(|way| way == "pasted" || has(request, "webhook_url"));
+    let mut consents = args.consent;
+    for key in guide.keys.iter().filter(|_| asks && !is_complete) {
+        match key.need.as_str() {
+            _ if has(request, &key.key) => {}
+            "for_consent" => ask_key(key, " (Enter if you have a refresh token)", request)?,
+            "by_consent" if consents || guide.keys.iter().any(|of| of.need == "for_consent" && has(request, &of.key)) => consents = true,
+            "by_consent" if can_consent && guide.consent.as_deref() == Some("posted") => {
+                ask_key(key, " (Enter to grant one in a browser)", request)?;
+                consents = !has(request, &key.key);
+            }
+            "optional" => ask_key(key, " (optional)", request)?,
+            _ => ask_key(key, "", request)?,
+        }
+    }
+    if consents { consent(args, &guide, request).await } else { Ok(()) }
+}
+
+/// Sends the seller to the service's page, and waits for the result.
+async fn consent(args: &ConnectArgs, guide: &KindDetails, request: &ConnectRequest) -> Result<(), CommandError> {
+    let (target, path) = (&args.target, args.path("consent"));
+    let page = ask::<ConsentPage>(target, ApiCall::post(&path).body(request)).await?;
+    say_error(&format!("\nOpen this page in a browser, log in as the seller, and agree:\n\n  {}\n", line(&page.url)));
+    if guide.consent.as_deref() == Some("pasted") {
+        let address = answer("Address at which the browser ends", false)?;
+        return ask_patiently::<ConsentState>(target, ApiCall::put(&path).body(&PastedConsent { address }), PATIENCE).await.map(drop);
+    }
+    say_error("waiting for the shop to send its key; if it cannot reach the nodes, press Ctrl-C and type a key instead");
+    while !ask::<ConsentState>(target, ApiCall::get(&path)).await?.granted {
+        tokio::time::sleep(LOOK).await;
+    }
+    Ok(())
+}
