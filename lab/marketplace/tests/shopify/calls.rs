@@ -69,7 +69,7 @@ async fn unknown_operations_and_fields_are_errors() {
     let store = open(options()).await;
     for (document, name) in [
         ("mutation { inventoryActivate(inventoryItemId: 1) { ok } }", "inventoryActivate"),
-        ("{ shop { name } }", "shop"),
+        ("{ customer { name } }", "customer"),
         ("{ nodes(ids: []) { id price } }", "price"),
         ("{ inventorySetQuantities(input: {}) { userErrors { code } } }", "inventorySetQuantities"),
     ] {
