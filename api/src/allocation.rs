@@ -18,6 +18,7 @@ use super::extract::{Json, Path, Query, RequestBody};
 use super::route::routes;
 use super::{AdminApi, Problem, explain, imports};
 use model::changes::{DryRun, Preview};
+use model::manage::RemovalProgress;
 
 /// Most listings that are compared with their buffers for one answer.
 const LOOKED_AT_MAX: usize = 100_000;
@@ -281,19 +282,10 @@ pub(super) struct ChannelRemoval {
     abandon: bool,
 }
 
-/// How far the removal of a channel is.
-#[derive(Serialize, ToSchema)]
-pub(super) struct RemovalProgress {
-    /// True once the channel is removed.
-    removed: bool,
-    /// Listings that it still has. Each is deleted once it is known to show nothing.
-    listings_left: u64,
-}
-
 /// Removes a channel.
 ///
 /// Its share goes to the others, and its listings are lowered to 0. What it shows still counts until nothing can be
-/// sold from any of them. Then the channel is deleted. A `PUT` before that keeps the channel.
+/// sold from any of them. Then the channel is deleted. A `PUT` or `…/add` before that keeps the channel.
 #[utoipa::path(delete, path = "/v1/channels/{channel}", operation_id = "delete_channel",
     tag = "channels", params(("channel" = String, Path), ChannelRemoval),
     responses((status = 200, body = RemovalProgress), (status = 404, body = Problem),
@@ -303,9 +295,7 @@ pub(super) async fn remove(
     Path(channel): Path<String>,
     Query(ChannelRemoval { abandon }): Query<ChannelRemoval>,
 ) -> Result<Json<RemovalProgress>, Problem> {
-    if !admin.read().state().data().channels.contains_key(&channel) {
-        return Err(Problem::missing(format!("there is no channel {channel:?}")));
-    }
+    admin.check_channel(&channel)?;
     let command = Command::RemoveChannel { channel: channel.clone(), abandon };
     let (index, reply) = admin.propose(&command).await?;
     match reply {

@@ -7,7 +7,7 @@ use state::catalogue::{
 use state::names::NameSource;
 use state::{Command, buckets};
 
-use super::extract::{Json, Path, Query};
+use super::extract::{Json, Path, Query, RequestBody};
 use super::skus::gid;
 use super::{AdminApi, Problem, view};
 use base::clock::rfc3339;
@@ -127,7 +127,7 @@ pub(super) async fn list(
         paging.cursor.as_deref().map(str::parse).transpose().map_err(|_| view::no_cursor())?;
     let replica = admin.read();
     let state = replica.state();
-    kind_of(state, &channel)?;
+    kind_of(state, &channel).map_err(|_| admin.no_channel(&channel))?;
     let mut all = state.data().catalogues.entries.ranked(after).map(|(_, key, entry)| (key, entry));
     let mut open = state.entries_in(EntrySet::Unlinked(&channel), after);
     let entries: &mut dyn Iterator<Item = _> = if unlinked { &mut open } else { &mut all };
@@ -153,8 +153,8 @@ pub(super) async fn get(
     State(admin): State<AdminApi>,
     Path(channel): Path<String>,
 ) -> Result<Json<CatalogueDetails>, Problem> {
+    admin.check_channel(&channel)?;
     let replica = admin.read();
-    kind_of(replica.state(), &channel)?;
     Ok(Json(details(replica.state(), &channel)))
 }
 
@@ -163,20 +163,23 @@ async fn request(
     channel: &str,
     request: CatalogueRequest,
 ) -> Result<Json<CatalogueDetails>, Problem> {
-    kind_of(admin.read().state(), channel)?;
+    admin.check_channel(channel)?;
     admin.change(&Command::Catalogue { channel: channel.into(), request }).await?;
     Ok(Json(details(admin.read().state(), channel)))
 }
 
 /// Sets how far the listings of a channel link themselves. Links that exist stay.
+///
+/// You can send back the answer of a `GET`: its other fields are ignored.
 #[utoipa::path(put, path = "/v1/channels/{channel}/catalogue", operation_id = "put_catalogue",
     tag = "mapping", params(("channel" = String, Path)), request_body = CatalogueSettings,
     responses((status = 200, body = CatalogueDetails), (status = 404, body = Problem), (status = 422, body = Problem)))]
 pub(super) async fn put(
     State(admin): State<AdminApi>,
     Path(channel): Path<String>,
-    Json(CatalogueSettings { linking }): Json<CatalogueSettings>,
+    body: RequestBody,
 ) -> Result<Json<CatalogueDetails>, Problem> {
+    let CatalogueSettings { linking } = body.json_of_answer::<_, CatalogueDetails>()?;
     let wrong = || Problem::unprocessable("invalid", "linking: manual, match or create");
     let (_, mode) = MODES.into_iter().find(|(name, _)| *name == linking).ok_or_else(wrong)?;
     request(&admin, &channel, CatalogueRequest::Mode(mode)).await
@@ -210,7 +213,7 @@ pub(super) async fn unlink(
 ) -> Result<Json<CatalogueDetails>, Problem> {
     let ids = {
         let replica = admin.read();
-        let kind = kind_of(replica.state(), &channel)?;
+        let kind = kind_of(replica.state(), &channel).map_err(|_| admin.no_channel(&channel))?;
         let ids = ids.iter().take(state::limits::LISTING_ROWS_MAX + 1);
         ids.map(|id| full_id(replica.state(), &channel, &kind, id)).collect()
     };

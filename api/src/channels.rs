@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::extract::State;
 use state::channel::{Channel, Definition};
+use state::closing::Closure;
 use state::limits::{DAY_MS, DEDUP_WINDOW_MAX_MS, MINUTE_MS, NAME_LEN_MAX};
 use state::{Command, Data};
 
@@ -12,6 +13,7 @@ use super::{AdminApi, Problem, erp, places};
 use base::clock::rfc3339;
 use config::{CHANNEL_NAME_RULE, ChannelKind, is_channel_name};
 use model::channels::{CallRate, ChannelDetails, Defined, PauseReason, Polls, Windows};
+use model::manage::ClosureDetails;
 use model::page::{ListPage, Paging};
 use node::metrics::WrongQuantityTimes;
 use node::replica::Replica;
@@ -33,38 +35,24 @@ const DELIVERING_MASTER: &str = "the orders of the other channels become deliver
 const NO_ADAPTER: &str = "a generic channel has no API without an adapter: name its URL as api.base_url in the config file of each \
     node, and have the nodes reload it (SIGHUP)";
 /// The hint for an adapter that was added later and is not used yet.
-const UNUSED_ADAPTER: &str = "the config file names an adapter, and it is not asked: let the channel's definition say \
-    `\"pushes\": true` and `\"fetches\": true`";
+const UNUSED_ADAPTER: &str = "the config file names an adapter, and it is not asked: run `stockraft channel set CHANNEL \
+    --fetches on` and `stockraft channel pushes CHANNEL on`";
 
-/// The fields of a definition, the required ones first.
-const MEMBERS: [&str; 12] = [
-    "kind",
-    "location",
-    "pushes",
-    "dedup_window_ms",
-    "rate_milli",
-    "burst",
-    "home",
-    "fetches",
-    "per_day",
-    "compares",
-    "shadow",
-    "settings",
-];
-const NEEDED: usize = 6;
+/// The fields that a definition must have.
+const NEEDED: [&str; 6] = ["kind", "location", "pushes", "dedup_window_ms", "rate_milli", "burst"];
 
 /// Parses a definition, and names all missing fields at once.
 fn read_definition(body: &RequestBody) -> Result<Defined, Problem> {
     let sent: BTreeMap<String, serde_json::Value> = body.json()?;
-    let needed = MEMBERS.into_iter().take(NEEDED);
-    let missing: Vec<&str> = needed.filter(|member| !sent.contains_key(*member)).collect();
+    let missing: Vec<&str> =
+        NEEDED.into_iter().filter(|member| !sent.contains_key(*member)).collect();
     if missing.is_empty() {
-        return body.json();
+        return body.json_of_answer::<_, ChannelDetails>();
     }
     let why = format!(
-        "missing: {}. A definition is replaced as a whole: GET the channel, and send back {} with what you change",
-        missing.join(", "),
-        MEMBERS.join(", ")
+        "missing: {}. A definition is replaced as a whole: GET the channel, and send back the answer with what you change. \
+         `stockraft channel set` changes single settings",
+        missing.join(", ")
     );
     Err(Problem::unprocessable("invalid_body", why))
 }
@@ -85,12 +73,7 @@ fn check(defined: &Defined, has_adapter: bool) -> Result<(), String> {
     if defined.rate_milli == 0 {
         return Err("rate_milli: 1 or more".into());
     }
-    if defined.burst == 0 {
-        return Err("burst: 1 or more".into());
-    }
-    if !(MINUTE_MS..=DEDUP_WINDOW_MAX_MS).contains(&defined.dedup_window_ms) {
-        return Err("dedup_window_ms: between a minute and 90 days".into());
-    }
+    check_limits(Some(defined.burst), Some(defined.dedup_window_ms))?;
     let long = |text: &String| text.len() > NAME_LEN_MAX;
     if defined.settings.len() > SETTINGS_MAX
         || defined.settings.iter().any(|(name, value)| long(name) || long(value))
@@ -98,6 +81,16 @@ fn check(defined: &Defined, has_adapter: bool) -> Result<(), String> {
         return Err(format!(
             "settings: at most {SETTINGS_MAX}, of {NAME_LEN_MAX} bytes at the most"
         ));
+    }
+    Ok(())
+}
+
+pub(super) fn check_limits(burst: Option<u64>, dedup_window_ms: Option<u64>) -> Result<(), String> {
+    if burst == Some(0) {
+        return Err("burst: 1 or more".into());
+    }
+    if dedup_window_ms.is_some_and(|window| !(MINUTE_MS..=DEDUP_WINDOW_MAX_MS).contains(&window)) {
+        return Err("dedup_window_ms: between a minute and 90 days".into());
     }
     Ok(())
 }
@@ -191,6 +184,9 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
             until: paused.until.map(rfc3339),
             why: paused.why.clone(),
         }),
+        closed: channel
+            .closed
+            .map(|of| ClosureDetails { since: rfc3339(of.since), until: of.until.map(rfc3339) }),
         last_push: channel.pushed.map(rfc3339),
         rate: call_rate(&channel.definition, admin.measures.allowed(name)),
         calls_today: channel.spent(now),
@@ -215,6 +211,7 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
             .into_iter()
             .chain(channel.places.unknown.iter().map(|place| unplaced(name, place)))
             .chain(warnings(state.data(), name, channel))
+            .chain(closure_notes(state, name, channel))
             .chain(erp::waiting(state, channel))
             .chain(admin.measures.notes.of(name))
             .collect(),
@@ -235,6 +232,30 @@ fn warnings(data: &Data, name: &str, channel: &Channel) -> impl Iterator<Item = 
         format!("it is in shadow mode, and nothing is sent to it: `stockraft channel live {name}` ends that")
     });
     [writer, shadow, awaited(data)].into_iter().flatten()
+}
+
+/// A closure in words, with its end.
+pub(super) fn closed_until(name: &str, closure: Closure) -> String {
+    let end = closure.until.map_or_else(|| format!("`stockraft channel open {name}`"), rfc3339);
+    format!("closed until {end}")
+}
+
+/// The hints for a closed channel: its end, and why it may still sell.
+fn closure_notes(state: &state::State, name: &str, channel: &Channel) -> Vec<String> {
+    let Some(closure) = channel.closed else { return Vec::new() };
+    let (unlinked, failing) = (state.catalogue_counts(name).unlinked, state.failures().count(name));
+    let notes = [
+        Some(format!("it is {}: its listings go to 0, and its orders still count", closed_until(name, closure))),
+        channel.is_paused(state.data().now).then(|| {
+            format!("it is paused, so it goes on selling what it shows: `stockraft channel resume {name}` ends that")
+        }),
+        (!channel.definition.is_told()).then(|| "nothing is sent to it, so it goes on selling what it shows".into()),
+        (unlinked > 0).then(|| {
+            format!("listings without a link go on selling: see the {unlinked} in `stockraft channel listings {name} --unlinked`")
+        }),
+        (failing > 0).then(|| format!("listings whose pushes it refuses go on selling: see the {failing} in `stockraft channel status {name}`")),
+    ];
+    notes.into_iter().flatten().collect()
 }
 
 /// The hint while a restore waits for orders.
@@ -323,10 +344,12 @@ pub(super) async fn get(
     Path(name): Path<String>,
 ) -> Result<Json<ChannelDetails>, Problem> {
     let channel = view(&admin, &admin.read(), &name);
-    channel.map(Json).ok_or_else(|| Problem::missing(format!("there is no channel {name:?}")))
+    channel.map(Json).ok_or_else(|| admin.no_channel(&name))
 }
 
 /// Adds or changes a channel. Its secrets stay in the nodes' own config files.
+///
+/// You can send back the answer of a `GET`: its fields that are no part of the definition are ignored.
 #[utoipa::path(put, path = "/v1/channels/{channel}", operation_id = "put_channel",
     tag = "channels",     params(("channel" = String, Path)), request_body = Defined,
     responses((status = 200, body = Defined), (status = 422, body = Problem)))]

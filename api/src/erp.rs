@@ -72,7 +72,7 @@ pub(super) fn cause(level: &Level, compared: &Comparison) -> String {
 fn check(admin: &AdminApi, name: &str) -> Result<(), Problem> {
     let replica = admin.read();
     match replica.state().data().channels.get(name) {
-        None => Err(Problem::missing(format!("there is no channel {name:?}"))),
+        None => Err(admin.no_channel(name)),
         Some(known) if known.definition.shows_on_hand() && known.definition.fetches => Ok(()),
         Some(_) => Err(Problem::unprocessable("no_erp", format!("{name:?} is no ERP with an API"))),
     }

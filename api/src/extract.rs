@@ -11,6 +11,8 @@ use axum::http::{StatusCode, request::Parts};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use utoipa::PartialSchema;
+use utoipa::openapi::{RefOr, Schema};
 
 use super::{BODY_BYTES_MAX, Problem};
 
@@ -62,6 +64,17 @@ impl RequestBody {
         if self.0.is_empty() { Ok(T::default()) } else { self.json() }
     }
 
+    /// The body as JSON, which may be the answer `A` of a `GET`. The members that only that answer has are ignored.
+    pub(super) fn json_of_answer<T: DeserializeOwned + PartialSchema, A: PartialSchema>(
+        &self,
+    ) -> Result<T, Problem> {
+        let mut sent: serde_json::Map<String, serde_json::Value> = self.json()?;
+        let (own, answered) = (members(T::schema()), members(A::schema()));
+        sent.retain(|member, _| own.contains(member) || !answered.contains(member));
+        serde_json::from_value(sent.into())
+            .map_err(|error| Problem::unprocessable("invalid_body", error.to_string()))
+    }
+
     /// The body as JSON, which may only have these members. For types with flattened parts, which would ignore an
     /// unknown member: a misspelt filter would match everything.
     pub(super) fn json_of<T: DeserializeOwned>(&self, members: &[&str]) -> Result<T, Problem> {
@@ -74,6 +87,15 @@ impl RequestBody {
                 Err(Problem::unprocessable("invalid_body", why))
             }
         }
+    }
+}
+
+/// The members of an object, without those of its flattened parts.
+fn members(schema: RefOr<Schema>) -> Vec<String> {
+    match schema {
+        RefOr::T(Schema::Object(object)) => object.properties.into_keys().collect(),
+        RefOr::T(Schema::AllOf(parts)) => parts.items.into_iter().flat_map(members).collect(),
+        _ => Vec::new(),
     }
 }
 

@@ -3,7 +3,7 @@
 //! | modules | hold |
 //! | --- | --- |
 //! | `stock`, `stock_at`, `movements`, `skus`, `lifecycle`, `locations`, `reservations`, `shortfalls` | stock |
-//! | `channels`, `places`, `listings`, `allocation`, `pushes`, `drifts`, `explain` | channels and what they show |
+//! | `channels`, `manage`, `places`, `listings`, `allocation`, `pushes`, `drifts`, `explain` | channels and what they show |
 //! | `imports`, `changes`, `feeds` | files, their previews and their undo |
 //! | `topics`, `messages`, `bodies`, `dead_letters`, `schedules` | the queue |
 //! | `orders`, `deliveries`, `delivery_status`, `notices` | orders and dead letters, the way of one delivery, notices |
@@ -36,6 +36,7 @@ pub mod imports;
 mod lifecycle;
 mod listings;
 mod locations;
+mod manage;
 mod messages;
 mod movements;
 mod notices;

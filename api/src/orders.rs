@@ -249,7 +249,7 @@ pub(super) async fn list(
         let Data { channels, former, .. } = replica.state().data();
         let is_unknown = |name: &&String| !channels.contains_key(*name) && !former.contains(*name);
         if let Some(channel) = search.filters.channel.as_ref().filter(is_unknown) {
-            return Err(Problem::missing(format!("there is no channel {channel:?}")));
+            return Err(admin.no_channel(channel));
         }
         search.ranks(replica.state(), after)
     };

@@ -26,7 +26,7 @@ pub(super) async fn get(
     let known = {
         let replica = admin.read();
         let known = replica.state().data().channels.get(&channel).cloned();
-        known.ok_or_else(|| Problem::missing(format!("there is no channel {channel:?}")))?
+        known.ok_or_else(|| admin.no_channel(&channel))?
     };
     let listed = if listed { Some(ask(&admin, &channel, &known).await?) } else { None };
     Ok(Json(ChannelPlaces { places: of(&known.places.known), listed }))
@@ -86,7 +86,7 @@ pub(super) async fn put(
         let replica = admin.read();
         let known = replica.state().data().channels.get(&channel);
         let known = known.map(|known| known.definition.kind.clone());
-        known.ok_or_else(|| Problem::missing(format!("there is no channel {channel:?}")))?
+        known.ok_or_else(|| admin.no_channel(&channel))?
     };
     let places = places.into_iter().map(|(place, at)| (gid(&kind, "Location", &place), at));
     let places = places.collect();

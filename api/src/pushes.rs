@@ -2,7 +2,7 @@
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use state::channel::Definition;
+use state::channel::{Channel, Definition};
 use state::command::RequestedChange;
 use state::limits::NAME_LEN_MAX;
 use state::listing::sku_of;
@@ -12,7 +12,7 @@ use utoipa_axum::router::OpenApiRouter;
 use super::extract::{Json, Path, Query, RequestBody};
 use super::route::routes;
 use super::{AdminApi, Problem};
-use super::{channels, erp};
+use super::{changes, channels, erp, export, manage};
 use base::clock::rfc3339;
 use model::channels::{ChannelDetails, PauseRequestBody, PushRequest, PushSwitch, RefusedListing};
 use model::page::{ListPage, Paging};
@@ -23,6 +23,8 @@ pub(super) fn questions() -> OpenApiRouter<AdminApi> {
         .routes(routes!(channels::list))
         .routes(routes!(channels::get))
         .routes(routes!(failures))
+        .routes(routes!(manage::missing))
+        .routes(routes!(export::channel::export))
         .routes(routes!(erp::differences))
 }
 
@@ -32,7 +34,11 @@ pub(super) fn operations() -> OpenApiRouter<AdminApi> {
         .routes(routes!(channels::put))
         .routes(routes!(pause))
         .routes(routes!(resume))
-        .routes(routes!(live))
+        .routes(routes!(changes::live::live))
+        .routes(routes!(manage::add))
+        .routes(routes!(manage::edit))
+        .routes(routes!(manage::close))
+        .routes(routes!(manage::open))
         .routes(routes!(shadow))
         .routes(routes!(push))
         .routes(routes!(reconcile))
@@ -40,20 +46,15 @@ pub(super) fn operations() -> OpenApiRouter<AdminApi> {
         .routes(routes!(erp::count))
 }
 
-fn known(admin: &AdminApi, name: &str) -> Result<(), Problem> {
-    if admin.read().state().data().channels.contains_key(name) {
-        return Ok(());
-    }
-    Err(Problem::missing(format!("there is no channel {name:?}")))
-}
-
 /// A channel as the answer to an operation on it.
 pub(super) fn shown(admin: &AdminApi, name: &str) -> Result<Json<ChannelDetails>, Problem> {
     let channel = channels::view(admin, &admin.read(), name);
-    channel.map(Json).ok_or_else(|| Problem::missing(format!("there is no channel {name:?}")))
+    channel.map(Json).ok_or_else(|| admin.no_channel(name))
 }
 
 /// Stops pushes to a channel until it is resumed. Calls in progress are finished.
+///
+/// The channel goes on selling what it shows. `…/close` stops that.
 #[utoipa::path(post, path = "/v1/channels/{channel}/pause", operation_id = "pause_channel",
     tag = "channels", params(("channel" = String, Path),
         ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
@@ -65,7 +66,7 @@ pub(super) async fn pause(
     headers: HeaderMap,
     body: RequestBody,
 ) -> Result<Json<ChannelDetails>, Problem> {
-    known(&admin, &name)?;
+    admin.check_channel(&name)?;
     let PauseRequestBody { why } = body.json_or_default()?;
     let why = why.unwrap_or_else(|| "an operator paused it".into());
     let change = RequestedChange::Pause { channel: name.clone(), why };
@@ -83,21 +84,9 @@ pub(super) async fn resume(
     Path(name): Path<String>,
     headers: HeaderMap,
 ) -> Result<Json<ChannelDetails>, Problem> {
-    known(&admin, &name)?;
+    admin.check_channel(&name)?;
     let change = RequestedChange::Resume(name.clone());
     admin.change_once(&headers, &[b"resume", name.as_bytes()], change).await?;
-    shown(&admin, &name)
-}
-
-/// Ends the shadow mode of a channel, so that it is told its quantities.
-#[utoipa::path(post, path = "/v1/channels/{channel}/live", operation_id = "make_channel_live",
-    tag = "channels", params(("channel" = String, Path)),
-    responses((status = 200, body = ChannelDetails), (status = 404, body = Problem), (status = 409, body = Problem)))]
-pub(super) async fn live(
-    State(admin): State<AdminApi>,
-    Path(name): Path<String>,
-) -> Result<Json<ChannelDetails>, Problem> {
-    redefine(&admin, &name, |definition| definition.shadow = false).await?;
     shown(&admin, &name)
 }
 
@@ -126,7 +115,7 @@ pub(super) async fn switch(
     Path(name): Path<String>,
     Json(PushSwitch { pushes, overwrite }): Json<PushSwitch>,
 ) -> Result<Json<ChannelDetails>, Problem> {
-    known(&admin, &name)?;
+    admin.check_channel(&name)?;
     if pushes && admin.config.channel(&name).is_none_or(|channel| channel.api.is_none()) {
         return Err(Problem::unprocessable(
             "no_api",
@@ -145,20 +134,25 @@ pub(super) async fn switch(
     shown(&admin, &name)
 }
 
-/// Changes a part of a channel's definition.
-async fn redefine(
-    admin: &AdminApi,
-    name: &str,
-    change: impl FnOnce(&mut Definition),
-) -> Result<(), Problem> {
+/// A channel whose definition may be changed, as it is committed now.
+pub(super) async fn changeable(admin: &AdminApi, name: &str) -> Result<Channel, Problem> {
     admin.barrier().await?;
     let channel = admin.read().state().data().channels.get(name).cloned();
-    let mut channel =
-        channel.ok_or_else(|| Problem::missing(format!("there is no channel {name:?}")))?;
+    let channel = channel.ok_or_else(|| admin.no_channel(name))?;
     if channel.leaving.is_some() {
         // A new definition would take the removal back.
         return Err(Problem::conflict("leaving", format!("{name:?} is being removed")));
     }
+    Ok(channel)
+}
+
+/// Changes a part of a channel's definition.
+pub(super) async fn redefine(
+    admin: &AdminApi,
+    name: &str,
+    change: impl FnOnce(&mut Definition),
+) -> Result<(), Problem> {
+    let mut channel = changeable(admin, name).await?;
     change(&mut channel.definition);
     admin
         .change(&Command::PutChannel { name: name.into(), definition: channel.definition })
@@ -180,7 +174,7 @@ pub(super) async fn push(
     headers: HeaderMap,
     body: RequestBody,
 ) -> Result<Json<ChannelDetails>, Problem> {
-    known(&admin, &name)?;
+    admin.check_channel(&name)?;
     let PushRequest { sku } = body.json_or_default()?;
     if sku.as_ref().is_some_and(|sku| sku.len() > NAME_LEN_MAX) {
         let why = format!("sku: at most {NAME_LEN_MAX} bytes");
@@ -211,7 +205,7 @@ pub(super) async fn reconcile(
     Path(name): Path<String>,
     headers: HeaderMap,
 ) -> Result<Json<ChannelDetails>, Problem> {
-    known(&admin, &name)?;
+    admin.check_channel(&name)?;
     let change = RequestedChange::Reconcile(name.clone());
     admin.change_once(&headers, &[b"reconcile", name.as_bytes()], change).await?;
     shown(&admin, &name)
@@ -229,7 +223,7 @@ pub(super) async fn failures(
     Path(name): Path<String>,
     Query(paging): Query<Paging>,
 ) -> Result<Json<ListPage<RefusedListing>>, Problem> {
-    known(&admin, &name)?;
+    admin.check_channel(&name)?;
     let after: Option<(Millis, Id)> =
         match paging.cursor.as_deref() {
             None => None,
@@ -259,12 +253,12 @@ pub(super) async fn failures(
         let reason = listing.fault?;
         let cure = if listing.leaves {
             format!(
-                "it was taken out and cannot be lowered: end the listing there, then repeat PUT /v1/skus/{sku} \
-                 without it and with abandon=true"
+                "it was taken out and cannot be lowered: end the listing there, then `stockraft channel unlink {name} {} \
+                 --abandon`", listing.spec.id
             )
         } else {
             format!(
-                "mend the listing there, or its mapping (PUT /v1/skus/{sku}); then `stockraft channel push \
+                "mend the listing there, or its mapping (`stockraft channel link`); then `stockraft channel push \
                  {name} {sku}`"
             )
         };

@@ -129,7 +129,8 @@ impl Default for CallLimits {
 
 impl CallLimits {
     /// Thousandths of a call a second, because the state computes with integers.
-    fn milli(self) -> Option<u64> {
+    #[must_use]
+    pub fn milli(self) -> Option<u64> {
         let milli = (self.per_second * 1000.0).round();
         let in_range = milli.is_finite() && (1.0..=1_000_000_000.0).contains(&milli);
         #[expect(

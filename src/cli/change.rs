@@ -167,7 +167,11 @@ fn described(change: &ChangeDetails) -> Rows {
         ..
     } = change;
     let undone = change.undo.as_ref().map(|undo| format!("{} by {}", undo.time, cell(&undo.by)));
-    let cure = if status == "unfinished" { ": send its file again, or undo it" } else { "" };
+    let cure = match (status.as_str(), kind.as_str()) {
+        ("unfinished", "live") => ": repeat `stockraft channel live`, or undo it",
+        ("unfinished", _) => ": send its file again, or undo it",
+        _ => "",
+    };
     let facts = [
         ("change", Some(format!("{id}: {kind}, {name}"))),
         ("made", Some(format!("{time} by {}", cell(&by.as_ref().or(feed.as_ref()))))),

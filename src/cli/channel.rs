@@ -4,8 +4,10 @@ use clap::Subcommand;
 use serde::Serialize;
 
 use super::ask::{ask, ask_all, show_all};
+use super::change::Consent;
 use super::output::{Rows, cell, headings, show, table};
-use super::{CommandError, NodeAddress, catalogue, erp, import};
+use super::{CommandError, NodeAddress, catalogue, erp, import, live, manage};
+use base::terminal::say_error;
 use client::{Answer, ApiCall};
 use model::channels::{
     ChannelDetails, ChannelPlaces, PauseRequestBody, PlacesQuery, Polls, PushRequest, PushSwitch,
@@ -29,7 +31,32 @@ pub(super) enum ChannelCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Stops pushing to a channel until it is resumed.
+    /// Adds a channel of the node's config file to the cluster, or keeps one that is being removed.
+    #[command(after_help = "Example:\n  stockraft channel add ebay")]
+    Add {
+        /// The channel.
+        channel: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Changes settings of a channel. The others stay as they are.
+    #[command(after_help = "Example:\n  stockraft channel set ebay --rate 0.5 --per-day 5000")]
+    Set(manage::SetArgs),
+    /// Lowers all listings of a channel to 0, and then removes it.
+    #[command(after_help = "Example:\n  stockraft channel remove ebay")]
+    Remove(manage::RemoveArgs),
+    /// Stops selling on a channel: its listings go to 0, and the other channels get its share.
+    #[command(after_help = "Example:\n  stockraft channel close ebay --until 2027-01-07")]
+    Close(manage::CloseArgs),
+    /// Opens a closed channel: its listings get their quantities again.
+    #[command(after_help = "Example:\n  stockraft channel open ebay")]
+    Open {
+        /// The channel.
+        channel: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Stops pushing to a channel until it is resumed. It goes on selling what it shows: `close` stops that.
     #[command(after_help = "Example:\n  stockraft channel pause shopify-eu --why stocktaking")]
     Pause {
         /// The channel.
@@ -49,13 +76,18 @@ pub(super) enum ChannelCommand {
         target: NodeAddress,
     },
     /// Ends the shadow mode of a channel: from now on it is told its quantities.
-    #[command(after_help = "Example:\n  stockraft channel live shopify-eu")]
+    #[command(after_help = "Example:\n  stockraft channel live shopify-eu --dry-run")]
     Live {
         /// The channel.
         channel: String,
         #[command(flatten)]
+        consent: Consent,
+        #[command(flatten)]
         target: NodeAddress,
     },
+    /// Writes the quantities that a channel showed before it went live, in a form that `stock import` reads.
+    #[command(after_help = "Example:\n  stockraft channel export shopify-eu before.csv")]
+    Export(live::ExportArgs),
     /// Puts a channel into shadow mode: it is read and polled, and nothing is sent to it.
     #[command(after_help = "Example:\n  stockraft channel shadow shopify-eu")]
     Shadow {
@@ -180,24 +212,33 @@ pub(super) enum ChannelCommand {
     Map(import::Mapping),
 }
 
+#[expect(clippy::too_many_lines, reason = "one arm for each command")]
 pub(super) async fn run(command: ChannelCommand) -> Result<(), CommandError> {
     let operation = |channel: &str, what: &str| ApiCall::post(&["v1", "channels", channel, what]);
     match command {
-        ChannelCommand::List { target } => {
-            let all = ask_all::<ChannelDetails>(&target, ApiCall::get(&["v1", "channels"])).await?;
-            show(&target, &all, |all| {
-                table!(&all.items, [name, definition.kind, owner, backlog, in_flight])
-            });
+        ChannelCommand::List { target } => manage::list(&target).await?,
+        ChannelCommand::Add { channel, target } => {
+            operate(&target, operation(&channel, "add")).await?
         }
+        ChannelCommand::Set(args) => manage::set(args).await?,
+        ChannelCommand::Remove(args) => Box::pin(manage::remove(args)).await?,
+        ChannelCommand::Close(args) => manage::close(args).await?,
+        ChannelCommand::Open { channel, target } => {
+            operate(&target, operation(&channel, "open")).await?
+        }
+        ChannelCommand::Export(args) => Box::pin(live::export(args)).await?,
         ChannelCommand::Status { channel, target } => status(&target, &channel).await?,
         ChannelCommand::Pause { channel, why, target } => {
             operate(&target, operation(&channel, "pause").body(&PauseRequestBody { why })).await?;
+            say_error(&format!(
+                "{channel} goes on selling what it shows. To stop that, resume it and run `stockraft channel close {channel}`"
+            ));
         }
         ChannelCommand::Resume { channel, target } => {
             operate(&target, operation(&channel, "resume")).await?;
         }
-        ChannelCommand::Live { channel, target } => {
-            operate(&target, operation(&channel, "live")).await?;
+        ChannelCommand::Live { channel, consent, target } => {
+            Box::pin(live::go_live(&target, &channel, &consent)).await?;
         }
         ChannelCommand::Shadow { channel, target } => {
             operate(&target, operation(&channel, "shadow")).await?;
@@ -342,7 +383,7 @@ fn poll_lines(polls: &Polls) -> Vec<String> {
 }
 
 /// One channel as a table.
-fn line(channel: &Answer<ChannelDetails>) -> Rows {
+pub(super) fn line(channel: &ChannelDetails) -> Rows {
     table!(
         [channel],
         [
@@ -365,6 +406,6 @@ fn line(channel: &Answer<ChannelDetails>) -> Rows {
 
 /// Sends an operation on a channel, and shows the channel.
 async fn operate(target: &NodeAddress, call: ApiCall) -> Result<(), CommandError> {
-    show(target, &ask(target, call).await?, line);
+    show(target, &ask::<ChannelDetails>(target, call).await?, |of| line(of));
     Ok(())
 }

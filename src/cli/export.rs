@@ -37,7 +37,7 @@ enum ExportedData {
 }
 
 #[derive(Clone, Copy, ValueEnum)]
-enum ExportedFormat {
+pub(super) enum ExportedFormat {
     /// One JSON object a line.
     Jsonl,
     /// RFC 4180, with a header. A text that a spreadsheet would change has an apostrophe before it.
@@ -49,10 +49,20 @@ enum ExportedFormat {
 }
 
 impl ExportedFormat {
-    fn of(path: &Path) -> Self {
-        let named =
-            path.extension().and_then(|extension| Self::from_str(extension.to_str()?, true).ok());
-        named.unwrap_or(Self::Jsonl)
+    /// The format that the name of a file says.
+    pub(super) fn of(path: &Path) -> Option<Self> {
+        Self::from_str(path.extension()?.to_str()?, true).ok()
+    }
+}
+
+impl From<ExportedFormat> for ExportFormat {
+    fn from(format: ExportedFormat) -> Self {
+        match format {
+            ExportedFormat::Jsonl => Self::Jsonl,
+            ExportedFormat::Csv => Self::Csv,
+            ExportedFormat::PlainCsv => Self::PlainCsv,
+            ExportedFormat::Xlsx => Self::Xlsx,
+        }
     }
 }
 
@@ -62,12 +72,8 @@ pub(super) async fn run(export: Export) -> Result<(), CommandError> {
         ExportedData::Levels => (ExportKind::Levels, "levels"),
         ExportedData::Movements => (ExportKind::Movements, "movements"),
     };
-    let format = match format.unwrap_or_else(|| ExportedFormat::of(&file)) {
-        ExportedFormat::Jsonl => ExportFormat::Jsonl,
-        ExportedFormat::Csv => ExportFormat::Csv,
-        ExportedFormat::PlainCsv => ExportFormat::PlainCsv,
-        ExportedFormat::Xlsx => ExportFormat::Xlsx,
-    };
+    let format =
+        format.or_else(|| ExportedFormat::of(&file)).map_or(ExportFormat::Jsonl, Into::into);
     let call = ApiCall::get(&["v1", "export"]).query(&ExportQuery { what, format });
     let download = client(&target)?.download(call.target()?).await?;
     save(&target, download, &file, name, SHARED).await
@@ -83,7 +89,7 @@ struct SavedFile<'a> {
 }
 
 /// Modes of a file that the umask restricts, and of one that only its owner may read.
-const SHARED: u32 = 0o666;
+pub(super) const SHARED: u32 = 0o666;
 pub(super) const PRIVATE: u32 = 0o600;
 
 /// Saves a download to a file, or to standard output. The file appears only when it is complete.

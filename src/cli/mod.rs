@@ -1,6 +1,7 @@
 //! The command line. Exit codes: 0 success, 1 the operation failed, 2 wrong usage or config.
 //!
-//! Each command has a file of its name; `demo` and `sim` are in `lab/`, and `kit` is in `sku`. `ask` sends requests to a
+//! Each command has a file of its name; `demo` and `sim` are in `lab/`, `kit` is in `sku`, and parts of
+//! `channel` are in `manage` and `live`. `ask` sends requests to a
 //! node, in the types of the crate `model`, and `output` prints the answers. `import` sends files.
 
 mod ask;
@@ -14,7 +15,9 @@ mod erp;
 mod export;
 mod feed;
 mod import;
+mod live;
 mod logging;
+mod manage;
 mod order;
 mod output;
 mod plan;
@@ -112,7 +115,7 @@ enum CliCommand {
         command: feed::FeedCommand,
     },
     /// Shows and sets how much of the stock each channel may show.
-    #[command(after_help = "Example:\n  stockraft policy get")]
+    #[command(after_help = "Example:\n  stockraft policy set --channel ebay --keep-back 2")]
     Policy {
         #[command(subcommand)]
         command: policy::PolicyCommand,
@@ -225,7 +228,7 @@ async fn run(command: CliCommand) -> Result<(), CommandError> {
         CliCommand::Kit { command } => Box::pin(sku::run_kit(command)).await,
         CliCommand::Change { command } => change::run(command).await,
         CliCommand::Feed { command } => Box::pin(feed::run(command)).await,
-        CliCommand::Policy { command } => policy::run(command).await,
+        CliCommand::Policy { command } => Box::pin(policy::run(command)).await,
         CliCommand::Workbook => workbook::run().map_err(CommandError::Usage),
         CliCommand::Order { command } => order::run(command).await,
         CliCommand::Reservation { command } => reservation::run(command).await,

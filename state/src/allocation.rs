@@ -170,7 +170,8 @@ impl Data {
 
     /// Returns true if the listings of a SKU on a channel are read and pushed. An ERP adds up a kit from its components
     /// by itself.
-    pub(crate) fn is_pushed(&self, channel: &str, sku: &str) -> bool {
+    #[must_use]
+    pub fn is_pushed(&self, channel: &str, sku: &str) -> bool {
         let is_pushed = self.channels.get(channel).is_some_and(|known| known.definition.pushes);
         is_pushed
             && !(self.shows_on_hand(channel) && self.kits.components(sku).is_some())
@@ -213,7 +214,8 @@ impl Data {
         let is_disputed =
             known.definition.is_told() && self.is_disputed(key.channel(), sku, location);
         if listing.uncounted || is_disputed {
-            let shown = listing.shown.unwrap_or(0).max(0);
+            let shown =
+                if known.closed.is_some() { 0 } else { self.own_quantity(sku, location, listing) };
             let room = if listing.uncounted { RaiseLimit::Uncounted } else { RaiseLimit::Disputed };
             return Some(Allocation { desired: shown, wanted: shown, room, ..allocation });
         }
@@ -291,7 +293,10 @@ impl Data {
             let overwritten = listing.unexplained.overwritten();
             (self.available(sku, location).max(0), unsold.saturating_sub(overwritten))
         };
-        let leaves = listing.leaves || known.leaving.is_some() || self.is_archived(sku);
+        let leaves = listing.leaves
+            || known.leaving.is_some()
+            || known.closed.is_some()
+            || self.is_archived(sku);
         let may_show = |units: i64| {
             let auto = listing.pace.buffer;
             let shown = policy.map_or((0, units), |policy| policy.shown_of(channel, units, auto));

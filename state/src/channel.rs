@@ -5,6 +5,7 @@ use alloc::string::String;
 
 use serde::{Deserialize, Serialize};
 
+use crate::closing::Closure;
 use crate::erp::ErpChannel;
 use crate::limits::{self, DAY_MS};
 use crate::listing::Listing;
@@ -190,6 +191,9 @@ pub struct Channel {
     /// The state that only an ERP has.
     #[serde(with = "formats::since_3")]
     pub erp: ErpChannel,
+    /// Set while it is closed.
+    #[serde(with = "formats::since_3")]
+    pub closed: Option<Closure>,
 }
 
 /// The places from which a channel sells, such as a warehouse and a shop. In the ledger they are locations.
@@ -259,6 +263,7 @@ impl Channel {
             places: Places { known: BTreeMap::new(), unknown: BTreeSet::new() },
             second_writer: SecondWriter::default(),
             erp: ErpChannel::default(),
+            closed: None,
         }
     }
 

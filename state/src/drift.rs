@@ -224,6 +224,7 @@ impl State {
                 let was_uncounted = |listing: &mut Listing| {
                     let was_uncounted = core::mem::take(&mut listing.uncounted);
                     if was_uncounted {
+                        listing.uncounted_units = None;
                         listing.unexplained.forget_surplus(Millis::MAX);
                     }
                     was_uncounted

@@ -52,6 +52,7 @@ mod bytes;
 pub mod catalogue;
 pub mod changes;
 pub mod channel;
+pub mod closing;
 pub mod command;
 pub mod data;
 pub mod dedup;

@@ -257,8 +257,10 @@ impl State {
         let restored = data.awaits_orders().map(Restored::waits_until);
         let retried = self.next_retry().map(|(time, _)| time);
         let swept = data.catalogues.wakes_at();
-        let of_channels =
-            [woken, unpaid, restored, retried, swept].into_iter().flatten().chain(goes_on);
+        let of_channels = [woken, unpaid, restored, retried, swept, self.opens_at()]
+            .into_iter()
+            .flatten()
+            .chain(goes_on);
         named.into_iter().chain(of_channels).chain(let_go).chain(self.lists.wakes_at()).min()
     }
 
@@ -325,6 +327,7 @@ impl State {
         (reply, work.effects)
     }
 
+    #[expect(clippy::too_many_lines, reason = "one arm for each command")]
     pub(crate) fn carry_out(&mut self, work: &mut Work, mut command: Command) -> Reply {
         let now = work.stamp.now;
         self.data.names.renames.update(&mut command);
@@ -362,6 +365,8 @@ impl State {
             Command::RemoveChannel { channel, abandon } => {
                 self.remove_channel(work, &channel, abandon)
             }
+            Command::CloseChannel { channel, until } => self.close_channel(work, &channel, until),
+            Command::OpenChannel { channel } => self.open_channel(work, &channel),
             Command::Measured(rows) => self.measured(work, rows),
             Command::Lagged { node, lags } => self.lagged(work, node, lags),
             Command::Grant(grants) => self.grant(work, grants),
@@ -415,6 +420,7 @@ impl State {
         let touched = core::mem::take(&mut work.touched);
         for sku in touched.keys() {
             self.remove_leaving_listings(sku);
+            self.keep_uncounted_units(sku);
             self.share_out(work, sku);
         }
         self.follow_removals();
@@ -482,6 +488,7 @@ impl State {
         self.expire_unpaid(work);
         self.expire_waits(work);
         self.retry_failed(work);
+        self.end_closures(work);
         self.stop_awaiting(work, |restored, _| restored.waits_until() <= now);
         self.wake_queue(work);
         self.data.reservations.expire(now, |known| known.kept_until(now));

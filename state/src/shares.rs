@@ -38,7 +38,7 @@ pub(crate) struct SharingListing {
     /// Units of its share that may have been sold already. No move takes them.
     kept: i64,
     velocity: u64,
-    /// True if the others get its share, because it is leaving or nobody buys there.
+    /// True if the others get its share, because it is leaving or closed, or nobody buys there.
     gives_up: bool,
     /// False if the channel gets no pushes, so that it cannot be told to show less.
     is_told: bool,
@@ -93,7 +93,10 @@ impl Data {
                 allocated: listing.allocated,
                 kept: if is_kept { listing.missing() + listing.doubtful() } else { 0 },
                 velocity: listing.pace.velocity,
-                gives_up: listing.leaves || leaving.is_some() || sells_nothing,
+                gives_up: listing.leaves
+                    || leaving.is_some()
+                    || channel.closed.is_some()
+                    || sells_nothing,
                 is_told: channel.definition.pushes,
             });
         }

@@ -49,6 +49,8 @@ pub enum Feature {
     Changes,
     /// Listings link themselves, and SKUs can be renamed, merged and without stock.
     Catalogue,
+    /// A channel can be closed, and going live is a change.
+    Closing,
 }
 
 impl Feature {
@@ -60,6 +62,7 @@ impl Feature {
             | Self::Orders
             | Self::Erp
             | Self::Changes
+            | Self::Closing
             | Self::Catalogue => 2,
         }
     }

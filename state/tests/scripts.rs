@@ -33,7 +33,8 @@
 //! * `rename OLD NEW`, `merge FROM INTO`; `sku MUG name=Mug barcode=1 stock=no archived=yes`; `find WORD... sort=-sales`;
 //! * `file ROW` is a change with a row such as `receipt MUG 5`, `po MUG 5`, `count MUG 5`, `name MUG Mug` and `kit SET
 //!   MUG*2`; `undo` undoes the newest change that stands;
-//! * queries: `show`, `drifts`, `reloads`, `cursor`, `due`, `idle`, `judge`.
+//! * `close CHANNEL for=7d`, `open CHANNEL`; `live CHANNEL MUG*5` goes live, and keeps that the channel showed 5;
+//! * queries: `exported`, `wakes` (the next tick of an idle cluster), `show`, `drifts`, `reloads`, `cursor`, `due`, `idle`, `judge`.
 
 #![allow(
     clippy::unwrap_used,
@@ -83,7 +84,7 @@ scripts! {
     a_copy_in_an_erp a_copy_of_an_order a_count_at_the_channel a_kit_and_its_parts a_lost_webhook a_reading_that_lags a_refused_number a_restock_that_hides_a_sale a_restore a_sale_between_reading_and_setting a_second_writer
     a_sku_is_renamed
     a_sku_without_stock
-    an_answer_that_is_lost an_edit_by_hand an_erp_is_compared an_erp_of_release_0_2 an_opening_count an_order_older_than_its_stock an_order_that_is_not_paid_yet an_order_that_moves_and_hides_a_sale cancellations counts dead_letters deliveries drifts escrow escrow_and_shares feeds fulfilment held_units kits
+    an_answer_that_is_lost an_edit_by_hand an_erp_is_compared an_erp_of_release_0_2 an_opening_count an_order_older_than_its_stock an_order_that_is_not_paid_yet an_order_that_moves_and_hides_a_sale cancellations closed_channels counts dead_letters deliveries drifts escrow escrow_and_shares feeds fulfilment going_live held_units kits
     links_follow_the_shop links_in_doubt links_make_themselves links_of_a_person
     listings_taken_out mapping movements_told notices observations orders_closed_by_hand orders_in_any_order orders_move_with_a_mapping origins owners paused places pre_orders pushing raises readings_told_again receipt_transfer_incoming reloads removed_channels requests reservations several_listings shares shipped_from_another_place six_sales_after_a_receipt
     skus_are_found
@@ -239,6 +240,14 @@ impl Player {
             }
             ["restore", ref polled @ ..] => self.restore(polled),
             ["version", version] => self.switch(version.parse().unwrap()),
+            ["close", channel, ref end @ ..] if end.len() < 2 => {
+                let until = option(end, "for").map(|time| self.node.now + duration(time));
+                Command::CloseChannel { channel: channel.into(), until }
+            }
+            ["open", channel] => Command::OpenChannel { channel: channel.into() },
+            ["live", channel, ref shown @ ..] => {
+                common::live::command(&mut self.node, channel, shown)
+            }
             ["close", channel, order, outcome] => close(channel, order, outcome),
             ["reconcile" | "decide" | "opening" | "overrule", ..] => of_drifts(&words),
             ["map", sku, ref listings @ ..] => mapping(sku, listings),
@@ -500,6 +509,11 @@ impl Player {
             ["find", ref words @ ..] => Some(common::skus::found(self.node.state.data(), words)),
             ["drifts"] => Some(drifts(self.node.state.data())),
             ["deliveries"] => Some(common::erp::deliveries(self.node.state.data())),
+            ["exported"] => Some(common::live::exported(self.node.state.data())),
+            ["wakes"] => Some(format!(
+                "in {:?} s\n",
+                self.node.state.wakes_at().map(|at| (at - self.node.now) / SECOND_MS)
+            )),
             ["reloads"] => Some(self.reloads()),
             ["cursor", channel] => Some(self.cursor(channel)),
             ["due", ref nodes @ ..] => Some(self.due_to(nodes)),

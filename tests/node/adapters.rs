@@ -204,7 +204,7 @@ async fn a_channel_without_an_adapter_is_told_nothing() {
     node.more = format!("{}api = {{ base_url = \"http://127.0.0.1:{nobody}\" }}\n", node.more);
     node.start().await;
     let notes = node.get("/v1/channels/wms").await["notes"].to_string();
-    assert!(notes.contains("let the channel's definition say"), "{notes}");
+    assert!(notes.contains("--fetches on"), "{notes}");
     until_true("it is asked", async || put(node).await.status == 200).await;
     let known = node.get("/v1/channels/wms").await;
     assert_eq!((&known["pushes"], &known["compares"]), (&json!(true), &json!(true)));

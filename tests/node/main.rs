@@ -34,6 +34,7 @@ mod kills;
 mod large;
 mod large_answers;
 mod listings;
+mod manage;
 mod monitoring;
 mod mugs;
 mod odd_bodies;

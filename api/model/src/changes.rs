@@ -217,7 +217,7 @@ pub struct ReceiptDetails {
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct ChangeDetails {
     pub id: u64,
-    /// `levels`, `movements`, `receipt`, `listings`, `policies`, `skus` or `kits`.
+    /// `levels`, `movements`, `receipt`, `listings`, `policies`, `skus`, `kits` or `live`.
     pub kind: String,
     pub name: String,
     /// The name of the token that made it.

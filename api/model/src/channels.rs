@@ -34,6 +34,8 @@ pub struct ChannelDetails {
     pub held: i64,
     /// Set while nothing is pushed to it.
     pub paused: Option<PauseReason>,
+    /// Set while it is closed: its listings are to show 0.
+    pub closed: Option<crate::manage::ClosureDetails>,
     /// When it last accepted a quantity; null before the first.
     pub last_push: Option<String>,
     pub rate: CallRate,

@@ -29,6 +29,7 @@ pub mod cluster;
 pub mod explain;
 pub mod export;
 pub mod feeds;
+pub mod manage;
 pub mod mapping;
 pub mod movements;
 pub mod orders;

@@ -1,5 +1,6 @@
 //! `/v1/changes`: the changes of the last 90 days, and their undo. `preview` says what one would do.
 
+pub(super) mod live;
 pub(super) mod preview;
 
 use axum::extract::State;
@@ -29,6 +30,7 @@ pub(super) const fn kind_name(kind: ChangeKind) -> &'static str {
         ChangeKind::Policies => "policies",
         ChangeKind::Skus => "skus",
         ChangeKind::Kits => "kits",
+        ChangeKind::Live => "live",
     }
 }
 

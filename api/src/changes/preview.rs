@@ -19,7 +19,7 @@ use model::changes::{ChannelEffect, LevelDifference, NewName, Preview};
 use node::replica::history::History;
 
 /// New names, and differences, that a preview lists.
-const LISTED_MAX: usize = 10;
+pub(super) const LISTED_MAX: usize = 10;
 /// SKUs that are examined for new policies.
 const SAMPLE_MAX: usize = 100_000;
 /// Units from which the loss of half of the stock is large, and from which ten times the stock is.
@@ -98,7 +98,15 @@ impl Rehearsal {
             sums.add_levels(&self.before, self.data(), sku);
             sums.add_listings(&self.before, self.data(), sku);
         }
-        Preview { sample, ..sums.preview(&self.before, count(skus.len())) }
+        let preview = sums.preview(&self.before, count(skus.len()));
+        let shadowed = self.data().channels.iter().find(|(name, now)| {
+            now.definition.shadow
+                && self.before.channels.get(*name).is_some_and(|of| !of.definition.shadow)
+        });
+        let shadowed = shadowed.map(|(name, _)| {
+            format!("{name} goes back into shadow mode, and keeps the quantities that it shows now")
+        });
+        Preview { sample, summary: shadowed.unwrap_or(preview.summary), ..preview }
     }
 }
 
@@ -161,7 +169,7 @@ fn targets(data: &Data, sku: &str) -> BTreeMap<(String, String), Option<i64>> {
 }
 
 /// Returns true if so many are a fifth of some things, and more than a chance.
-const fn is_many(some: u64, all: u64) -> bool {
+pub(super) const fn is_many(some: u64, all: u64) -> bool {
     (some >= 5 || some >= 2 && some == all) && some * 5 >= all
 }
 

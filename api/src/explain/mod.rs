@@ -9,6 +9,7 @@ use state::policy::{Buffer, Policy, RISK_DEFAULT_PPM};
 use state::{Data, Id};
 
 use super::allocation::of_sku;
+use super::channels::closed_until;
 use super::extract::{Json, Path, Query};
 use super::view;
 use super::{AdminApi, Problem};
@@ -36,6 +37,7 @@ pub(super) async fn explain(
     Path((channel, sku)): Path<(String, String)>,
     Query(ExplainQuery { listing }): Query<ExplainQuery>,
 ) -> Result<Json<Explained>, Problem> {
+    admin.check_channel(&channel)?;
     let sku = admin.sku(&sku);
     let call_fault = admin.measures.notes.of_calls(&channel, &sku);
     let explained = admin.look(move |frozen, history| {
@@ -232,6 +234,7 @@ impl ExplainPath<'_> {
         let bounds = policy.map(|policy| self.bounds(policy)).unwrap_or_default();
         let bounds =
             if data.is_archived(sku) { "0, since the SKU is archived".into() } else { bounds };
+        let bounds = self.closed().unwrap_or(bounds);
         step("available_to_sell", Some(allocation.available_to_sell), bounds);
         let unheard = "missing on the channel: sales whose orders are on their way";
         step("unheard", Some(listing.missing()), unheard.into());
@@ -245,10 +248,17 @@ impl ExplainPath<'_> {
             why += " and held. The channel's own held units come on top: it subtracts them itself";
         }
         step("wanted", Some(allocation.wanted), why);
-        let (room, why) = room(allocation.room);
+        let (room, why) =
+            room(if self.closed().is_some() { RaiseLimit::Open } else { allocation.room });
         step("room", room, why.into());
         step("desired", Some(allocation.desired), "what it should show now".into());
         steps
+    }
+
+    /// The reason for a target of 0, if the channel is closed.
+    fn closed(&self) -> Option<String> {
+        let closure = self.data.channels.get(self.channel)?.closed?;
+        Some(format!("0, since the channel is {}", closed_until(self.channel, closure)))
     }
 
     /// Returns true if the channel shows the units on hand, so that shares and buffers do not matter.

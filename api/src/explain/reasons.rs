@@ -54,7 +54,10 @@ impl ExplainPath<'_> {
     pub(super) fn not_raised(&self, others: &[Other]) -> Option<String> {
         let Self { listing, allocation, .. } = self;
         let shown = listing.shown.unwrap_or(0).max(0);
-        if listing.uncounted {
+        if let Some(closed) = self.closed() {
+            return (shown == 0).then(|| format!("it shows {closed}"));
+        }
+        if listing.uncounted && listing.uncounted_units.is_none() {
             return Some(format!(
                 "the channel showed {shown} when it was first read, and the ledger never counted this SKU: import a \
                  level, book an adjustment, or accept the channel's quantity (stockraft drift list)"
@@ -78,7 +81,7 @@ impl ExplainPath<'_> {
     pub(super) fn not_lowered(&self) -> Option<String> {
         let Self { listing, allocation, .. } = self;
         let shown = listing.shown?;
-        if listing.uncounted {
+        if listing.uncounted && listing.uncounted_units.is_none() {
             return None;
         }
         if shown <= allocation.desired {

@@ -1,5 +1,6 @@
 //! `/v1/export`: all data, as files for people and programs.
 
+pub(super) mod channel;
 mod rows;
 mod xlsx;
 
@@ -8,7 +9,7 @@ use std::time::Duration;
 
 use axum::body::{Body, Bytes};
 use axum::extract::State;
-use axum::http::header::CONTENT_TYPE;
+use axum::http::header::{CONTENT_TYPE, HeaderName};
 use axum::response::{IntoResponse, Response};
 use futures::Stream;
 use tokio::runtime::Handle;
@@ -70,15 +71,18 @@ pub(super) async fn export(
         let replica = admin.read();
         (replica.freeze(), replica.history())
     };
-    let kind = match wanted.format {
+    let headers = headers(wanted.format, frozen.index);
+    let body = body(turn, move |out| write(&frozen, &history, wanted, out));
+    Ok((headers, body).into_response())
+}
+
+fn headers(format: ExportFormat, index: u64) -> [(HeaderName, String); 2] {
+    let kind = match format {
         ExportFormat::Jsonl => "application/x-ndjson",
         ExportFormat::Csv | ExportFormat::PlainCsv => "text/csv; charset=utf-8; header=present",
         ExportFormat::Xlsx => "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet",
     };
-    let headers = [(CONTENT_TYPE.as_str(), kind.to_string())];
-    let index = [("x-stockraft-index", frozen.index.to_string())];
-    let body = body(turn, move |out| write(&frozen, &history, wanted, out));
-    Ok((headers, index, body).into_response())
+    [(CONTENT_TYPE, kind.into()), (HeaderName::from_static("x-stockraft-index"), index.to_string())]
 }
 
 /// Takes one of the permits to export.

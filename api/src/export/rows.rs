@@ -58,7 +58,7 @@ impl<'o> RowWriter<'o> {
         })
     }
 
-    fn put(&mut self, row: &impl Serialize, cells: &[Cell<'_>]) -> io::Result<()> {
+    pub(super) fn put(&mut self, row: &impl Serialize, cells: &[Cell<'_>]) -> io::Result<()> {
         match self {
             Self::Jsonl(out) => {
                 serde_json::to_writer(&mut **out, row)?;

@@ -79,7 +79,7 @@ impl Tally {
     }
 }
 
-fn begun(reply: &Reply) -> Result<u64, Problem> {
+pub(crate) fn begun(reply: &Reply) -> Result<u64, Problem> {
     match reply {
         Reply::Begun { change } => Ok(*change),
         other => Err(Problem::internal(format!("unexpected reply {other:?}"))),
@@ -336,7 +336,7 @@ fn received_before(data: &Data, header: &ChangeHeader) -> Option<String> {
 }
 
 /// Repeats a request while the cluster does not agree. No step of a change counts twice.
-async fn patiently<T, F: Future<Output = Result<T, Problem>>>(
+pub(crate) async fn patiently<T, F: Future<Output = Result<T, Problem>>>(
     request: impl Fn() -> F,
 ) -> Result<T, Problem> {
     for tries in 1..TRIES {

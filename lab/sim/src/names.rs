@@ -44,6 +44,8 @@ pub(super) const fn of_command(command: &Command) -> &'static str {
         Command::ReportVersion { .. } => "command report version",
         Command::UseVersion(_) => "command use version",
         Command::PutPlaces { .. } => "command put places",
+        Command::CloseChannel { .. } => "command close channel",
+        Command::OpenChannel { .. } => "command open channel",
         Command::Catalogue { .. } => "command catalogue",
     }
 }

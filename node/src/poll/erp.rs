@@ -126,7 +126,7 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
         faults.truncate(NAMED_MAX);
         let note = format!(
             "{count} are kits in Odoo and not the same in the ledger, so their sales on other channels take the wrong \
-             stock. Mend this, or set their components with PUT /v1/skus/SKU. {}",
+             stock. Mend this, or set their components with `stockraft kit set`. {}",
             faults.join("; ")
         );
         self.measures.notes.listing(name, "kits", (count > 0).then_some(&note));

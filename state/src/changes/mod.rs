@@ -9,12 +9,14 @@
 //! | `receipts` | goods that are expected and have arrived under a reference |
 //! | `listings` | mappings |
 //! | `skus` | texts of SKUs, and kits |
+//! | `live` | going live, and the quantities from before |
 //! | `undo` | the opposite of each row |
 //! | `feeds` | sources that send their levels again and again |
 
 mod counts;
 mod feeds;
 mod listings;
+mod live;
 mod receipts;
 mod skus;
 mod undo;
@@ -44,6 +46,7 @@ use crate::{Id, Key, Millis, MovementOutcome, Packed, Reply};
 pub use counts::{CountedLevel, LevelCount, is_count, later_than};
 pub use feeds::{FeedEvent, FeedSettings, FeedSource, HeldFile, HeldLevels, StockFeed};
 pub use listings::SkuListings;
+pub use live::{FormerQuantity, QuantityMeaning};
 use receipts::SingleReceipts;
 pub use receipts::{Arrival, Receipt, ReceiptLine, ReceivedLine};
 pub use skus::SkuRow;
@@ -96,6 +99,18 @@ pub enum ChangeRows {
     },
     /// Texts of SKUs, or components of kits.
     Skus(Vec<SkuRow>),
+    /// Quantities that a channel shows before it goes live.
+    Quantities {
+        /// The number of the piece, from 0.
+        piece: u32,
+        /// The quantities.
+        rows: Vec<FormerQuantity>,
+    },
+    /// The end of the shadow mode of the channel that the change is named after.
+    Live {
+        /// The pieces of quantities before it.
+        pieces: u32,
+    },
 }
 
 /// The kinds of change.
@@ -116,6 +131,8 @@ pub enum ChangeKind {
     Skus,
     /// Components of kits.
     Kits,
+    /// A channel goes live.
+    Live,
 }
 
 /// The description of a change.
@@ -226,6 +243,9 @@ pub struct Changes {
     feeds: Arc<BTreeMap<String, StockFeed>>,
     /// The files that wait for a person, by feed.
     held: Buckets<Id, HeldFile>,
+    /// The quantities of channels before they went live, by change and piece. They count in `bytes`.
+    #[serde(with = "formats::since_3")]
+    quantities: Buckets<(u64, u32), Packed<Vec<FormerQuantity>>>,
 }
 
 impl Changes {
@@ -245,7 +265,7 @@ impl Changes {
         Arc::make_mut(&mut self.known).get_mut(&id)
     }
 
-    /// Keeps what a piece did. If there is no room, the oldest changes lose their undo, those of feeds first.
+    /// Keeps what a piece did.
     fn keep(&mut self, id: u64, rows: &Vec<UndoRow>) {
         let known = Arc::make_mut(&mut self.known).get_mut(&id);
         let Some(change) = known.filter(|change| !change.is_final && !rows.is_empty()) else {
@@ -256,6 +276,11 @@ impl Changes {
         self.pieces.insert((id, change.pieces), piece);
         (change.pieces, change.bytes) = (change.pieces + 1, change.bytes + bytes);
         self.bytes += bytes;
+        self.make_room();
+    }
+
+    /// If there is no room, the oldest changes lose their undo, those of feeds first.
+    fn make_room(&mut self) {
         while self.bytes > UNDO_BYTES_MAX
             && let Some(oldest) = self
                 .oldest(|change| change.bytes > 0 && (change.undo.is_none() || change.pieces == 0))
@@ -271,6 +296,7 @@ impl Changes {
     }
 
     fn make_final(&mut self, id: u64) {
+        self.drop_quantities(id, 0);
         let Some(change) = Arc::make_mut(&mut self.known).get_mut(&id) else { return };
         let waiting = WAITING..WAITING + core::mem::take(&mut change.waiting);
         for piece in (0..core::mem::take(&mut change.pieces)).chain(waiting) {
@@ -313,6 +339,9 @@ impl Changes {
         }
         for (n, writes, entries) in self.held.buckets() {
             visitor.bucket("held files", n, writes, &entries);
+        }
+        for (n, writes, entries) in self.quantities.buckets() {
+            visitor.bucket("former quantities", n, writes, &entries);
         }
     }
 }
@@ -422,6 +451,10 @@ impl State {
             ChangeRows::Skus(rows) => {
                 rows.into_iter().map(|row| self.edit_for_change(work, row, done)).collect()
             }
+            ChangeRows::Quantities { .. } | ChangeRows::Live { .. } => {
+                let outcome = self.go_live(work, change, rows, done);
+                alloc::vec![outcome.map_err(|why| Box::new(Reply::Rejected(why)))?]
+            }
             ChangeRows::Policies { policies, replaces } => {
                 let former = self.data.policies.clone();
                 match self.put_policies(work, policies.clone(), replaces) {
@@ -468,7 +501,8 @@ impl ChangeRows {
             Self::Receipt { lines, .. } => lines.len(),
             Self::Listings(rows) => rows.len(),
             Self::Skus(rows) => rows.len(),
-            Self::Policies { .. } => 1,
+            Self::Quantities { rows, .. } => rows.len(),
+            Self::Policies { .. } | Self::Live { .. } => 1,
         }
     }
 }

@@ -46,6 +46,10 @@ pub(super) enum UndoRow {
         policies: Vec<Policy>,
     },
     Edited(Box<Edited>),
+    /// It ended the shadow mode of a channel.
+    Live {
+        channel: String,
+    },
 }
 
 /// The part of a [`Movement`] that its opposite needs.
@@ -80,6 +84,7 @@ impl UndoRow {
                 renames.follow_policies(policies, change);
             }
             Self::Edited(edited) => edited.follow(renames, change),
+            Self::Live { .. } => {}
         }
         row
     }
@@ -310,6 +315,7 @@ impl State {
                 Ok(())
             }
             UndoRow::Edited(edited) => self.undo_edited(work, &edited),
+            UndoRow::Live { channel } => self.set_shadow(work, &channel, true).map(drop),
             UndoRow::Mapped(mapped) => self.undo_mapped(work, mapped),
             UndoRow::Policies { former, .. } => match self.put_policies(work, former, None) {
                 Reply::Rejected(why) => Err(why),

@@ -266,6 +266,20 @@ pub enum Command {
         /// The request.
         request: CatalogueRequest,
     },
+    /// [Closes](crate::closing) a channel.
+    #[serde(rename = "since 3: CloseChannel")]
+    CloseChannel {
+        /// The channel.
+        channel: String,
+        /// When it opens by itself.
+        until: Option<Millis>,
+    },
+    /// Opens a closed channel.
+    #[serde(rename = "since 3: OpenChannel")]
+    OpenChannel {
+        /// The channel.
+        channel: String,
+    },
 }
 
 /// A dead letter by its log index and number, and the facts to apply now; `None` forgets the letter.

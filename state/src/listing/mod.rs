@@ -129,6 +129,9 @@ pub struct Listing {
     /// True if `shown` is uncertain and readings lag, so that only a push can make it certain.
     #[serde(with = "formats::since_3")]
     pub must_set: bool,
+    /// The units that an uncounted listing showed beyond the available ones when its channel was [closed](crate::closing).
+    #[serde(with = "formats::since_3")]
+    pub uncounted_units: Option<i64>,
 }
 
 /// A push that was committed and has no outcome yet.

@@ -199,7 +199,9 @@ impl Renames {
                         row.components.iter_mut().flatten().for_each(|(part, _)| update(part));
                     }
                 }
-                ChangeRows::Policies { .. } => {}
+                ChangeRows::Policies { .. }
+                | ChangeRows::Quantities { .. }
+                | ChangeRows::Live { .. } => {}
             },
             Command::Segment(segment) => {
                 for fact in segment.deliveries.iter_mut().flat_map(|delivery| &mut delivery.facts) {

@@ -4,6 +4,7 @@
 pub mod catalogue;
 pub mod commands;
 pub mod erp;
+pub mod live;
 pub mod ops;
 pub mod skus;
 pub mod told;

@@ -1,5 +1,7 @@
 //! Tasks of the leader.
 
+mod missing;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 use crate::replica::agreed::ClusterView;
 use config::Config;
 use config::cron;
+pub use missing::{missing_channel_hint, missing_channels};
 
 /// Shortest pause between two tasks, and how often an empty cluster is checked.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -26,7 +29,8 @@ const CHORE_TIMEOUT: Duration = Duration::from_secs(5);
 const FIRED_MAX: usize = 100;
 
 /// Creates the topics and channels of a new cluster, fires schedules, and lets cluster time pass if something is due
-/// and nothing else is proposed. A new cluster begins with the commands of `version`. Runs until `stop`.
+/// and nothing else is proposed. A new cluster begins with the commands of `version`. Every node warns of the channels
+/// of its file that the cluster lacks. Runs until `stop`.
 pub async fn run(
     config: Arc<Config>,
     cluster: impl ClusterView,
@@ -37,7 +41,7 @@ pub async fn run(
     tokio::select! {
         biased;
         () = stop.cancelled() => {}
-        () = work(&config, &cluster, &clock, version) => {}
+        _ = futures::future::join(work(&config, &cluster, &clock, version), missing::warn(&config, &cluster)) => {}
     }
 }
 

@@ -1,0 +1,38 @@
+//! Channels of a node's config file that the cluster lacks. The file defines channels only when the cluster is founded.
+
+use state::Data;
+
+use super::LOOK;
+use crate::replica::agreed::ClusterView;
+use config::Config;
+
+/// The names of these channels. Before the cluster is founded there are none.
+#[must_use]
+pub fn missing_channels(config: &Config, data: &Data) -> Vec<String> {
+    let names = config.channels.iter().filter(|of| !of.is_connected).map(|of| &of.name);
+    names.filter(|name| data.seeded && !data.channels.contains_key(*name)).cloned().collect()
+}
+
+/// The cure for such a channel.
+#[must_use]
+pub fn missing_channel_hint(name: &str) -> String {
+    format!(
+        "{name:?} is in the node's config file and not in the cluster, so its sales are not booked. Run `stockraft channel add \
+         {name}`, or take it out of the file"
+    )
+}
+
+/// Warns of each such channel, once this node has caught up with the log.
+pub(super) async fn warn(config: &Config, cluster: &impl ClusterView) {
+    loop {
+        tokio::time::sleep(LOOK).await;
+        let status = cluster.status();
+        let is_caught_up = status.leader.is_some() && status.applied >= status.committed;
+        if is_caught_up && cluster.look(|state| state.data().seeded) {
+            break;
+        }
+    }
+    for channel in cluster.look(|state| missing_channels(config, state.data())) {
+        tracing::warn!(channel, "{}", missing_channel_hint(&channel));
+    }
+}

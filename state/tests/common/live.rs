@@ -1,0 +1,43 @@
+//! Going live in scripts.
+
+use state::changes::{
+    ChangeHeader, ChangeKind, ChangeRows, ChangeStep, FormerQuantity, QuantityMeaning,
+};
+use state::{Command, Data};
+
+use super::Node;
+use super::words::units_of;
+
+/// Sends each quantity as a piece, twice, and returns the last row.
+pub fn command(node: &mut Node, channel: &str, shown: &[&str]) -> Command {
+    let step = |step| Command::Change { step, token: None };
+    let pieces = u32::try_from(shown.len()).unwrap();
+    let (kind, name, rows) = (ChangeKind::Live, channel.into(), u64::from(pieces) + 1);
+    node.apply(step(ChangeStep::Begin(ChangeHeader {
+        kind,
+        name,
+        rows,
+        ..ChangeHeader::default()
+    })));
+    let change = node.index;
+    for (piece, word) in (0..).zip(shown).flat_map(|piece| [piece; 2]) {
+        let ((sku, units), meaning) = (units_of(word), QuantityMeaning::Available);
+        let row = FormerQuantity {
+            listing: sku.clone(),
+            sku,
+            location: "main".into(),
+            shown: Some(units),
+            meaning,
+        };
+        let rows = ChangeRows::Quantities { piece, rows: vec![row] };
+        node.apply(step(ChangeStep::Piece { change, through: u64::from(piece) + 1, rows }));
+    }
+    step(ChangeStep::Piece { change, through: rows, rows: ChangeRows::Live { pieces } })
+}
+
+/// The quantities that are kept for the changes with these ids, also if a change is forgotten.
+pub fn exported(data: &Data) -> String {
+    let kept = (0..100).flat_map(|change| data.changes.former_quantities(change));
+    let kept: Vec<String> = kept.map(|of| format!("{}*{}", of.sku, of.shown.unwrap())).collect();
+    format!("kept: [{}]\n", kept.join(" "))
+}
