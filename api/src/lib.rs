@@ -3,7 +3,7 @@
 //! | modules | hold |
 //! | --- | --- |
 //! | `stock`, `stock_at`, `movements`, `skus`, `lifecycle`, `locations`, `reservations`, `shortfalls` | stock |
-//! | `channels`, `places`, `listings`, `allocation`, `pushes`, `drifts`, `explain` | channels and what they show |
+//! | `channels`, `manage`, `places`, `listings`, `allocation`, `pushes`, `drifts`, `explain` | channels and what they show |
 //! | `connect` | the steps that connect a channel, and the cluster's key |
 //! | `imports`, `changes`, `feeds` | files, their previews and their undo |
 //! | `topics`, `messages`, `bodies`, `dead_letters`, `schedules` | the queue |
@@ -38,6 +38,7 @@ pub mod imports;
 mod lifecycle;
 mod listings;
 mod locations;
+mod manage;
 mod messages;
 mod movements;
 mod notices;
@@ -84,8 +85,8 @@ use node::metrics::NodeMetrics;
 use node::queue::client::TopicsClient;
 use node::replica::agreed::{ClusterMember, ClusterView as _};
 use node::replica::history::History;
-use node::webhook::{CONSENTS, FeedUploads};
 use node::replica::{Frozen, Replica, Shared};
+use node::webhook::{CONSENTS, FeedUploads};
 use problem::Problem;
 
 /// Timeout of a commit that a request waits for.

@@ -259,12 +259,22 @@ impl Raft {
         let (status, own) = (self.status(), Blob::from(own));
         let ask = async |member: &Member| {
             let peer = self.0.view.peers.get(member);
-            match tokio::time::timeout(KEYS_TIMEOUT, peer.forward.call(PeerRequest::Keys(own.clone()))).await {
+            match tokio::time::timeout(
+                KEYS_TIMEOUT,
+                peer.forward.call(PeerRequest::Keys(own.clone())),
+            )
+            .await
+            {
                 Ok(Ok(PeerReply::Keys(theirs))) => Some((member.id, theirs.0.to_vec())),
                 _ => None,
             }
         };
-        let others: Vec<_> = status.members.iter().filter(|known| known.member.id != status.id).map(|known| ask(&known.member)).collect();
+        let others: Vec<_> = status
+            .members
+            .iter()
+            .filter(|known| known.member.id != status.id)
+            .map(|known| ask(&known.member))
+            .collect();
         futures::future::join_all(others).await.into_iter().flatten().collect()
     }
 

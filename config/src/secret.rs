@@ -65,7 +65,8 @@ fn read(source: &str, config: &Path) -> Option<Result<String, String>> {
         return Some(std::env::var(name).map_err(|_| format!("the environment has no {name}")));
     }
     let path = config.parent().unwrap_or(Path::new(".")).join(source.strip_prefix("file:")?);
-    let text = std::fs::read_to_string(&path).map_err(|error| format!("cannot read {}: {error}", path.display()));
+    let text = std::fs::read_to_string(&path)
+        .map_err(|error| format!("cannot read {}: {error}", path.display()));
     Some(text.map(|text| text.trim_end_matches(['\n', '\r']).to_string()))
 }
 

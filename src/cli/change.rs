@@ -14,6 +14,8 @@ use model::changes::{ChangeDetails, DryRun, NewName, Preview, Undone};
 
 /// The pause between two looks at an undo.
 const LOOK: Duration = Duration::from_millis(200);
+/// The error if a person says no.
+pub(super) const DECLINED: &str = "nothing was changed";
 /// How much longer than other requests a preview may take.
 pub(super) const PATIENCE: Duration = Duration::from_secs(600);
 
@@ -92,7 +94,7 @@ pub(super) fn confirm(preview: &Rows, question: &str) -> Result<(), CommandError
     if asked.is_ok() && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes") {
         return Ok(());
     }
-    Err(CommandError::Operation("nothing was changed".into()))
+    Err(CommandError::Operation(DECLINED.into()))
 }
 
 /// A sentence about the first of so many new names.
@@ -167,7 +169,11 @@ fn described(change: &ChangeDetails) -> Rows {
         ..
     } = change;
     let undone = change.undo.as_ref().map(|undo| format!("{} by {}", undo.time, cell(&undo.by)));
-    let cure = if status == "unfinished" { ": send its file again, or undo it" } else { "" };
+    let cure = match (status.as_str(), kind.as_str()) {
+        ("unfinished", "live") => ": repeat `stockraft channel live`, or undo it",
+        ("unfinished", _) => ": send its file again, or undo it",
+        _ => "",
+    };
     let facts = [
         ("change", Some(format!("{id}: {kind}, {name}"))),
         ("made", Some(format!("{time} by {}", cell(&by.as_ref().or(feed.as_ref()))))),

@@ -44,6 +44,15 @@ pub(super) async fn compare(target: &NodeAddress, channel: &str) -> Result<(), C
 /// Takes the opening count, waits for it, and lists the stock that still differs.
 pub(super) async fn count(target: &NodeAddress, channel: &str) -> Result<(), CommandError> {
     ask::<ChannelDetails>(target, ApiCall::post(&["v1", "channels", channel, "count"])).await?;
+    print(target, &await_count(target, channel).await?);
+    Ok(())
+}
+
+/// Waits for the opening count, and returns the stock that still differs.
+pub(super) async fn await_count(
+    target: &NodeAddress,
+    channel: &str,
+) -> Result<ListPage<Answer<StockDifference>>, CommandError> {
     let bar = progress(0);
     let (mut most, mut last, mut gives_up) = (0, 0, Instant::now() + PATIENCE);
     loop {
@@ -54,8 +63,7 @@ pub(super) async fn count(target: &NodeAddress, channel: &str) -> Result<(), Com
         let counting = u64::try_from(counting).unwrap_or(u64::MAX);
         if !is_reading && counting == 0 {
             bar.finish_and_clear();
-            print(target, &found);
-            return Ok(());
+            return Ok(found);
         }
         most = most.max(counting);
         bar.set_length(most);

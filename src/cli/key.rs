@@ -23,8 +23,10 @@ pub(super) async fn export(target: &NodeAddress, file: &Path) -> Result<(), Comm
         return Ok(());
     }
     // A file that is there may be the only copy of another cluster's key.
-    let new = std::fs::File::options().write(true).create_new(true).mode(export::PRIVATE).open(file);
-    let written = new.and_then(|mut new| new.write_all(answer.key.as_bytes()).and_then(|()| new.sync_all()));
+    let new =
+        std::fs::File::options().write(true).create_new(true).mode(export::PRIVATE).open(file);
+    let written =
+        new.and_then(|mut new| new.write_all(answer.key.as_bytes()).and_then(|()| new.sync_all()));
     written.map_err(|error| failed(file, &error))?;
     say_error(&format!("the key is in {}. Keep it apart from the backups", file.display()));
     Ok(())
@@ -33,6 +35,8 @@ pub(super) async fn export(target: &NodeAddress, file: &Path) -> Result<(), Comm
 pub(super) async fn import(target: &NodeAddress, file: &Path) -> Result<(), CommandError> {
     let key = std::fs::read_to_string(file).map_err(|error| failed(file, &error))?;
     let call = ApiCall::put(&["cluster", "key"]).body(&ClusterKey { key });
-    show(target, &ask::<Confirmation>(target, call).await?, |_| vec![vec!["the cluster has the key".into()]]);
+    show(target, &ask::<Confirmation>(target, call).await?, |_| {
+        vec![vec!["the cluster has the key".into()]]
+    });
     Ok(())
 }

@@ -80,7 +80,10 @@ impl DataDir {
 
     /// The cluster's keys that this node has.
     pub(super) fn keys(&self) -> Result<Arc<ClusterKeys>, StartError> {
-        let failed = |error: std::io::Error| StartError::DataDir { dir: self.dir.display().to_string(), why: error.to_string() };
+        let failed = |error: std::io::Error| StartError::DataDir {
+            dir: self.dir.display().to_string(),
+            why: error.to_string(),
+        };
         ClusterKeys::open(&self.dir).map(Arc::new).map_err(failed)
     }
 

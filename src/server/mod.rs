@@ -162,7 +162,10 @@ impl Node {
         let is_stopping = Arc::clone(&admin.is_stopping);
         let parts = NodeParts::start(admin, clock, public, api, tasks.clone(), stop()).await;
         let parts = Arc::new(parts);
-        task::spawn_in(&tasks, stop().run_until_cancelled_owned(Arc::clone(&parts).follow_connections()));
+        task::spawn_in(
+            &tasks,
+            stop().run_until_cancelled_owned(Arc::clone(&parts).follow_connections()),
+        );
         tasks.close();
         Ok(Self {
             public: addresses.0.unwrap_or(config.listen.public),

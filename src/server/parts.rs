@@ -24,9 +24,9 @@ use node::leader::velocity;
 use node::queue::endpoint::{self, Endpoint};
 use node::replica::agreed::ClusterView as _;
 use node::replica::versions;
-use state::connections::Connection;
 use node::webhook::issuers::Issuers;
 use node::webhook::{self, WebhookServer};
+use state::connections::Connection;
 
 /// The shortest time between two looks at the connections.
 const LOOK: Duration = Duration::from_millis(50);
@@ -122,7 +122,8 @@ impl NodeParts {
         task::spawn_in(&tasks, api::serve(api, apis.subscribe(), stop.child_token()));
         let started = config.written.clone();
         let file = Config::clone(&config);
-        let running = RunningParts { file, connected: Vec::new(), config, started, parts: BTreeMap::new() };
+        let running =
+            RunningParts { file, connected: Vec::new(), config, started, parts: BTreeMap::new() };
         let running = Mutex::new(running);
         let parts = Self { admin, clock, tasks, stop, webhooks, api: apis, running };
         parts.follow(&mut *parts.running.lock().await).await;
@@ -179,12 +180,23 @@ impl NodeParts {
             changed.borrow_and_update();
             // The version of each connection; `None` while its key is missing.
             let versions: BTreeMap<String, Option<u64>> = self.admin.member().look(|state| {
-                let version = |of: &Connection| vault.keys.fits(&of.settings.credentials).then_some(of.version);
-                state.data().connections.known.iter().map(|(name, of)| (name.clone(), version(of))).collect()
+                let version = |of: &Connection| {
+                    vault.keys.fits(&of.settings.credentials).then_some(of.version)
+                };
+                state
+                    .data()
+                    .connections
+                    .known
+                    .iter()
+                    .map(|(name, of)| (name.clone(), version(of)))
+                    .collect()
             });
             if versions != followed {
                 let open = |name: &String| {
-                    vault.channel(name).inspect_err(|why| tracing::warn!(channel = name, "{why}")).ok()
+                    vault
+                        .channel(name)
+                        .inspect_err(|why| tracing::warn!(channel = name, "{why}"))
+                        .ok()
                 };
                 let mut running = self.running.lock().await;
                 running.connected = versions.keys().filter_map(open).collect();

@@ -196,7 +196,12 @@ impl Connections {
 }
 
 impl State {
-    pub(crate) fn connection_event(&mut self, work: &mut Work, channel: &str, event: ConnectionEvent) -> Reply {
+    pub(crate) fn connection_event(
+        &mut self,
+        work: &mut Work,
+        channel: &str,
+        event: ConnectionEvent,
+    ) -> Reply {
         let (now, all) = (work.stamp.now, &mut self.data.connections);
         let mut notices = Vec::new();
         match event {
@@ -204,7 +209,9 @@ impl State {
             ConnectionEvent::Draft(draft) => {
                 all.drafts.retain(|of, known| now < known.until && of != channel);
                 if all.drafts.len() >= CHANNELS_MAX {
-                    return Reply::Rejected("too many consents are open: try again in an hour".into());
+                    return Reply::Rejected(
+                        "too many consents are open: try again in an hour".into(),
+                    );
                 }
                 all.drafts.insert(channel.into(), *draft);
             }
@@ -220,19 +227,23 @@ impl State {
             ConnectionEvent::Opened => {
                 all.known.get_mut(channel).into_iter().for_each(|known| known.stage = Stage::Done);
             }
-            ConnectionEvent::Subscribed { check, made } => notices = self.subscribed(work, channel, check, &made),
+            ConnectionEvent::Subscribed { check, made } => {
+                notices = self.subscribed(work, channel, check, &made)
+            }
             ConnectionEvent::Ends { at, why } => {
                 let watch = all.watches.entry(channel.into()).or_default();
                 notices.extend((watch.announced.replace(at) != Some(at)).then_some(why));
             }
         }
-        let notice = |why| (String::new(), NoticeEvent::Connection { channel: channel.into(), why });
+        let notice =
+            |why| (String::new(), NoticeEvent::Connection { channel: channel.into(), why });
         work.noted.extend(notices.into_iter().map(notice));
         Reply::Done
     }
 
     fn connect(&mut self, work: &mut Work, channel: &str, new: NewConnection) -> Reply {
-        let NewConnection { mut definition, settings, account, is_polled, refresh_token, linking } = new;
+        let NewConnection { mut definition, settings, account, is_polled, refresh_token, linking } =
+            new;
         let (all, former) = (&self.data.connections, self.data.channels.get(channel));
         let mut others = all.known.iter().filter(|(name, _)| *name != channel);
         if let Some((other, _)) = others.find(|(_, known)| known.account == account) {
@@ -240,12 +251,17 @@ impl State {
                 "this shop is connected already as {other:?}, and each of its sales would count twice. To change its \
                  settings: stockraft channel connect {other}"
             ));
-        } else if let Some(kind) = former.map(|of| &of.definition.kind).filter(|of| **of != definition.kind) {
-            return Reply::Rejected(format!("{channel:?} is of kind {kind:?}: choose another name"));
+        } else if let Some(kind) =
+            former.map(|of| &of.definition.kind).filter(|of| **of != definition.kind)
+        {
+            return Reply::Rejected(format!(
+                "{channel:?} is of kind {kind:?}: choose another name"
+            ));
         }
         let known = all.known.get(channel);
         let is_same_shop = known.is_none_or(|known| known.account == account);
-        definition.shadow = former.is_none_or(|of| of.definition.shadow || !of.definition.fetches) || !is_same_shop;
+        definition.shadow =
+            former.is_none_or(|of| of.definition.shadow || !of.definition.fetches) || !is_same_shop;
         let first = if definition.shadow { Stage::Catalogue } else { Stage::Done };
         let stage = known.filter(|_| is_same_shop).map_or(first, |known| known.stage);
         let linking = linking.or(former.is_none().then_some(LinkMode::Create));
@@ -263,20 +279,32 @@ impl State {
         let all = &mut self.data.connections;
         all.drafts.remove(channel);
         all.tokens.retain(|(of, given), _| of != channel || Some(*given) == refresh_token);
-        all.known.insert(channel.into(), Connection { settings, account, is_polled, version: work.stamp.index, stage });
+        all.known.insert(
+            channel.into(),
+            Connection { settings, account, is_polled, version: work.stamp.index, stage },
+        );
         Reply::Done
     }
 
     /// Notes a check of subscriptions, and returns what a person must know.
-    fn subscribed(&mut self, work: &mut Work, channel: &str, check: SubscriptionCheck, made: &[String]) -> Vec<String> {
+    fn subscribed(
+        &mut self,
+        work: &mut Work,
+        channel: &str,
+        check: SubscriptionCheck,
+        made: &[String],
+    ) -> Vec<String> {
         let watch = self.data.connections.watches.entry(channel.into()).or_default();
         let former = watch.subscriptions.replace(check.clone());
-        let is_news = |why: &String| former.as_ref().is_none_or(|of| of.trouble.as_ref() != Some(why));
+        let is_news =
+            |why: &String| former.as_ref().is_none_or(|of| of.trouble.as_ref() != Some(why));
         let mut notices = vec![check.trouble.filter(is_news)];
         if !made.is_empty() {
             watch.repaired = work.stamp.now;
         }
-        if !made.is_empty() && former.is_some_and(|of| of.version == check.version && of.working > 0) {
+        if !made.is_empty()
+            && former.is_some_and(|of| of.version == check.version && of.working > 0)
+        {
             self.catalogue_request(work, channel, CatalogueRequest::Read);
             notices.push(Some(format!(
                 "the channel had switched off or deleted its webhooks for {}. They are made anew, and a poll finds the \
@@ -289,7 +317,8 @@ impl State {
 
     /// Moves new connections to their next stages.
     pub(crate) fn follow_connections(&mut self) {
-        let unfinished = self.data.connections.known.iter().filter(|(_, of)| of.stage < Stage::Opening);
+        let unfinished =
+            self.data.connections.known.iter().filter(|(_, of)| of.stage < Stage::Opening);
         for name in unfinished.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
             while let Some(next) = self.next_stage(&name)
                 && let Some(known) = self.data.connections.known.get_mut(&name)

@@ -49,6 +49,8 @@ pub enum Feature {
     Changes,
     /// Listings link themselves, and SKUs can be renamed, merged and without stock.
     Catalogue,
+    /// A channel can be closed, and going live is a change.
+    Closing,
     /// The cluster keeps the settings and credentials of channels, and watches their subscriptions.
     Connections,
 }
@@ -62,6 +64,7 @@ impl Feature {
             | Self::Orders
             | Self::Erp
             | Self::Changes
+            | Self::Closing
             | Self::Connections
             | Self::Catalogue => 2,
         }

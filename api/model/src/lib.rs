@@ -30,6 +30,7 @@ pub mod connect;
 pub mod explain;
 pub mod export;
 pub mod feeds;
+pub mod manage;
 pub mod mapping;
 pub mod movements;
 pub mod orders;

@@ -14,7 +14,9 @@ use crate::{AdminApi, Problem};
     responses((status = 200, body = ClusterKey), (status = 503, body = Problem)))]
 pub(super) async fn export(State(admin): State<AdminApi>) -> Result<Json<ClusterKey>, Problem> {
     if !admin.read().state().uses(Feature::Connections) {
-        return Err(Problem::not_begun("a cluster has a key once it is founded, and all its nodes run release 0.3".into()));
+        return Err(Problem::not_begun(
+            "a cluster has a key once it is founded, and all its nodes run release 0.3".into(),
+        ));
     }
     admin.vault.prepare().await.map_err(Problem::not_begun)?;
     Ok(Json(ClusterKey { key: admin.vault.keys.export() }))
@@ -24,7 +26,10 @@ pub(super) async fn export(State(admin): State<AdminApi>) -> Result<Json<Cluster
 /// this node.
 #[utoipa::path(put, path = "/cluster/key", operation_id = "import_key", tag = "cluster", request_body = ClusterKey,
     responses((status = 200, body = Confirmation), (status = 422, body = Problem)))]
-pub(super) async fn import(State(admin): State<AdminApi>, Json(ClusterKey { key }): Json<ClusterKey>) -> Result<Json<Confirmation>, Problem> {
+pub(super) async fn import(
+    State(admin): State<AdminApi>,
+    Json(ClusterKey { key }): Json<ClusterKey>,
+) -> Result<Json<Confirmation>, Problem> {
     let wrong = |why: String| Problem::unprocessable("key", why);
     if key.trim().is_empty() {
         return Err(wrong("it is empty".into()));
@@ -33,7 +38,9 @@ pub(super) async fn import(State(admin): State<AdminApi>, Json(ClusterKey { key 
     let replica = admin.read();
     let mut connections = replica.state().data().connections.known.iter();
     match connections.find(|(_, of)| !admin.vault.keys.fits(&of.settings.credentials)) {
-        Some((name, _)) => Err(wrong(format!("it is not the key of the credentials of {name:?}: is it of another cluster?"))),
+        Some((name, _)) => Err(wrong(format!(
+            "it is not the key of the credentials of {name:?}: is it of another cluster?"
+        ))),
         None => Ok(DONE),
     }
 }

@@ -35,11 +35,15 @@ use settings::Wanted;
 /// How long the checks of a channel may take together.
 const CHECKS_TIMEOUT: Duration = Duration::from_secs(90);
 /// The fields of a request, and those of an answer that is sent back.
-const MEMBERS: [&str; 7] = ["kind", "settings", "linking", "credentials", "steps", "notes", "checks"];
+const MEMBERS: [&str; 7] =
+    ["kind", "settings", "linking", "credentials", "steps", "notes", "checks"];
 
 /// The operations that read.
 pub(super) fn reading() -> OpenApiRouter<AdminApi> {
-    OpenApiRouter::new().routes(routes!(kind)).routes(routes!(progress::get)).routes(routes!(opening::get))
+    OpenApiRouter::new()
+        .routes(routes!(kind))
+        .routes(routes!(progress::get))
+        .routes(routes!(opening::get))
 }
 
 /// The operations that handle credentials.
@@ -65,11 +69,21 @@ async fn kind(Path(name): Path<String>) -> Result<Json<KindDetails>, Problem> {
             KeyNeed::ForConsent => ("for_consent", None),
         };
         let credential = ChannelSettings::is_credential(asked.key);
-        KindKey { key: asked.key.into(), label: asked.label.into(), need: need.into(), usually, credential }
+        KindKey {
+            key: asked.key.into(),
+            label: asked.label.into(),
+            need: need.into(),
+            usually,
+            credential,
+        }
     };
-    let consent = connect::consent_return(kind).map(|way| if way == ConsentReturn::Posted { "posted" } else { "pasted" });
+    let consent = connect::consent_return(kind)
+        .map(|way| if way == ConsentReturn::Posted { "posted" } else { "pasted" });
     let guide = connect::guide(kind);
-    let (steps, keys) = (guide.steps.iter().map(ToString::to_string).collect(), guide.keys.iter().map(key).collect());
+    let (steps, keys) = (
+        guide.steps.iter().map(ToString::to_string).collect(),
+        guide.keys.iter().map(key).collect(),
+    );
     Ok(Json(KindDetails { kind: name, steps, keys, consent: consent.map(Into::into) }))
 }
 
@@ -82,14 +96,21 @@ async fn kind(Path(name): Path<String>) -> Result<Json<KindDetails>, Problem> {
     responses((status = 200, body = ConnectionDetails),
         (status = 409, description = "This node's config file has the channel or its shop", body = Problem),
         (status = 422, description = "It cannot be connected: one line for each cause, with its cure", body = Problem)))]
-async fn put(State(admin): State<AdminApi>, Path(name): Path<String>, body: RequestBody) -> Result<Json<ConnectionDetails>, Problem> {
+async fn put(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    body: RequestBody,
+) -> Result<Json<ConnectionDetails>, Problem> {
     let request: ConnectRequest = body.json_of(&MEMBERS)?;
     let linking = request.linking.as_deref().map(catalogue::mode).transpose()?;
     let mut wanted = Wanted::of(&admin, &name, request).await?;
     wanted.complete()?;
     let examined = connect::examine(&name, wanted.kind, &wanted.settings, wanted.is_secret_given);
     let exam = tokio::time::timeout(CHECKS_TIMEOUT, examined).await.map_err(|_| {
-        Problem::unprocessable("connection", "the channel answers too slowly for its checks: try again later")
+        Problem::unprocessable(
+            "connection",
+            "the channel answers too slowly for its checks: try again later",
+        )
     })?;
     let checks = checks(&name, wanted.kind, &exam, &wanted.settings)?;
     let channel = wanted.take(&exam)?;
@@ -103,7 +124,9 @@ async fn put(State(admin): State<AdminApi>, Path(name): Path<String>, body: Requ
         settings: wanted.seal(&admin)?,
         linking,
     };
-    let target = |of: &ChannelConfig| (of.webhook_address(), of.sqs.as_ref().map(|sqs| sqs.queue_url.clone()));
+    let target = |of: &ChannelConfig| {
+        (of.webhook_address(), of.sqs.as_ref().map(|sqs| sqs.queue_url.clone()))
+    };
     // Some services allow one subscription for a topic, so the former ones go first.
     unsubscribe(admin.vault.channel(&name).ok().filter(|of| target(of) != target(&channel))).await;
     let event = ConnectionEvent::Connect(new.into());
@@ -112,12 +135,22 @@ async fn put(State(admin): State<AdminApi>, Path(name): Path<String>, body: Requ
 }
 
 /// The results of the checks, or the error with all their faults.
-fn checks(name: &str, kind: ChannelKind, exam: &Examination, settings: &ChannelSettings) -> Result<Vec<CheckResult>, Problem> {
+fn checks(
+    name: &str,
+    kind: ChannelKind,
+    exam: &Examination,
+    settings: &ChannelSettings,
+) -> Result<Vec<CheckResult>, Problem> {
     let hidden = |text: &str| settings.without_credentials(text);
     if exam.has_faults() {
         let faults = exam.findings.iter().filter(|of| of.verdict == Verdict::Fault);
-        let line = |of: &connect::Finding| hidden([of.what.trim_end_matches('.'), &of.cure].join(". ").trim_end());
-        return Err(Problem::unprocessable("connection", faults.map(line).collect::<Vec<_>>().join("\n")));
+        let line = |of: &connect::Finding| {
+            hidden([of.what.trim_end_matches('.'), &of.cure].join(". ").trim_end())
+        };
+        return Err(Problem::unprocessable(
+            "connection",
+            faults.map(line).collect::<Vec<_>>().join("\n"),
+        ));
     }
     let found = exam.findings.iter().map(|of| CheckResult {
         what: hidden(&of.what),
@@ -130,7 +163,10 @@ fn checks(name: &str, kind: ChannelKind, exam: &Examination, settings: &ChannelS
         } else {
             format!("stockraft channel place {name} {id} LOCATION")
         };
-        CheckResult { what: format!("its place {:?} needs a location, if its stock is to count", place.name), cure: Some(cure) }
+        CheckResult {
+            what: format!("its place {:?} needs a location, if its stock is to count", place.name),
+            cure: Some(cure),
+        }
     });
     Ok(found.chain(places).collect())
 }
@@ -140,17 +176,35 @@ fn check_file(admin: &AdminApi, channel: &ChannelConfig, address: &str) -> Resul
     // The sellers of a marketplace share its address.
     let seller = |of: &ChannelConfig| {
         let api = of.api.as_ref()?;
-        let token = api.refresh_token.as_ref().filter(|_| of.kind == ChannelKind::Ebay).map(|token| token.expose().to_owned());
+        let token = api
+            .refresh_token
+            .as_ref()
+            .filter(|_| of.kind == ChannelKind::Ebay)
+            .map(|token| token.expose().to_owned());
         let own = api.client_id.clone().filter(|_| of.kind == ChannelKind::Walmart);
-        Some((api.seller_id.clone().or(token).or(own), api.marketplaces.clone(), api.database.clone()))
+        Some((
+            api.seller_id.clone().or(token).or(own),
+            api.marketplaces.clone(),
+            api.database.clone(),
+        ))
     };
     let is_same = |of: &&ChannelConfig| {
-        let is_there = of.api.as_ref().is_some_and(|api| api.base_url.trim_end_matches('/') == address.trim_end_matches('/'));
+        let is_there = of
+            .api
+            .as_ref()
+            .is_some_and(|api| api.base_url.trim_end_matches('/') == address.trim_end_matches('/'));
         let is_known = admin.read().state().data().channels.contains_key(&of.name);
-        !of.is_connected && is_known && of.kind == channel.kind && is_there && seller(of) == seller(channel)
+        !of.is_connected
+            && is_known
+            && of.kind == channel.kind
+            && is_there
+            && seller(of) == seller(channel)
     };
     admin.config.channels.iter().find(is_same).map_or(Ok(()), |other| {
-        let why = format!("the config file has this shop as {:?}, and each of its sales would count twice", other.name);
+        let why = format!(
+            "the config file has this shop as {:?}, and each of its sales would count twice",
+            other.name
+        );
         Err(Problem::conflict("in_file", why))
     })
 }

@@ -95,7 +95,9 @@ impl Services {
         match ask {
             PeerRequest::Ping => PeerReply::Pong { at_ms: (self.clock)() },
             PeerRequest::Membership => removal::answer(&self.core.metrics().borrow_watched(), from),
-            PeerRequest::Keys(theirs) => self.keys(theirs, from).await.map_or_else(|e| failed(&e), PeerReply::Keys),
+            PeerRequest::Keys(theirs) => {
+                self.keys(theirs, from).await.map_or_else(|e| failed(&e), PeerReply::Keys)
+            }
             PeerRequest::Lead(lead) if purpose == Purpose::Forward => {
                 PeerReply::Led(self.leader.lead(lead).await)
             }
@@ -151,7 +153,8 @@ impl Services {
 
     /// Exchanges keys with a member. A removed node still has its certificate, so that is not enough.
     async fn keys(&self, theirs: Blob, from: u64) -> io::Result<Blob> {
-        let is_member = self.core.metrics().borrow_watched().membership_config.get_node(&from).is_some();
+        let is_member =
+            self.core.metrics().borrow_watched().membership_config.get_node(&from).is_some();
         let exchange = self.on_keys.clone().filter(|_| is_member);
         let exchange = exchange.ok_or_else(|| io::Error::other("only members get keys"))?;
         Ok(tokio::task::spawn_blocking(move || exchange(&theirs.0)).await??.into())

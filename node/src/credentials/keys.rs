@@ -34,7 +34,8 @@ fn id_of(key: &KeyBytes) -> u64 {
 /// Reads the text of a file of keys.
 fn parse(text: &str) -> io::Result<BTreeMap<u64, KeyBytes>> {
     let key = |line: &str| {
-        let digits = line.strip_prefix(PREFIX).filter(|of| of.bytes().all(|c| c.is_ascii_hexdigit()))?;
+        let digits =
+            line.strip_prefix(PREFIX).filter(|of| of.bytes().all(|c| c.is_ascii_hexdigit()))?;
         let byte = |at| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok();
         let bytes: Vec<u8> = (0..digits.len()).step_by(2).map(byte).collect::<Option<_>>()?;
         KeyBytes::try_from(bytes).ok().map(|key| (id_of(&key), key))
@@ -86,11 +87,15 @@ impl ClusterKeys {
         let (mut all, mut keys) = (parse(text)?, self.lock());
         all.extend(keys.iter());
         if all.len() > KEYS_MAX {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, format!("at most {KEYS_MAX} keys")));
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidData,
+                format!("at most {KEYS_MAX} keys"),
+            ));
         } else if all.len() > keys.len() {
             // A kill must not leave half a file behind.
             let (new, mut options) = (self.path.with_extension("new"), std::fs::OpenOptions::new());
-            let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;
+            let mut file =
+                options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;
             file.write_all(text_of(&all).as_bytes())?;
             file.sync_all()?;
             std::fs::rename(&new, &self.path)?;
@@ -144,7 +149,9 @@ mod tests {
         other.make_first().unwrap();
         let sealed = one.seal(b"a.example", b"ck_12345678".to_vec()).unwrap();
         assert_eq!(other.unseal(b"a.example", &sealed), None);
-        assert!(other.import(&one.export()[..40]).is_err() && other.import("stockraft-key-é").is_err());
+        assert!(
+            other.import(&one.export()[..40]).is_err() && other.import("stockraft-key-é").is_err()
+        );
         other.import(&format!("\u{feff}{}\r\n", one.export().trim())).unwrap();
         let again = ClusterKeys::open(dirs[1].path()).unwrap();
         assert_eq!(again.unseal(b"a.example", &sealed).unwrap(), b"ck_12345678");

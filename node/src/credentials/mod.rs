@@ -73,18 +73,29 @@ impl Vault {
     /// Makes sure that the cluster has a key, which outlives this node. Call it before [`seal`](Self::seal).
     pub async fn prepare(&self) -> Result<(), String> {
         self.exchange_keys().await;
-        self.keys.make_first().map_err(|error| format!("the cluster's key cannot be kept: {error}"))?;
+        self.keys
+            .make_first()
+            .map_err(|error| format!("the cluster's key cannot be kept: {error}"))?;
         let is_shared = self.exchange_keys().await;
-        is_shared.then_some(()).ok_or_else(|| "no majority of the nodes has taken the cluster's key".into())
+        is_shared
+            .then_some(())
+            .ok_or_else(|| "no majority of the nodes has taken the cluster's key".into())
     }
 
     /// Seals the credentials among some settings; `None` without a key.
     #[must_use]
     pub fn seal(&self, channel: &str, settings: &ChannelSettings) -> Option<SealedSettings> {
-        let (credentials, open): (BTreeMap<_, _>, _) =
-            settings.values.clone().into_iter().partition(|(key, _)| ChannelSettings::is_credential(key));
+        let (credentials, open): (BTreeMap<_, _>, _) = settings
+            .values
+            .clone()
+            .into_iter()
+            .partition(|(key, _)| ChannelSettings::is_credential(key));
         let sealed = self.keys.seal(&context(channel, &open), codec::encode(&credentials))?;
-        Some(SealedSettings { open, credential_keys: credentials.into_keys().collect(), credentials: sealed })
+        Some(SealedSettings {
+            open,
+            credential_keys: credentials.into_keys().collect(),
+            credentials: sealed,
+        })
     }
 
     /// The settings with their credentials; `None` if this node lacks the key.
@@ -92,17 +103,23 @@ impl Vault {
     pub fn open(&self, channel: &str, sealed: &SealedSettings) -> Option<ChannelSettings> {
         let bytes = self.keys.unseal(&context(channel, &sealed.open), &sealed.credentials)?;
         let credentials: BTreeMap<String, String> = codec::decode(&bytes).ok()?;
-        Some(self.with_tokens(channel, credentials.into_iter().chain(sealed.open.clone()).collect()))
+        Some(
+            self.with_tokens(channel, credentials.into_iter().chain(sealed.open.clone()).collect()),
+        )
     }
 
     /// Adds the store for the tokens that replace the refresh token. All clients of the channel share it.
     #[must_use]
     pub fn with_tokens(&self, channel: &str, settings: ChannelSettings) -> ChannelSettings {
         let store = |given| -> Arc<dyn TokenStore> {
-            let (mut all, id) = (self.tokens.lock().unwrap_or_else(PoisonError::into_inner), (channel.into(), given));
+            let (mut all, id) = (
+                self.tokens.lock().unwrap_or_else(PoisonError::into_inner),
+                (channel.into(), given),
+            );
             all.retain(|store| store.strong_count() > 0);
             all.iter().filter_map(Weak::upgrade).find(|store| store.id == id).unwrap_or_else(|| {
-                let new = Arc::new(KeptTokens::new(id, Arc::clone(&self.keys), self.member.clone()));
+                let new =
+                    Arc::new(KeptTokens::new(id, Arc::clone(&self.keys), self.member.clone()));
                 all.push(Arc::downgrade(&new));
                 new
             })
@@ -114,7 +131,10 @@ impl Vault {
     pub fn channel(&self, name: &str) -> Result<ChannelConfig, String> {
         let known = self.member.look(|state| {
             let (data, connection) = (state.data(), state.data().connections.known.get(name)?);
-            Some((ChannelKind::named(&data.channels.get(name)?.definition.kind)?, connection.clone()))
+            Some((
+                ChannelKind::named(&data.channels.get(name)?.definition.kind)?,
+                connection.clone(),
+            ))
         });
         let (kind, connection) = known.ok_or("it is not connected")?;
         let settings = self.open(name, &connection.settings).ok_or_else(|| locked(name))?;

@@ -53,21 +53,27 @@ impl TokenStore for KeptTokens {
             }
             // Without a leader, this node's replica is all that there is.
             let _ = self.member.raft.barrier(PATIENCE).await;
-            let sealed = self.member.look(|state| state.data().connections.tokens.get(&self.id).cloned())?;
+            let sealed =
+                self.member.look(|state| state.data().connections.tokens.get(&self.id).cloned())?;
             serde_json::from_slice(&self.keys.unseal(&self.id.1, &sealed)?).ok()
         })
     }
 
     fn keep(&self, tokens: IssuedTokens) -> Stored<'_, ()> {
-        let sealed = serde_json::to_vec(&tokens).ok().and_then(|bytes| self.keys.seal(&self.id.1, bytes));
+        let sealed =
+            serde_json::to_vec(&tokens).ok().and_then(|bytes| self.keys.seal(&self.id.1, bytes));
         let (member, own) = (self.member.clone(), Arc::clone(&self.uncommitted));
         *own.lock().unwrap_or_else(PoisonError::into_inner) = Some(tokens.clone());
         let Some(sealed) = sealed else { return Box::pin(std::future::ready(())) };
-        let command = Command::Connection { channel: self.id.0.clone(), event: ConnectionEvent::Tokens(self.id.1, sealed) };
+        let command = Command::Connection {
+            channel: self.id.0.clone(),
+            event: ConnectionEvent::Tokens(self.id.1, sealed),
+        };
         // The former token is of no use any more. So this goes on, even if the client that asked is stopped.
         let committed = tokio::spawn(async move {
             let is_these = |of: &IssuedTokens| *of == tokens;
-            while own.lock().unwrap_or_else(PoisonError::into_inner).as_ref().is_some_and(is_these) {
+            while own.lock().unwrap_or_else(PoisonError::into_inner).as_ref().is_some_and(is_these)
+            {
                 if let Ok(reply) = member.propose(&command, PATIENCE).await {
                     member.applied(reply.index).await;
                     own.lock().unwrap_or_else(PoisonError::into_inner).take_if(|of| is_these(of));

@@ -181,7 +181,8 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
         let interval = Duration::from_millis(1_000_000 / allowed.rate_milli.max(1));
         // While a channel is being connected, nothing else calls it.
         let is_alone = self.stage() == Stage::Catalogue;
-        progress.call_at = now + if is_alone { interval } else { (RATE_PARTS * interval).max(2 * now.elapsed()) };
+        progress.call_at =
+            now + if is_alone { interval } else { (RATE_PARTS * interval).max(2 * now.elapsed()) };
         progress.calls = (day, calls + 1);
         true
     }

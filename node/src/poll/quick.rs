@@ -60,7 +60,12 @@ fn quick_interval(channel: &ChannelConfig) -> Option<Duration> {
     let usual = usual_interval(channel.kind).or(channel.has_polls_only().then_some(SCARCE));
     // Whoever sets `poll.every` has chosen how often the channel is asked.
     let usual = usual.filter(|_| channel.poll.every.is_none());
-    channel.poll.quick.map(config::Millis::duration).or(usual).filter(|interval| !interval.is_zero())
+    channel
+        .poll
+        .quick
+        .map(config::Millis::duration)
+        .or(usual)
+        .filter(|interval| !interval.is_zero())
 }
 
 /// The time between the polls of a channel while no webhook comes.

@@ -37,33 +37,43 @@ pub fn ending(channel: &ChannelConfig, now: u64) -> Option<String> {
     };
     let (time, verb) = (base::clock::rfc3339(ends), if ends <= now { "ended" } else { "ends" });
     let day = time.split('T').next().unwrap_or_default();
-    Some(format!("a credential {verb} on {day}, and then nothing is polled or pushed. Get a new one, and {cure}"))
+    Some(format!(
+        "a credential {verb} on {day}, and then nothing is polled or pushed. Get a new one, and {cure}"
+    ))
 }
 
 impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
     pub(super) async fn watch(&self) {
         let (channel, name) = (&self.channel, self.channel.name.as_str());
-        let subscribes = channel.webhook_url.is_some() || channel.is_connected && channel.sqs.is_some();
+        let subscribes =
+            channel.webhook_url.is_some() || channel.is_connected && channel.sqs.is_some();
         if !subscribes && channel.credential_ends.is_none() {
             return;
         }
         let every = Some(channel.poll.every().duration()).filter(|every| !every.is_zero());
-        let (every, mut changed) = (every.unwrap_or(EVERY).clamp(PAUSE, EVERY), self.cluster.watch());
+        let (every, mut changed) =
+            (every.unwrap_or(EVERY).clamp(PAUSE, EVERY), self.cluster.watch());
         let (mut due, mut failures, mut reconciled) = (Instant::now(), 0, self.reconciled());
         loop {
             changed.borrow_and_update();
             let known = self.cluster.look(|state| {
                 let (data, all) = (state.data(), &state.data().connections);
                 let stays = data.channels.get(name)?.leaving.is_none();
-                let is_due = stays && state.uses(Feature::Connections) && all.stage(name) > Stage::Catalogue;
+                let is_due =
+                    stays && state.uses(Feature::Connections) && all.stage(name) > Stage::Catalogue;
                 is_due.then(|| all.watches.get(name).cloned().unwrap_or_default())
             });
             if let Some(known) = known.filter(|_| self.is_mine()) {
                 self.announce_end(&known).await;
                 let is_asked = std::mem::replace(&mut reconciled, self.reconciled()) < reconciled;
                 if subscribes && (due <= Instant::now() || is_asked) {
-                    failures = if self.check_subscriptions(known, failures).await { 0 } else { failures + 1 };
-                    let pause = failures.checked_sub(1).map_or(every, |of| PAUSE * 2_u32.pow(of.min(8)));
+                    failures = if self.check_subscriptions(known, failures).await {
+                        0
+                    } else {
+                        failures + 1
+                    };
+                    let pause =
+                        failures.checked_sub(1).map_or(every, |of| PAUSE * 2_u32.pow(of.min(8)));
                     due = Instant::now() + pause.min(every);
                 }
             }
@@ -74,7 +84,8 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
     }
 
     async fn announce_end(&self, known: &ChannelWatch) {
-        let at = self.channel.credential_ends.map(|day| day.0).filter(|at| known.announced != Some(*at));
+        let at =
+            self.channel.credential_ends.map(|day| day.0).filter(|at| known.announced != Some(*at));
         if let Some((at, why)) = at.zip(ending(&self.channel, (self.clock)())) {
             tracing::warn!(channel = self.channel.name, "{why}");
             self.tell(ConnectionEvent::Ends { at, why }).await;
@@ -93,20 +104,32 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
             }
             Err(error) => {
                 let passes = matches!(error, ApiError::Limited { .. } | ApiError::Unreachable(_));
-                let why = format!("its webhooks cannot be subscribed to, so polls may find sales late: {error}");
+                let why = format!(
+                    "its webhooks cannot be subscribed to, so polls may find sales late: {error}"
+                );
                 let why = self.channel.without_secrets(&why);
                 tracing::warn!(channel = self.channel.name, "{why}");
                 // The words of an error may change with each try.
-                if passes && failures < FAILURES_MAX || former.as_ref().is_some_and(|of| of.trouble.is_some()) {
+                if passes && failures < FAILURES_MAX
+                    || former.as_ref().is_some_and(|of| of.trouble.is_some())
+                {
                     return false;
                 }
-                (SubscriptionCheck { trouble: Some(why), ..former.clone().unwrap_or_default() }, Vec::new(), false)
+                (
+                    SubscriptionCheck { trouble: Some(why), ..former.clone().unwrap_or_default() },
+                    Vec::new(),
+                    false,
+                )
             }
         };
         if made.is_empty() && former.as_ref() == Some(&check) {
             return is_done;
         } else if is_renewed && !made.is_empty() {
-            tracing::warn!(channel = self.channel.name, topics = made.join(", "), "webhooks were made anew");
+            tracing::warn!(
+                channel = self.channel.name,
+                topics = made.join(", "),
+                "webhooks were made anew"
+            );
         }
         self.tell(ConnectionEvent::Subscribed { check, made }).await && is_done
     }

@@ -109,9 +109,12 @@ impl OperatorNotice {
                     ..empty
                 }
             }
-            NoticeEvent::Connection { channel, why } => {
-                Self { event: "connection", channel: Some(channel.clone()), detail: Some(why.clone()), ..empty }
-            }
+            NoticeEvent::Connection { channel, why } => Self {
+                event: "connection",
+                channel: Some(channel.clone()),
+                detail: Some(why.clone()),
+                ..empty
+            },
             NoticeEvent::Twin(other) => {
                 let detail = format!(
                     "orders and files name {other:?}: count its stock there, and this SKU to 0"

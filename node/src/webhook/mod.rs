@@ -72,7 +72,8 @@ pub async fn serve(
     let connections_max = listen::room("webhooks", wanted, 2);
     let service = service_fn(move |request: Request<Incoming>| {
         let server = Arc::clone(&server.borrow());
-        let is_other = [FEEDS, CONSENTS].iter().any(|start| request.uri().path().starts_with(start));
+        let is_other =
+            [FEEDS, CONSENTS].iter().any(|start| request.uri().path().starts_with(start));
         let feeds = is_other.then(|| Arc::clone(&feeds));
         async move {
             Ok::<_, Infallible>(match feeds {

@@ -17,7 +17,9 @@ use client::{Answer, ApiCall, ClientError};
 use config::{ChannelKind, ChannelSettings};
 use model::changes::Imported;
 use model::channels::ChannelPlaces;
-use model::connect::{ConnectRequest, ConnectionDetails, ConnectionStep, OpeningChoice, OpeningDetails};
+use model::connect::{
+    ConnectRequest, ConnectionDetails, ConnectionStep, OpeningChoice, OpeningDetails,
+};
 
 /// The pause between two looks at the progress.
 const LOOK: Duration = Duration::from_millis(200);
@@ -86,8 +88,16 @@ impl ConnectArgs {
 
     /// The settings on the command line, with the values of their credentials.
     fn request(&self) -> Result<ConnectRequest, CommandError> {
-        let mut request = ConnectRequest { kind: self.kind.clone(), linking: self.linking.clone(), ..ConnectRequest::default() };
-        let given = self.api.iter().map(|text| ("api", text)).chain(self.set.iter().map(|text| ("set", text)));
+        let mut request = ConnectRequest {
+            kind: self.kind.clone(),
+            linking: self.linking.clone(),
+            ..ConnectRequest::default()
+        };
+        let given = self
+            .api
+            .iter()
+            .map(|text| ("api", text))
+            .chain(self.set.iter().map(|text| ("set", text)));
         for (flag, text) in given {
             let (key, value) = pair(flag, text)?;
             let is_own = flag == "set" || key == "secret" || key.contains('.');
@@ -97,7 +107,9 @@ impl ConnectArgs {
                 named.trim_start_matches('\u{feff}').into()
             } else {
                 if ChannelSettings::is_credential(&key) && !value.is_empty() {
-                    say_error(&format!("{key}: others can see a command line, so better write env:NAME or file:PATH"));
+                    say_error(&format!(
+                        "{key}: others can see a command line, so better write env:NAME or file:PATH"
+                    ));
                 }
                 value.into()
             };
@@ -118,14 +130,24 @@ impl ConnectArgs {
 
     async fn connected(&self) -> Result<Answer<ConnectionDetails>, CommandError> {
         let name = &self.channel;
-        let again = |_: &CommandError| say_error(&format!("the cluster goes on by itself: `stockraft channel connect {name}` shows how far it is"));
-        self.connection().await.inspect_err(again)?.ok_or_else(|| CommandError::Operation(format!("{name:?} was removed")))
+        let again = |_: &CommandError| {
+            say_error(&format!(
+                "the cluster goes on by itself: `stockraft channel connect {name}` shows how far it is"
+            ))
+        };
+        self.connection()
+            .await
+            .inspect_err(again)?
+            .ok_or_else(|| CommandError::Operation(format!("{name:?} was removed")))
     }
 }
 
 pub(super) async fn run(args: ConnectArgs) -> Result<(), CommandError> {
-    let (mut request, places) = (args.request()?, args.place.iter().map(|text| pair("place", text)));
-    let places = places.map(|pair| pair.map(|(id, at)| (id.into(), Some(at.into())))).collect::<Result<_, _>>()?;
+    let (mut request, places) =
+        (args.request()?, args.place.iter().map(|text| pair("place", text)));
+    let places = places
+        .map(|pair| pair.map(|(id, at)| (id.into(), Some(at.into()))))
+        .collect::<Result<_, _>>()?;
     let known = args.connection().await?;
     questions::complete(&args, known.as_deref(), &mut request).await?;
     check(&args, &request).await?;
@@ -138,19 +160,26 @@ pub(super) async fn run(args: ConnectArgs) -> Result<(), CommandError> {
     let is_repeated = is_done("opening") && (is_done("live") || args.opening.is_none());
     let is_opened = is_repeated || opening(&args, details.kind == ChannelKind::Odoo.name()).await?;
     if !is_done("live") && is_opened && (args.live || args.asking().asks()) {
-        live::make_live(&args.target, &args.channel, args.asking()).await?;
+        match live::make_live(&args.target, &args.channel, args.asking()).await {
+            Err(CommandError::Operation(why)) if why == change::DECLINED => {}
+            outcome => drop(outcome?),
+        }
     }
     let details = args.connected().await?;
     if args.target.output == Output::Table {
         say_error("");
     }
     show(&args.target, &details, |details| {
-        let step = |of: &ConnectionStep| vec![of.step.clone(), if of.done { "done" } else { "open" }.into(), line(&of.detail)];
+        let step = |of: &ConnectionStep| {
+            vec![of.step.clone(), if of.done { "done" } else { "open" }.into(), line(&of.detail)]
+        };
         let notes = details.notes.iter().flat_map(|note| [Vec::new(), vec![line(note)]]);
         details.steps.iter().map(step).chain(notes).collect()
     });
     if args.live && !is_opened {
-        return Err(CommandError::Operation("it is not live: choose the opening count with --opening".into()));
+        return Err(CommandError::Operation(
+            "it is not live: choose the opening count with --opening".into(),
+        ));
     }
     Ok(())
 }
@@ -158,8 +187,13 @@ pub(super) async fn run(args: ConnectArgs) -> Result<(), CommandError> {
 /// Has the channel checked and connected, and prints the results.
 async fn check(args: &ConnectArgs, request: &ConnectRequest) -> Result<(), CommandError> {
     say_error("checking the address, the credentials and the shop's settings");
-    let (client, call) = (client(&args.target)?.patient(PATIENCE), ApiCall::put(&args.path("connection")).body(request));
-    let details: Answer<ConnectionDetails> = match patiently(async || client.fetch(&call).await).await {
+    let (client, call) = (
+        client(&args.target)?.patient(PATIENCE),
+        ApiCall::put(&args.path("connection")).body(request),
+    );
+    let details: Answer<ConnectionDetails> = match patiently(async || client.fetch(&call).await)
+        .await
+    {
         Err(ClientError::Refused { status: StatusCode::UNPROCESSABLE_ENTITY, detail, .. }) => {
             detail.lines().for_each(|fault| say_error(&format!("  fault    {}", line(fault))));
             return Err(CommandError::Operation("nothing was changed".into()));
@@ -187,8 +221,13 @@ async fn follow(args: &ConnectArgs) -> Result<Answer<ConnectionDetails>, Command
             bar.suspend(|| say_error(&words(step)));
         }
         // A count in a note is progress, and no news.
-        let is_news = |note: &&String| !note.contains("is being read") && said.insert((*note).clone());
-        details.notes.iter().filter(is_news).for_each(|note| bar.suspend(|| say_error(&line(note))));
+        let is_news =
+            |note: &&String| !note.contains("is being read") && said.insert((*note).clone());
+        details
+            .notes
+            .iter()
+            .filter(is_news)
+            .for_each(|note| bar.suspend(|| say_error(&line(note))));
         let Some(current) = current else {
             bar.finish_and_clear();
             return Ok(details);
@@ -210,7 +249,9 @@ async fn follow(args: &ConnectArgs) -> Result<Answer<ConnectionDetails>, Command
 
 fn differences(name: &str, found: &OpeningDetails) -> Rows {
     let OpeningDetails { same, uncounted, different, differences } = found;
-    let mut rows = vec![vec![format!("{name} and the ledger: {different} quantities differ, {same} agree, {uncounted} were never counted")]];
+    let mut rows = vec![vec![format!(
+        "{name} and the ledger: {different} quantities differ, {same} agree, {uncounted} were never counted"
+    )]];
     if *different > 0 {
         rows.push(Vec::new());
         rows.extend(table!(differences.iter().take(SHOWN_MAX), [sku, location, shop, ledger]));
@@ -221,10 +262,13 @@ fn differences(name: &str, found: &OpeningDetails) -> Rows {
 /// Shows where shop and ledger differ, and takes the opening count. Returns false if nobody has chosen one.
 async fn opening(args: &ConnectArgs, is_erp: bool) -> Result<bool, CommandError> {
     let (target, name) = (&args.target, &args.channel);
-    let found = ask_patiently::<OpeningDetails>(target, ApiCall::get(&args.path("opening")), PATIENCE).await?;
+    let found =
+        ask_patiently::<OpeningDetails>(target, ApiCall::get(&args.path("opening")), PATIENCE)
+            .await?;
     let rows = [vec![Vec::new()], differences(name, &found)].concat();
     if args.opening.as_deref() == Some("shop") && found.different > 0 {
-        args.asking().require(&rows, &format!("Overwrite the ledger's counts with those of {name}?"))?;
+        args.asking()
+            .require(&rows, &format!("Overwrite the ledger's counts with those of {name}?"))?;
     } else {
         say_error(&lines(&rows).join("\n"));
     }

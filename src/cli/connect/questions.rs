@@ -12,7 +12,10 @@ use crate::cli::output::line;
 use base::terminal::say_error;
 use client::ApiCall;
 use config::ChannelKind;
-use model::connect::{ConnectRequest, ConnectionDetails, ConsentPage, ConsentState, KindDetails, KindKey, PastedConsent};
+use model::connect::{
+    ConnectRequest, ConnectionDetails, ConsentPage, ConsentState, KindDetails, KindKey,
+    PastedConsent,
+};
 
 /// Reads one line. What is hidden does not appear on the terminal.
 fn answer(question: &str, is_hidden: bool) -> Result<String, CommandError> {
@@ -23,20 +26,28 @@ fn answer(question: &str, is_hidden: bool) -> Result<String, CommandError> {
         hidden.local_modes.insert(LocalModes::ECHONL);
         let _ = tcsetattr(&stdin, OptionalActions::Now, &hidden);
     }
-    let read = write!(std::io::stderr(), "{}: ", line(question)).and_then(|()| stdin.read_line(&mut text));
+    let read =
+        write!(std::io::stderr(), "{}: ", line(question)).and_then(|()| stdin.read_line(&mut text));
     if let Some(usual) = usual {
         let _ = tcsetattr(&stdin, OptionalActions::Now, &usual);
     }
     let read = read.ok().filter(|bytes| *bytes > 0);
-    read.map(|_| text.trim().into()).ok_or_else(|| CommandError::Operation("there was no answer".into()))
+    read.map(|_| text.trim().into())
+        .ok_or_else(|| CommandError::Operation("there was no answer".into()))
 }
 
 /// Asks until the answer is one of some words. An empty one is `usual`.
 fn choice(question: &str, words: &[&str], usual: Option<&str>) -> Result<String, CommandError> {
-    let question = format!("{question} ({}){}", words.join(", "), usual.map(|of| format!(" [{of}]")).unwrap_or_default());
+    let question = format!(
+        "{question} ({}){}",
+        words.join(", "),
+        usual.map(|of| format!(" [{of}]")).unwrap_or_default()
+    );
     loop {
         let given = answer(&question, false)?.to_lowercase();
-        if let Some(word) = words.iter().copied().find(|word| *word == given).or(usual.filter(|_| given.is_empty())) {
+        if let Some(word) =
+            words.iter().copied().find(|word| *word == given).or(usual.filter(|_| given.is_empty()))
+        {
             return Ok(word.into());
         }
     }
@@ -64,7 +75,11 @@ fn ask_key(key: &KindKey, note: &str, request: &mut ConnectRequest) -> Result<()
 }
 
 /// Asks for the settings that the command line lacks, and gets the seller's consent.
-pub(super) async fn complete(args: &ConnectArgs, known: Option<&ConnectionDetails>, request: &mut ConnectRequest) -> Result<(), CommandError> {
+pub(super) async fn complete(
+    args: &ConnectArgs,
+    known: Option<&ConnectionDetails>,
+    request: &mut ConnectRequest,
+) -> Result<(), CommandError> {
     let asks = args.asking().asks() && (known.is_none() || args.renew);
     let kind = match request.kind.clone().or(known.map(|of| of.kind.clone())) {
         Some(kind) => kind,
@@ -73,23 +88,38 @@ pub(super) async fn complete(args: &ConnectArgs, known: Option<&ConnectionDetail
     };
     let guide = ask::<KindDetails>(&args.target, ApiCall::get(&["v1", "kinds", &kind])).await?;
     request.kind = Some(kind);
-    let has = |request: &ConnectRequest, key: &str| request.settings.contains_key(key) || known.is_some_and(|of| of.settings.contains_key(key));
-    let lacks = |of: &KindKey| matches!(of.need.as_str(), "needed" | "by_consent") && !has(request, &of.key);
-    let is_complete = !guide.keys.iter().any(lacks) && guide.keys.iter().any(|of| of.credential && has(request, &of.key));
+    let has = |request: &ConnectRequest, key: &str| {
+        request.settings.contains_key(key) || known.is_some_and(|of| of.settings.contains_key(key))
+    };
+    let lacks = |of: &KindKey| {
+        matches!(of.need.as_str(), "needed" | "by_consent") && !has(request, &of.key)
+    };
+    let is_complete = !guide.keys.iter().any(lacks)
+        && guide.keys.iter().any(|of| of.credential && has(request, &of.key));
     if !is_complete && (known.is_none() || args.renew) {
         (1..).zip(&guide.steps).for_each(|(n, step)| say_error(&line(&format!("{n}. {step}"))));
     }
     if asks && !has(request, "webhook_url") && guide.kind != ChannelKind::Amazon.name() {
-        let url = answer("\nPublic address of the nodes, for webhooks (Enter if there is none)", false)?;
+        let url =
+            answer("\nPublic address of the nodes, for webhooks (Enter if there is none)", false)?;
         request.settings.extend((!url.is_empty()).then(|| ("webhook_url".into(), url)));
     }
-    let can_consent = guide.consent.as_deref().is_some_and(|way| way == "pasted" || has(request, "webhook_url"));
+    let can_consent =
+        guide.consent.as_deref().is_some_and(|way| way == "pasted" || has(request, "webhook_url"));
     let mut consents = args.consent;
     for key in guide.keys.iter().filter(|_| asks && !is_complete) {
         match key.need.as_str() {
             _ if has(request, &key.key) => {}
             "for_consent" => ask_key(key, " (Enter if you have a refresh token)", request)?,
-            "by_consent" if consents || guide.keys.iter().any(|of| of.need == "for_consent" && has(request, &of.key)) => consents = true,
+            "by_consent"
+                if consents
+                    || guide
+                        .keys
+                        .iter()
+                        .any(|of| of.need == "for_consent" && has(request, &of.key)) =>
+            {
+                consents = true
+            }
             "by_consent" if can_consent && guide.consent.as_deref() == Some("posted") => {
                 ask_key(key, " (Enter to grant one in a browser)", request)?;
                 consents = !has(request, &key.key);
@@ -102,15 +132,30 @@ pub(super) async fn complete(args: &ConnectArgs, known: Option<&ConnectionDetail
 }
 
 /// Sends the seller to the service's page, and waits for the result.
-async fn consent(args: &ConnectArgs, guide: &KindDetails, request: &ConnectRequest) -> Result<(), CommandError> {
+async fn consent(
+    args: &ConnectArgs,
+    guide: &KindDetails,
+    request: &ConnectRequest,
+) -> Result<(), CommandError> {
     let (target, path) = (&args.target, args.path("consent"));
     let page = ask::<ConsentPage>(target, ApiCall::post(&path).body(request)).await?;
-    say_error(&format!("\nOpen this page in a browser, log in as the seller, and agree:\n\n  {}\n", line(&page.url)));
+    say_error(&format!(
+        "\nOpen this page in a browser, log in as the seller, and agree:\n\n  {}\n",
+        line(&page.url)
+    ));
     if guide.consent.as_deref() == Some("pasted") {
         let address = answer("Address at which the browser ends", false)?;
-        return ask_patiently::<ConsentState>(target, ApiCall::put(&path).body(&PastedConsent { address }), PATIENCE).await.map(drop);
+        return ask_patiently::<ConsentState>(
+            target,
+            ApiCall::put(&path).body(&PastedConsent { address }),
+            PATIENCE,
+        )
+        .await
+        .map(drop);
     }
-    say_error("waiting for the shop to send its key; if it cannot reach the nodes, press Ctrl-C and type a key instead");
+    say_error(
+        "waiting for the shop to send its key; if it cannot reach the nodes, press Ctrl-C and type a key instead",
+    );
     while !ask::<ConsentState>(target, ApiCall::get(&path)).await?.granted {
         tokio::time::sleep(LOOK).await;
     }

@@ -267,6 +267,20 @@ pub enum Command {
         /// The request.
         request: CatalogueRequest,
     },
+    /// [Closes](crate::closing) a channel.
+    #[serde(rename = "since 3: CloseChannel")]
+    CloseChannel {
+        /// The channel.
+        channel: String,
+        /// When it opens by itself.
+        until: Option<Millis>,
+    },
+    /// Opens a closed channel.
+    #[serde(rename = "since 3: OpenChannel")]
+    OpenChannel {
+        /// The channel.
+        channel: String,
+    },
     /// An event of a channel's [connection](crate::connections).
     #[serde(rename = "since 3: Connection")]
     Connection {
