@@ -15,6 +15,7 @@ mod catalogue;
 mod changes;
 mod clients;
 mod config;
+mod connect;
 mod cut_off;
 mod damage;
 mod deliveries;

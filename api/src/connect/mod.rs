@@ -50,7 +50,9 @@ pub(super) fn reading() -> OpenApiRouter<AdminApi> {
 pub(super) fn operating() -> OpenApiRouter<AdminApi> {
     OpenApiRouter::new()
         .routes(routes!(put))
-        .routes(routes!(consent::begin, consent::get, consent::pasted))
+        .routes(routes!(consent::begin))
+        .routes(routes!(consent::get))
+        .routes(routes!(consent::pasted))
         .routes(routes!(key::export))
         .routes(routes!(key::import))
 }

@@ -149,7 +149,10 @@ pub(crate) async fn post(
             imports::opening(&admin, &headers, name.clone(), source == "new", dry_run).await?
         }
         _ => {
-            return Err(Problem::unprocessable("source", "source: \"shop\", \"ledger\" or \"new\""));
+            return Err(Problem::unprocessable(
+                "source",
+                "source: \"shop\", \"ledger\" or \"new\"",
+            ));
         }
     };
     if !dry_run {

@@ -150,7 +150,7 @@ fn troubles(admin: &AdminApi, data: &Data, name: &str) -> impl Iterator<Item = S
         "this node's config file has it too, and goes before its connection: take it out there"
             .into()
     });
-    let ending = config.and_then(|of| node::poll::watch::ending(of, base::clock::now_ms()));
+    let ending = config.and_then(|of| node::poll::upkeep::ending(of, base::clock::now_ms()));
     [locked, hidden, ending].into_iter().flatten()
 }
 

@@ -123,7 +123,7 @@ pub(crate) async fn examine(Examined { name, settings, .. }: Examined<'_>) -> Ex
     }
     // A channel needs marketplaces, and only its client can ask for them.
     let mut complete = settings.clone();
-    complete.0.entry(MARKETPLACES.into()).or_insert_with(|| "unknown".into());
+    complete.values.entry(MARKETPLACES.into()).or_insert_with(|| "unknown".into());
     let Some(channel) = result.channel(name, ChannelKind::Amazon, &complete) else { return result };
     let seller = channel.api.as_ref().and_then(AmazonSettings::of);
     let Some((Ok(orders), seller)) = seller.map(|of| (AmazonOrders::new(&of), of)) else {

@@ -1,6 +1,9 @@
 //! Promise: Shopify, Walmart and an adapter are connected with what a person types, and changing tokens are not lost.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
+use std::sync::Arc;
+
+use crate::token::MemoryTokens;
 use std::time::Duration;
 
 use channels::signature::{SignedRequest, verify};
@@ -205,7 +208,7 @@ async fn clients_share_a_refresh_token_that_changes() {
         let shop = start(of_shop, |of| of.rotates_tokens = true).await;
         let more = [("api.marketplaces", shop.options().amazon.marketplace_id.as_str())];
         let more = if kind == ChannelKind::Amazon { &more[..] } else { &[] };
-        let mut channel = Checked::of(&shop, kind, more).await.channel();
+        let channel = Checked::of(&shop, kind, more).await.channel();
         let alone = ChannelSource::new(&channel).unwrap();
         let id = shop.order_name(shop.sell_one("MUG", 1).unwrap()).unwrap();
         for _ in 0..2 {

@@ -15,7 +15,7 @@
 //! | `round`, `pages` | keep one poll from page to page; bound its pages |
 //! | `deleted` | finds orders that were deleted without a webhook |
 //! | `shipped` | finds listings that put shipped units back on sale |
-//! | `watch` | repairs subscriptions, and announces the end of credentials |
+//! | `upkeep` | repairs subscriptions, and announces the end of credentials |
 //! | `silenced` | finds webhooks that were made by hand, and that the channel has switched off |
 //! | `erp`, `deliveries` | report the stock and the kits of an ERP; make its deliveries |
 //! | `catalogue` | reads the catalogue, and fetches single listings |
@@ -32,7 +32,7 @@ mod quick;
 mod round;
 mod shipped;
 mod silenced;
-pub mod watch;
+pub mod upkeep;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,7 +47,7 @@ use sha2::{Digest, Sha256};
 use state::command::{Delivery, Fact};
 use state::connections::Stage;
 use state::order::Order;
-use tokio::sync::watch::Receiver;
+use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -129,7 +129,7 @@ pub async fn run<S: RecordStore>(
 ) {
     let asked = futures::future::join4(
         poller.ask(),
-        Box::pin(poller.watch()),
+        Box::pin(poller.keep_up()),
         Box::pin(poller.deliver()),
         Box::pin(poller.follow_catalogue()),
     );
@@ -505,7 +505,7 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
 async fn rest(
     poll_at: Option<Instant>,
     tried: &BTreeMap<String, Tried>,
-    changed: &mut Receiver<u64>,
+    changed: &mut watch::Receiver<u64>,
 ) {
     let now = Instant::now();
     let latest = poll_at.map_or(now + IDLE, |at| at.min(now + IDLE));

@@ -199,7 +199,7 @@ impl DatabaseChecks<'_> {
         let warehouses: Vec<Warehouse> =
             self.odoo.list("stock.warehouse", json!([]), &["lot_stock_id"]).await?;
         let named = given
-            .0
+            .values
             .iter()
             .filter_map(|(key, location)| Some((key.strip_prefix(LOCATIONS)?, location)));
         let mut own = named

@@ -33,7 +33,7 @@ async fn the_database_and_its_locations_are_found() {
         found.extend((version == 19).then_some(("api.login", "")));
         assert_eq!(
             exam.found.values,
-            found.into_iter().collect::<config::ChannelSettings>().0,
+            found.into_iter().collect::<config::ChannelSettings>().values,
             "{exam:?}"
         );
         assert_eq!((exam.other_places.len(), &*exam.other_places[0].id), (1, "30"));

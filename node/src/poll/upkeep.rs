@@ -43,7 +43,7 @@ pub fn ending(channel: &ChannelConfig, now: u64) -> Option<String> {
 }
 
 impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
-    pub(super) async fn watch(&self) {
+    pub(super) async fn keep_up(&self) {
         let (channel, name) = (&self.channel, self.channel.name.as_str());
         let subscribes =
             channel.webhook_url.is_some() || channel.is_connected && channel.sqs.is_some();
