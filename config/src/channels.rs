@@ -242,6 +242,12 @@ impl ChannelConfig {
         decoded.filter_map(Result::ok).filter(|key| !key.is_empty()).collect()
     }
 
+    fn derive_endpoint(&mut self) {
+        if self.kind == ChannelKind::Ebay && self.endpoint.is_none() {
+            self.endpoint = self.webhook_address();
+        }
+    }
+
     /// Derives the meaning of its orders, and the sites that may send them.
     fn derive_order_settings(&mut self) -> Result<(), String> {
         self.meaning.sites = self.own_sites();
@@ -284,6 +290,10 @@ impl ChannelConfig {
             if is_there && !kinds.contains(&kind) {
                 faults.push(format!("{key}: kind \"{kind}\" has no such key"));
             }
+        }
+        let has_refresh_token = self.api.as_ref().is_some_and(|api| api.refresh_token.is_some());
+        if kind == Shopify && has_refresh_token && !self.is_connected {
+            faults.push("api.refresh_token: Shopify's changes at each use, so only `channel connect` can keep it".into());
         }
         if let Some(Err(why)) = self.webhook_url.as_deref().map(check_base_url) {
             faults.push(format!("webhook_url: {why}"));
@@ -363,9 +373,7 @@ pub(super) fn check(
         if channel.rate.milli().is_none() {
             at_channel("rate.per_second must be between 0.001 and 1000000".into());
         }
-        if channel.kind == ChannelKind::Ebay && channel.endpoint.is_none() {
-            channel.endpoint = channel.webhook_address();
-        }
+        channel.derive_endpoint();
         channel.check_kind().into_iter().for_each(&mut at_channel);
         let mut unresolved = false;
         for secret in &mut channel.secrets {

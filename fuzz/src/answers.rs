@@ -2,7 +2,8 @@
 //! successful answers, and send its credentials to no other address.
 
 use base::http::{Answer, BASE, answer as set_answers};
-use config::ChannelConfig;
+use config::{ChannelConfig, ChannelKind, ChannelSettings};
+use connectors::connect::{self, KeyNeed, Subscribing};
 use connectors::source::ChannelSource;
 use connectors::{
     OfferAddress, OrderSource as _, PushError, PushTarget, QuantityApi as _, QuantityRow,
@@ -67,11 +68,44 @@ fn believed(kind: &str, asked: &str, headers: &HeaderMap, body: &[u8]) -> bool {
             "feed" => any_of(target.feed(&rows, "a").await, is_confirmed),
             "order" => source.order("101").await.is_ok_and(|told| told.is_some()),
             "changes" => changes(&source).await,
+            "examine" => !connect::examine("shop", channel.kind, &settings(channel.kind), true)
+                .await
+                .has_faults(),
+            "consent" => connect::consented(channel.kind, &settings(channel.kind), "a", b"code")
+                .await
+                .is_ok(),
+            "subscribe" => {
+                let channel = settings(channel.kind)
+                    .channel("shop", channel.kind)
+                    .expect("the settings are right");
+                let made = source.subscribe(&channel, Subscribing::Renew).await;
+                made.is_ok_and(|all| !all.found.is_empty() || !all.made.is_empty())
+            }
             _ => any_of(target.set(&rows, "a").await, is_confirmed),
         }
     });
     assert!(succeeds || !believed, "what no success said is believed");
     believed
+}
+
+/// The settings of a connected channel.
+fn settings(kind: ChannelKind) -> ChannelSettings {
+    let needed = connect::guide(kind).keys.iter().filter(|of| of.need != KeyNeed::ForConsent);
+    let keys = needed.map(|of| of.key).filter(|key| key.starts_with("api."));
+    let mut settings: ChannelSettings = keys.map(|key| (key, "who@example")).collect();
+    settings.set("api.base_url", format!("http://{BASE}"));
+    settings.set("webhook_url", "https://hooks.example");
+    settings.set("secret", "whsec_YSBzZWNyZXQgb2YgYSB0ZXN0IDAxMjM0");
+    settings.set("location", "main");
+    match kind {
+        ChannelKind::Amazon => {
+            settings.set("api.token_url", format!("http://{BASE}/token"));
+            settings.set("api.marketplaces", "ATVPDKIKX0DER");
+        }
+        ChannelKind::Odoo => settings.set("odoo.locations.8", "main"),
+        _ => {}
+    }
+    settings
 }
 
 async fn changes(source: &ChannelSource) -> bool {

@@ -3,8 +3,9 @@
 
 use std::path::Path;
 
-use config::Config;
+use config::{ChannelKind, ChannelSettings, Config};
 use connectors::PushTarget;
+use connectors::connect::consent_page;
 use connectors::source::ChannelSource;
 use state::command::Command;
 use state::reply::Reply;
@@ -16,6 +17,7 @@ pub(crate) fn any(input: &[u8]) {
     if text.contains("/dev") || text.contains("/proc") {
         return;
     }
+    connected(text);
     let config = match Config::parse(text, Path::new("stockraft.toml")) {
         Ok(config) => config,
         Err(faults) => {
@@ -33,4 +35,18 @@ pub(crate) fn any(input: &[u8]) {
     };
     let (reply, _) = State::default().apply(Stamp { index: 1, now: 1_795_186_800_000 }, seed);
     assert!(!matches!(reply, Reply::Rejected(_)), "the cluster refuses what was read: {reply:?}");
+}
+
+/// Takes each line as a setting of a connected channel.
+fn connected(text: &str) {
+    let settings: ChannelSettings = text.lines().filter_map(|line| line.split_once('=')).collect();
+    for kind in ChannelKind::ALL {
+        match settings.channel("shop", kind) {
+            Ok(channel) => drop((PushTarget::new(&channel), ChannelSource::new(&channel))),
+            Err(faults) => {
+                assert!(!faults.concat().trim().is_empty(), "nothing is said to be wrong")
+            }
+        }
+        let _ = consent_page(kind, &settings, "a", "https://hooks.example");
+    }
 }

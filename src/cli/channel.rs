@@ -224,13 +224,13 @@ pub(super) async fn run(command: ChannelCommand) -> Result<(), CommandError> {
     match command {
         ChannelCommand::List { target } => manage::list(&target).await?,
         ChannelCommand::Add { channel, target } => {
-            operate(&target, operation(&channel, "add")).await?
+            operate(&target, operation(&channel, "add")).await?;
         }
         ChannelCommand::Set(args) => manage::set(args).await?,
         ChannelCommand::Remove(args) => Box::pin(manage::remove(args)).await?,
         ChannelCommand::Close(args) => manage::close(args).await?,
         ChannelCommand::Open { channel, target } => {
-            operate(&target, operation(&channel, "open")).await?
+            operate(&target, operation(&channel, "open")).await?;
         }
         ChannelCommand::Export(args) => Box::pin(live::export(args)).await?,
         ChannelCommand::Status { channel, target } => status(&target, &channel).await?,

@@ -12,7 +12,7 @@ use alloc::{format, vec};
 use serde::{Deserialize, Serialize};
 
 use crate::catalogue::{CatalogueRequest, LinkMode};
-use crate::channel::Definition;
+use crate::channel::{Definition, Reading};
 use crate::limits::CHANNELS_MAX;
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
@@ -61,6 +61,8 @@ pub struct Connection {
     pub account: String,
     /// True if its orders are polled.
     pub is_polled: bool,
+    /// True if a person chose the secret of its webhooks.
+    pub is_secret_given: bool,
     /// Log index at which the settings were set.
     pub version: u64,
     /// How far it is.
@@ -132,6 +134,8 @@ pub struct NewConnection {
     pub account: String,
     /// True if its orders are polled.
     pub is_polled: bool,
+    /// True if a person chose the secret of its webhooks.
+    pub is_secret_given: bool,
     /// The hash of its refresh token, if it has one.
     pub refresh_token: Option<Key>,
     /// How far its listings link themselves, if that is to be set.
@@ -170,6 +174,11 @@ impl Connections {
     #[must_use]
     pub fn stage(&self, channel: &str) -> Stage {
         self.known.get(channel).map_or(Stage::Done, |known| known.stage)
+    }
+
+    /// Returns true while a connection lacks its opening count.
+    pub(crate) fn is_any_new(&self) -> bool {
+        self.known.values().any(|known| known.stage < Stage::Done)
     }
 
     /// The times after which a poll of a channel must begin.
@@ -228,7 +237,7 @@ impl State {
                 all.known.get_mut(channel).into_iter().for_each(|known| known.stage = Stage::Done);
             }
             ConnectionEvent::Subscribed { check, made } => {
-                notices = self.subscribed(work, channel, check, &made)
+                notices = self.subscribed(work, channel, check, &made);
             }
             ConnectionEvent::Ends { at, why } => {
                 let watch = all.watches.entry(channel.into()).or_default();
@@ -242,8 +251,15 @@ impl State {
     }
 
     fn connect(&mut self, work: &mut Work, channel: &str, new: NewConnection) -> Reply {
-        let NewConnection { mut definition, settings, account, is_polled, refresh_token, linking } =
-            new;
+        let NewConnection {
+            mut definition,
+            settings,
+            account,
+            is_polled,
+            is_secret_given,
+            refresh_token,
+            linking,
+        } = new;
         let (all, former) = (&self.data.connections, self.data.channels.get(channel));
         let mut others = all.known.iter().filter(|(name, _)| *name != channel);
         if let Some((other, _)) = others.find(|(_, known)| known.account == account) {
@@ -259,9 +275,12 @@ impl State {
             ));
         }
         let known = all.known.get(channel);
-        let is_same_shop = known.is_none_or(|known| known.account == account);
-        definition.shadow =
-            former.is_none_or(|of| of.definition.shadow || !of.definition.fetches) || !is_same_shop;
+        let is_at =
+            |of: &Definition| of.settings.get("base_url") == definition.settings.get("base_url");
+        let is_same_shop = known.map_or(former.is_some_and(|of| is_at(&of.definition)), |known| {
+            known.account == account
+        });
+        definition.shadow = !is_same_shop || former.is_none_or(|of| of.definition.shadow);
         let first = if definition.shadow { Stage::Catalogue } else { Stage::Done };
         let stage = known.filter(|_| is_same_shop).map_or(first, |known| known.stage);
         let linking = linking.or(former.is_none().then_some(LinkMode::Create));
@@ -275,13 +294,26 @@ impl State {
         // Refused credentials pause a channel for a time. A person's pause has no end, and stays.
         if let Some(known) = self.data.channels.get_mut(channel) {
             known.paused.take_if(|paused| paused.until.is_some());
+            if !is_same_shop {
+                // Its open orders and its quantities are read anew.
+                known.cursor = None;
+                known.reading =
+                    (known.definition.pushes && known.pushed.is_some()).then(Reading::default);
+            }
         }
         let all = &mut self.data.connections;
         all.drafts.remove(channel);
         all.tokens.retain(|(of, given), _| of != channel || Some(*given) == refresh_token);
         all.known.insert(
             channel.into(),
-            Connection { settings, account, is_polled, version: work.stamp.index, stage },
+            Connection {
+                settings,
+                account,
+                is_polled,
+                is_secret_given,
+                version: work.stamp.index,
+                stage,
+            },
         );
         Reply::Done
     }
@@ -341,7 +373,13 @@ impl State {
             Stage::Catalogue => data.catalogues.is_linked(name).then_some(Stage::Orders),
             Stage::Orders => channel.cursor.map(|_| Stage::Readings),
             Stage::Readings => {
-                let is_read = self.counts(name).unread == 0 && data.walk.is_none();
+                // One that was live has older readings, which do not count.
+                let waiting = if channel.pushed.is_some() {
+                    self.due().count(name) > 0
+                } else {
+                    self.counts(name).unread > 0
+                };
+                let is_read = !waiting && data.walk.is_none() && channel.reading.is_none();
                 is_read.then(|| Stage::LateOrders(data.now + channel.lists_most_within_ms()))
             }
             Stage::Fetching => is_fetched().then_some(Stage::Opening),

@@ -330,7 +330,6 @@ impl State {
         (reply, work.effects)
     }
 
-    #[expect(clippy::too_many_lines, reason = "one arm for each command")]
     pub(crate) fn carry_out(&mut self, work: &mut Work, mut command: Command) -> Reply {
         let now = work.stamp.now;
         self.data.names.renames.update(&mut command);

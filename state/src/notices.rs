@@ -104,6 +104,8 @@ pub(crate) struct SkuBefore {
     available: i64,
     /// See [`shortfalls`].
     short: BTreeMap<Id, i64>,
+    /// True if a person has counted it at some location.
+    is_counted: bool,
 }
 
 /// Shortfalls by location: how far the available units are below zero.
@@ -117,7 +119,9 @@ impl Work {
     /// Notes how a SKU was before the command, unless that was noted already.
     pub(crate) fn note(&mut self, sku: &str, stock: &Stock) {
         if !self.before.contains_key(sku) {
-            let before = SkuBefore { available: stock.available(), short: shortfalls(stock) };
+            let is_counted = stock.levels.iter().any(|(_, level)| level.is_counted);
+            let before =
+                SkuBefore { available: stock.available(), short: shortfalls(stock), is_counted };
             self.before.insert(sku.to_string(), before);
         }
     }
@@ -152,6 +156,10 @@ impl State {
         let mut noted = core::mem::take(&mut work.noted);
         for (sku, before) in core::mem::take(&mut work.before) {
             let Some(stock) = self.data.stock.get(sku.as_str()) else { continue };
+            // The open orders of a new shop come before its opening count, and are no shortfall.
+            if !before.is_counted && self.data.connections.is_any_new() {
+                continue;
+            }
             let (available, after) = (stock.available(), shortfalls(stock));
             let low = stock.low_at.filter(|low| available <= *low && before.available > *low);
             let low = low.map(|low_at| NoticeEvent::Low { available, low_at });

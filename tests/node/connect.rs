@@ -78,6 +78,7 @@ async fn shops_that_one_node_connects_are_pushed_by_another() {
         assert_eq!((&level["on_hand"], &level["available"]), (&json!(10), &json!(7)), "{said}");
     });
     join_all(connected).await;
+    assert!(!notices(first).await.contains("shortfall"));
     let subscribed =
         |store: &SimulatedShop| store.subscriptions().iter().filter(|of| of.is_on).count();
     let before: Vec<usize> = shops.iter().map(subscribed).collect();
@@ -104,7 +105,11 @@ async fn shops_that_one_node_connects_are_pushed_by_another() {
     for store in shops.iter().filter(|store| store.options().kind != ShopKind::Odoo) {
         shows(store, &[(&store.options().name, 12)]).await;
     }
+    credentials_are_hidden_and_restored(cluster, &shops).await;
+}
 
+async fn credentials_are_hidden_and_restored(mut cluster: Cluster, shops: &[SimulatedShop]) {
+    let node = &cluster.nodes[1];
     let files = tempfile::tempdir().unwrap();
     let [backup, key] = ["backup", "key"].map(|name| files.path().join(name).display().to_string());
     say(node, &format!("cluster backup {backup}")).await.unwrap();
@@ -191,6 +196,10 @@ async fn mistakes_are_named_and_change_nothing() {
         say(node, "channel connect woo --api base_url=http://127.0.0.1:1").await,
         "must be given again",
     );
+    refuses(
+        say(node, "channel connect woo --webhook-url https://me:pass@a.example").await,
+        "password",
+    );
     let answer: Value = node.get("/v1/channels/woo/connection").await;
     assert_eq!(
         node.send("PUT", "/v1/channels/woo/connection", Some(&answer)).await.unwrap().status,
@@ -205,6 +214,25 @@ async fn mistakes_are_named_and_change_nothing() {
     );
     say(node, "channel connect ebay --opening ledger --live").await.unwrap();
     shows(&ebay, &[("MUG", 10)]).await;
+    // What the shop was told is no count.
+    for line in
+        ["channel close ebay", "channel shadow ebay", "channel connect ebay --opening shop --yes"]
+    {
+        say(node, line).await.unwrap();
+        shows(&ebay, &[("MUG", 0)]).await;
+    }
+    assert_eq!(node.get("/v1/stock/MUG").await["on_hand"], 10);
     say(node, "channel remove woo --abandon").await.unwrap();
     until_true("its webhooks are deleted", async || woo.subscriptions().is_empty()).await;
+}
+
+// A shop that had sold ahead of stock gave the ledger units that nobody had.
+#[tokio::test(flavor = "multi_thread")]
+async fn units_that_a_shop_owes_are_not_counted() {
+    let cluster = Cluster::start(1, |_| {}).await;
+    let store = start(ShopKind::WooCommerce, "MUG", 3).await;
+    store.sell_one("MUG", 3).unwrap();
+    store.set_available("MUG", -1).unwrap();
+    connect(&cluster.nodes[0], "woo", &store, "--opening shop --live").await.unwrap();
+    assert_eq!(cluster.nodes[0].get("/v1/stock/MUG").await["on_hand"], 2);
 }

@@ -13,7 +13,7 @@ async fn a_channel_goes_live_is_closed_and_is_removed() {
     options.items.iter_mut().for_each(|item| item.units = 7);
     let in_shadow = "[[channel]]\nshadow = true";
     let seller = Seller::start(vec![options], |node| {
-        node.more = node.more.replace("[[channel]]", in_shadow)
+        node.more = node.more.replace("[[channel]]", in_shadow);
     })
     .await;
     let (node, store) = (seller.node(), &seller.shops[0]);

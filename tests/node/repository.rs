@@ -214,7 +214,9 @@ fn the_commented_settings_of_the_default_config_work() {
         let set = shown.lines().filter(|line| line.contains(&format!(": {value}")));
         set.filter_map(|line| Some(line.trim().split_once(": ")?.0.to_string())).collect()
     };
-    let unexplained: Vec<_> = keys("None").difference(&keys("Some(")).cloned().collect();
+    let mut unexplained: Vec<_> = keys("None").difference(&keys("Some(")).cloned().collect();
+    // No file sets the store of tokens.
+    unexplained.retain(|key| key != "tokens");
     assert!(unexplained.is_empty(), "not every setting is explained: {unexplained:?}");
     let kinds: BTreeSet<&str> = config.channels.iter().map(|c| c.kind.name()).collect();
     assert_eq!(kinds.len(), 7, "{kinds:?}");

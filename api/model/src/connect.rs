@@ -34,6 +34,7 @@ pub struct KindKey {
 
 /// The settings of a connection. You can send back the answer of `GET`: its other fields are ignored.
 #[derive(Clone, Default, Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
 pub struct ConnectRequest {
     /// Needed for a new channel.
     pub kind: Option<String>,
@@ -116,6 +117,8 @@ pub struct ShopLevel {
 /// Where a channel and the ledger differ.
 #[derive(Default, Deserialize, Serialize, ToSchema)]
 pub struct OpeningDetails {
+    /// True if the channel is or was live. Then its quantities are no count.
+    pub shows_ledger: bool,
     /// Levels in which both agree. An ERP does not list these.
     pub same: u64,
     /// Levels that the ledger never counted.

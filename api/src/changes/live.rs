@@ -157,6 +157,8 @@ async fn go_live(
     if !channel.definition.shadow {
         return Ok(None);
     }
+    // Until then the ledger lacks its open orders, and would offer their units again.
+    crate::connect::opening::ready(admin, name)?;
     let definition = Definition { shadow: false, ..channel.definition.clone() };
     let command = Command::PutChannel { name: name.into(), definition };
     let (tried, own) = (command.clone(), name.to_string());

@@ -24,6 +24,7 @@ use connectors::source::ChannelSource;
 use model::connect::{CheckResult, ConnectRequest, ConnectionDetails, KindDetails, KindKey};
 use state::Command;
 use state::connections::{ConnectionEvent, NewConnection};
+use state::policy::Policy;
 use utoipa_axum::router::OpenApiRouter;
 
 use super::extract::{Json, Path, RequestBody};
@@ -34,9 +35,6 @@ use settings::Wanted;
 
 /// How long the checks of a channel may take together.
 const CHECKS_TIMEOUT: Duration = Duration::from_secs(90);
-/// The fields of a request, and those of an answer that is sent back.
-const MEMBERS: [&str; 7] =
-    ["kind", "settings", "linking", "credentials", "steps", "notes", "checks"];
 
 /// The operations that read.
 pub(super) fn reading() -> OpenApiRouter<AdminApi> {
@@ -103,7 +101,7 @@ async fn put(
     Path(name): Path<String>,
     body: RequestBody,
 ) -> Result<Json<ConnectionDetails>, Problem> {
-    let request: ConnectRequest = body.json_of(&MEMBERS)?;
+    let request = body.json_of_answer::<ConnectRequest, ConnectionDetails>()?;
     let linking = request.linking.as_deref().map(catalogue::mode).transpose()?;
     let mut wanted = Wanted::of(&admin, &name, request).await?;
     wanted.complete()?;
@@ -114,7 +112,8 @@ async fn put(
             "the channel answers too slowly for its checks: try again later",
         )
     })?;
-    let checks = checks(&name, wanted.kind, &exam, &wanted.settings)?;
+    let mut checks = checks(&name, wanted.kind, &exam, &wanted.settings)?;
+    checks.extend(check_policies(&admin, &name));
     let channel = wanted.take(&exam)?;
     let address = channel.api.as_ref().map(|api| api.base_url.as_str()).unwrap_or_default();
     check_file(&admin, &channel, address)?;
@@ -122,6 +121,7 @@ async fn put(
         definition: wanted.definition(&channel, admin.config.ingest.dedup_window.0),
         account: format!("{} {}", wanted.kind, exam.account.as_deref().unwrap_or(address)),
         is_polled: channel.poll.every().0 > 0,
+        is_secret_given: wanted.is_secret_given,
         refresh_token: node::credentials::refresh_token(&wanted.settings),
         settings: wanted.seal(&admin)?,
         linking,
@@ -129,10 +129,17 @@ async fn put(
     let target = |of: &ChannelConfig| {
         (of.webhook_address(), of.sqs.as_ref().map(|sqs| sqs.queue_url.clone()))
     };
+    let command =
+        Command::Connection { channel: name.clone(), event: ConnectionEvent::Connect(new.into()) };
     // Some services allow one subscription for a topic, so the former ones go first.
-    unsubscribe(admin.vault.channel(&name).ok().filter(|of| target(of) != target(&channel))).await;
-    let event = ConnectionEvent::Connect(new.into());
-    admin.change(&Command::Connection { channel: name.clone(), event }).await?;
+    if let Some(former) =
+        admin.vault.channel(&name).ok().filter(|of| target(of) != target(&channel))
+    {
+        let tried = command.clone();
+        admin.rehearse(|rehearsal| rehearsal.apply(tried)).await?;
+        unsubscribe(Some(former)).await;
+    }
+    admin.change(&command).await?;
     Ok(Json(ConnectionDetails { checks, ..progress::details(&admin, &name)? }))
 }
 
@@ -171,6 +178,23 @@ fn checks(
         }
     });
     Ok(found.chain(places).collect())
+}
+
+/// Warns if a policy has values for single channels, and none for this one.
+fn check_policies(admin: &AdminApi, name: &str) -> Option<CheckResult> {
+    let lacks = |policy: &&Policy| {
+        policy.channels().next().is_some() && policy.channels().all(|of| of != name)
+    };
+    let replica = admin.read();
+    let sku = &replica.state().data().policies.iter().find(lacks)?.sku;
+    Some(CheckResult {
+        what: format!(
+            "the policy for {sku:?} has buffers, bounds or weights for other channels, and none for this one"
+        ),
+        cure: Some(format!(
+            "Look at `stockraft policy list`, and set them with `stockraft policy set --channel {name}`"
+        )),
+    })
 }
 
 /// Refuses a shop that this node's config file has under another name.

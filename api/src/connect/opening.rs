@@ -57,7 +57,14 @@ fn shown(
     for listing in data.listed_on(name, sku).map(|(_, listing)| listing.get()) {
         let location = channel.location_of(&listing);
         if let Some(least) = listing.least().filter(|_| !listing.leaves && !location.is_empty()) {
-            let units = least + listing.open.restocked + listing.missing();
+            // Some kinds read a quantity below zero as 0. Their catalogues have the units that were sold ahead of stock.
+            let entry =
+                data.catalogues.entries.get(&(name.into(), listing.spec.id.as_str().into()));
+            let item = entry.map(|entry| entry.get().item).filter(|of| of.places.len() < 2);
+            let owed = item
+                .and_then(|of| of.quantity)
+                .filter(|units| *units < 0 && listing.shown == Some(0));
+            let units = owed.unwrap_or(least + listing.open.restocked + listing.missing());
             lowest
                 .entry(location.into())
                 .and_modify(|of: &mut i64| *of = units.min(*of))
@@ -68,7 +75,7 @@ fn shown(
 }
 
 /// The channel, once its orders and quantities are read.
-fn ready(admin: &AdminApi, name: &str) -> Result<Channel, Problem> {
+pub(crate) fn ready(admin: &AdminApi, name: &str) -> Result<Channel, Problem> {
     let replica = admin.read();
     let data = replica.state().data();
     let channel = data
@@ -84,6 +91,12 @@ fn ready(admin: &AdminApi, name: &str) -> Result<Channel, Problem> {
     Ok(channel.clone())
 }
 
+/// Returns true if the channel shows what the ledger has told it. That lacks the buffers and the shares of the others.
+fn shows_ledger(data: &Data, name: &str, channel: &Channel) -> bool {
+    channel.definition.is_told()
+        || channel.pushed.is_some() && data.connections.stage(name) == Stage::Done
+}
+
 /// Where a channel and the ledger differ.
 #[utoipa::path(get, path = "/v1/channels/{channel}/opening", operation_id = "get_opening", tag = "channels",
     params(("channel" = String, Path)),
@@ -93,9 +106,10 @@ pub(super) async fn get(
     State(admin): State<AdminApi>,
     Path(name): Path<String>,
 ) -> Result<Json<OpeningDetails>, Problem> {
-    ready(&admin, &name)?;
+    let channel = ready(&admin, &name)?;
     let details = admin.look(move |frozen, _| {
-        let mut details = OpeningDetails::default();
+        let shows_ledger = shows_ledger(&frozen.data, &name, &channel);
+        let mut details = OpeningDetails { shows_ledger, ..OpeningDetails::default() };
         for level in shop_levels(&frozen.data, &name) {
             match level.ledger {
                 None => details.uncounted += 1,
@@ -130,16 +144,16 @@ pub(crate) async fn post(
 ) -> Result<Json<Imported>, Problem> {
     admin.barrier().await?;
     let channel = ready(&admin, &name)?;
+    let is_told = shows_ledger(admin.read().state().data(), &name, &channel);
     let answer = match source.as_str() {
         "ledger" => Imported { kind: "levels".into(), dry_run, ..Imported::default() },
-        // Its quantities lack the buffers and the shares of the others.
-        "shop" if channel.definition.is_told() => {
+        "shop" if is_told => {
             let why = format!(
-                "{name:?} is live, so it shows what the ledger has told it: count the stock instead"
+                "{name:?} is or was live, so it shows what the ledger has told it: count the stock instead"
             );
             return Err(Problem::conflict("live", why));
         }
-        "new" if channel.closed.is_some() => {
+        "shop" | "new" if channel.closed.is_some() => {
             return Err(Problem::conflict(
                 "closed",
                 format!("{name:?} is closed, so it shows 0: open it first"),

@@ -4,6 +4,7 @@ use axum::extract::State;
 use config::ChannelConfig;
 use model::connect::{ConnectionDetails, ConnectionStep};
 use state::Data;
+use state::channel::Channel;
 use state::connections::{Connection, Stage};
 
 use crate::changes::preview::counted;
@@ -30,23 +31,44 @@ pub(super) fn details(admin: &AdminApi, name: &str) -> Result<ConnectionDetails,
             "{name:?} is not connected: `stockraft channel connect {name}` does that"
         ))
     })?;
-    let (stage, catalogue, counts) =
+    Ok(ConnectionDetails {
+        kind: channel.definition.kind.clone(),
+        settings: connection.settings.open.clone(),
+        credentials: connection.settings.credential_keys.clone(),
+        steps: steps(state, name, connection, channel, config.as_ref()),
+        notes: troubles(admin, data, name)
+            .chain(admin.measures.notes.of(name))
+            .chain(channel.paused.iter().map(|of| format!("paused: {}", of.why)))
+            .collect(),
+        checks: Vec::new(),
+    })
+}
+
+fn steps(
+    state: &state::State,
+    name: &str,
+    connection: &Connection,
+    channel: &Channel,
+    config: Option<&ChannelConfig>,
+) -> Vec<ConnectionStep> {
+    let data = state.data();
+    let (reached, catalogue, counts) =
         (connection.stage, state.catalogue_counts(name), state.counts(name));
     let step = |step: &str, done, detail| ConnectionStep { step: step.into(), done, detail };
     let unlinked = match catalogue.unlinked {
-        unlinked if unlinked == 0 || stage == Stage::Catalogue => String::new(),
+        unlinked if unlinked == 0 || reached == Stage::Catalogue => String::new(),
         unlinked => {
             format!("; {unlinked} need you: `stockraft channel listings {name} --unlinked`")
         }
     };
     let orders = if !connection.is_polled {
         "it is not polled, so its open orders are unknown, and count as shipped".into()
-    } else if stage > Stage::Orders {
+    } else if reached > Stage::Orders {
         "the open orders are taken over".into()
     } else {
         format!("being read; the ledger has {}", data.orders.entries().len())
     };
-    let quantities = match (stage, state.failures().count(name)) {
+    let quantities = match (reached, state.failures().count(name)) {
         (Stage::Catalogue | Stage::Orders | Stage::Readings, _) => {
             format!("{} of {} read", counts.listed - counts.unread, counts.listed)
         }
@@ -59,7 +81,7 @@ pub(super) fn details(admin: &AdminApi, name: &str) -> Result<ConnectionDetails,
         }
     };
     let opening = match counts.uncounted {
-        _ if stage < Stage::Done => {
+        _ if reached < Stage::Done => {
             format!("to be chosen: `stockraft channel connect {name} --opening shop` or `ledger`")
         }
         0 => "chosen".into(),
@@ -75,29 +97,18 @@ pub(super) fn details(admin: &AdminApi, name: &str) -> Result<ConnectionDetails,
         (false, true) => "it is told its quantities".into(),
         (false, false) => "it is listened to, and gets no quantities".into(),
     };
-    let steps = vec![
+    vec![
         step(
             "catalogue",
-            stage > Stage::Catalogue,
+            reached > Stage::Catalogue,
             counted(catalogue.listings, "listing") + &unlinked,
         ),
-        step("orders", stage > Stage::Orders, orders),
-        webhooks(data, name, connection, config.as_ref()),
-        step("quantities", stage >= Stage::Opening, quantities),
-        step("opening", stage == Stage::Done, opening),
+        step("orders", reached > Stage::Orders, orders),
+        webhooks(data, name, connection, config),
+        step("quantities", reached >= Stage::Opening, quantities),
+        step("opening", reached == Stage::Done, opening),
         step("live", !channel.definition.shadow, live),
-    ];
-    Ok(ConnectionDetails {
-        kind: channel.definition.kind.clone(),
-        settings: connection.settings.open.clone(),
-        credentials: connection.settings.credential_keys.clone(),
-        steps,
-        notes: troubles(admin, data, name)
-            .chain(admin.measures.notes.of(name))
-            .chain(channel.paused.iter().map(|of| format!("paused: {}", of.why)))
-            .collect(),
-        checks: Vec::new(),
-    })
+    ]
 }
 
 fn webhooks(

@@ -46,14 +46,7 @@ impl Wanted {
         name: &str,
         request: ConnectRequest,
     ) -> Result<Self, Problem> {
-        if !is_channel_name(name) {
-            return Err(Problem::unprocessable("name", CHANNEL_NAME_RULE));
-        } else if admin.config.channel(name).is_some_and(|of| !of.is_connected) {
-            let why = format!(
-                "this node's config file has {name:?}: choose another name, or take it out of each node's file first"
-            );
-            return Err(Problem::conflict("in_file", why));
-        }
+        check_name(admin, name)?;
         admin.barrier().await?;
         let (former, connection, draft, location) = {
             let replica = admin.read();
@@ -90,8 +83,9 @@ impl Wanted {
         admin.vault.prepare().await.map_err(Problem::not_begun)?;
         let given: ChannelSettings =
             request.settings.iter().map(|(key, value)| (key, value.trim())).collect();
-        let (is_secret_given, is_push_given) =
-            (given.get("secret").is_some(), given.get("push").is_some());
+        let is_push_given = given.get("push").is_some();
+        let was_secret_given = connection.as_ref().is_some_and(|of| of.is_secret_given);
+        let is_secret_given = was_secret_given || given.get("secret").is_some();
         let settings = defaults(kind, former.as_ref(), location);
         let mut wanted = Self {
             name: name.into(),
@@ -112,18 +106,35 @@ impl Wanted {
             }
         }
         wanted.add(given);
+        wanted.is_secret_given &= wanted.settings.get("secret").is_some();
+        wanted.tidy_addresses()?;
+        wanted.settings = admin.vault.with_tokens(name, wanted.settings);
+        Ok(wanted)
+    }
+
+    /// Takes the usual forms of the public address, and refuses a password in any address: it would not be encrypted.
+    fn tidy_addresses(&mut self) -> Result<(), Problem> {
         // People paste the whole address of the webhooks too.
-        if let Some(url) = wanted.settings.get("webhook_url") {
+        if let Some(url) = self.settings.get("webhook_url") {
             let url = url.trim_end_matches('/');
             let url = url
-                .strip_suffix(&format!("/webhooks/{name}"))
+                .strip_suffix(&format!("/webhooks/{}", self.name))
                 .or(url.strip_suffix("/webhooks"))
                 .unwrap_or(url);
             let scheme = if url.contains("://") { "" } else { "https://" };
-            wanted.settings.set("webhook_url", [scheme, url].concat());
+            self.settings.set("webhook_url", [scheme, url].concat());
         }
-        wanted.settings = admin.vault.with_tokens(name, wanted.settings);
-        Ok(wanted)
+        let has_user = |url: &str| {
+            url.split("://")
+                .last()
+                .and_then(|rest| rest.split('/').next())
+                .is_some_and(|host| host.contains('@'))
+        };
+        let found =
+            self.settings.values.iter().find(|(key, url)| key.ends_with("_url") && has_user(url));
+        found.map_or(Ok(()), |(key, _)| {
+            Err(wrong(format!("{key}: an address must not have a user or a password")))
+        })
     }
 
     /// Adds settings. No credential goes to another address than the one with which it was given.
@@ -225,6 +236,8 @@ fn defaults(
     settings.set("rate.per_second", per_second);
     settings.set("rate.burst", former.map_or(rate.burst, |of| of.burst).to_string());
     settings.set("rate.per_day", former.map_or(rate.per_day, |of| of.per_day).to_string());
+    let place = former.and_then(|of| of.settings.get("location_id"));
+    settings.set("api.location_id", place.cloned().unwrap_or_default());
     settings.set("location", former.map(|of| of.location.clone()).or(location).unwrap_or_default());
     settings
         .set("home", former.and_then(|of| of.home).map(|id| id.to_string()).unwrap_or_default());
@@ -233,4 +246,16 @@ fn defaults(
         former.map(|of| format!("{}ms", of.dedup_window_ms)).unwrap_or_default(),
     );
     settings
+}
+
+fn check_name(admin: &AdminApi, name: &str) -> Result<(), Problem> {
+    if !is_channel_name(name) {
+        return Err(Problem::unprocessable("name", CHANNEL_NAME_RULE));
+    } else if admin.config.channel(name).is_some_and(|of| !of.is_connected) {
+        let why = format!(
+            "this node's config file has {name:?}: choose another name, or take it out of each node's file first"
+        );
+        return Err(Problem::conflict("in_file", why));
+    }
+    Ok(())
 }

@@ -2,8 +2,6 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
 use std::sync::Arc;
-
-use crate::token::MemoryTokens;
 use std::time::Duration;
 
 use channels::signature::{SignedRequest, verify};
@@ -13,6 +11,7 @@ use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
 
 use super::*;
 use crate::OrderSource as _;
+use crate::token::MemoryTokens;
 
 async fn start(kind: ShopKind, change: impl FnOnce(&mut ShopOptions)) -> SimulatedShop {
     let items = vec![ShopItem { sku: "MUG".into(), listing: 11, units: 9 }];
@@ -32,7 +31,9 @@ impl Checked {
     /// An empty value in `more` removes its key.
     async fn of(shop: &SimulatedShop, kind: ChannelKind, more: &[(&str, &str)]) -> Self {
         let mut settings: ChannelSettings = shop_settings(shop).into_iter().collect();
-        more.iter().for_each(|(key, value)| settings.set(*key, *value));
+        for (key, value) in more {
+            settings.set(*key, *value);
+        }
         settings.values.retain(|_, value| !value.is_empty());
         let is_given = settings.get("secret").is_some();
         settings.tokens = Some(Arc::new(MemoryTokens::default()));

@@ -218,10 +218,6 @@ impl Ebay {
         if items == Some(0) && given.get("rate.per_day").is_none_or(|calls| calls == "0") {
             result.good("all listings are of Seller Hub, for which eBay allows 5,000 calls a day");
             result.found.set("rate.per_day", "5000");
-            if given.get("rate.per_second").is_none() {
-                result.found.set("rate.per_second", GUIDE.rate.per_second.to_string());
-                result.found.set("rate.burst", GUIDE.rate.burst.to_string());
-            }
         }
         if channel.webhook_url.is_none() {
             return Ok(());

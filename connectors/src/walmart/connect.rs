@@ -118,7 +118,14 @@ pub(crate) async fn examine(asked: Examined<'_>) -> Examination {
     }
     // A key may lack the right to read the seller's settings. All sellers share the address, so it cannot stand in.
     let profile = seller.parsed::<Profile>(|| ApiCall::get("/v3/settings/partnerprofile")).await;
-    let account = profile.map_or(settings.client_id, |of| quoted(&of.partner.partner_id));
+    let account = match profile {
+        Ok(profile) => quoted(&profile.partner.partner_id),
+        Err(error @ (ApiError::Limited { .. } | ApiError::Unreachable(_))) => {
+            exam.failed("reading the seller's profile", &error, "");
+            return exam;
+        }
+        Err(_) => settings.client_id,
+    };
     locate(&mut exam, &seller, asked.settings.get("api.location_id"), &account).await;
     exam.account = Some(account);
     exam.check_webhook_url(&channel);

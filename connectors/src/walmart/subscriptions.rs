@@ -73,8 +73,7 @@ impl WalmartOrders {
                     let (ApiError::Refused(why) | ApiError::Unauthorised(why)) = error else {
                         return Err(error);
                     };
-                    let why =
-                        channel.secrets.iter().fold(why, |why, of| why.replace(of.expose(), "…"));
+                    let why = channel.without_secrets(&why);
                     all.missing.get_or_insert(format!(
                         "Walmart refuses {event}: {why}. Check webhook_url and the key's rights"
                     ));

@@ -74,7 +74,7 @@ pub fn shop_settings(shop: &SimulatedShop) -> Vec<(String, String)> {
             );
         }
         ShopKind::WooCommerce => {
-            all.extend([("api.consumer_key", id), ("api.consumer_secret", key)])
+            all.extend([("api.consumer_key", id), ("api.consumer_secret", key)]);
         }
         ShopKind::Amazon => {
             all.extend(client(key));

@@ -45,11 +45,10 @@ pub struct OperatorNotice {
 }
 
 impl OperatorNotice {
-    /// Converts a notice for the API.
-    #[must_use]
-    pub fn new(id: String, notice: &notices::Notice) -> Self {
+    /// The fields that all events have.
+    fn bare(id: String, notice: &notices::Notice) -> Self {
         let (time, sku) = (rfc3339(notice.time), notice.sku.clone());
-        let empty = Self {
+        Self {
             id,
             time,
             event: "covered",
@@ -62,7 +61,13 @@ impl OperatorNotice {
             change: None,
             feed: None,
             detail: None,
-        };
+        }
+    }
+
+    /// Converts a notice for the API.
+    #[must_use]
+    pub fn new(id: String, notice: &notices::Notice) -> Self {
+        let empty = Self::bare(id, notice);
         match &notice.event {
             NoticeEvent::Covered { location } => Self { location: Some(location.clone()), ..empty },
             NoticeEvent::Shortfall { location, units } => Self {

@@ -133,7 +133,7 @@ impl ConnectArgs {
         let again = |_: &CommandError| {
             say_error(&format!(
                 "the cluster goes on by itself: `stockraft channel connect {name}` shows how far it is"
-            ))
+            ));
         };
         self.connection()
             .await
@@ -248,7 +248,7 @@ async fn follow(args: &ConnectArgs) -> Result<Answer<ConnectionDetails>, Command
 }
 
 fn differences(name: &str, found: &OpeningDetails) -> Rows {
-    let OpeningDetails { same, uncounted, different, differences } = found;
+    let OpeningDetails { same, uncounted, different, differences, .. } = found;
     let mut rows = vec![vec![format!(
         "{name} and the ledger: {different} quantities differ, {same} agree, {uncounted} were never counted"
     )]];
@@ -266,7 +266,10 @@ async fn opening(args: &ConnectArgs, is_erp: bool) -> Result<bool, CommandError>
         ask_patiently::<OpeningDetails>(target, ApiCall::get(&args.path("opening")), PATIENCE)
             .await?;
     let rows = [vec![Vec::new()], differences(name, &found)].concat();
-    if args.opening.as_deref() == Some("shop") && found.different > 0 {
+    if found.shows_ledger && args.opening.as_deref() == Some("shop") {
+        say_error(&format!("{name} was live before, so its quantities are not counted again"));
+        return Ok(true);
+    } else if args.opening.as_deref() == Some("shop") && found.different > 0 {
         args.asking()
             .require(&rows, &format!("Overwrite the ledger's counts with those of {name}?"))?;
     } else {

@@ -1,8 +1,8 @@
 //! The questions of `channel connect` on a terminal, and the seller's consent.
 
-use std::io::Write as _;
+use std::io::{Read as _, Write as _};
 
-use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
+use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 
 use super::{ConnectArgs, LOOK};
 use crate::cli::CommandError;
@@ -17,23 +17,35 @@ use model::connect::{
     PastedConsent,
 };
 
+/// The byte of Ctrl-C.
+const INTERRUPT: u8 = 3;
+
 /// Reads one line. What is hidden does not appear on the terminal.
 fn answer(question: &str, is_hidden: bool) -> Result<String, CommandError> {
-    let (stdin, mut text) = (std::io::stdin(), String::new());
+    let (stdin, mut bytes) = (std::io::stdin(), Vec::new());
     let usual = tcgetattr(&stdin).ok().filter(|_| is_hidden);
     if let Some(mut hidden) = usual.clone() {
-        hidden.local_modes.remove(LocalModes::ECHO);
+        // A signal would end the process, and leave the terminal without its echo. So Ctrl-C only ends the line.
+        hidden.local_modes.remove(LocalModes::ECHO | LocalModes::ISIG);
         hidden.local_modes.insert(LocalModes::ECHONL);
+        hidden.special_codes[SpecialCodeIndex::VEOL] = INTERRUPT;
         let _ = tcsetattr(&stdin, OptionalActions::Now, &hidden);
     }
-    let read =
-        write!(std::io::stderr(), "{}: ", line(question)).and_then(|()| stdin.read_line(&mut text));
+    let _ = write!(std::io::stderr(), "{}: ", line(question));
+    for byte in stdin.lock().bytes().map_while(Result::ok) {
+        bytes.push(byte);
+        if matches!(byte, b'\n' | INTERRUPT) {
+            break;
+        }
+    }
     if let Some(usual) = usual {
         let _ = tcsetattr(&stdin, OptionalActions::Now, &usual);
     }
-    let read = read.ok().filter(|bytes| *bytes > 0);
-    read.map(|_| text.trim().into())
-        .ok_or_else(|| CommandError::Operation("there was no answer".into()))
+    if bytes.last().is_none_or(|last| *last == INTERRUPT) {
+        say_error("");
+        return Err(CommandError::Operation("there was no answer".into()));
+    }
+    Ok(String::from_utf8_lossy(&bytes).trim().into())
 }
 
 /// Asks until the answer is one of some words. An empty one is `usual`.
@@ -101,7 +113,7 @@ pub(super) async fn complete(
     }
     if asks && !has(request, "webhook_url") && guide.kind != ChannelKind::Amazon.name() {
         let url =
-            answer("\nPublic address of the nodes, for webhooks (Enter if there is none)", false)?;
+            answer("Public address of the nodes, for webhooks (Enter if there is none)", false)?;
         request.settings.extend((!url.is_empty()).then(|| ("webhook_url".into(), url)));
     }
     let can_consent =
@@ -118,7 +130,7 @@ pub(super) async fn complete(
                         .iter()
                         .any(|of| of.need == "for_consent" && has(request, &of.key)) =>
             {
-                consents = true
+                consents = true;
             }
             "by_consent" if can_consent && guide.consent.as_deref() == Some("posted") => {
                 ask_key(key, " (Enter to grant one in a browser)", request)?;

@@ -121,7 +121,7 @@ impl PolicyEdit {
             (Weights::Fixed(new), Weights::Fixed(known))
                 if !new.is_empty() && !known.is_empty() =>
             {
-                known.extend(new.clone())
+                known.extend(new.clone());
             }
             // A channel that is not named would get nothing.
             (Weights::Fixed(new), known) if !new.is_empty() => {
@@ -144,8 +144,8 @@ impl PolicyEdit {
         if known.of(channel) == value.of(channel) {
             return;
         }
-        let named = known.entries().filter_map(|(name, _)| name);
-        let names = channels.iter().map(String::as_str).chain(named);
+        let listed = known.entries().filter_map(|(name, _)| name);
+        let names = channels.iter().map(String::as_str).chain(listed);
         let of = |name: &str| {
             Some((name.into(), if name == channel { value } else { &*known }.of(name)?))
         };

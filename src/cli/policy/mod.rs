@@ -119,7 +119,9 @@ pub(super) async fn run(command: PolicyCommand) -> Result<(), CommandError> {
             let known = Policies::read(&target).await?;
             let mut rules = known.rules();
             let notes = edit.apply(&mut rules, &channels).map_err(CommandError::Usage)?;
-            notes.iter().for_each(|note| say_error(&line(note)));
+            for note in &notes {
+                say_error(&line(note));
+            }
             known.replace(&target, &rules, consent).await?;
         }
         PolicyCommand::Remove { pattern, consent, target } => {

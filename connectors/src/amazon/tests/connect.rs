@@ -28,7 +28,7 @@ async fn shop(change: impl FnOnce(&mut ShopOptions)) -> (SimulatedShop, ChannelS
 
 fn with(settings: &ChannelSettings, more: &[(&str, &str)]) -> ChannelSettings {
     let mut all = settings.clone();
-    all.values.extend(ChannelSettings::from_iter(more.iter().copied()).values);
+    all.values.extend(more.iter().copied().collect::<ChannelSettings>().values);
     all
 }
 

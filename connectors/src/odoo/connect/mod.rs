@@ -177,7 +177,7 @@ impl DatabaseChecks<'_> {
             match serde_json::from_slice(&answer.success()?) {
                 Ok(true) => self.exam.good(format!("the key's user has the right {right}")),
                 Ok(false) => {
-                    self.exam.fault(format!("the key's user lacks the right {right}"), cure)
+                    self.exam.fault(format!("the key's user lacks the right {right}"), cure);
                 }
                 Err(_) => return Err(ApiError::Unreadable("it names no right".into())),
             }
@@ -217,7 +217,7 @@ impl DatabaseChecks<'_> {
                     own = Some(id);
                 }
                 None => {
-                    self.exam.other_places.push(ListedPlace { id, name, is_active: Some(true) })
+                    self.exam.other_places.push(ListedPlace { id, name, is_active: Some(true) });
                 }
             }
         }

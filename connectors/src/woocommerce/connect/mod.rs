@@ -193,9 +193,9 @@ impl StoreChecks<'_> {
     /// Adds a reason why no quantity can be set. A channel that only sends orders works all the same.
     fn cannot_push(&mut self, what: String, cure: &str) {
         if self.channel.can_push() {
-            self.exam.fault(what, cure)
+            self.exam.fault(what, cure);
         } else {
-            self.exam.warn(what, cure)
+            self.exam.warn(what, cure);
         }
     }
 
@@ -276,14 +276,14 @@ impl StoreChecks<'_> {
         // An empty setting holds nothing. The config has no duration of 0.
         let minutes: u16 = minutes.parse().unwrap_or(0);
         let hold = if minutes == 0 { "1ms".into() } else { format!("{minutes}m") };
-        let held = format!("unpaid orders hold their units for {minutes} minutes");
+        let what = format!("unpaid orders hold their units for {minutes} minutes");
         match self.channel.meaning.woocommerce.hold_ms {
             Some(given) if given / 60_000 != u64::from(minutes) => self.exam.warn(
-                format!("{held}, and orders.hold differs"),
+                format!("{what}, and orders.hold differs"),
                 format!("Set orders.hold to {hold}, unless a plugin changes the time"),
             ),
             _ => {
-                self.exam.good(held);
+                self.exam.good(what);
                 self.exam.found.set("orders.hold", hold);
             }
         }

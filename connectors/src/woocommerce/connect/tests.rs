@@ -232,7 +232,10 @@ async fn consent_gives_the_key() {
     let posted = trial.node.asked().remove(0);
     assert_eq!((answer.unwrap().status.as_u16(), &*posted.target), (302, "/keys?a=b&c"));
     let key = consented("state", &posted.body).unwrap();
-    assert!(key.values.len() == 2 && key.values.iter().all(|(key, value)| settings.get(key) == Some(value)));
+    assert!(
+        key.values.len() == 2
+            && key.values.iter().all(|(key, value)| settings.get(key) == Some(value))
+    );
     assert!(consented("other", &posted.body).is_err() && consented("state", b"{}").is_err());
     let public = trial.settings(&[("api.base_url", "shop.example")]);
     assert!(consent_page(&public, "state", &callback).unwrap_err().contains("https"));

@@ -28,7 +28,7 @@ impl ShopOptions {
         for (item, nth) in self.items.iter().zip(0..) {
             let mut label = Label::new(&item.sku);
             match if nth < IN_TURN { nth } else { random.below(DRAWS) } {
-                1 if is_sku_free => label.sku = previous.to_owned(),
+                1 if is_sku_free => previous.clone_into(&mut label.sku),
                 2 if is_sku_free => label.sku.clear(),
                 3 if matches!(self.kind, Shopify | WooCommerce | Odoo | Generic) => {
                     self.unmanaged.insert(item.listing);
@@ -40,7 +40,7 @@ impl ShopOptions {
                 }
                 8 => {
                     let name = NAMES.into_iter().zip(0..).find(|(_, of)| *of == nth % 4);
-                    label.name = name.map_or("", |(name, _)| name).to_owned();
+                    name.map_or("", |(name, _)| name).clone_into(&mut label.name);
                 }
                 _ => {}
             }
