@@ -17,6 +17,9 @@ use super::tokens::TokenStore;
 const KEYS_MAX: usize = 200;
 const VALUE_LEN_MAX: usize = 8_192;
 
+/// The shortest part of a credential that is hidden by itself. Shorter ones may be words.
+const RUN_LEN_MIN: usize = 16;
+
 /// Keys whose values nobody may see.
 const CREDENTIALS: [&str; 9] = [
     "api.token",
@@ -112,7 +115,23 @@ impl ChannelSettings {
     #[must_use]
     pub fn without_credentials(&self, text: &str) -> String {
         let values = CREDENTIALS.into_iter().filter_map(|key| self.get(key));
-        values.filter(|value| !value.is_empty()).fold(text.into(), |text, of| text.replace(of, "…"))
+        let is_plain = |c: char| c.is_ascii_alphanumeric();
+        let hidden =
+            values.filter(|value| !value.is_empty()).fold(text.to_string(), |text, value| {
+                // A form or a URL escapes the signs in a value, and leaves its runs of letters and digits.
+                let runs = value.split(|c| !is_plain(c)).filter(|run| run.len() >= RUN_LEN_MIN);
+                runs.fold(text.replace(value, "…"), |text, run| text.replace(run, "…"))
+            });
+        let is_header = |word: &str| word.ends_with("Basic") || word.ends_with("Bearer");
+        let words: Vec<&str> = hidden.split(' ').collect();
+        let after = std::iter::once(&"").chain(&words).zip(&words);
+        let shown =
+            after.map(
+                |(before, word)| {
+                    if is_header(before) && word.len() >= RUN_LEN_MIN { "…" } else { word }
+                },
+            );
+        shown.collect::<Vec<_>>().join(" ")
     }
 
     /// Checks them by the rules of a config file. Returns the channel, or all errors. Its `location` is empty unless they
@@ -129,7 +148,7 @@ impl ChannelSettings {
                 .last()
                 .filter(|of| of.starts_with("in `"))
                 .map(String::from);
-            hidden(&format!("{} {}", reword(error.message()), at.unwrap_or_default()))
+            hidden(&at.into_iter().chain([reword(error.message())]).collect::<Vec<_>>().join(": "))
         });
         let mut channel = [parsed?.into_connected()];
         let (mut faults, own) = (Vec::new(), format!("channel {name:?}: "));
@@ -161,7 +180,11 @@ impl ChannelSettings {
             let table = path.into_iter().try_fold(&mut all, |table, part| {
                 table.entry(part).or_insert_with(|| Table::new().into()).as_table_mut()
             });
-            table.ok_or_else(|| format!("{key}: there is no such key"))?.insert(last.into(), value);
+            table
+                .ok_or_else(|| {
+                    format!("{key}: a shorter key, which is only a part of this one, has a value")
+                })?
+                .insert(last.into(), value);
         }
         Ok(all)
     }
@@ -193,7 +216,7 @@ mod tests {
             ("api.token", "file:/etc/hostname"),
             ("odoo.locations.8", "main"),
             ("odoo.customers", "5, 6"),
-            ("secret", "env:PATH-of-webhooks"),
+            ("secret", "a-secret-of-webhooks"),
         ];
         let all = needed.into_iter().chain(more.iter().copied());
         all.collect::<ChannelSettings>().channel("erp", ChannelKind::Odoo)
@@ -207,21 +230,30 @@ mod tests {
                 .unwrap();
         let api = channel.api.unwrap();
         assert_eq!(api.token.unwrap().expose(), "file:/etc/hostname");
-        assert_eq!(channel.secrets[0].expose(), "env:PATH-of-webhooks");
         assert_eq!((api.database.as_deref(), channel.rate.burst), (Some("2026"), 9));
         assert_eq!(channel.odoo.unwrap().customers, [5, 6]);
+    }
+
+    // Services repeat the request that they refuse, as it was sent.
+    #[test]
+    fn credentials_are_hidden_in_any_form() {
+        let settings: ChannelSettings =
+            [("api.refresh_token", "Atzr|0123456789abcdefgh")].into_iter().collect();
+        let said = "Atzr|0123456789abcdefgh or Atzr%7C0123456789abcdefgh, Basic aWQ6c2VjcmV0LXNlY3JldA== is no Basic key";
+        assert_eq!(settings.without_credentials(said), "… or Atzr%7C…, Basic … is no Basic key");
     }
 
     #[test]
     fn a_wrong_setting_is_named() {
         for (key, value, fault) in [
             ("api.tokn", "x", "token"),
-            ("api.base_url.x", "x", "no such key"),
+            ("api.base_url.x", "x", "a shorter key"),
             ("secrets", "file:/etc/hostname", "no such key"),
             ("odoo.deliveries", "yes", "true or false"),
             ("poll.every", "soon", "poll.every"),
             ("api.consumer_key", "ck_12345678", "has no such key"),
             ("api.token", "short", "at least 8"),
+            ("secret", "env:STOCKRAFT_NONE", "a secret in a path"),
             ("webhook_url", "http://hooks.example", "https://"),
             ("credential_ends", "June", "credential_ends"),
         ] {

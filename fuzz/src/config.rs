@@ -44,7 +44,7 @@ fn connected(text: &str) {
         match settings.channel("shop", kind) {
             Ok(channel) => drop((PushTarget::new(&channel), ChannelSource::new(&channel))),
             Err(faults) => {
-                assert!(!faults.concat().trim().is_empty(), "nothing is said to be wrong")
+                assert!(!faults.concat().trim().is_empty(), "nothing is said to be wrong");
             }
         }
         let _ = consent_page(kind, &settings, "a", "https://hooks.example");

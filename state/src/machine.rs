@@ -215,7 +215,14 @@ impl State {
     pub fn asks_at(&self, channel: &str, asked: Millis) -> Option<Millis> {
         let known = self.data.channels.get(channel)?;
         let (listed, most) = (self.lists_within_ms(known), known.lists_most_within_ms());
-        let listings = self.dues.wakes.of(channel).take(limits::LOOKED_AT_ONCE_MAX);
+        // Before its opening count, each listing of a new shop differs. No order would explain that.
+        let is_counted =
+            self.data.connections.stage(channel) == Stage::Done || known.definition.is_told();
+        let listings = self.dues.wakes.of(channel).take(if is_counted {
+            limits::LOOKED_AT_ONCE_MAX
+        } else {
+            0
+        });
         let listings = listings.filter_map(|(_, name)| self.data.listing(channel, name));
         let found = listings.flat_map(|listing| listing.unexplained.found().to_vec());
         let times = found.flat_map(|Difference { since, suspect, .. }| {

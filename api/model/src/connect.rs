@@ -123,6 +123,10 @@ pub struct OpeningDetails {
     pub same: u64,
     /// Levels that the ledger never counted.
     pub uncounted: u64,
+    /// Listed SKUs that were never counted, and of which the channel gives no quantity.
+    pub unknown: u64,
+    /// The first 10 of these.
+    pub unknown_skus: Vec<String>,
     /// Counted levels of which the channel has another quantity.
     pub different: u64,
     /// The first 1,000 of these, the largest difference first.

@@ -154,7 +154,8 @@ fn checks(
     if exam.has_faults() {
         let faults = exam.findings.iter().filter(|of| of.verdict == Verdict::Fault);
         let line = |of: &connect::Finding| {
-            hidden([of.what.trim_end_matches('.'), &of.cure].join(". ").trim_end())
+            let (what, cure) = (of.what.trim_end_matches('.'), &of.cure);
+            hidden(&if cure.is_empty() { what.into() } else { format!("{what}. {cure}") })
         };
         return Err(Problem::unprocessable(
             "connection",

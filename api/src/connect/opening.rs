@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::HeaderMap;
@@ -10,13 +11,15 @@ use model::connect::{OpeningChoice, OpeningDetails, ShopLevel};
 use state::channel::Channel;
 use state::connections::{ConnectionEvent, Stage};
 use state::ledger::Stock;
-use state::{Command, Data};
+use state::{Command, Data, Id};
 
 use crate::extract::{Json, Path, Query};
 use crate::{AdminApi, Problem, imports};
 
 /// Differences that an answer lists.
 const LISTED_MAX: usize = 1_000;
+/// SKUs without a quantity that it names.
+const NAMED_MAX: usize = 10;
 
 /// The quantities of a channel, beside the ledger's. A kit has no stock of its own.
 pub(crate) fn shop_levels<'a>(
@@ -74,6 +77,23 @@ fn shown(
     lowest
 }
 
+/// The SKUs of a channel that have no count, and get none from it.
+fn unknown<'a>(
+    data: &'a Data,
+    name: &'a str,
+    channel: &'a Channel,
+) -> impl Iterator<Item = &'a Id> {
+    let is_unknown = move |(sku, stock): &(&Id, &Arc<Stock>)| {
+        let is_stocked = data.kits.components(sku).is_none() && !data.takes_no_stock(sku);
+        let is_counted = stock.levels.iter().any(|(_, level)| level.is_counted);
+        is_stocked
+            && !is_counted
+            && data.listed_on(name, sku).next().is_some()
+            && shown(data, name, channel, sku, stock).is_empty()
+    };
+    data.stock.iter().filter(is_unknown).map(|(sku, _)| sku)
+}
+
 /// The channel, once its orders and quantities are read.
 pub(crate) fn ready(admin: &AdminApi, name: &str) -> Result<Channel, Problem> {
     let replica = admin.read();
@@ -117,6 +137,10 @@ pub(super) async fn get(
                 Some(_) => details.differences.push(level),
             }
         }
+        let mut unknown = unknown(&frozen.data, &name, &channel);
+        details.unknown_skus = unknown.by_ref().take(NAMED_MAX).map(ToString::to_string).collect();
+        details.unknown =
+            crate::changes::preview::count(details.unknown_skus.len() + unknown.count());
         details.different = crate::changes::preview::count(details.differences.len());
         details.differences.sort_by_cached_key(|of| {
             (Reverse(of.ledger.map(|ledger| ledger.abs_diff(of.shop))), of.sku.clone())

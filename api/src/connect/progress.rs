@@ -133,9 +133,10 @@ fn webhooks(
                 ),
             )
         }
-        (_, Some(check)) if check.trouble.is_some() => {
-            (true, check.trouble.clone().unwrap_or_default())
-        }
+        (_, Some(check)) if check.trouble.is_some() => (
+            true,
+            format!("some or all are missing: {}", check.trouble.as_deref().unwrap_or_default()),
+        ),
         (_, Some(check)) if check.version == connection.version && check.working > 0 => {
             (true, counted(check.working, "subscription"))
         }

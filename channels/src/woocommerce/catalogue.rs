@@ -166,8 +166,10 @@ impl ProductRow {
             (by, Some(parent)) if by == "parent" => Some(Tracking::Parent(parent.to_string())),
             _ => None,
         };
-        let shown =
-            json::shaped::<Scalar>(&self.stock_quantity).and_then(|shown| shown_units(&shown));
+        // An opening count needs the units that were sold on backorder.
+        let units =
+            |shown: Scalar| shown.whole().and_then(json::level).or_else(|_| shown_units(&shown));
+        let shown = json::shaped::<Scalar>(&self.stock_quantity).and_then(units);
         let settings = parent.map(|id| ("parent_id".to_string(), id.to_string()));
         Some(CatalogueItem {
             spec: ListingSpec { id: self.id.to_string(), settings: settings.into_iter().collect() },

@@ -210,7 +210,9 @@ async fn clients_share_a_refresh_token_that_changes() {
         let more = [("api.marketplaces", shop.options().amazon.marketplace_id.as_str())];
         let more = if kind == ChannelKind::Amazon { &more[..] } else { &[] };
         let channel = Checked::of(&shop, kind, more).await.channel();
-        let alone = ChannelSource::new(&channel).unwrap();
+        let mut apart = channel.clone();
+        apart.api.as_mut().unwrap().tokens = None;
+        let alone = ChannelSource::new(&apart).unwrap();
         let id = shop.order_name(shop.sell_one("MUG", 1).unwrap()).unwrap();
         for _ in 0..2 {
             let [one, other] = [(); 2].map(|()| ChannelSource::new(&channel).unwrap());

@@ -116,6 +116,7 @@ async fn the_checks_name_each_missing_right_and_setting() {
     let limits = [scopes[2], "out-of-stock", "api.alert_email"];
     assert!(limits.iter().all(|limit| warnings.contains(limit)), "{warnings}");
     let (_hub, settings) = shop(|options| options.ebay.seller_hub = [1].into()).await;
+    let settings = with(&settings, &[("rate.per_second", "23"), ("rate.burst", "800")]);
     let channel = examined(&settings, &[]).await.channel("ebay", ChannelKind::Ebay, &settings);
     assert_eq!(channel.unwrap().rate.per_day, 5_000);
 }

@@ -28,8 +28,12 @@ pub(crate) const GUIDE: KindGuide = KindGuide {
             label: "Store (my-shop.myshopify.com)",
             need: KeyNeed::Needed,
         },
-        AskedKey { key: "api.client_id", label: "Client id", need: KeyNeed::Optional },
-        AskedKey { key: "api.client_secret", label: "Client secret", need: KeyNeed::Optional },
+        AskedKey { key: "api.client_id", label: "Client id of the app", need: KeyNeed::Optional },
+        AskedKey {
+            key: "api.client_secret",
+            label: "Client secret of the app",
+            need: KeyNeed::Optional,
+        },
         AskedKey {
             key: "api.token",
             label: "Access token of an older app",

@@ -25,6 +25,8 @@ use model::connect::{
 const LOOK: Duration = Duration::from_millis(200);
 /// How long the command waits while nothing changes.
 const STALLED: Duration = Duration::from_secs(600);
+/// How often the progress is printed if there is no terminal.
+const TOLD_EVERY: Duration = Duration::from_secs(10);
 /// Differences that are printed.
 const SHOWN_MAX: usize = 20;
 
@@ -212,6 +214,7 @@ async fn check(args: &ConnectArgs, request: &ConnectRequest) -> Result<(), Comma
 /// Waits for the steps that the cluster does by itself, and prints each when it is done.
 async fn follow(args: &ConnectArgs) -> Result<Answer<ConnectionDetails>, CommandError> {
     let (bar, mut said, mut last) = (progress(0), BTreeSet::new(), (None, Instant::now()));
+    let mut told = Instant::now();
     loop {
         let details = args.connected().await?;
         let own = details.steps.iter().take_while(|of| of.step != "opening");
@@ -220,9 +223,12 @@ async fn follow(args: &ConnectArgs) -> Result<Answer<ConnectionDetails>, Command
         for step in own.take_while(|of| of.done).filter(|of| said.insert(of.step.clone())) {
             bar.suspend(|| say_error(&words(step)));
         }
-        // A count in a note is progress, and no news.
-        let is_news =
-            |note: &&String| !note.contains("is being read") && said.insert((*note).clone());
+        // A count in a note is progress, and a wait for the rate is usual.
+        let is_news = |note: &&String| {
+            !note.contains("is being read")
+                && !note.contains("limits the rate")
+                && said.insert((*note).clone())
+        };
         details
             .notes
             .iter()
@@ -242,6 +248,10 @@ async fn follow(args: &ConnectArgs) -> Result<Answer<ConnectionDetails>, Command
                  {name}` says what hinders it, and `stockraft channel connect {name}` goes on here"
             )));
         }
+        if bar.is_hidden() && told.elapsed() > TOLD_EVERY {
+            say_error(&current);
+            told = Instant::now();
+        }
         bar.set_message(current);
         tokio::time::sleep(LOOK).await;
     }
@@ -250,7 +260,7 @@ async fn follow(args: &ConnectArgs) -> Result<Answer<ConnectionDetails>, Command
 fn differences(name: &str, found: &OpeningDetails) -> Rows {
     let OpeningDetails { same, uncounted, different, differences, .. } = found;
     let mut rows = vec![vec![format!(
-        "{name} and the ledger: {different} quantities differ, {same} agree, {uncounted} were never counted"
+        "{name} and the ledger: {different} quantities differ, {same} agree, {uncounted} have no count in the ledger yet"
     )]];
     if *different > 0 {
         rows.push(Vec::new());
@@ -270,6 +280,9 @@ async fn opening(args: &ConnectArgs, is_erp: bool) -> Result<bool, CommandError>
         say_error(&format!("{name} was live before, so its quantities are not counted again"));
         return Ok(true);
     } else if args.opening.as_deref() == Some("shop") && found.different > 0 {
+        say_error(
+            "`--opening new` would keep the ledger's counts, and take the shop's only for the other SKUs",
+        );
         args.asking()
             .require(&rows, &format!("Overwrite the ledger's counts with those of {name}?"))?;
     } else {
@@ -288,6 +301,17 @@ async fn opening(args: &ConnectArgs, is_erp: bool) -> Result<bool, CommandError>
     }
     if is_erp && source != "ledger" {
         erp::await_count(target, name).await?;
+    }
+    let left =
+        ask_patiently::<OpeningDetails>(target, ApiCall::get(&args.path("opening")), PATIENCE)
+            .await?;
+    if left.unknown > 0 {
+        say_error(&line(&format!(
+            "{name} gives no quantity of {} SKUs, such as {}. Count them with `stockraft stock count`; `stockraft channel \
+             status {name}` and `stockraft queue dlq deliveries` may say why",
+            left.unknown,
+            left.unknown_skus.join(", ")
+        )));
     }
     Ok(true)
 }

@@ -2,15 +2,16 @@
 
 use std::io::{Read as _, Write as _};
 
+use hyper::StatusCode;
 use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 
 use super::{ConnectArgs, LOOK};
 use crate::cli::CommandError;
-use crate::cli::ask::{ask, ask_patiently};
+use crate::cli::ask::{ask, client};
 use crate::cli::change::PATIENCE;
 use crate::cli::output::line;
 use base::terminal::say_error;
-use client::ApiCall;
+use client::{Answer, ApiCall, ClientError};
 use config::ChannelKind;
 use model::connect::{
     ConnectRequest, ConnectionDetails, ConsentPage, ConsentState, KindDetails, KindKey,
@@ -62,6 +63,7 @@ fn choice(question: &str, words: &[&str], usual: Option<&str>) -> Result<String,
         {
             return Ok(word.into());
         }
+        say_error("type one of the words in brackets");
     }
 }
 
@@ -108,7 +110,7 @@ pub(super) async fn complete(
     };
     let is_complete = !guide.keys.iter().any(lacks)
         && guide.keys.iter().any(|of| of.credential && has(request, &of.key));
-    if !is_complete && (known.is_none() || args.renew) {
+    if !is_complete && !args.consent && (known.is_none() || args.renew) {
         (1..).zip(&guide.steps).for_each(|(n, step)| say_error(&line(&format!("{n}. {step}"))));
     }
     if asks && !has(request, "webhook_url") && guide.kind != ChannelKind::Amazon.name() {
@@ -156,14 +158,18 @@ async fn consent(
         line(&page.url)
     ));
     if guide.consent.as_deref() == Some("pasted") {
-        let address = answer("Address at which the browser ends", false)?;
-        return ask_patiently::<ConsentState>(
-            target,
-            ApiCall::put(&path).body(&PastedConsent { address }),
-            PATIENCE,
-        )
-        .await
-        .map(drop);
+        loop {
+            let address = answer("Address at which the browser ends", false)?;
+            let call = ApiCall::put(&path).body(&PastedConsent { address });
+            match client(target)?.patient(PATIENCE).fetch::<Answer<ConsentState>>(&call).await {
+                Err(ClientError::Refused {
+                    status: StatusCode::UNPROCESSABLE_ENTITY,
+                    detail,
+                    ..
+                }) => say_error(&line(&detail)),
+                outcome => return Ok(outcome.map(drop)?),
+            }
+        }
     }
     say_error(
         "waiting for the shop to send its key; if it cannot reach the nodes, press Ctrl-C and type a key instead",

@@ -80,7 +80,7 @@ fn rows(data: &Value, mut answer: impl FnMut(&Value) -> Value) -> Answer {
 /// The index of the listed item with this id.
 fn item_by_id(shop: &GenericShop, book: &OrderBook, id: &str) -> Option<usize> {
     book.listed()
-        .find(|(index, item, _)| shop.id(*index, item.listing) == id)
+        .find(|(index, item, _)| shop.id(*index, item.listing).trim() == id.trim())
         .map(|(index, ..)| index)
 }
 
