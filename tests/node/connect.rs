@@ -82,12 +82,16 @@ async fn shops_that_one_node_connects_are_pushed_by_another() {
     let subscribed =
         |store: &SimulatedShop| store.subscriptions().iter().filter(|of| of.is_on).count();
     let before: Vec<usize> = shops.iter().map(subscribed).collect();
-    assert_eq!(before.iter().filter(|count| **count > 0).count(), 5, "{before:?}");
+    assert_eq!(
+        before.iter().filter(|count| **count > 0).count(),
+        6,
+        "all but the adapter: {before:?}"
+    );
     shops[0].delete_subscriptions();
     shops[1..].iter().for_each(SimulatedShop::switch_off_subscriptions);
     until_true("the subscriptions are made anew", async || {
         shops.iter().map(subscribed).eq(before.iter().copied())
-            && notices(first).await.matches("made anew").count() == 5
+            && notices(first).await.matches("made anew").count() == 6
     })
     .await;
 

@@ -84,7 +84,13 @@ pub fn shop_settings(shop: &SimulatedShop) -> Vec<(String, String)> {
                 ("api.seller_id", &options.amazon.seller_id),
             ]);
         }
-        ShopKind::Ebay => all.extend(client(key).into_iter().chain([refresh])),
+        ShopKind::Ebay => {
+            all.extend(
+                client(key)
+                    .into_iter()
+                    .chain([refresh, ("api.alert_email", "alerts@shop.example")]),
+            );
+        }
         ShopKind::Walmart => all.extend(client(key)),
         // JSON-RPC needs more than the key.
         ShopKind::Odoo if options.odoo_version < 19 => {
