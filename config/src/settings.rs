@@ -108,7 +108,11 @@ impl ChannelSettings {
     /// The first key by which the other settings would send credentials to another address.
     #[must_use]
     pub fn other_address(&self, other: &Self) -> Option<&'static str> {
-        ADDRESSES.into_iter().find(|key| other.get(key).is_some_and(|to| self.get(key) != Some(to)))
+        // People leave out the scheme, and the checks add it.
+        let bare = |url: &str| url.trim_start_matches("https://").trim_end_matches('/').to_owned();
+        let differs =
+            |key: &&str| other.get(key).is_some_and(|to| self.get(key).map(bare) != Some(bare(to)));
+        ADDRESSES.into_iter().find(differs)
     }
 
     /// Replaces the credentials in a text, such as the error of a service that repeats them.
@@ -232,6 +236,17 @@ mod tests {
         assert_eq!(api.token.unwrap().expose(), "file:/etc/hostname");
         assert_eq!((api.database.as_deref(), channel.rate.burst), (Some("2026"), 9));
         assert_eq!(channel.odoo.unwrap().customers, [5, 6]);
+    }
+
+    // Stored credentials would go to any address that a request names, or be asked for at each repetition.
+    #[test]
+    fn another_spelling_is_no_other_address() {
+        let at = |url| [("api.base_url", url)].into_iter().collect::<ChannelSettings>();
+        let moved = |url| at("https://shop.example").other_address(&at(url)).is_some();
+        assert_eq!(
+            ["shop.example/", "http://shop.example", "shop.example.net", ""].map(moved),
+            [false, true, true, true]
+        );
     }
 
     // Services repeat the request that they refuse, as it was sent.

@@ -9,7 +9,7 @@ use connectors::{
     OfferAddress, OrderSource as _, PushError, PushTarget, QuantityApi as _, QuantityRow,
     RowOutcome, TimedAnswer,
 };
-use http::{HeaderMap, StatusCode};
+use http::{HeaderMap, HeaderValue, StatusCode};
 use serde_json::Value;
 use tokio::runtime::Builder;
 
@@ -71,9 +71,10 @@ fn believed(kind: &str, asked: &str, headers: &HeaderMap, body: &[u8]) -> bool {
             "examine" => !connect::examine("shop", channel.kind, &settings(channel.kind), true)
                 .await
                 .has_faults(),
-            "consent" => connect::consented(channel.kind, &settings(channel.kind), "a", b"code")
-                .await
-                .is_ok(),
+            "consent" => {
+                let result = headers.get("pasted").map_or(body, HeaderValue::as_bytes);
+                connect::consented(channel.kind, &settings(channel.kind), "a", result).await.is_ok()
+            }
             "subscribe" => {
                 let channel = settings(channel.kind)
                     .channel("shop", channel.kind)

@@ -176,11 +176,6 @@ impl Connections {
         self.known.get(channel).map_or(Stage::Done, |known| known.stage)
     }
 
-    /// Returns true while a connection lacks its opening count.
-    pub(crate) fn is_any_new(&self) -> bool {
-        self.known.values().any(|known| known.stage < Stage::Done)
-    }
-
     /// The times after which a poll of a channel must begin.
     pub(crate) fn polls_at(&self, channel: &str) -> impl Iterator<Item = Millis> {
         let late = if let Stage::LateOrders(at) = self.stage(channel) { Some(at) } else { None };

@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use crate::connections::Stage;
 use crate::ledger::Stock;
 use crate::limits::{NOTICE_KEEP_MS, NOTICES_MAX};
 use crate::machine::{State, Work};
@@ -104,8 +105,8 @@ pub(crate) struct SkuBefore {
     available: i64,
     /// See [`shortfalls`].
     short: BTreeMap<Id, i64>,
-    /// True if a person has counted it at some location.
-    is_counted: bool,
+    /// True if it was never counted, and had nothing on hand.
+    is_blank: bool,
 }
 
 /// Shortfalls by location: how far the available units are below zero.
@@ -119,9 +120,9 @@ impl Work {
     /// Notes how a SKU was before the command, unless that was noted already.
     pub(crate) fn note(&mut self, sku: &str, stock: &Stock) {
         if !self.before.contains_key(sku) {
-            let is_counted = stock.levels.iter().any(|(_, level)| level.is_counted);
+            let is_blank = stock.levels.iter().all(|(_, of)| !of.is_counted && of.on_hand <= 0);
             let before =
-                SkuBefore { available: stock.available(), short: shortfalls(stock), is_counted };
+                SkuBefore { available: stock.available(), short: shortfalls(stock), is_blank };
             self.before.insert(sku.to_string(), before);
         }
     }
@@ -157,7 +158,8 @@ impl State {
         for (sku, before) in core::mem::take(&mut work.before) {
             let Some(stock) = self.data.stock.get(sku.as_str()) else { continue };
             // The open orders of a new shop come before its opening count, and are no shortfall.
-            if !before.is_counted && self.data.connections.is_any_new() {
+            let is_new = |channel: &str| self.data.connections.stage(channel) < Stage::Done;
+            if before.is_blank && stock.listings.iter().any(|(key, _)| is_new(key.channel())) {
                 continue;
             }
             let (available, after) = (stock.available(), shortfalls(stock));

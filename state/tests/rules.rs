@@ -367,7 +367,10 @@ fn a_channel_that_is_removed_knows_how_many_listings_it_has() {
     let mut node = many();
     let counts = |node: &Node| node.state.counts("shop");
     let all = u64::try_from(3 * WALKED_SKUS_MAX + 1).unwrap();
-    assert_eq!(counts(&node), ListingCounts { listed: all, open: all, ..ListingCounts::default() });
+    assert_eq!(
+        counts(&node),
+        ListingCounts { listed: all, open: all, unread: all, ..ListingCounts::default() }
+    );
     let silent = Definition { pushes: false, ..definition("main") };
     node.apply(Command::PutChannel { name: "shop".into(), definition: silent });
     ticks(&mut node);

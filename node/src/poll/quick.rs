@@ -57,7 +57,9 @@ const fn usual_interval(kind: ChannelKind) -> Option<Duration> {
 
 /// The time between the quick polls of a channel, if it has any.
 fn quick_interval(channel: &ChannelConfig) -> Option<Duration> {
-    let usual = usual_interval(channel.kind).or(channel.has_polls_only().then_some(SCARCE));
+    // Full polls take most of the searches that Amazon allows.
+    let is_scarce = channel.has_polls_only() && channel.kind != ChannelKind::Amazon;
+    let usual = usual_interval(channel.kind).or(is_scarce.then_some(SCARCE));
     // Whoever sets `poll.every` has chosen how often the channel is asked.
     let usual = usual.filter(|_| channel.poll.every.is_none());
     channel
