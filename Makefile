@@ -9,7 +9,7 @@ FUZZ_DIR = $(or $(CARGO_TARGET_DIR),target)/fuzz
 # Most tests wait for sockets and clocks: more of them at once than there are processors.
 test: export RUST_TEST_THREADS ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 
-.PHONY: run package test test-upgrade chaos check lint fix bench bench-catalogue bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package test test-planted test-upgrade chaos check lint fix bench bench-catalogue bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
 
 run: ## a whole cluster on loopback with simulated stores; Ctrl-C ends it with a verdict
 	$(CARGO) run --locked -- demo
@@ -26,6 +26,9 @@ package: ## an optimised binary for servers, in target/package, with its symbols
 test: ## everything that is promised; root, mount and ip are needed where disks and networks fail
 	CARGO="$(CARGO)" tests/run
 
+test-planted: ## puts mistakes into a copy of the state's source, and sees that its tests catch each
+	$(CARGO) test --locked --workspace --test planted_bugs
+
 test-upgrade: ## builds release 0.2 from the history, and replaces its nodes under traffic; RELEASED=FILE names a built one
 	CARGO="$(CARGO)" tests/upgrade/run
 
@@ -41,7 +44,7 @@ lint: ## format, lints, licences
 	$(CARGO) fmt --all --check
 	$(CARGO) fmt $(FUZZ) --check
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
-	$(CARGO) clippy --workspace --test upgrade --locked -- -D warnings
+	$(CARGO) clippy --workspace --test upgrade --test planted_bugs --locked -- -D warnings
 	@if $(CARGO) deny --version >/dev/null 2>&1; then $(CARGO) deny --locked check bans licenses sources && \
 	$(CARGO) deny --locked --manifest-path fuzz/Cargo.toml check bans licenses sources; \
 	else echo "skipped: cargo deny is not installed, so licences and sources were not checked"; fi
