@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::catalogue::{CatalogueRequest, LinkMode};
 use crate::channel::{Definition, Reading};
+use crate::ledger::Stock;
 use crate::limits::CHANNELS_MAX;
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
@@ -174,6 +175,12 @@ impl Connections {
     #[must_use]
     pub fn stage(&self, channel: &str) -> Stage {
         self.known.get(channel).map_or(Stage::Done, |known| known.stage)
+    }
+
+    /// Returns true if a coming opening count may include a SKU. A queue brings orders before their listings are known.
+    pub(crate) fn may_count(&self, stock: &Stock) -> bool {
+        self.known.values().any(|known| known.stage == Stage::Catalogue)
+            || stock.listings.iter().any(|(key, _)| self.stage(key.channel()) < Stage::Done)
     }
 
     /// The times after which a poll of a channel must begin.

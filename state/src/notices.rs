@@ -6,7 +6,6 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::connections::Stage;
 use crate::ledger::Stock;
 use crate::limits::{NOTICE_KEEP_MS, NOTICES_MAX};
 use crate::machine::{State, Work};
@@ -158,8 +157,7 @@ impl State {
         for (sku, before) in core::mem::take(&mut work.before) {
             let Some(stock) = self.data.stock.get(sku.as_str()) else { continue };
             // The open orders of a new shop come before its opening count, and are no shortfall.
-            let is_new = |channel: &str| self.data.connections.stage(channel) < Stage::Done;
-            if before.is_blank && stock.listings.iter().any(|(key, _)| is_new(key.channel())) {
+            if before.is_blank && self.data.connections.may_count(stock) {
                 continue;
             }
             let (available, after) = (stock.available(), shortfalls(stock));

@@ -78,7 +78,8 @@ async fn shops_that_one_node_connects_are_pushed_by_another() {
         assert_eq!((&level["on_hand"], &level["available"]), (&json!(10), &json!(7)), "{said}");
     });
     join_all(connected).await;
-    assert!(!notices(first).await.contains("shortfall"));
+    let told = notices(first).await;
+    assert!(!told.contains("shortfall"), "{told}");
     let subscribed =
         |store: &SimulatedShop| store.subscriptions().iter().filter(|of| of.is_on).count();
     let before: Vec<usize> = shops.iter().map(subscribed).collect();
