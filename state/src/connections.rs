@@ -66,7 +66,7 @@ pub struct Connection {
     pub is_secret_given: bool,
     /// Log index at which the settings were set.
     pub version: u64,
-    /// How far it is.
+    /// Its current stage.
     pub stage: Stage,
 }
 
@@ -98,7 +98,7 @@ pub struct Draft {
     pub settings: SealedSettings,
     /// The hash of the text that the result of the consent must repeat; `None` once it has come.
     pub awaits: Option<Key>,
-    /// When it is of no more use.
+    /// The time at which it expires.
     pub until: Millis,
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// What a person must know and give to connect a kind of channel.
+/// The instructions and settings that connect a kind of channel.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct KindDetails {
     pub kind: String,
@@ -96,7 +96,7 @@ pub struct PastedConsent {
     pub address: String,
 }
 
-/// Whether the seller has consented.
+/// The state of a seller's consent.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct ConsentState {
     /// True once the cluster has the credentials. A `PUT` of the connection then takes them.
@@ -114,7 +114,7 @@ pub struct ShopLevel {
     pub ledger: Option<i64>,
 }
 
-/// Where a channel and the ledger differ.
+/// The differences between a channel and the ledger.
 #[derive(Default, Deserialize, Serialize, ToSchema)]
 pub struct OpeningDetails {
     /// True if the channel is or was live. Then its quantities are no count.

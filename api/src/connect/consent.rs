@@ -68,7 +68,7 @@ fn draft(admin: &AdminApi, name: &str) -> Result<Draft, Problem> {
     })
 }
 
-/// Whether the seller has consented.
+/// The state of a seller's consent.
 #[utoipa::path(get, path = "/v1/channels/{channel}/consent", operation_id = "get_consent", tag = "channels",
     params(("channel" = String, Path)), responses((status = 200, body = ConsentState), (status = 404, body = Problem)))]
 pub(super) async fn get(

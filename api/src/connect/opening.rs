@@ -117,7 +117,7 @@ fn shows_ledger(data: &Data, name: &str, channel: &Channel) -> bool {
         || channel.pushed.is_some() && data.connections.stage(name) == Stage::Done
 }
 
-/// Where a channel and the ledger differ.
+/// The differences between a channel and the ledger.
 #[utoipa::path(get, path = "/v1/channels/{channel}/opening", operation_id = "get_opening", tag = "channels",
     params(("channel" = String, Path)),
     responses((status = 200, body = OpeningDetails), (status = 404, body = Problem),

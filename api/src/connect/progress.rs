@@ -151,7 +151,7 @@ fn webhooks(
     ConnectionStep { step: "webhooks".into(), done, detail }
 }
 
-/// What is wrong with the credentials of a channel.
+/// The faults of a channel's credentials.
 fn troubles(admin: &AdminApi, data: &Data, name: &str) -> impl Iterator<Item = String> {
     let (connection, config) = (data.connections.known.get(name), admin.config.channel(name));
     let locked = connection

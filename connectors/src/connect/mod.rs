@@ -11,7 +11,7 @@ use crate::places::ListedPlace;
 use crate::source::ChannelSource;
 use crate::{amazon, ebay, generic, odoo, shopify, walmart, woocommerce};
 
-/// What a person must know and give to connect a kind of channel.
+/// The instructions and settings that connect a kind of channel.
 pub struct KindGuide {
     /// Where to get the credentials, and which rights they need: one step a line.
     pub steps: &'static [&'static str],
@@ -27,11 +27,11 @@ pub struct AskedKey {
     pub key: &'static str,
     /// Its name at the service, such as "Consumer key".
     pub label: &'static str,
-    /// Whether it must be given.
+    /// The need for it.
     pub need: KeyNeed,
 }
 
-/// Whether a key must be given.
+/// The need for a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyNeed {
     /// Always.
@@ -74,15 +74,15 @@ pub struct Examination {
 /// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// How much it matters.
+    /// Its severity.
     pub verdict: Verdict,
-    /// What was found.
+    /// The result, in words.
     pub what: String,
-    /// What a person can do about it; empty if all is well.
+    /// The cure; empty if all is well.
     pub cure: String,
 }
 
-/// How much a finding matters.
+/// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// All is well.
@@ -202,7 +202,7 @@ pub struct Subscriptions {
     pub missing: Option<String>,
 }
 
-/// What to do with the subscriptions of a channel.
+/// An operation on a channel's subscriptions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subscribing {
     /// Make the missing ones, and switch the others on.

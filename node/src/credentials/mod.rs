@@ -29,7 +29,7 @@ pub struct Vault {
     tokens: Arc<Mutex<Vec<Weak<KeptTokens>>>>,
 }
 
-/// What a person must do for a channel whose credentials do not open.
+/// The message for a channel whose credentials cannot be decrypted.
 #[must_use]
 pub fn locked(channel: &str) -> String {
     format!(
