@@ -5,14 +5,16 @@ use std::time::Duration;
 
 use axum::extract::{Request, State};
 use axum::http::header::{AUTHORIZATION, CONNECTION};
-use axum::http::{HeaderValue, Method, Uri};
+use axum::http::{HeaderMap, HeaderValue, Method, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
+use super::extract::Json;
 use super::{AdminApi, Problem};
 use config::{AdminToken, Scope};
+use model::access::TokenDetails;
 use node::listen::Caller;
 
 /// Delay of the answer to a wrong token. The connection is closed afterwards. Requests with a valid token are never
@@ -22,26 +24,43 @@ const WRONG: Duration = Duration::from_millis(100);
 /// An internal header with the name of the request's token. A value from the client is overwritten.
 pub(super) const ASKER: &str = "stockraft-token";
 
-/// Lets a request through if its token has the scope. The token is compared with all known tokens, by hash, so that
-/// neither the time nor the answer says how close a guess was.
+/// The token of a request. It is compared with all known tokens, by hash, so that neither the time nor the answer says
+/// how close a guess was.
+fn sent_token<'a>(admin: &'a AdminApi, headers: &HeaderMap) -> Option<&'a AdminToken> {
+    let header = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
+    let sent = header.and_then(|value| value.split_once(' '));
+    let sent = sent.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
+    let sent = Sha256::digest(sent.map_or("", |(_, token)| token.trim()));
+    let mut found = None;
+    for token in &admin.config.admin.tokens {
+        let known = Sha256::digest(token.secret.expose());
+        if bool::from(known.as_slice().ct_eq(sent.as_slice())) {
+            found = Some(token);
+        }
+    }
+    found
+}
+
+/// The name and the scopes of the request's token.
+#[utoipa::path(get, path = "/v1/token", operation_id = "get_token", tag = "cluster",
+    responses((status = 200, body = TokenDetails)))]
+pub(super) async fn token(
+    State(admin): State<AdminApi>,
+    headers: HeaderMap,
+) -> Result<Json<TokenDetails>, Problem> {
+    let token = sent_token(&admin, &headers).ok_or_else(Problem::unauthorised)?;
+    let scopes = token.scopes.iter().map(|scope| format!("{scope:?}").to_lowercase()).collect();
+    Ok(Json(TokenDetails { name: token.name.clone(), scopes }))
+}
+
+/// Lets a request through if its token has the scope.
 pub(super) async fn check(
     State((admin, scope)): State<(AdminApi, Scope)>,
     mut request: Request,
     next: Next,
 ) -> Response {
     let guesses = request.headers().contains_key(AUTHORIZATION);
-    let header = request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok());
-    let sent = header.and_then(|value| value.split_once(' '));
-    let sent = sent.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
-    let sent = Sha256::digest(sent.map_or("", |(_, token)| token.trim()));
-    let mut asker: Option<&AdminToken> = None;
-    for token in &admin.config.admin.tokens {
-        let known = Sha256::digest(token.secret.expose());
-        if bool::from(known.as_slice().ct_eq(sent.as_slice())) {
-            asker = Some(token);
-        }
-    }
-    let Some(asker) = asker else {
+    let Some(asker) = sent_token(&admin, request.headers()) else {
         let mut refused = Problem::unauthorised().into_response();
         if guesses {
             tokio::time::sleep(WRONG).await;

@@ -1,4 +1,4 @@
-//! The admin listener: the API under `/v1` and `/cluster`, metrics, probes, and pages for people.
+//! The admin listener: the API under `/v1` and `/cluster`, metrics, probes, and the reference.
 //!
 //! | modules | hold |
 //! | --- | --- |
@@ -9,7 +9,7 @@
 //! | `topics`, `messages`, `bodies`, `dead_letters`, `schedules` | the queue |
 //! | `orders`, `deliveries`, `delivery_status`, `notices` | orders and dead letters, the way of one delivery, notices |
 //! | `cluster_api`, `verify`, `backup`, `export`, `health` | the cluster, all data as files, probes and metrics |
-//! | `pages`, `describe` | the dashboard, and the `OpenAPI` document |
+//! | `pages`, `describe` | the reference, and the `OpenAPI` document |
 //! | `access`, `route`, `parameters`, `extract` | shared: tokens, routes, parsing |
 //! | `propose`, `view`, `problem` | shared: proposals, JSON, errors |
 #![forbid(unsafe_code)]
@@ -279,6 +279,7 @@ fn reading() -> OpenApiRouter<AdminApi> {
         .routes(routes!(catalogue::get))
         .routes(routes!(catalogue::list))
         .merge(connect::reading())
+        .routes(routes!(access::token))
         .routes(routes!(cluster_api::status))
         .routes(routes!(health::metrics))
 }
@@ -378,19 +379,17 @@ fn router(admin: &AdminApi) -> (Router<AdminApi>, utoipa::openapi::OpenApi) {
 }
 
 /// Answers requests by one config.
-pub type Api = TowerToHyperService<Router>;
+pub type Api = Router;
 
 /// The API of a node.
-#[must_use]
 pub fn api(admin: AdminApi) -> Api {
     let (router, api) = router(&admin);
-    let app = router
+    router
         .fallback(problem::not_found)
         .method_not_allowed_fallback(problem::method_not_allowed)
         .layer(axum::Extension(Arc::new(api)))
         .layer(axum::extract::DefaultBodyLimit::max(BODY_BYTES_MAX))
-        .with_state(admin);
-    TowerToHyperService::new(app)
+        .with_state(admin)
 }
 
 /// Answers the requests to the public listener that are no webhooks.
@@ -409,7 +408,7 @@ pub fn public(admin: AdminApi) -> FeedUploads {
 /// Serves until `stop`, then finishes what is in progress. Each request is answered by the newest `api`.
 pub async fn serve(listener: TcpListener, api: watch::Receiver<Api>, stop: CancellationToken) {
     let service = service_fn(move |request| {
-        let api = api.borrow().clone();
+        let api = TowerToHyperService::new(api.borrow().clone());
         api.call(request)
     });
     let connections_max = listen::room("the API", CONNECTIONS_MAX, 4);

@@ -6,7 +6,7 @@
 //! | `settings`, `tokens` | a channel that the cluster keeps: its keys as texts, and its tokens that change |
 //! | `policies`, `queue`, `backup` | allocation policies; topics, routes and endpoints; scheduled backups |
 //! | `cron` | schedules |
-//! | `kind`, `log` | kinds of channel; what a node logs |
+//! | `kind`, `log`, `console` | kinds of channel; what a node logs; the console |
 //! | `secret`, `values`, `url` | secrets; durations and sizes; rules for URLs |
 //! | `written` | what the file says, key by key, so that a node that reads it again knows what changed |
 //! | `faults` | errors, with their lines |
@@ -15,6 +15,7 @@
 mod api;
 mod backup;
 mod channels;
+mod console;
 pub mod cron;
 mod faults;
 mod kind;
@@ -42,6 +43,7 @@ pub use api::{ApiConfig, FeedType};
 pub use backup::{BackupConfig, BackupKey, S3};
 pub use channels::{CHANNEL_NAME_RULE, is_channel_name};
 pub use channels::{CallLimits, ChannelConfig, Meaning};
+pub use console::ConsoleConfig;
 pub use faults::nearest;
 pub use faults::{ConfigError, ConfigErrors};
 pub use kind::ChannelKind;
@@ -84,6 +86,9 @@ pub struct Config {
     /// Access to the admin listener.
     #[serde(default)]
     pub admin: AdminConfig,
+    /// The settings of the console.
+    #[serde(default)]
+    pub console: ConsoleConfig,
     /// How webhooks are accepted.
     #[serde(default)]
     pub ingest: IngestConfig,
@@ -415,6 +420,7 @@ impl Config {
                 fault(key, why);
             }
         }
+        config.console.check(&mut fault);
         let main = config.ledger.check(&mut fault);
         for channel in config.channels.iter_mut().filter(|channel| channel.location.is_empty()) {
             channel.location.clone_from(&main);

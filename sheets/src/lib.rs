@@ -26,7 +26,7 @@ pub mod time;
 
 use std::collections::BTreeMap;
 
-pub use number::decimal;
+pub use number::{decimal, typed};
 pub use text::is_workbook;
 
 /// Most rows of a file: half of the ids that the cluster remembers, because others book movements meanwhile. The first

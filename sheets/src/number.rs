@@ -20,6 +20,11 @@ pub fn decimal(number: f64) -> String {
     if has_three { format!("{text}0") } else { text.into() }
 }
 
+/// Reads a whole number that a person has typed into a field.
+pub fn typed(field: &str, text: &str) -> Result<i64, String> {
+    Numbers::default().whole(field, text.trim())
+}
+
 /// A number with an exponent, if it has all its digits: `9.7E+01`.
 fn exact(cell: &str) -> Option<i64> {
     let (first, power) = cell.split_once(['E', 'e']).filter(|_| name::is_rounded(cell))?;

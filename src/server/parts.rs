@@ -42,6 +42,7 @@ pub struct NodeParts {
     stop: CancellationToken,
     webhooks: watch::Sender<Arc<WebhookServer>>,
     api: watch::Sender<api::Api>,
+    sessions: console::Sessions,
     running: Mutex<RunningParts>,
 }
 
@@ -111,7 +112,8 @@ impl NodeParts {
         let config = Arc::clone(&admin.config);
         let issuers = Arc::new(Issuers::new(&config.channels, &config.node.data_dir));
         let webhooks = watch::Sender::new(Arc::new(webhooks(&admin, issuers)));
-        let apis = watch::Sender::new(api::api(admin.clone()));
+        let sessions = console::Sessions::default();
+        let apis = watch::Sender::new(admin_routes(admin.clone(), &sessions));
         let feeds = api::public(admin.clone());
         task::spawn_in(
             &tasks,
@@ -125,7 +127,7 @@ impl NodeParts {
         let running =
             RunningParts { file, connected: Vec::new(), config, started, parts: BTreeMap::new() };
         let running = Mutex::new(running);
-        let parts = Self { admin, clock, tasks, stop, webhooks, api: apis, running };
+        let parts = Self { admin, clock, tasks, stop, webhooks, api: apis, sessions, running };
         parts.follow(&mut *parts.running.lock().await).await;
         parts
     }
@@ -226,7 +228,7 @@ impl NodeParts {
             Arc::new(Issuers::new(&admin.config.channels, &admin.config.node.data_dir))
         };
         // Both are created before either is replaced, so that secrets and tokens change together.
-        let (webhooks, api) = (webhooks(&admin, issuers), api::api(admin));
+        let (webhooks, api) = (webhooks(&admin, issuers), admin_routes(admin, &self.sessions));
         self.webhooks.send_replace(Arc::new(webhooks));
         self.api.send_replace(api);
         self.follow(running).await;
@@ -311,6 +313,12 @@ fn scope_of(key: &str, has_tls: bool, config: &Config) -> SettingScope {
         return SettingScope::Start;
     }
     SettingScope::of(key)
+}
+
+/// The API and the console, with the config in `admin`.
+fn admin_routes(admin: AdminApi, sessions: &console::Sessions) -> api::Api {
+    let config = Arc::clone(&admin.config);
+    console::beside(api::api(admin), config, sessions.clone())
 }
 
 /// The server for webhooks, with the config in `admin`.

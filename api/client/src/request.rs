@@ -71,6 +71,18 @@ impl ApiCall {
         self
     }
 
+    /// The method.
+    #[must_use]
+    pub const fn method(&self) -> &Method {
+        &self.method
+    }
+
+    /// The body, if it has one.
+    #[must_use]
+    pub const fn json(&self) -> Option<&Value> {
+        self.body.as_ref()
+    }
+
     /// The encoded path and query.
     pub fn target(&self) -> Result<&str, crate::ClientError> {
         match &self.fault {

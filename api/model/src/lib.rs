@@ -6,7 +6,7 @@
 //! | `changes`, `feeds` | files, their previews and their undo |
 //! | `channels`, `catalogue`, `mapping`, `explain` | channels and what they show |
 //! | `queue` | topics, messages and dead letters |
-//! | `cluster` | members and their check |
+//! | `cluster`, `access` | members and their check; tokens |
 //! | `page` | shared: lists |
 //!
 //! The names of the types and their doc comments are part of the `OpenAPI` document.
@@ -22,6 +22,7 @@
     reason = "a doc comment is published in the OpenAPI document, and many fields need none"
 )]
 
+pub mod access;
 pub mod catalogue;
 pub mod changes;
 pub mod channels;

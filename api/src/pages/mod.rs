@@ -1,10 +1,10 @@
-//! Pages for people, and the `OpenAPI` document for programs. All of them are in the binary.
+//! The reference of the API as a page and as an `OpenAPI` document, and the way to the console.
 
 use std::sync::Arc;
 
 use axum::Extension;
-use axum::http::header;
-use axum::response::{Html, IntoResponse, Response};
+use axum::http::{HeaderMap, header};
+use axum::response::{Html, IntoResponse, Redirect, Response};
 
 /// No page may load anything from another site, or be embedded in one.
 const POLICY: &str = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; \
@@ -34,10 +34,16 @@ pub(super) async fn docs() -> Response {
     page(include_str!("../pages/docs.html"))
 }
 
-/// The dashboard. It asks for a token and keeps it while the tab is open.
+/// Leads a browser to the console. Other clients, such as health checks, get a page with a link to it.
 #[utoipa::path(get, path = "/", operation_id = "dashboard",
     tag = "pages", security(()),
-    responses((status = 200, content_type = "text/html")))]
-pub(super) async fn dashboard() -> Response {
-    page(include_str!("../pages/dashboard.html"))
+    responses((status = 200, content_type = "text/html"), (status = 303, description = "To `/console/`")))]
+pub(super) async fn dashboard(headers: HeaderMap) -> Response {
+    let accepted = headers.get(header::ACCEPT).and_then(|accepted| accepted.to_str().ok());
+    if accepted.is_some_and(|accepted| accepted.contains("text/html")) {
+        return Redirect::to("/console/").into_response();
+    }
+    page(
+        "<!doctype html><html lang=\"en\"><title>stockraft</title><a href=\"/console/\">The console</a></html>",
+    )
 }

@@ -1,0 +1,195 @@
+//! The way of a request to its view: the check against other sites, the session, and actions that count once.
+
+use std::fmt::Write as _;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::{Body, Bytes};
+use axum::extract::Request;
+use axum::http::header::{COOKIE, HOST, ORIGIN, SET_COOKIE};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, Method, StatusCode};
+use axum::response::{IntoResponse, Redirect, Response};
+use serde::Deserialize;
+
+use crate::reply::{self, Outcome, Refusal, Reply};
+use crate::sessions::{SESSION_MS, lock};
+use crate::visit::{ApiAccess, Visit, header};
+use crate::{Console, HOME, views};
+use base::clock::now_ms;
+use client::ApiCall;
+use model::access::TokenDetails;
+
+/// Most bytes of the form that signs in, and of any other form. A file has the limit of the API.
+const SIGN_IN_BYTES_MAX: usize = 8 << 10;
+const FORM_BYTES_MAX: usize = 16 << 20;
+const FORM_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Answers a request for a path below `/console/`.
+pub(crate) async fn answer(console: Arc<Console>, path: &str, request: Request) -> Response {
+    let (parts, body) = request.into_parts();
+    let is_action = !matches!(parts.method, Method::GET | Method::HEAD);
+    if is_action && !is_from_own_page(&parts.headers) {
+        let why = "This request did not come from a page of the console, so nothing was done.";
+        return Refusal::with(StatusCode::FORBIDDEN, why).message();
+    }
+    if is_action && path == "sign-in" {
+        return sign_in(&console, &parts, body).await.unwrap_or_else(Refusal::message);
+    }
+    let cookie = cookie(&console, &parts.headers).unwrap_or_default().to_string();
+    if is_action && path == "sign-out" {
+        console.sessions.end(&cookie);
+        return ([(SET_COOKIE, set_cookie(&console, &parts, "", 0))], Redirect::to(HOME))
+            .into_response();
+    }
+    let Some(session) = console.sessions.find(&cookie, now_ms()) else {
+        return reply::sign_in_page();
+    };
+    // The token may have been removed or replaced since.
+    let api = ApiAccess::new(&console, &parts, &session.token);
+    let Ok(token) = api.fetch(ApiCall::get(&["v1", "token"]), None).await else {
+        console.sessions.end(&cookie);
+        return reply::sign_in_page();
+    };
+    let visit = match Visit::new(console, api, session, token, parts) {
+        Ok(visit) => visit,
+        Err(refusal) => return refusal.message(),
+    };
+    let outcome = match views::route(is_action, path) {
+        None => Err(Refusal::with(StatusCode::NOT_FOUND, "There is no such page.")),
+        Some(view) if is_action => return act(visit, view, body).await,
+        Some(view) => view(&visit).await,
+    };
+    reply::respond(&visit, outcome)
+}
+
+/// Runs an action to its end, even if the browser leaves. A repetition gets the result of the first time.
+async fn act(mut visit: Visit, view: views::View, body: Body) -> Response {
+    let task = tokio::spawn(async move {
+        let outcome: Outcome = async {
+            if visit.file_name().is_some() {
+                *lock(&visit.file) = Some(body);
+            } else {
+                visit.form = read(body, FORM_BYTES_MAX).await?;
+            }
+            let result = visit.session.action(visit.once());
+            let mut result = result.lock().await;
+            if let Some(done) = result.clone() {
+                return Ok(Reply::Done(done));
+            }
+            let reply = view(&visit).await?;
+            if let Reply::Done(done) = &reply {
+                *result = Some(done.clone());
+            }
+            Ok(reply)
+        }
+        .await;
+        reply::respond(&visit, outcome)
+    });
+    task.await.unwrap_or_else(|error| Refusal::internal(&error).message())
+}
+
+async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Refusal> {
+    let read = tokio::time::timeout(FORM_TIMEOUT, axum::body::to_bytes(body, bytes_max)).await;
+    let late = |_| Refusal::with(StatusCode::REQUEST_TIMEOUT, "The form did not arrive in time.");
+    read.map_err(late)?.map_err(|_| {
+        let why = "The form is too large, or it broke off. Send a long list as a file.";
+        Refusal::with(StatusCode::PAYLOAD_TOO_LARGE, why)
+    })
+}
+
+/// Returns true if the browser says that a page of this listener sent the request. Browsers send `Sec-Fetch-Site` only
+/// over HTTPS and to loopback.
+fn is_from_own_page(headers: &HeaderMap) -> bool {
+    if let Some(site) = header(headers, "sec-fetch-site") {
+        return site == "same-origin";
+    }
+    let origin = header(headers, ORIGIN.as_str()).and_then(|origin| origin.split_once("://"));
+    origin.is_some_and(|(_, host)| Some(host) == header(headers, HOST.as_str()))
+}
+
+#[derive(Deserialize)]
+struct SignIn {
+    token: String,
+    zone: Option<String>,
+}
+
+async fn sign_in(console: &Console, parts: &Parts, body: Body) -> Result<Response, Refusal> {
+    let form = read(body, SIGN_IN_BYTES_MAX).await?;
+    let SignIn { token, zone } =
+        serde_urlencoded::from_bytes(&form).map_err(|_| Refusal::new("Enter a token."))?;
+    let token = token.trim().to_string();
+    let api = ApiAccess::new(console, parts, &token);
+    let known = api.fetch::<TokenDetails>(ApiCall::get(&["v1", "token"]), None).await;
+    let known = known.map_err(|_| {
+        Refusal::new("This node does not know that token. Copy it whole, or ask for a new one.")
+    })?;
+    if !known.scopes.iter().any(|scope| scope == "read") {
+        return Err(Refusal::new(
+            "This token may not look at anything: it lacks the scope “read”.",
+        ));
+    }
+    // A zone that this machine does not know would make the API refuse every time.
+    let zone = zone.filter(|zone| jiff::tz::TimeZone::get(zone).is_ok());
+    let cookie = random()?;
+    console.sessions.begin(&cookie, token, zone.unwrap_or_else(|| "UTC".into()), now_ms());
+    tracing::info!(token = known.name, "a session of the console began");
+    let cookie = set_cookie(console, parts, &cookie, SESSION_MS / 1000);
+    Ok(([(SET_COOKIE, cookie)], StatusCode::NO_CONTENT).into_response())
+}
+
+/// 128 random bits as text.
+pub(crate) fn random() -> Result<String, Refusal> {
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes).map_err(|error| Refusal::internal(&error))?;
+    Ok(format!("{:032x}", u128::from_be_bytes(bytes)))
+}
+
+/// Browsers send a cookie to all ports of a host, so each node of one machine needs a name of its own.
+fn cookie_name(console: &Console) -> String {
+    format!("stockraft_{}_{}", console.config.node.id, console.config.listen.admin.port())
+}
+
+fn cookie<'a>(console: &Console, headers: &'a HeaderMap) -> Option<&'a str> {
+    let name = cookie_name(console);
+    let lines = headers.get_all(COOKIE).iter().map(|line| line.as_bytes());
+    let pairs = lines.flat_map(|line| line.split(|byte| *byte == b';'));
+    let mut pairs = pairs.filter_map(|pair| str::from_utf8(pair).ok()?.trim().split_once('='));
+    pairs.find(|(key, _)| *key == name).map(|(_, value)| value)
+}
+
+/// `SameSite=Lax` lets a link in a mail open a page. No page changes anything.
+fn set_cookie(console: &Console, parts: &Parts, value: &str, seconds: u64) -> String {
+    let mut line = cookie_name(console);
+    let _ = write!(line, "={value}; Path=/console; Max-Age={seconds}; HttpOnly; SameSite=Lax");
+    if header(&parts.headers, ORIGIN.as_str()).is_some_and(|origin| origin.starts_with("https:")) {
+        line.push_str("; Secure");
+    }
+    line
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // A page on another port of the same host is sent the cookie too.
+    #[test]
+    fn only_the_own_pages_may_act() {
+        for (site, origin, is_own) in [
+            (Some("same-origin"), Some("https://behind-a-proxy.example"), true),
+            (Some("same-site"), Some("http://eu:8081"), false),
+            (Some("cross-site"), None, false),
+            (None, Some("http://eu:8081"), true),
+            (None, Some("http://eu:3000"), false),
+            (None, Some("null"), false),
+            (None, None, false),
+        ] {
+            let sent = [("host", Some("eu:8081")), ("sec-fetch-site", site), ("origin", origin)];
+            let mut headers = HeaderMap::new();
+            for (name, value) in sent {
+                value.map(|value| headers.insert(name, value.parse().unwrap()));
+            }
+            assert_eq!(is_from_own_page(&headers), is_own, "{site:?} {origin:?}");
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Numbers, times, names and addresses in templates. A view imports this module to use its filters.
+
+use std::fmt::Display;
+
+use askama::Values;
+use askama::filters::{Html, Safe, escape};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+/// All characters except those that RFC 3986 calls unreserved.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+/// The address of a page or an action below `/console/`. Fields without a value are left out.
+pub(crate) fn address(path: &str, fields: &[(&str, &str)]) -> String {
+    let filled: Vec<_> = fields.iter().filter(|(_, value)| !value.is_empty()).collect();
+    let query = serde_urlencoded::to_string(filled).unwrap_or_default();
+    format!("/console/{path}{}{query}", if query.is_empty() { "" } else { "?" })
+}
+
+/// A whole number for people: `−1,250`.
+pub(crate) fn grouped(number: impl Display) -> String {
+    let text = number.to_string();
+    let digits = text.trim_start_matches('-');
+    let mut shown = String::from(if digits.len() < text.len() { "−" } else { "" });
+    for (place, digit) in digits.chars().enumerate() {
+        if place > 0 && (digits.len() - place).is_multiple_of(3) {
+            shown.push(',');
+        }
+        shown.push(digit);
+    }
+    shown
+}
+
+/// A number with its noun: `1 order`, `2 orders`.
+pub(crate) fn counted(number: impl Display, noun: &str) -> String {
+    let number = grouped(number);
+    format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
+}
+
+/// A foreign text for a sentence. Its direction of writing does not reach the words around it.
+pub(crate) fn isolated(text: &str) -> String {
+    if text.is_ascii() { text.into() } else { format!("\u{2068}{}\u{2069}", undirected(text)) }
+}
+
+/// The text without the characters that set a direction of writing. With them, `12` can be made to read `21`.
+fn undirected(text: &str) -> String {
+    text.replace(|c| matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}'), "")
+}
+
+/// `{{ units|n }}`: see [`grouped`].
+#[askama::filter_fn]
+pub(crate) fn n(number: impl Display, _: &dyn Values) -> askama::Result<String> {
+    Ok(grouped(number))
+}
+
+/// `{{ orders|of("order") }}`: see [`counted`].
+#[askama::filter_fn]
+pub(crate) fn of(number: impl Display, _: &dyn Values, noun: &str) -> askama::Result<String> {
+    Ok(counted(number, noun))
+}
+
+/// `{{ name|text }}`: a text of a person or a shop, in its own direction of writing.
+#[askama::filter_fn]
+pub(crate) fn text(text: impl Display, _: &dyn Values) -> askama::Result<Safe<String>> {
+    Ok(Safe(format!("<bdi>{}</bdi>", escape(undirected(&text.to_string()), Html)?)))
+}
+
+/// `{{ placed|time }}`: a time of the API. The script writes it in the browser's zone.
+#[askama::filter_fn]
+pub(crate) fn time(time: impl Display, _: &dyn Values) -> askama::Result<Safe<String>> {
+    Ok(Safe(format!("<time datetime=\"{0}\">{0}</time>", escape(time, Html)?)))
+}
+
+/// `?sku={{ sku|q }}`: a value in a query.
+#[askama::filter_fn]
+pub(crate) fn q(value: impl Display, _: &dyn Values) -> askama::Result<String> {
+    Ok(utf8_percent_encode(&value.to_string(), RESERVED).to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use askama::Template;
+
+    use crate::filters;
+
+    #[derive(Template)]
+    #[template(ext = "html", source = "{{ name|text }} {{ units|n }} {{ name|q }}")]
+    struct Row<'a> {
+        name: &'a str,
+        units: i64,
+    }
+
+    // A product's name comes from a shop, and could run a script or turn the number beside it around.
+    #[test]
+    fn a_name_stays_text() {
+        let row = Row { name: "<b>\u{202e}&", units: -1_234_567 }.render().unwrap();
+        assert_eq!(row, "<bdi>&#60;b&#62;&#38;</bdi> −1,234,567 %3Cb%3E%E2%80%AE%26");
+    }
+}

@@ -1,0 +1,78 @@
+//! The console: the pages under `/console/`, in which a merchant works.
+//!
+//! The console decides nothing. A page reads the admin API, and a button calls it, with the token of the session. The
+//! calls stay in this process.
+//!
+//! | module or folder | holds |
+//! | --- | --- |
+//! | `views`, `templates/` | one file or folder for each page, and the table of addresses |
+//! | `visit` | one request as a view sees it: its input, and the API |
+//! | `reply` | the answers of a view, and the frame around a page |
+//! | `access`, `sessions` | signing in, the check against other sites, and actions that count once |
+//! | `filters` | numbers, times, names and addresses in templates |
+//! | `assets`, `static/` | the style and the script. `console.js` lists the attributes that templates can use |
+#![forbid(unsafe_code)]
+
+mod access;
+mod assets;
+mod filters;
+mod reply;
+mod sessions;
+mod views;
+mod visit;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::http::{HeaderValue, header};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::any;
+
+use config::Config;
+pub use sessions::Sessions;
+
+/// The address of the home page.
+const HOME: &str = "/console/stock";
+
+/// The console under one config.
+struct Console {
+    api: Router,
+    config: Arc<Config>,
+    sessions: Sessions,
+    /// The `Content-Security-Policy` of each answer.
+    policy: HeaderValue,
+}
+
+/// Adds the console to the routes of the admin API.
+pub fn beside(api: Router, config: Arc<Config>, sessions: Sessions) -> Router {
+    let policy = |pictures: &str| {
+        HeaderValue::try_from(format!(
+            "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; form-action 'self'; \
+             frame-ancestors 'none'; base-uri 'none'; img-src 'self' {pictures}"
+        ))
+    };
+    let policy = policy(&config.console.pictures.join(" "));
+    let policy = policy.unwrap_or(HeaderValue::from_static("default-src 'none'"));
+    let console = Arc::new(Console { api: api.clone(), config, sessions, policy });
+    let paths = ["/console", "/console/", "/console/{*page}"];
+    let pages = paths.into_iter().fold(Router::new(), |all, path| all.route(path, any(answer)));
+    api.merge(pages.with_state(console))
+}
+
+async fn answer(State(console): State<Arc<Console>>, request: Request) -> Response {
+    let path = request.uri().path().trim_start_matches("/console").trim_matches('/').to_string();
+    let mut response = if path.is_empty() {
+        Redirect::to(HOME).into_response()
+    } else if let Some(asset) = assets::get(&path) {
+        asset
+    } else {
+        Box::pin(access::answer(Arc::clone(&console), &path, request)).await
+    };
+    let headers = response.headers_mut();
+    headers.insert(header::CONTENT_SECURITY_POLICY, console.policy.clone());
+    headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    headers.insert(header::REFERRER_POLICY, HeaderValue::from_static("same-origin"));
+    headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
+    response
+}

@@ -1,0 +1,221 @@
+//! The answers of a view, and the frame around a page.
+
+use std::fmt::Display;
+
+use askama::Template;
+use axum::http::{Method, StatusCode};
+use axum::response::{Html, IntoResponse, Redirect, Response};
+
+use crate::assets::VERSION;
+use crate::filters;
+use crate::sessions::lock;
+use crate::visit::{Visit, header};
+
+/// The links of the frame: the first part of the path, and the label.
+const SECTIONS: [(&str, &str); 10] = [
+    ("stock", "Stock"),
+    ("attention", "Needs you"),
+    ("orders", "Orders"),
+    ("receive", "Receive"),
+    ("count", "Count"),
+    ("reorder", "Reorder"),
+    ("changes", "Changes"),
+    ("channels", "Shops"),
+    ("rules", "Rules"),
+    ("system", "System"),
+];
+
+/// The result of a view.
+pub(crate) type Outcome = Result<Reply, Refusal>;
+
+/// The answer of a view.
+pub(crate) enum Reply {
+    /// The content of a page, without the frame.
+    Page { title: String, content: String },
+    /// Elements that replace those with the same ids in the open page, such as a preview.
+    Parts(String),
+    /// An action has succeeded.
+    Done(Done),
+    /// A download.
+    File(Response),
+}
+
+/// A page with this content.
+pub(crate) fn page(title: impl Into<String>, content: &impl Template) -> Outcome {
+    Ok(Reply::Page { title: title.into(), content: content.render()? })
+}
+
+/// Elements that replace those with the same ids in the open page.
+pub(crate) fn parts(elements: &impl Template) -> Outcome {
+    Ok(Reply::Parts(elements.render()?))
+}
+
+/// A button beside a message.
+#[derive(Clone, Debug)]
+struct Offer {
+    label: String,
+    /// The address of its action, with the input in the query.
+    action: String,
+}
+
+/// The result of an action that has succeeded.
+#[derive(Clone, Debug)]
+pub(crate) struct Done {
+    text: String,
+    offer: Option<Offer>,
+    /// The page that follows, if it is not the one that sent the action.
+    page: Option<String>,
+}
+
+impl Done {
+    /// A result in a sentence.
+    pub(crate) fn new(text: impl Into<String>) -> Self {
+        Self { text: text.into(), offer: None, page: None }
+    }
+
+    /// Offers the action that takes this one back.
+    pub(crate) fn undo(self, action: String) -> Self {
+        Self { offer: Some(Offer { label: "Undo".into(), action }), ..self }
+    }
+
+    /// Leads to another page.
+    pub(crate) fn then(self, page: String) -> Self {
+        Self { page: Some(page), ..self }
+    }
+}
+
+impl From<Done> for Reply {
+    fn from(done: Done) -> Self {
+        Self::Done(done)
+    }
+}
+
+/// The reason why a page cannot be shown, or an action was not done. The form of an action keeps its input.
+#[derive(Debug)]
+pub(crate) struct Refusal {
+    pub(crate) status: StatusCode,
+    /// The cause and the cure. It may have several lines.
+    pub(crate) text: String,
+    offer: Option<Offer>,
+}
+
+impl Refusal {
+    /// Refuses a person's input.
+    pub(crate) fn new(text: impl Into<String>) -> Self {
+        Self::with(StatusCode::UNPROCESSABLE_ENTITY, text)
+    }
+
+    pub(crate) fn with(status: StatusCode, text: impl Into<String>) -> Self {
+        Self { status, text: text.into(), offer: None }
+    }
+
+    /// Offers an action as the cure.
+    pub(crate) fn offer(self, label: impl Into<String>, action: String) -> Self {
+        Self { offer: Some(Offer { label: label.into(), action }), ..self }
+    }
+
+    pub(crate) fn internal(error: &dyn Display) -> Self {
+        tracing::error!(%error, "a request to the console failed");
+        Self::with(StatusCode::INTERNAL_SERVER_ERROR, format!("This node failed: {error}."))
+    }
+
+    /// An error of the API, with a cure where a merchant needs another one than a program.
+    pub(crate) fn of_api(status: StatusCode, detail: &str) -> Self {
+        let text = match status {
+            StatusCode::FORBIDDEN => {
+                format!("Your token may not do this: {detail}. Sign in with one that has it.")
+            }
+            StatusCode::SERVICE_UNAVAILABLE => format!(
+                "This server cannot reach enough of the others, so it cannot confirm anything now. Your input is kept: \
+                 try again in a moment, and it counts once.\n({detail})"
+            ),
+            _ => detail.into(),
+        };
+        Self::with(status, text)
+    }
+
+    /// The refusal as a message in the open page.
+    pub(crate) fn message(self) -> Response {
+        let message = Message { text: &self.text, offer: self.offer.as_ref(), is_refusal: true };
+        html(self.status, &message)
+    }
+}
+
+impl From<askama::Error> for Refusal {
+    fn from(error: askama::Error) -> Self {
+        Self::internal(&error)
+    }
+}
+
+#[derive(Template)]
+#[template(path = "message.html")]
+struct Message<'a> {
+    text: &'a str,
+    offer: Option<&'a Offer>,
+    is_refusal: bool,
+}
+
+#[derive(Template)]
+#[template(path = "frame.html")]
+struct Frame<'a> {
+    title: &'a str,
+    /// The name of the token; `None` on the page that signs in.
+    person: Option<&'a str>,
+    section: &'a str,
+    content: &'a str,
+    message: Option<Message<'a>>,
+    version: u64,
+}
+
+#[derive(Template)]
+#[template(path = "refusal.html")]
+struct RefusalPage<'a> {
+    text: &'a str,
+}
+
+fn html(status: StatusCode, template: &impl Template) -> Response {
+    match template.render() {
+        Ok(text) => (status, Html(text)).into_response(),
+        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
+    }
+}
+
+/// The answer to any request without a session. The address stays, so the page follows after signing in.
+pub(crate) fn sign_in_page() -> Response {
+    let (title, version) = ("Sign in", *VERSION);
+    let frame = Frame { title, person: None, section: "", content: "", message: None, version };
+    html(StatusCode::UNAUTHORIZED, &frame)
+}
+
+fn framed(visit: &Visit, status: StatusCode, title: &str, content: &str) -> Response {
+    // A page that refreshes itself must not take the message that is meant for another tab.
+    let is_refresh = header(&visit.parts.headers, "console-refresh").is_some();
+    let done = if is_refresh { None } else { lock(&visit.session.message).take() };
+    let message = done.as_ref().map(|done| Message {
+        text: &done.text,
+        offer: done.offer.as_ref(),
+        is_refusal: false,
+    });
+    let section = visit.parts.uri.path().split('/').nth(2).unwrap_or_default();
+    let person = Some(visit.token.name.as_str());
+    html(status, &Frame { title, person, section, content, message, version: *VERSION })
+}
+
+/// The HTTP answer for the result of a view.
+pub(crate) fn respond(visit: &Visit, outcome: Outcome) -> Response {
+    match outcome {
+        Ok(Reply::Page { title, content }) => framed(visit, StatusCode::OK, &title, &content),
+        Ok(Reply::Parts(elements)) => Html(elements).into_response(),
+        Ok(Reply::File(response)) => response,
+        Ok(Reply::Done(done)) => {
+            let page = done.page.clone().unwrap_or_else(|| visit.back());
+            *lock(&visit.session.message) = Some(done).filter(|done| !done.text.is_empty());
+            Redirect::to(&page).into_response()
+        }
+        Err(refusal) if visit.parts.method == Method::POST => refusal.message(),
+        Err(Refusal { status, text, .. }) => {
+            let content = RefusalPage { text: &text }.render().unwrap_or_default();
+            framed(visit, status, "This page cannot be shown", &content)
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! The sessions of one node. They are in memory: no cookie holds a token, and one that was signed out is of no use.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use sha2::{Digest as _, Sha256};
+
+use crate::reply::Done;
+
+/// How long a session lasts.
+pub(crate) const SESSION_MS: u64 = 12 * 3_600_000;
+/// Most sessions of one token. One more ends the oldest.
+const SESSIONS_MAX: usize = 200;
+/// The actions of a session whose results are kept for a repetition.
+const ACTIONS_KEPT: usize = 32;
+
+/// The result of an action, once it has succeeded. A repetition waits for the lock.
+type ActionResult = Arc<tokio::sync::Mutex<Option<Done>>>;
+
+/// The sessions of a node, by the hash of their cookie. They outlast a reload of the config.
+#[derive(Clone, Default)]
+pub struct Sessions(Arc<Mutex<HashMap<[u8; 32], Arc<Session>>>>);
+
+/// One browser that has signed in.
+pub(crate) struct Session {
+    /// The secret with which it calls the API.
+    pub(crate) token: String,
+    /// The browser's time zone, such as `Europe/Berlin`.
+    pub(crate) zone: String,
+    ends_ms: u64,
+    /// The result of the last action, until a page shows it.
+    pub(crate) message: Mutex<Option<Done>>,
+    actions: Mutex<VecDeque<(String, ActionResult)>>,
+}
+
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn key(cookie: &str) -> [u8; 32] {
+    Sha256::digest(cookie).into()
+}
+
+impl Sessions {
+    /// Begins the session of a cookie, which must be random.
+    pub(crate) fn begin(&self, cookie: &str, token: String, zone: String, now_ms: u64) {
+        let mut all = lock(&self.0);
+        all.retain(|_, session| session.ends_ms > now_ms);
+        let own = || all.iter().filter(|(_, session)| session.token == token);
+        let oldest = own().min_by_key(|(_, session)| session.ends_ms).map(|(key, _)| *key);
+        if let Some(oldest) = oldest.filter(|_| own().count() >= SESSIONS_MAX) {
+            all.remove(&oldest);
+        }
+        let (ends_ms, message, actions) = (now_ms + SESSION_MS, Mutex::default(), Mutex::default());
+        all.insert(key(cookie), Arc::new(Session { token, zone, ends_ms, message, actions }));
+    }
+
+    pub(crate) fn find(&self, cookie: &str, now_ms: u64) -> Option<Arc<Session>> {
+        lock(&self.0).get(&key(cookie)).filter(|session| session.ends_ms > now_ms).cloned()
+    }
+
+    pub(crate) fn end(&self, cookie: &str) {
+        lock(&self.0).remove(&key(cookie));
+    }
+}
+
+impl Session {
+    /// The place for the result of the action with this key.
+    pub(crate) fn action(&self, key: &str) -> ActionResult {
+        let mut actions = lock(&self.actions);
+        if let Some((_, result)) = actions.iter().find(|(known, _)| known == key) {
+            return Arc::clone(result);
+        }
+        let result = ActionResult::default();
+        actions.push_front((key.into(), Arc::clone(&result)));
+        actions.truncate(ACTIONS_KEPT);
+        result
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // A cookie that was left in a warehouse's browser would work for good.
+    #[test]
+    fn a_session_ends_after_twelve_hours() {
+        let sessions = Sessions::default();
+        sessions.begin("cookie", "token".into(), "UTC".into(), 5);
+        assert!(sessions.find("cookie", 12 * 3_600_000 + 4).is_some());
+        assert!(sessions.find("cookie", 12 * 3_600_000 + 5).is_none());
+        assert!(sessions.find("another", 5).is_none());
+    }
+
+    // A script that signs in again and again would fill the memory, or end the sessions of other people.
+    #[test]
+    fn a_token_ends_only_its_own_sessions() {
+        let sessions = Sessions::default();
+        sessions.begin("other", "theirs".into(), "UTC".into(), 0);
+        for n in 1..=201 {
+            sessions.begin(&n.to_string(), "mine".into(), "UTC".into(), n);
+        }
+        let found = ["other", "1", "2"].map(|cookie| sessions.find(cookie, 300).is_some());
+        assert_eq!(found, [true, false, true]);
+    }
+}

@@ -1,0 +1,5 @@
+//! The page `changes`.
+
+use super::Route;
+
+pub(super) const ROUTES: &[Route] = routes![];

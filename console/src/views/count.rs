@@ -1,0 +1,5 @@
+//! The page `count`.
+
+use super::Route;
+
+pub(super) const ROUTES: &[Route] = routes![];

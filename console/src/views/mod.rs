@@ -1,0 +1,61 @@
+//! The pages and their actions. Each module has a table of its addresses below `/console/`.
+//!
+//! A page is a `GET`, and changes nothing. An action is a `POST`.
+
+/// A table of addresses: `routes![page "stock" => list, action "stock/correct" => correct]`.
+macro_rules! routes {
+    ($($kind:ident $path:literal => $view:path),* $(,)?) => {
+        &[$($crate::views::Route {
+            is_action: routes!(@$kind),
+            path: $path,
+            view: |visit| Box::pin($view(visit)),
+        }),*]
+    };
+    (@page) => { false };
+    (@action) => { true };
+}
+
+mod attention;
+mod changes;
+mod channels;
+mod count;
+mod orders;
+mod receive;
+mod reorder;
+mod rules;
+mod stock;
+mod system;
+
+use futures::future::BoxFuture;
+
+use crate::reply::Outcome;
+use crate::visit::Visit;
+
+/// The function that answers a request.
+pub(crate) type View = for<'a> fn(&'a Visit) -> BoxFuture<'a, Outcome>;
+
+/// One address.
+struct Route {
+    is_action: bool,
+    path: &'static str,
+    view: View,
+}
+
+const ROUTES: [&[Route]; 10] = [
+    stock::ROUTES,
+    attention::ROUTES,
+    orders::ROUTES,
+    receive::ROUTES,
+    count::ROUTES,
+    reorder::ROUTES,
+    changes::ROUTES,
+    channels::ROUTES,
+    rules::ROUTES,
+    system::ROUTES,
+];
+
+/// The view of an address.
+pub(crate) fn route(is_action: bool, path: &str) -> Option<View> {
+    let mut routes = ROUTES.into_iter().flatten();
+    routes.find(|route| route.is_action == is_action && route.path == path).map(|route| route.view)
+}

@@ -1,0 +1,5 @@
+//! The page `orders`.
+
+use super::Route;
+
+pub(super) const ROUTES: &[Route] = routes![];

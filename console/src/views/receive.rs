@@ -1,0 +1,5 @@
+//! The page `receive`.
+
+use super::Route;
+
+pub(super) const ROUTES: &[Route] = routes![];

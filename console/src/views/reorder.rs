@@ -1,0 +1,5 @@
+//! The page `reorder`.
+
+use super::Route;
+
+pub(super) const ROUTES: &[Route] = routes![];

@@ -1,0 +1,5 @@
+//! The page `rules`.
+
+use super::Route;
+
+pub(super) const ROUTES: &[Route] = routes![];

@@ -1,0 +1,5 @@
+//! The page `system`.
+
+use super::Route;
+
+pub(super) const ROUTES: &[Route] = routes![];

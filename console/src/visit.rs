@@ -1,0 +1,246 @@
+//! One request of a signed-in person, as a view sees it: its input, and the API.
+
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex};
+
+use axum::Router;
+use axum::body::{Body, Bytes};
+use axum::http::header::{AUTHORIZATION, REFERER};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, Method, Request, StatusCode, Uri};
+use axum::response::Response;
+use hyper::service::Service as _;
+use hyper_util::service::TowerToHyperService;
+use percent_encoding::percent_decode_str;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
+use crate::reply::{Outcome, Refusal, Reply};
+use crate::sessions::{Session, lock};
+use crate::{Console, HOME, access};
+use client::ApiCall;
+use model::access::TokenDetails;
+use node::listen::Caller;
+
+/// The longest key of an action that a browser may choose.
+const ONCE_LEN_MAX: usize = 64;
+
+/// A header as text.
+pub(crate) fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    headers.get(name)?.to_str().ok()
+}
+
+/// Reads a whole number in any usual form: `1,250`, `12 pcs`. `label` names its field.
+pub(crate) fn whole(label: &str, text: &str) -> Result<i64, Refusal> {
+    sheets::typed(label, text).map_err(|why| Refusal::new(format!("{why}.")))
+}
+
+/// The API, with a token.
+pub(crate) struct ApiAccess {
+    api: TowerToHyperService<Router>,
+    authorization: String,
+    /// The browser's connection, which the log names with a change.
+    caller: Option<Caller>,
+}
+
+/// The parts of a problem document that a person reads.
+#[derive(Deserialize)]
+struct Problem {
+    detail: String,
+}
+
+impl ApiAccess {
+    pub(crate) fn new(console: &Console, parts: &Parts, token: &str) -> Self {
+        Self {
+            api: TowerToHyperService::new(console.api.clone()),
+            authorization: format!("Bearer {token}"),
+            caller: parts.extensions.get().cloned(),
+        }
+    }
+
+    /// Sends a call. An answer that is no success becomes a refusal.
+    async fn send(
+        &self,
+        call: ApiCall,
+        key: Option<String>,
+        file: Option<Body>,
+    ) -> Result<Response, Refusal> {
+        let target = call.target().map_err(|error| Refusal::internal(&error))?;
+        let mut request = Request::builder().method(call.method()).uri(target);
+        request = request.header(AUTHORIZATION, &self.authorization);
+        if let Some(key) = key {
+            request = request.header("idempotency-key", key);
+        }
+        if let Some(caller) = self.caller.clone() {
+            request = request.extension(caller);
+        }
+        let json = || call.json().map(ToString::to_string).unwrap_or_default().into();
+        let request = request.body(file.unwrap_or_else(json));
+        let request =
+            request.map_err(|error| Refusal::new(format!("This is too long: {error}.")))?;
+        let Ok(response) = self.api.call(request).await;
+        let status = response.status();
+        if status.is_success() {
+            return Ok(response);
+        }
+        let problem = serde_json::from_slice::<Problem>(&bytes(response).await?);
+        let detail = problem.map_or_else(|_| status.to_string(), |problem| problem.detail);
+        Err(Refusal::of_api(status, &detail))
+    }
+
+    pub(crate) async fn fetch<T: DeserializeOwned>(
+        &self,
+        call: ApiCall,
+        key: Option<String>,
+    ) -> Result<T, Refusal> {
+        decode(self.send(call, key, None).await?).await
+    }
+}
+
+async fn bytes(response: Response) -> Result<Bytes, Refusal> {
+    let read = axum::body::to_bytes(response.into_body(), usize::MAX).await;
+    read.map_err(|error| Refusal::internal(&error))
+}
+
+async fn decode<T: DeserializeOwned>(response: Response) -> Result<T, Refusal> {
+    serde_json::from_slice(&bytes(response).await?).map_err(|error| Refusal::internal(&error))
+}
+
+/// One request of a signed-in person.
+pub(crate) struct Visit {
+    console: Arc<Console>,
+    api: ApiAccess,
+    pub(crate) session: Arc<Session>,
+    /// The name and the scopes of the session's token.
+    pub(crate) token: TokenDetails,
+    pub(crate) parts: Parts,
+    /// The fields of an action's form, encoded. With a file, they are in the query.
+    pub(crate) form: Bytes,
+    pub(crate) file: Mutex<Option<Body>>,
+    once: String,
+    /// The changes that this request has asked the API for.
+    changes: AtomicU32,
+}
+
+/// A file that a person has chosen. Its bytes go to the API as they arrive.
+pub(crate) struct ChosenFile {
+    pub(crate) name: String,
+    pub(crate) body: Body,
+}
+
+impl Visit {
+    pub(crate) fn new(
+        console: Arc<Console>,
+        api: ApiAccess,
+        session: Arc<Session>,
+        token: TokenDetails,
+        parts: Parts,
+    ) -> Result<Self, Refusal> {
+        let once = header(&parts.headers, "idempotency-key");
+        let once = once.filter(|once| (1..=ONCE_LEN_MAX).contains(&once.len()));
+        let once = once.map_or_else(access::random, |once| Ok(once.into()))?;
+        let (form, file, changes) = (Bytes::new(), Mutex::default(), AtomicU32::default());
+        Ok(Self { console, api, session, token, parts, form, file, once, changes })
+    }
+
+    /// The fields of the query and of the form, in order.
+    pub(crate) fn fields(&self) -> Vec<(String, String)> {
+        let sources = [self.parts.uri.query().unwrap_or_default().as_bytes(), &self.form];
+        let decoded = sources.map(serde_urlencoded::from_bytes::<Vec<(String, String)>>);
+        decoded.into_iter().flatten().flatten().collect()
+    }
+
+    /// The fields as a `T`. An empty field counts as missing.
+    pub(crate) fn input<T: DeserializeOwned>(&self) -> Result<T, Refusal> {
+        serde_urlencoded::from_str(&self.filled_fields()).map_err(|error| {
+            Refusal::new(format!("The form or the address is incomplete or wrong: {error}."))
+        })
+    }
+
+    fn filled_fields(&self) -> String {
+        let mut fields = self.fields();
+        fields.retain(|(_, value)| !value.is_empty());
+        serde_urlencoded::to_string(fields).unwrap_or_default()
+    }
+
+    pub(crate) fn file_name(&self) -> Option<String> {
+        let name = header(&self.parts.headers, "console-file")?;
+        Some(percent_decode_str(name).decode_utf8_lossy().into())
+    }
+
+    /// Takes the file of the form, if one was chosen.
+    pub(crate) fn take_file(&self) -> Option<ChosenFile> {
+        Some(ChosenFile { name: self.file_name()?, body: lock(&self.file).take()? })
+    }
+
+    /// A text that is the same if this action is repeated, and differs for each other action.
+    pub(crate) fn once(&self) -> &str {
+        &self.once
+    }
+
+    /// The browser's time zone, as the API takes it.
+    pub(crate) fn zone(&self) -> &str {
+        &self.session.zone
+    }
+
+    /// Returns true if the token has a scope. The API checks that; a page only hides the buttons that would be refused.
+    pub(crate) fn may(&self, scope: &str) -> bool {
+        self.token.scopes.iter().any(|own| own == scope)
+    }
+
+    /// The address of a picture, if the operator allows its site.
+    pub(crate) fn picture(&self, address: Option<&str>) -> Option<String> {
+        address.filter(|address| self.console.config.console.allows(address)).map(Into::into)
+    }
+
+    /// The address of the page that sent this action.
+    pub(crate) fn back(&self) -> String {
+        let page = header(&self.parts.headers, REFERER.as_str());
+        let page = page.and_then(|page| page.parse::<Uri>().ok());
+        let page = page.as_ref().and_then(Uri::path_and_query).map(ToString::to_string);
+        page.filter(|page| page.starts_with("/console/")).unwrap_or_else(|| HOME.into())
+    }
+
+    /// Each change of an action has a key of its own, so that the cluster makes it once if the action is repeated.
+    fn key(&self, call: &ApiCall) -> Option<String> {
+        let number = || self.changes.fetch_add(1, Ordering::Relaxed);
+        (call.method() != Method::GET).then(|| format!("console-{}-{}", self.once, number()))
+    }
+
+    /// Calls the API.
+    pub(crate) async fn fetch<T: DeserializeOwned>(&self, call: ApiCall) -> Result<T, Refusal> {
+        let key = self.key(&call);
+        self.api.fetch(call, key).await
+    }
+
+    /// Calls the API for a thing that may not exist.
+    pub(crate) async fn find<T: DeserializeOwned>(
+        &self,
+        call: ApiCall,
+    ) -> Result<Option<T>, Refusal> {
+        match self.fetch(call).await {
+            Err(refusal) if refusal.status == StatusCode::NOT_FOUND => Ok(None),
+            found => found.map(Some),
+        }
+    }
+
+    /// Calls the API, and ignores the content of a success.
+    pub(crate) async fn call(&self, call: ApiCall) -> Result<(), Refusal> {
+        let key = self.key(&call);
+        self.api.send(call, key, None).await.map(drop)
+    }
+
+    /// Calls the API with a file as the body.
+    pub(crate) async fn upload<T: DeserializeOwned>(
+        &self,
+        call: ApiCall,
+        file: Body,
+    ) -> Result<T, Refusal> {
+        decode(self.api.send(call, None, Some(file)).await?).await
+    }
+
+    /// Passes a file of the API on to the browser.
+    pub(crate) async fn download(&self, call: ApiCall) -> Outcome {
+        Ok(Reply::File(self.api.send(call, None, None).await?))
+    }
+}

@@ -1,0 +1,312 @@
+// The server renders every page. This script sends forms, and puts the answers into the open page.
+//
+// | in a template | effect |
+// | --- | --- |
+// | <form method="post"> | sent in the background, once. A refusal or an ended session leaves its input as it is |
+// | <input type="file"> in it | the file is the body, and the other fields are the query |
+// | id and data-live | the element is refreshed every 3 seconds, except for forms in which a person works |
+// | data-auto on a field | a change sends its form. A GET form then refreshes the live elements, and sets the address |
+// | data-preview in a form | the element is emptied when a field outside of it changes |
+// | data-draft="NAME" on a form | its input outlasts a reload, until its action has succeeded |
+// | data-scan="ID" on a field | Enter adds its text as a line to the textarea with that id |
+// | <time datetime> | written in the browser's zone and language |
+"use strict";
+
+const REFRESH_MS = 3000;
+const TYPING_MS = 200;
+
+const byId = (id) => document.getElementById(id);
+const all = (selector, root = document) => [...root.querySelectorAll(selector)];
+// A field with the name "action" or "method" hides the form's property.
+const isAction = (form) => form.getAttribute("method") === "post";
+
+// Showing answers
+
+function writeTimes(root) {
+  const now = new Date();
+  for (const element of all("time[datetime*=T]", root)) {
+    const time = new Date(element.dateTime);
+    if (Number.isNaN(time.valueOf())) continue;
+    const year = time.getFullYear() === now.getFullYear() ? undefined : "numeric";
+    element.textContent = time.toLocaleString([], { year, month: "short", day: "numeric", hour: "numeric", minute: "2-digit" });
+    element.title = time.toLocaleString([], { dateStyle: "medium", timeStyle: "long" });
+  }
+}
+
+function parse(html) {
+  const page = new DOMParser().parseFromString(html, "text/html");
+  writeTimes(page);
+  return page;
+}
+
+// A form keeps its hidden fields too, so that the server learns which numbers the person saw.
+function isInUse(node) {
+  if (node.tagName !== "FORM") return false;
+  const isTyping = node.contains(document.activeElement) && document.activeElement.matches("input, select, textarea");
+  return isTyping || node.matches("[data-changed], [aria-busy]");
+}
+
+function morph(old, fresh) {
+  Idiomorph.morph(old, fresh, {
+    callbacks: {
+      beforeNodeMorphed: (node) => !isInUse(node),
+      beforeNodeRemoved: (node) => !(node.id && node.querySelector("form[data-changed]")),
+      beforeAttributeUpdated: (name) => name !== "open",
+    },
+  });
+}
+
+function replaceById(elements) {
+  for (const fresh of elements) {
+    const old = byId(fresh.id);
+    if (old) morph(old, fresh);
+  }
+}
+
+function say(text, isBad) {
+  const message = document.createElement("div");
+  message.className = isBad ? "message bad" : "message";
+  message.appendChild(document.createElement("p")).textContent = text;
+  byId("messages").replaceChildren(message);
+}
+
+function showPage(page, address) {
+  const isSame = address === location.href.split("#")[0];
+  byId("messages").replaceChildren(...page.getElementById("messages").children);
+  document.title = page.title;
+  if (isSame) {
+    morph(byId("content"), page.getElementById("content"));
+  } else {
+    history.pushState(null, "", address);
+    byId("content").replaceWith(page.getElementById("content"));
+    byId("frame").replaceWith(page.getElementById("frame"));
+    scrollTo(0, 0);
+    restoreDrafts();
+    (document.querySelector("#content [autofocus]") ?? byId("main")).focus({ preventScroll: true });
+  }
+  refreshSummary().catch(() => {});
+}
+
+// Refreshing
+
+// A page that was read before an action or a search is older than the one that is shown.
+let generation = 0;
+
+async function read(address) {
+  const answer = await fetch(address, { headers: { "Console-Refresh": "1" }, signal: AbortSignal.timeout(20000) });
+  if (answer.status === 401) throw Object.assign(new Error(), { isSignedOut: true });
+  return parse(await answer.text());
+}
+
+async function refreshSummary() {
+  replaceById([...(await read("/console/attention/summary")).body.children]);
+}
+
+async function refresh() {
+  const began = generation;
+  let fault = "";
+  try {
+    await refreshSummary();
+    const page = document.querySelector("[data-live]") && (await read(location.href));
+    if (page && began === generation) replaceById(all("[data-live]", page));
+    fault = page?.querySelector("#refusal p")?.textContent ?? "";
+  } catch (error) {
+    if (error.isSignedOut) askToSignIn();
+    fault = error.isSignedOut ? "Your session has ended." : "The server does not answer.";
+  }
+  const text = fault && `This page is no longer up to date. ${fault}`;
+  if (byId("offline").textContent !== text) Object.assign(byId("offline"), { textContent: text, hidden: !text });
+}
+
+async function keepFresh() {
+  // New text would end a selection that a person is about to copy.
+  const isSelecting = !getSelection().isCollapsed && !document.activeElement.matches("input, textarea");
+  if (!document.hidden && !isSelecting && !byId("sign-in").open) await refresh();
+  setTimeout(keepFresh, REFRESH_MS);
+}
+
+// Signing in
+
+// The action that an ended session has interrupted.
+let resume = null;
+
+function askToSignIn() {
+  if (!byId("sign-in").open) byId("sign-in").showModal();
+}
+
+async function signIn(form) {
+  const body = new URLSearchParams({ token: form.token.value, zone: Intl.DateTimeFormat().resolvedOptions().timeZone });
+  const answer = await fetch(form.action, { method: "POST", body }).catch(() => null);
+  const refusal = answer ? parse(await answer.text()).querySelector("p")?.textContent : "The server does not answer.";
+  form.querySelector(".refused").textContent = refusal ?? "";
+  if (!answer?.ok) return;
+  if (!byId("sign-in")) return location.reload();
+  form.reset();
+  byId("sign-in").close();
+  resume?.();
+  resume = null;
+  refresh();
+}
+
+// Actions
+
+// The key of each form's action. It stays until the input changes, so that a repetition counts once.
+const keys = new WeakMap();
+
+function keyOf(form, content) {
+  if (keys.get(form)?.content !== content) keys.set(form, { content, key: crypto.getRandomValues(new Uint32Array(4)).join("-") });
+  return keys.get(form).key;
+}
+
+function post(form, button) {
+  const entries = [...new FormData(form, button)];
+  const file = entries.map(([, value]) => value).find((value) => value.name);
+  const fields = new URLSearchParams(entries.filter(([, value]) => typeof value === "string"));
+  const address = new URL(button?.getAttribute("formaction") ?? form.getAttribute("action"), location.href);
+  const key = keyOf(form, [address, fields, file?.name, file?.lastModified].join("\n"));
+  if (file) fields.forEach((value, name) => address.searchParams.append(name, value));
+  // Only this kind of request reports the progress of an upload.
+  const request = new XMLHttpRequest();
+  request.open("POST", address);
+  request.setRequestHeader("Idempotency-Key", key);
+  if (file) {
+    request.setRequestHeader("Console-File", encodeURIComponent(file.name));
+    request.upload.onprogress = ({ loaded, total }) =>
+      say(loaded < total ? `Sending ${file.name}: ${Math.floor((100 * loaded) / total)} %` : `Working on ${file.name} …`);
+  }
+  request.send(file ?? fields);
+  return new Promise((resolve) => request.addEventListener("loadend", () => resolve(request)));
+}
+
+async function act(form, button) {
+  if (form.matches("[aria-busy]")) return;
+  form.setAttribute("aria-busy", "true");
+  byId("messages").contains(form) || byId("messages").replaceChildren();
+  const slow = setTimeout(() => byId("messages").children.length || say("Working …"), 600);
+  const answer = await post(form, button);
+  clearTimeout(slow);
+  form.removeAttribute("aria-busy");
+  generation += 1;
+  byId("messages").replaceChildren();
+  const page = parse(answer.responseText);
+  if (answer.status === 401 && form.matches(".person")) {
+    location.assign(answer.responseURL);
+  } else if (answer.status === 401) {
+    resume = () => act(form, button);
+    askToSignIn();
+  } else if (page.getElementById("content")) {
+    forget(form);
+    showPage(page, answer.responseURL);
+  } else if (answer.status === 200) {
+    const parts = [...page.body.children];
+    for (const fresh of parts) byId(fresh.id) && Idiomorph.morph(byId(fresh.id), fresh);
+    byId(parts[0]?.id)?.scrollIntoView({ block: "nearest" });
+  } else if (page.querySelector(".message")) {
+    byId("messages").replaceChildren(page.querySelector(".message"));
+  } else {
+    say("The server did not answer. Your input is kept: try again, and it counts once. If a file has changed, choose it again.", true);
+  }
+}
+
+// Input
+
+const draftKey = (form) => `draft:${form.dataset.draft}`;
+const draftFields = (form) => all("input[name], select[name], textarea[name]", form).filter((field) =>
+  !["hidden", "password", "file", "checkbox", "radio"].includes(field.type));
+
+function forget(form) {
+  if (form.dataset.draft) localStorage.removeItem(draftKey(form));
+  if (form.contains(document.activeElement) && document.activeElement.matches("input, select, textarea")) document.activeElement.blur();
+  keys.delete(form);
+  delete form.dataset.changed;
+  HTMLFormElement.prototype.reset.call(form);
+}
+
+function restoreDrafts() {
+  for (const form of all("form[data-draft]")) {
+    const draft = JSON.parse(localStorage.getItem(draftKey(form)) ?? "{}");
+    for (const field of draftFields(form).filter((field) => field.name in draft)) {
+      field.value = draft[field.name];
+      form.dataset.changed = "";
+    }
+  }
+}
+
+function saveDraft(form) {
+  try {
+    localStorage.setItem(draftKey(form), JSON.stringify(Object.fromEntries(draftFields(form).map((field) => [field.name, field.value]))));
+  } catch {
+    say("This browser cannot keep so much input. Do not reload the page before you have booked it.", true);
+  }
+}
+
+let typing;
+
+function sendByItself(form) {
+  if (isAction(form)) {
+    if (form.matches("[aria-busy]")) typing = setTimeout(sendByItself, TYPING_MS, form);
+    else if (form.checkValidity()) act(form, null);
+    return;
+  }
+  const address = new URL(form.getAttribute("action") ?? "", location.href);
+  address.search = new URLSearchParams([...new FormData(form)].filter(([, value]) => value));
+  history.replaceState(null, "", address);
+  generation += 1;
+  refresh();
+}
+
+document.addEventListener("input", ({ target }) => {
+  const form = target.form;
+  if (!form || "signIn" in form.dataset) return;
+  if (isAction(form)) form.dataset.changed = "";
+  if (form.dataset.draft) saveDraft(form);
+  for (const preview of all("[data-preview]", form)) preview.contains(target) || preview.replaceChildren();
+  clearTimeout(typing);
+  if ("auto" in target.dataset) typing = setTimeout(sendByItself, TYPING_MS, form);
+});
+
+document.addEventListener("submit", (event) => {
+  const form = event.target;
+  clearTimeout(typing);
+  if (!isAction(form)) return;
+  event.preventDefault();
+  if ("signIn" in form.dataset) signIn(form);
+  else act(form, event.submitter);
+});
+
+document.addEventListener("keydown", (event) => {
+  const field = event.target;
+  if (event.key === "Enter" && field.dataset?.scan) {
+    event.preventDefault();
+    const list = byId(field.dataset.scan);
+    if (field.value.trim()) list.value += `${/(^|\n)$/.test(list.value) ? "" : "\n"}${field.value.trim()}\n`;
+    field.value = "";
+    list.scrollTop = list.scrollHeight;
+    list.dispatchEvent(new Event("input", { bubbles: true }));
+  } else if (event.key === "Escape" && field.form?.matches(".cell")) {
+    forget(field.form);
+  } else if (event.key === "/" && !field.matches("input, select, textarea") && document.querySelector("[type=search]")) {
+    event.preventDefault();
+    document.querySelector("[type=search]").select();
+  }
+});
+
+document.addEventListener("focusin", ({ target }) => target.matches(".cell > input") && target.select());
+document.addEventListener("click", ({ target }) => target.closest("[data-dismiss]")?.closest(".message").remove());
+
+// The start
+
+// A link may carry a token. Browsers do not send this part of an address to any server.
+const linkedToken = new URLSearchParams(location.hash.slice(1)).get("token");
+if (linkedToken) history.replaceState(null, "", location.pathname + location.search);
+if (byId("content")) {
+  // An address that this script has set has no page of its own in the browser's history.
+  addEventListener("popstate", () => location.hash || location.reload());
+  writeTimes(document);
+  restoreDrafts();
+  refreshSummary().catch(() => {});
+  setTimeout(keepFresh, REFRESH_MS);
+} else if (linkedToken) {
+  document.forms[0].token.value = linkedToken;
+  signIn(document.forms[0]);
+}
