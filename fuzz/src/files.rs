@@ -1,5 +1,6 @@
-//! Files of stock, receipts and listings.
+//! Files of stock, receipts and listings, and lists that were typed.
 
+use sheets::layout::FileKind;
 use sheets::stock::StockRows;
 use sheets::{Document, FileOptions, NAMED_MAX, Reading, Sheet, name};
 use state::limits::QUANTITY_MAX;
@@ -38,5 +39,12 @@ pub(crate) fn any(input: &[u8]) {
         }
         let _ = sheets::listings::read(document, options, Some("shop"), &mut reading);
         assert!(reading.faults.len() <= NAMED_MAX);
+        if let Ok(layout) = sheets::layout::read(document, options, FileKind::Stock) {
+            assert!(layout.rows.iter().all(|row| row.len() == layout.headings.len()));
+        }
+    }
+    let is_code = |code: &str| code.len() == 3;
+    for line in sheets::list::read(input, &is_code, &mut Reading::default()).unwrap_or_default() {
+        assert!((0..=QUANTITY_MAX).contains(&line.units));
     }
 }

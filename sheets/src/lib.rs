@@ -9,10 +9,13 @@
 //! | `columns`, `shops` | the usual names of columns; the exports of shops |
 //! | `number`, `time`, `name` | cells: quantities, times, and SKUs or ids |
 //! | `stock`, `receipt`, `listings`, `skus`, `items` | the rows of each kind of file |
+//! | `list`, `layout` | lists that were typed or scanned; the beginning of a file, to choose its columns |
 #![forbid(unsafe_code)]
 
 mod columns;
 pub mod items;
+pub mod layout;
+pub mod list;
 pub mod listings;
 pub mod name;
 mod number;

@@ -11,7 +11,7 @@ use crate::shops::WOOCOMMERCE;
 use crate::table::{Row, Table};
 use crate::{Document, FileOptions, LineFault, Reading, name, quoted};
 
-const FIELDS: [Field; 3] = [Sku, Channel, Id];
+pub(crate) const FIELDS: [Field; 3] = [Sku, Channel, Id];
 /// The settings that the kinds of channel use, with their headings as keys.
 const SETTINGS: [(&str, &str); 8] = [
     ("location_id", "locationid location"),

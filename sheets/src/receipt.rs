@@ -8,7 +8,7 @@ use crate::stock::Sums;
 use crate::table::Table;
 use crate::{Document, FileOptions, LineFault, Reading, quoted};
 
-const FIELDS: [Field; 6] = [Sku, Location, Expected, Arrived, Reference, Field::Kind];
+pub(crate) const FIELDS: [Field; 6] = [Sku, Location, Expected, Arrived, Reference, Field::Kind];
 
 /// A line of a purchase order. It has at least one quantity.
 #[derive(Clone, Debug, PartialEq, Eq)]

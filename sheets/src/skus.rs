@@ -8,8 +8,8 @@ use crate::columns::Field::{self, Barcode, Component, Kit, Name, Picture, Quanti
 use crate::table::Table;
 use crate::{Document, FileOptions, LineFault, Reading, name};
 
-const FIELDS: [Field; 4] = [Sku, Name, Barcode, Picture];
-const KIT_FIELDS: [Field; 3] = [Kit, Component, Quantity];
+pub(crate) const FIELDS: [Field; 4] = [Sku, Name, Barcode, Picture];
+pub(crate) const KIT_FIELDS: [Field; 3] = [Kit, Component, Quantity];
 
 /// The texts of a SKU.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -15,7 +15,7 @@ use crate::{Document, FileOptions, LineFault, Reading};
 /// The columns of an export of levels.
 pub const LEVEL_COLUMNS: [&str; 8] =
     ["sku", "location", "on_hand", "committed", "reserved", "escrowed", "incoming", "available"];
-const MOVEMENT_FIELDS: [Field; 10] = [
+pub(crate) const MOVEMENT_FIELDS: [Field; 10] = [
     Field::Id,
     Field::Kind,
     Sku,
@@ -27,7 +27,8 @@ const MOVEMENT_FIELDS: [Field; 10] = [
     Field::Reason,
     OccurredAt,
 ];
-const FIELDS: [Field; 14] = [
+/// The fields of levels come first, up to `Kind`, which tells movements from them.
+pub(crate) const FIELDS: [Field; 14] = [
     Sku,
     Location,
     OnHand,

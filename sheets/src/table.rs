@@ -162,12 +162,7 @@ impl<'a> Table<'a> {
         reading: &mut Reading,
     ) -> Result<Self, LineFault> {
         let wanted = Wanted::new(fields, options.columns).map_err(|why| LineFault::new(1, why))?;
-        let table = match document {
-            Document::Text(bytes) => {
-                Self::of_text(text::decode(bytes, options.encoding, reading)?, &wanted)?
-            }
-            Document::Sheets(sheets) => Self::of_sheets(sheets, options.sheet, &wanted, reading)?,
-        };
+        let table = Self::of_document(document, options, &wanted, reading)?;
         if table.columns.names.iter().all(String::is_empty) {
             // A broken row hides those after it.
             Records::new(&table.text, table.form).next(&mut StringRecord::new())?;
@@ -176,6 +171,30 @@ impl<'a> Table<'a> {
         table.columns.check(&wanted)?;
         reading.shop = table.columns.shop.map(|shop| shop.name);
         Ok(table)
+    }
+
+    /// Like [`open`](Self::open), without the checks of the header.
+    pub(crate) fn find(
+        document: Document<'a>,
+        options: FileOptions<'_>,
+        fields: &'static [Field],
+    ) -> Result<Self, LineFault> {
+        let wanted = Wanted::new(fields, options.columns).map_err(|why| LineFault::new(1, why))?;
+        Self::of_document(document, options, &wanted, &mut Reading::default())
+    }
+
+    fn of_document(
+        document: Document<'a>,
+        options: FileOptions<'_>,
+        wanted: &Wanted<'_>,
+        reading: &mut Reading,
+    ) -> Result<Self, LineFault> {
+        match document {
+            Document::Text(bytes) => {
+                Self::of_text(text::decode(bytes, options.encoding, reading)?, wanted)
+            }
+            Document::Sheets(sheets) => Self::of_sheets(sheets, options.sheet, wanted, reading),
+        }
     }
 
     fn of_text(text: Cow<'a, str>, wanted: &Wanted<'_>) -> Result<Self, LineFault> {
@@ -280,6 +299,17 @@ impl<'a> Table<'a> {
             }
         }
         Ok(())
+    }
+
+    /// The first rows below the header, as far as they can be read.
+    pub(crate) fn first_rows(&self, most: usize) -> Vec<StringRecord> {
+        if self.form == Form::Json {
+            let rows = json_lines(&self.text).take(most);
+            return rows.filter_map(|(_, row)| self.cells_of(&row.ok()?).ok()).collect();
+        }
+        let (mut records, mut cells) = (Records::new(&self.text, self.form), StringRecord::new());
+        let rows = std::iter::from_fn(|| Some((records.next(&mut cells).ok()??, cells.clone())));
+        rows.filter(|(line, _)| *line > self.columns.line).map(|(_, row)| row).take(most).collect()
     }
 
     /// Passes the cells of some fields to `see`, so that one cell can tell how the others are written.

@@ -9,7 +9,7 @@ use super::output::{Rows, cell, headings, show, table};
 use super::{CommandError, NodeAddress, export, import};
 use base::terminal::say_error;
 use client::{Answer, ApiCall};
-use model::changes::ReceiptDetails;
+use model::changes::{ReceiptDetails, ReceiptSummary};
 use model::explain::{At, ExplainQuery, Explained};
 use model::movements::{
     MovementDetails, MovementInput, MovementResult, MovementResults, MovementsRequest,
@@ -56,8 +56,8 @@ pub(super) enum StockCommand {
     /// Shows what is expected and has arrived of a purchase order that was received from files.
     #[command(after_help = "Example:\n  stockraft stock receipt PO-101")]
     Receipt {
-        /// The purchase order.
-        reference: String,
+        /// The purchase order. Without one, those of the last 90 days are listed.
+        reference: Option<String>,
         #[command(flatten)]
         target: NodeAddress,
     },
@@ -253,7 +253,11 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
             }
         }
         StockCommand::Receive(args) => Box::pin(receive(*args)).await?,
-        StockCommand::Receipt { reference, target } => {
+        StockCommand::Receipt { reference: None, target } => {
+            let all = ask_all::<ReceiptSummary>(&target, ApiCall::get(&["v1", "receipts"])).await?;
+            show(&target, &all, |all| table!(&all.items, [reference, time, lines, arrived, open]));
+        }
+        StockCommand::Receipt { reference: Some(reference), target } => {
             let receipt =
                 ask::<ReceiptDetails>(&target, ApiCall::get(&["v1", "receipts", &reference]))
                     .await?;

@@ -230,7 +230,7 @@ impl NodeParts {
         // Both are created before either is replaced, so that secrets and tokens change together.
         let (webhooks, api) = (webhooks(&admin, issuers), admin_routes(admin, &self.sessions));
         self.webhooks.send_replace(Arc::new(webhooks));
-        self.api.send_replace(api);
+        drop(self.api.send_replace(api));
         self.follow(running).await;
     }
 

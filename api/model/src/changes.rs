@@ -26,6 +26,8 @@ pub struct ImportQuery {
     /// The same, if the change is large.
     #[serde(default)]
     pub unless_large: bool,
+    /// How many differences the preview lists: 10 if not given, at most 1000.
+    pub differences: Option<usize>,
 }
 
 /// How a file is read.
@@ -62,6 +64,10 @@ pub struct StockImportQuery {
     /// Import the valid rows of a file that also has wrong ones.
     #[serde(default)]
     pub skip_bad: bool,
+    /// Also take a count as it was typed or scanned: no header, and in each line a SKU or a barcode, with a quantity or for
+    /// one unit. Lines of one SKU are added up.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub list: bool,
 }
 
 /// The options of a receipt.
@@ -78,6 +84,8 @@ pub struct ReceiptQuery {
     /// Create the SKUs that are unknown.
     #[serde(default)]
     pub new_skus: bool,
+    /// Also take a list as it was typed or scanned, as a count does. Its units are `arrived` or `expected`.
+    pub list: Option<String>,
 }
 
 /// The options of a mapping.
@@ -111,6 +119,9 @@ pub struct Preview {
     pub channels: Vec<ChannelEffect>,
     /// The largest differences of units on hand, the largest first.
     pub largest: Vec<LevelDifference>,
+    /// Some of the listings that get another quantity.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub listings: Vec<ListingEffect>,
     /// For policies and very many SKUs: the SKUs that were examined.
     pub sample: Option<u64>,
 }
@@ -141,9 +152,53 @@ pub struct ChannelEffect {
 #[derive(Clone, Deserialize, Serialize, ToSchema)]
 pub struct LevelDifference {
     pub sku: String,
+    /// The name of the SKU's product.
+    pub name: Option<String>,
     pub location: String,
     pub before: i64,
     pub after: i64,
+}
+
+/// The quantity that a listing is to show, before and after a change.
+#[derive(Clone, Deserialize, Serialize, ToSchema)]
+pub struct ListingEffect {
+    pub channel: String,
+    pub sku: String,
+    /// The name of the SKU's product.
+    pub name: Option<String>,
+    pub before: i64,
+    pub after: i64,
+}
+
+/// The kind of a file whose columns are wanted.
+#[derive(Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct LayoutQuery {
+    /// `stock`, `receipt`, `listings`, `skus` or `kits`.
+    pub kind: String,
+}
+
+/// The beginning of a file, and the columns that an import would read.
+#[derive(Default, Deserialize, Serialize, ToSchema)]
+pub struct FileLayout {
+    /// The sheets of a workbook. If several could be meant and none is named, the other fields are empty.
+    pub sheets: Vec<String>,
+    /// True if a row was recognised as the header. Otherwise the headings are a guess.
+    pub has_header: bool,
+    /// The first 100 headings.
+    pub headings: Vec<String>,
+    /// The first three rows, with long cells cut.
+    pub rows: Vec<Vec<String>>,
+    pub fields: Vec<FieldColumn>,
+}
+
+/// A field of an import, and the heading of its column.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct FieldColumn {
+    /// Its name in `columns`.
+    pub field: String,
+    /// Null if it has no column.
+    pub heading: Option<String>,
 }
 
 /// The result of an import.
@@ -193,6 +248,8 @@ pub struct CountedLevelOrders {
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct ReceiptLineDetails {
     pub sku: String,
+    /// The name of the SKU's product.
+    pub name: Option<String>,
     pub location: String,
     /// The units that were ordered, if that is known.
     pub expected: Option<i64>,
@@ -211,6 +268,19 @@ pub struct ReceiptDetails {
     /// The names of its part deliveries.
     pub deliveries: Vec<String>,
     pub lines: Vec<ReceiptLineDetails>,
+}
+
+/// The totals of a reference.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct ReceiptSummary {
+    pub reference: String,
+    /// When its last file came.
+    pub time: String,
+    pub lines: usize,
+    /// The units of all deliveries.
+    pub arrived: i64,
+    /// The units that are expected and have not arrived.
+    pub open: i64,
 }
 
 /// A change.

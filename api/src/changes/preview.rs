@@ -1,7 +1,6 @@
 //! The preview of a change: its commands are applied to a copy of the state, and the copy is compared with the original.
 //! So a preview follows the same rules as the change itself.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -15,7 +14,7 @@ use super::refusal;
 use crate::imports::names::nearest;
 use crate::{AdminApi, Problem};
 use base::clock::now_ms;
-use model::changes::{ChannelEffect, LevelDifference, NewName, Preview};
+use model::changes::{ChannelEffect, LevelDifference, ListingEffect, NewName, Preview};
 use node::replica::history::History;
 
 /// New names, and differences, that a preview lists.
@@ -36,6 +35,8 @@ pub(crate) struct Rehearsal {
     /// The history up to the log index `index`, at which the copy was made.
     pub(crate) history: History,
     pub(crate) index: u64,
+    /// How many differences the preview lists. At least 1.
+    pub(crate) differences: usize,
 }
 
 impl AdminApi {
@@ -53,7 +54,8 @@ impl AdminApi {
             // What the passing of time does is no part of the change.
             let stamp = Stamp { index: index + 1, now: now_ms() };
             state.apply(stamp, Command::Tick);
-            work(&mut Rehearsal { before: state.data().clone(), state, stamp, history, index })
+            let (before, differences) = (state.data().clone(), LISTED_MAX);
+            work(&mut Rehearsal { before, state, stamp, history, index, differences })
         });
         rehearsed.await
     }
@@ -89,7 +91,7 @@ impl Rehearsal {
                 let _ = self.apply(Command::Rebalance(Some(some)));
             }
         }
-        let mut sums = Sums::default();
+        let mut sums = Sums { differences: self.differences, ..Sums::default() };
         for sku in &skus {
             sums.described +=
                 u64::from(self.before.description(sku) != self.data().description(sku));
@@ -98,7 +100,10 @@ impl Rehearsal {
             sums.add_levels(&self.before, self.data(), sku);
             sums.add_listings(&self.before, self.data(), sku);
         }
-        let preview = sums.preview(&self.before, count(skus.len()));
+        let mut preview = sums.preview(&self.before, count(skus.len()));
+        let name = |sku: &str| self.data().description(sku).name;
+        preview.largest.iter_mut().for_each(|level| level.name = name(&level.sku));
+        preview.listings.iter_mut().for_each(|listing| listing.name = name(&listing.sku));
         let shadowed = self.data().channels.iter().find(|(name, now)| {
             now.definition.shadow
                 && self.before.channels.get(*name).is_some_and(|of| !of.definition.shadow)
@@ -141,6 +146,8 @@ fn changed(before: &Data, after: &Data) -> Vec<Id> {
 #[derive(Default)]
 struct Sums {
     preview: Preview,
+    /// How many of them the preview lists.
+    differences: usize,
     /// The levels that had stock, and their units.
     stocked: u64,
     units: i64,
@@ -198,11 +205,12 @@ impl Sums {
             preview.units_up = preview.units_up.saturating_add((after - before).max(0));
             preview.units_down = preview.units_down.saturating_add((before - after).max(0));
             let size = |of: &LevelDifference| of.before.abs_diff(of.after);
-            if before.abs_diff(after) > preview.largest.get(LISTED_MAX - 1).map_or(0, size) {
+            let place = preview.largest.partition_point(|of| size(of) >= before.abs_diff(after));
+            if before != after && place < self.differences {
                 let (sku, location) = (sku.into(), location.to_string());
-                preview.largest.push(LevelDifference { sku, location, before, after });
-                preview.largest.sort_by_key(|of| Reverse(size(of)));
-                preview.largest.truncate(LISTED_MAX);
+                let difference = LevelDifference { sku, name: None, location, before, after };
+                preview.largest.insert(place, difference);
+                preview.largest.truncate(self.differences);
             }
         }
     }
@@ -221,6 +229,11 @@ impl Sums {
             effect.changed += u64::from(was != is);
             effect.to_zero += u64::from(was > 0 && is == 0);
             effect.on_sale += u64::from(was == 0 && is > 0);
+            if was != is && self.preview.listings.len() < self.differences {
+                let (channel, sku) = (listing.0.clone(), sku.into());
+                let effect = ListingEffect { channel, sku, name: None, before: was, after: is };
+                self.preview.listings.push(effect);
+            }
         }
     }
 
@@ -234,6 +247,7 @@ impl Sums {
             described,
             composed,
             channels,
+            ..
         } = self;
         for new in &mut preview.new_skus {
             new.nearest = nearest(&new.name, before.stock.iter().map(|(sku, _)| sku.as_str()));

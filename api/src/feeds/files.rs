@@ -42,8 +42,12 @@ pub(super) async fn import(
     dry_run: bool,
     token: Option<String>,
 ) -> Result<Import, Problem> {
-    let query =
-        ImportQuery { name: Some(name.into()), dry_run, unless_large: !feed.settings.is_trusted };
+    let query = ImportQuery {
+        name: Some(name.into()),
+        dry_run,
+        unless_large: !feed.settings.is_trusted,
+        differences: None,
+    };
     let mut import = Import::new(admin, query, token).await?;
     import.feed = Some(name.into());
     Ok(import)
@@ -59,7 +63,7 @@ async fn book(
     let upload = import
         .open(file.bytes, serde_urlencoded::from_str(&settings.reading).unwrap_or_default())
         .await?;
-    let options = StockImportQuery { counted_at: file.counted_at, skip_bad: true };
+    let options = StockImportQuery { counted_at: file.counted_at, skip_bad: true, list: false };
     let plan = move |data: &Data| {
         let mut plan = stock::plan(data, &upload, &places, &options, Some(&settings))?;
         plan.digest = digest;

@@ -3,6 +3,7 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `upload` | the bytes of a file, and the cells of a workbook |
+//! | `list` | lists that were typed or scanned |
 //! | `names` | the ledger's SKUs and locations for the names in a file |
 //! | `stock`, `receipt`, `listings`, `skus` | the plan for each kind of file: its checked rows |
 //! | `links` | the plan for links to listings of a catalogue |
@@ -10,6 +11,7 @@
 //! | `run` | previews a plan, and carries it out |
 
 mod links;
+mod list;
 mod listings;
 pub(crate) mod names;
 mod pieces;
@@ -26,13 +28,14 @@ use state::policy::Policy;
 
 use super::connect::opening::shop_levels;
 use super::extract::{Json, Path, Query};
-use super::{AdminApi, Problem, changes};
+use super::{AdminApi, Problem, changes, view};
 use model::catalogue::Links;
 use model::changes::{
-    FileQuery, ImportQuery, Imported, LocationQuery, MappingQuery, ReceiptDetails, ReceiptQuery,
-    StockImportQuery,
+    FileLayout, FileQuery, ImportQuery, Imported, LayoutQuery, LocationQuery, MappingQuery,
+    ReceiptDetails, ReceiptQuery, ReceiptSummary, StockImportQuery,
 };
 use model::connect::ShopLevel;
+use model::page::{ListPage, Paging};
 use pieces::{Lined, Plan, PlannedLevel, PlannedRows};
 use run::Import;
 pub use stock::{file_id, movement_input};
@@ -59,7 +62,11 @@ pub(super) async fn stock(
 ) -> Result<Json<Imported>, Problem> {
     let import = Import::new(&admin, query, changes::token(&headers)?).await?;
     let file = import.open(upload::read(body).await?, file).await?;
-    import.run(move |data| stock::plan(data, &file, &places, &options, None)).await.map(Json)
+    let plan = move |data: &state::Data| {
+        let file = if options.list { list::as_table(data, file, "on_hand", None)? } else { file };
+        stock::plan(data, &file, &places, &options, None)
+    };
+    import.run(plan).await.map(Json)
 }
 
 /// Receives goods against a reference, such as a purchase order.
@@ -84,7 +91,17 @@ pub(super) async fn receive(
 ) -> Result<Json<Imported>, Problem> {
     let import = Import::new(&admin, query, changes::token(&headers)?).await?;
     let file = import.open(upload::read(body).await?, file).await?;
-    import.run(move |data| receipt::plan(data, &file, &places, &options)).await.map(Json)
+    let plan = move |data: &state::Data| {
+        let file = match options.list.as_deref() {
+            None => file,
+            Some(field @ ("arrived" | "expected")) => {
+                list::as_table(data, file, field, Some(options.new_skus))?
+            }
+            Some(_) => return Err(Problem::unprocessable("invalid", "list: arrived or expected")),
+        };
+        receipt::plan(data, &file, &places, &options)
+    };
+    import.run(plan).await.map(Json)
 }
 
 /// Maps listings to SKUs. Listings that the file does not name stay.
@@ -165,6 +182,39 @@ pub(super) async fn kits(
     import.run(move |data| skus::kits(data, &file)).await.map(Json)
 }
 
+/// The headings and first rows of a file, and the columns that an import would read. It changes nothing.
+#[utoipa::path(post, path = "/v1/imports/layout", operation_id = "read_layout", tag = "changes",
+    params(LayoutQuery, FileQuery),
+    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+    responses((status = 200, body = FileLayout), (status = 422, description = "It is no table", body = Problem)))]
+pub(super) async fn layout(
+    State(admin): State<AdminApi>,
+    Query(LayoutQuery { kind }): Query<LayoutQuery>,
+    Query(file): Query<FileQuery>,
+    body: Body,
+) -> Result<Json<FileLayout>, Problem> {
+    let import = Import::new(&admin, ImportQuery::default(), None).await?;
+    let file = import.open(upload::read(body).await?, file).await?;
+    admin.look(move |_, _| file.layout(&kind)).await.map(Json)
+}
+
+/// The references against which files were received in the last 90 days, newest first.
+#[utoipa::path(get, path = "/v1/receipts", operation_id = "list_receipts", tag = "changes", params(Paging),
+    responses((status = 200, body = ListPage<ReceiptSummary>)))]
+pub(super) async fn receipts(
+    State(admin): State<AdminApi>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<ListPage<ReceiptSummary>>, Problem> {
+    let before = paging.cursor.as_deref().map_or(Ok(u64::MAX), str::parse);
+    let before = before.map_err(|_| view::no_cursor())?;
+    let page = admin.look(move |frozen, _| {
+        let mut all = receipt::summaries(&frozen.data, before);
+        let (ids, items): (Vec<u64>, _) = all.by_ref().take(paging.limit()).unzip();
+        Ok(ListPage { items, next: all.next().and(ids.last()).map(ToString::to_string) })
+    });
+    page.await.map(Json)
+}
+
 /// The goods that are expected and have arrived under a reference, by the files that were received against it.
 #[utoipa::path(get, path = "/v1/receipts/{reference}", operation_id = "get_receipt", tag = "changes",
     params(("reference" = String, Path)),
@@ -190,7 +240,7 @@ pub(super) async fn opening(
     let query = ImportQuery {
         name: Some(format!("opening count of {channel}")),
         dry_run,
-        unless_large: false,
+        ..ImportQuery::default()
     };
     let import = Import::without_file(admin, query, changes::token(headers)?).await?;
     let plan = move |data: &state::Data| {
@@ -224,7 +274,7 @@ pub(super) async fn policies(
     replaces: Option<u64>,
     dry_run: bool,
 ) -> Result<Imported, Problem> {
-    let query = ImportQuery { name: Some("policies".into()), dry_run, unless_large: false };
+    let query = ImportQuery { name: Some("policies".into()), dry_run, ..ImportQuery::default() };
     let import = Import::without_file(admin, query, changes::token(headers)?).await?;
     let content = format!("{policies:?}");
     let rows = PlannedRows::Policies { policies, replaces };

@@ -14,7 +14,10 @@ use super::pieces::{Lined, Plan, PlannedRows};
 use super::upload::Upload;
 use crate::Problem;
 use crate::changes::preview::{count, counted};
-use model::changes::{LocationQuery, ReceiptDetails, ReceiptLineDetails, ReceiptQuery};
+use base::clock::rfc3339;
+use model::changes::{
+    LocationQuery, ReceiptDetails, ReceiptLineDetails, ReceiptQuery, ReceiptSummary,
+};
 
 /// Unknown SKUs for which the nearest known one is looked for.
 const NEAREST_MAX: u64 = 10;
@@ -231,6 +234,7 @@ fn lacking(
 }
 
 fn line_details(
+    data: &Data,
     (sku, location): &(String, String),
     line: &ReceiptLine,
     booked: Option<i64>,
@@ -239,6 +243,7 @@ fn line_details(
     let open = expected.map(|expected| expected - arrived);
     ReceiptLineDetails {
         sku: sku.clone(),
+        name: data.description(sku).name,
         location: location.clone(),
         expected,
         arrived,
@@ -248,11 +253,12 @@ fn line_details(
 }
 
 /// The lines of a reference after a file, each with its difference from before.
-pub(super) fn booked(before: &Receipt, after: &Receipt) -> Vec<ReceiptLineDetails> {
+pub(super) fn booked(data: &Data, before: &Receipt, after: &Receipt) -> Vec<ReceiptLineDetails> {
     let places: BTreeSet<_> = before.lines.keys().chain(after.lines.keys()).collect();
     let line = |place: &(String, String)| {
         let line = after.lines.get(place).cloned().unwrap_or_default();
         line_details(
+            data,
             place,
             &line,
             Some(line.of_files() - before.lines.get(place).map_or(0, ReceiptLine::of_files)),
@@ -269,6 +275,32 @@ pub(super) fn details(data: &Data, reference: &str) -> Option<ReceiptDetails> {
     Some(ReceiptDetails {
         reference: reference.into(),
         deliveries: names.into_iter().filter(|name| !name.is_empty()).cloned().collect(),
-        lines: receipt.lines.iter().map(|(place, line)| line_details(place, line, None)).collect(),
+        lines: receipt
+            .lines
+            .iter()
+            .map(|(place, line)| line_details(data, place, line, None))
+            .collect(),
+    })
+}
+
+/// The references of the changes before an id, newest first, each with the id of its last file.
+pub(super) fn summaries(data: &Data, before: u64) -> impl Iterator<Item = (u64, ReceiptSummary)> {
+    let mut seen = BTreeSet::new();
+    data.changes.known().iter().rev().filter_map(move |(id, change)| {
+        let is_receipt = change.header.kind == ChangeKind::Receipt;
+        let reference = change.header.references.first().filter(|_| is_receipt)?;
+        if !seen.insert(reference) || *id >= before {
+            return None;
+        }
+        let lines = data.receipt(reference).filter(|receipt| !receipt.lines.is_empty())?.lines;
+        let open = |line: &ReceiptLine| (line.expected.unwrap_or(0) - line.total()).max(0);
+        let summary = ReceiptSummary {
+            reference: reference.clone(),
+            time: rfc3339(change.at),
+            lines: lines.len(),
+            arrived: lines.values().map(ReceiptLine::total).sum(),
+            open: lines.values().map(open).sum(),
+        };
+        Some((*id, summary))
     })
 }

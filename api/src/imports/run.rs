@@ -18,6 +18,7 @@ use crate::changes::kind_name;
 use crate::changes::preview::{Rehearsal, count};
 use crate::{AdminApi, Problem, orders};
 use model::changes::{CountedLevelOrders, FileQuery, ImportQuery, Imported, Preview};
+use model::page::page_size;
 
 /// How often a step without an answer is proposed, and the pause before the next try. A leader may be elected meanwhile.
 const TRIES: u32 = 6;
@@ -223,6 +224,7 @@ impl Import {
                 answer.faults.join("\n") + "\nnothing was changed",
             ));
         }
+        rehearsal.differences = page_size(self.query.differences.or(Some(rehearsal.differences)));
         let mut preview =
             Preview { new_locations: plan.new_locations.clone(), ..rehearsal.preview() };
         let new = plan
@@ -230,7 +232,7 @@ impl Import {
             .first()
             .map(|new| format!("the location {:?} is new, and no channel sells from it", new.name));
         preview.large.extend(new.into_iter().chain(again.filter(|_| tally.imported > 0)));
-        answer.lines = receipt::booked(&before, &receipt(rehearsal.data()));
+        answer.lines = receipt::booked(rehearsal.data(), &before, &receipt(rehearsal.data()));
         answer.dry_run |= self.query.unless_large && !preview.large.is_empty();
         header.summary.clone_from(&preview.summary);
         header.is_idle = preview.levels_up + preview.levels_down == 0;

@@ -10,6 +10,7 @@ use std::time::Duration;
 use axum::body::{Bytes, HttpBody};
 use http_body_util::BodyExt as _;
 use sha2::{Digest as _, Sha256};
+use sheets::layout::FileKind;
 use sheets::{Document, FileOptions, LineFault, Reading, Sheet};
 use state::Key;
 use tokio::io::AsyncWriteExt as _;
@@ -18,7 +19,7 @@ use tokio::time::timeout;
 
 use crate::Problem;
 use crate::changes::preview::counted;
-use model::changes::FileQuery;
+use model::changes::{FieldColumn, FileLayout, FileQuery};
 
 /// Most bytes of a file, and of the cells of a workbook: a million movements of an export as JSON.
 pub const FILE_BYTES_MAX: usize = 512 << 20;
@@ -117,6 +118,43 @@ impl Upload {
         let [columns, sheet, encoding, time_zone] =
             [columns, sheet, encoding, time_zone].map(Option::as_deref);
         FileOptions { columns, sheet, encoding, time_zone, is_sku: None }
+    }
+
+    /// The same file with another content, whose columns have their usual names.
+    pub(super) fn replaced(self, bytes: Vec<u8>) -> Self {
+        let query = FileQuery { time_zone: self.query.time_zone, ..FileQuery::default() };
+        Self { name: self.name, bytes, sheets: None, query }
+    }
+
+    /// Its beginning, as a file of this kind.
+    pub(super) fn layout(&self, kind: &str) -> Result<FileLayout, Problem> {
+        let kind = match kind {
+            "stock" => FileKind::Stock,
+            "receipt" => FileKind::Receipt,
+            "listings" => FileKind::Listings,
+            "skus" => FileKind::Skus,
+            "kits" => FileKind::Kits,
+            _ => {
+                return Err(Problem::unprocessable(
+                    "invalid",
+                    "kind: stock, receipt, listings, skus or kits",
+                ));
+            }
+        };
+        let sheets: Vec<String> =
+            self.sheets.iter().flatten().map(|sheet| sheet.name.clone()).collect();
+        let layout = match sheets::layout::read(self.document(), self.options(), kind) {
+            Ok(layout) => layout,
+            Err(_) if sheets.len() > 1 => {
+                return Ok(FileLayout { sheets, ..FileLayout::default() });
+            }
+            Err(fault) => return Err(self.refusal(&fault)),
+        };
+        let sheets::layout::Layout { has_header, headings, rows, fields } = layout;
+        let fields = fields
+            .into_iter()
+            .map(|of| FieldColumn { field: of.field.into(), heading: of.heading });
+        Ok(FileLayout { sheets, has_header, headings, rows, fields: fields.collect() })
     }
 
     /// Hash of the file and of all that says what it means.

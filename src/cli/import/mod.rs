@@ -72,6 +72,9 @@ pub(super) struct Import {
     /// Import the valid rows of a file that also has invalid ones.
     #[arg(long)]
     skip_bad: bool,
+    /// Also take a scanner's list: no header, and in each line a SKU or a barcode, with a quantity or for one unit.
+    #[arg(long)]
+    list: bool,
     #[command(flatten)]
     places: LocationArgs,
     #[command(flatten)]
@@ -125,6 +128,9 @@ pub(super) struct ReceiptArgs {
     /// Create the SKUs of the file that are unknown.
     #[arg(long)]
     new_skus: bool,
+    /// Also take a scanner's list: no header, and in each line a SKU or a barcode, with a quantity or for one unit.
+    #[arg(long, num_args = 0..=1, default_missing_value = "arrived", value_parser = ["arrived", "expected"])]
+    list: Option<String>,
 }
 
 impl FileArgs {
@@ -257,6 +263,7 @@ impl Sending<'_> {
             name: Some(self.file.name.clone()),
             dry_run: self.consent.dry_run,
             unless_large,
+            differences: None,
         };
         self.file.send(api, &self.call.clone().query(&query)).await.map_err(|error| match error {
             ClientError::Refused {
@@ -358,7 +365,8 @@ pub(super) async fn stock(import: Import) -> Result<(), CommandError> {
         let answer = before_0_3::stock(&api, &file, &import).await?;
         return print(target, &answer, &answer);
     }
-    let options = StockImportQuery { counted_at: import.counted_at, skip_bad: import.skip_bad };
+    let Import { counted_at, skip_bad, list, .. } = import;
+    let options = StockImportQuery { counted_at, skip_bad, list };
     let call = ApiCall::post(&["v1", "imports", "stock"]).query(&import.reading.query());
     let call = call.query(&import.places.query()).query(&options);
     Sending { file, call, consent: import.consent, target, wrong: CommandError::Operation }
@@ -414,6 +422,7 @@ pub(super) async fn receipt(
     let super::stock::ReceiveArgs { reference, places, receipt, reading, consent, target, .. } =
         receive;
     let options = ReceiptQuery {
+        list: receipt.list.clone(),
         reference: reference.clone().unwrap_or_default(),
         delivery: receipt.delivery.clone(),
         replace: receipt.replace,
