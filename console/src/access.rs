@@ -10,8 +10,10 @@ use axum::http::header::{COOKIE, HOST, ORIGIN, SET_COOKIE};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, StatusCode};
 use axum::response::{IntoResponse, Redirect, Response};
+use futures::StreamExt as _;
 use serde::Deserialize;
 
+use crate::filters::grouped;
 use crate::reply::{self, Outcome, Refusal, Reply};
 use crate::sessions::{SESSION_MS, lock};
 use crate::visit::{ApiAccess, Visit, header};
@@ -20,10 +22,11 @@ use base::clock::now_ms;
 use client::ApiCall;
 use model::access::TokenDetails;
 
-/// Most bytes of the form that signs in, and of any other form. A file has the limit of the API.
+/// Most bytes of the form that signs in, and of any other form.
 const SIGN_IN_BYTES_MAX: usize = 8 << 10;
 const FORM_BYTES_MAX: usize = 16 << 20;
-const FORM_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a body may stall while it arrives.
+const STALL: Duration = Duration::from_secs(60);
 
 /// Answers a request for a path below `/console/`.
 pub(crate) async fn answer(console: Arc<Console>, path: &str, request: Request) -> Response {
@@ -89,13 +92,22 @@ async fn act(mut visit: Visit, view: views::View, body: Body) -> Response {
     task.await.unwrap_or_else(|error| Refusal::internal(&error).message())
 }
 
-async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Refusal> {
-    let read = tokio::time::timeout(FORM_TIMEOUT, axum::body::to_bytes(body, bytes_max)).await;
-    let late = |_| Refusal::with(StatusCode::REQUEST_TIMEOUT, "The form did not arrive in time.");
-    read.map_err(late)?.map_err(|_| {
-        let why = "The form is too large, or it broke off. Send a long list as a file.";
-        Refusal::with(StatusCode::PAYLOAD_TOO_LARGE, why)
-    })
+pub(crate) async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Refusal> {
+    let (mut pieces, mut bytes) = (body.into_data_stream(), Vec::new());
+    let broken = || Refusal::with(StatusCode::REQUEST_TIMEOUT, "The upload broke off. Try again.");
+    while let Some(piece) =
+        tokio::time::timeout(STALL, pieces.next()).await.map_err(|_| broken())?
+    {
+        bytes.extend_from_slice(&piece.map_err(|_| broken())?);
+        if bytes.len() > bytes_max {
+            let why = format!(
+                "This is more than {} kB. Split it into several files.",
+                grouped(bytes_max / 1000)
+            );
+            return Err(Refusal::with(StatusCode::PAYLOAD_TOO_LARGE, why));
+        }
+    }
+    Ok(bytes.into())
 }
 
 /// Returns true if the browser says that a page of this listener sent the request. Browsers send `Sec-Fetch-Site` only

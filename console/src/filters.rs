@@ -1,4 +1,5 @@
 //! Numbers, times, names and addresses in templates. A view imports this module to use its filters.
+#![expect(unreachable_pub, reason = "askama makes a public method for each filter")]
 
 use std::fmt::Display;
 
@@ -6,6 +7,11 @@ use askama::Values;
 use askama::filters::{Html, Safe, escape};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
+use crate::wording::sentence;
+use base::clock::parse_rfc3339;
+
+/// Characters of a name in a row.
+const SHORT_LEN: usize = 90;
 /// All characters except those that RFC 3986 calls unreserved.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
@@ -62,6 +68,31 @@ pub(crate) fn of(number: impl Display, _: &dyn Values, noun: &str) -> askama::Re
 #[askama::filter_fn]
 pub(crate) fn text(text: impl Display, _: &dyn Values) -> askama::Result<Safe<String>> {
     Ok(Safe(format!("<bdi>{}</bdi>", escape(undirected(&text.to_string()), Html)?)))
+}
+
+/// `{{ name|short }}`: a name for a row, without its end if it is very long.
+#[askama::filter_fn]
+pub(crate) fn short(name: impl Display, _: &dyn Values) -> askama::Result<String> {
+    let name = undirected(&name.to_string());
+    Ok(name
+        .char_indices()
+        .nth(SHORT_LEN)
+        .and_then(|(end, _)| name.get(..end))
+        .map_or(name.clone(), |start| format!("{start}…")))
+}
+
+/// `{{ note|told }}`: a sentence of the API in a merchant's words, with its times in the browser's zone.
+#[askama::filter_fn]
+pub(crate) fn told(text: impl Display, _: &dyn Values) -> askama::Result<Safe<String>> {
+    let text = escape(undirected(&sentence(&text.to_string())), Html)?.to_string();
+    let word = |word: &str| {
+        let time = word.trim_end_matches([' ', '.', ',', ':', ';', ')']);
+        match time.ends_with('Z') && parse_rfc3339(time).is_ok() {
+            true => word.replace(time, &format!("<time datetime=\"{time}\">{time}</time>")),
+            false => word.into(),
+        }
+    };
+    Ok(Safe(text.split_inclusive(' ').map(word).collect()))
 }
 
 /// `{{ placed|time }}`: a time of the API. The script writes it in the browser's zone.

@@ -9,7 +9,7 @@
 //! | `visit` | one request as a view sees it: its input, and the API |
 //! | `reply` | the answers of a view, and the frame around a page |
 //! | `access`, `sessions` | signing in, the check against other sites, and actions that count once |
-//! | `filters` | numbers, times, names and addresses in templates |
+//! | `filters`, `wording` | numbers, times, names and addresses in templates; the API's sentences in a merchant's words |
 //! | `assets`, `static/` | the style and the script. `console.js` lists the attributes that templates can use |
 #![forbid(unsafe_code)]
 
@@ -20,6 +20,7 @@ mod reply;
 mod sessions;
 mod views;
 mod visit;
+mod wording;
 
 use std::sync::Arc;
 
@@ -28,6 +29,7 @@ use axum::extract::{Request, State};
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::any;
+use tokio::sync::Semaphore;
 
 use config::Config;
 pub use sessions::Sessions;
@@ -35,11 +37,16 @@ pub use sessions::Sessions;
 /// The address of the home page.
 const HOME: &str = "/console/stock";
 
+/// Files that are in memory at once. Further ones wait.
+const FILES_MAX: usize = 2;
+
 /// The console under one config.
 struct Console {
     api: Router,
     config: Arc<Config>,
     sessions: Sessions,
+    /// Room for files in memory.
+    files: Semaphore,
     /// The `Content-Security-Policy` of each answer.
     policy: HeaderValue,
 }
@@ -54,7 +61,13 @@ pub fn beside(api: Router, config: Arc<Config>, sessions: Sessions) -> Router {
     };
     let policy = policy(&config.console.pictures.join(" "));
     let policy = policy.unwrap_or(HeaderValue::from_static("default-src 'none'"));
-    let console = Arc::new(Console { api: api.clone(), config, sessions, policy });
+    let console = Arc::new(Console {
+        api: api.clone(),
+        config,
+        sessions,
+        files: Semaphore::new(FILES_MAX),
+        policy,
+    });
     let paths = ["/console", "/console/", "/console/{*page}"];
     let pages = paths.into_iter().fold(Router::new(), |all, path| all.route(path, any(answer)));
     api.merge(pages.with_state(console))

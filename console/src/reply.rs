@@ -10,6 +10,7 @@ use crate::assets::VERSION;
 use crate::filters;
 use crate::sessions::lock;
 use crate::visit::{Visit, header};
+use crate::wording::sentence;
 
 /// The links of the frame: the first part of the path, and the label.
 const SECTIONS: [(&str, &str); 10] = [
@@ -129,7 +130,7 @@ impl Refusal {
                 "This server cannot reach enough of the others, so it cannot confirm anything now. Your input is kept: \
                  try again in a moment, and it counts once.\n({detail})"
             ),
-            _ => detail.into(),
+            _ => sentence(detail),
         };
         Self::with(status, text)
     }

@@ -5,15 +5,16 @@ use std::sync::{Arc, Mutex};
 
 use axum::Router;
 use axum::body::{Body, Bytes};
-use axum::http::header::{AUTHORIZATION, REFERER};
+use axum::http::header::{AUTHORIZATION, CONTENT_DISPOSITION, REFERER};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, Request, StatusCode, Uri};
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use percent_encoding::percent_decode_str;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use tokio::sync::SemaphorePermit;
 
 use crate::reply::{Outcome, Refusal, Reply};
 use crate::sessions::{Session, lock};
@@ -22,6 +23,8 @@ use client::ApiCall;
 use model::access::TokenDetails;
 use node::listen::Caller;
 
+/// Most bytes of a file. The command line takes larger ones.
+const FILE_BYTES_MAX: usize = 256 << 20;
 /// The longest key of an action that a browser may choose.
 const ONCE_LEN_MAX: usize = 64;
 
@@ -122,10 +125,11 @@ pub(crate) struct Visit {
     changes: AtomicU32,
 }
 
-/// A file that a person has chosen. Its bytes go to the API as they arrive.
-pub(crate) struct ChosenFile {
+/// A file that a person has chosen.
+pub(crate) struct ChosenFile<'a> {
     pub(crate) name: String,
-    pub(crate) body: Body,
+    pub(crate) bytes: Bytes,
+    _turn: Option<SemaphorePermit<'a>>,
 }
 
 impl Visit {
@@ -150,6 +154,11 @@ impl Visit {
         decoded.into_iter().flatten().flatten().collect()
     }
 
+    /// All values of a field, in order.
+    pub(crate) fn values(&self, name: &str) -> Vec<String> {
+        self.fields().into_iter().filter(|(key, _)| key == name).map(|(_, value)| value).collect()
+    }
+
     /// The fields as a `T`. An empty field counts as missing.
     pub(crate) fn input<T: DeserializeOwned>(&self) -> Result<T, Refusal> {
         serde_urlencoded::from_str(&self.filled_fields()).map_err(|error| {
@@ -163,14 +172,26 @@ impl Visit {
         serde_urlencoded::to_string(fields).unwrap_or_default()
     }
 
+    /// The address that repeats this action, with a flag that answers its refusal.
+    pub(crate) fn again(&self, flag: &str) -> String {
+        let fields = serde_urlencoded::to_string(self.fields()).unwrap_or_default();
+        format!("{}?{fields}&{flag}=true", self.parts.uri.path())
+    }
+
     pub(crate) fn file_name(&self) -> Option<String> {
         let name = header(&self.parts.headers, "console-file")?;
         Some(percent_decode_str(name).decode_utf8_lossy().into())
     }
 
-    /// Takes the file of the form, if one was chosen.
-    pub(crate) fn take_file(&self) -> Option<ChosenFile> {
-        Some(ChosenFile { name: self.file_name()?, body: lock(&self.file).take()? })
+    /// Reads the file of the form, if one was chosen.
+    pub(crate) async fn read_file(&self) -> Result<Option<ChosenFile<'_>>, Refusal> {
+        let body = lock(&self.file).take();
+        let Some((name, body)) = self.file_name().zip(body) else { return Ok(None) };
+        if !self.may("write") {
+            return Err(Refusal::of_api(StatusCode::FORBIDDEN, "this needs the scope write"));
+        }
+        let turn = self.console.files.acquire().await.ok();
+        Ok(Some(ChosenFile { name, bytes: access::read(body, FILE_BYTES_MAX).await?, _turn: turn }))
     }
 
     /// A text that is the same if this action is repeated, and differs for each other action.
@@ -213,6 +234,14 @@ impl Visit {
         self.api.fetch(call, key).await
     }
 
+    /// Calls the API without a key, for a change that the view itself keeps from counting twice.
+    pub(crate) async fn fetch_anew<T: DeserializeOwned>(
+        &self,
+        call: ApiCall,
+    ) -> Result<T, Refusal> {
+        self.api.fetch(call, None).await
+    }
+
     /// Calls the API for a thing that may not exist.
     pub(crate) async fn find<T: DeserializeOwned>(
         &self,
@@ -234,13 +263,14 @@ impl Visit {
     pub(crate) async fn upload<T: DeserializeOwned>(
         &self,
         call: ApiCall,
-        file: Body,
+        file: Bytes,
     ) -> Result<T, Refusal> {
-        decode(self.api.send(call, None, Some(file)).await?).await
+        decode(self.api.send(call, None, Some(file.into())).await?).await
     }
 
     /// Passes a file of the API on to the browser.
-    pub(crate) async fn download(&self, call: ApiCall) -> Outcome {
-        Ok(Reply::File(self.api.send(call, None, None).await?))
+    pub(crate) async fn download(&self, call: ApiCall, name: &str) -> Outcome {
+        let saved = [(CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\""))];
+        Ok(Reply::File((saved, self.api.send(call, None, None).await?).into_response()))
     }
 }

@@ -9,6 +9,8 @@
 // | data-preview in a form | the element is emptied when a field outside of it changes |
 // | data-draft="NAME" on a form | its input outlasts a reload, until its action has succeeded |
 // | data-scan="ID" on a field | Enter adds its text as a line to the textarea with that id |
+// | data-began="ID" on a field | it gets the time at which the textarea with that id is first written in |
+// | data-start on a form | it is sent when the page opens, for a preview that takes long. It is not refreshed |
 // | <time datetime> | written in the browser's zone and language |
 "use strict";
 
@@ -43,7 +45,7 @@ function parse(html) {
 function isInUse(node) {
   if (node.tagName !== "FORM") return false;
   const isTyping = node.contains(document.activeElement) && document.activeElement.matches("input, select, textarea");
-  return isTyping || node.matches("[data-changed], [aria-busy]");
+  return isTyping || node.matches("[data-changed], [data-start], [aria-busy]");
 }
 
 function morph(old, fresh) {
@@ -81,7 +83,7 @@ function showPage(page, address) {
     byId("content").replaceWith(page.getElementById("content"));
     byId("frame").replaceWith(page.getElementById("frame"));
     scrollTo(0, 0);
-    restoreDrafts();
+    prepare();
     (document.querySelector("#content [autofocus]") ?? byId("main")).focus({ preventScroll: true });
   }
   refreshSummary().catch(() => {});
@@ -91,9 +93,12 @@ function showPage(page, address) {
 
 // A page that was read before an action or a search is older than the one that is shown.
 let generation = 0;
+// How far the server's clock is ahead, in milliseconds. Its answers name whole seconds.
+let clockOffset = 0;
 
 async function read(address) {
   const answer = await fetch(address, { headers: { "Console-Refresh": "1" }, signal: AbortSignal.timeout(20000) });
+  clockOffset = Date.parse(answer.headers.get("Date")) + 1000 - Date.now() || 0;
   if (answer.status === 401) throw Object.assign(new Error(), { isSignedOut: true });
   return parse(await answer.text());
 }
@@ -152,6 +157,8 @@ async function signIn(form) {
 
 // The key of each form's action. It stays until the input changes, so that a repetition counts once.
 const keys = new WeakMap();
+// The number of changes that a person has made to fields.
+let inputs = 0;
 
 function keyOf(form, content) {
   if (keys.get(form)?.content !== content) keys.set(form, { content, key: crypto.getRandomValues(new Uint32Array(4)).join("-") });
@@ -164,7 +171,7 @@ function post(form, button) {
   const fields = new URLSearchParams(entries.filter(([, value]) => typeof value === "string"));
   const address = new URL(button?.getAttribute("formaction") ?? form.getAttribute("action"), location.href);
   const key = keyOf(form, [address, fields, file?.name, file?.lastModified].join("\n"));
-  if (file) fields.forEach((value, name) => address.searchParams.append(name, value));
+  if (file) fields.forEach((value, name) => address.searchParams.append(name, value.slice(0, 1000)));
   // Only this kind of request reports the progress of an upload.
   const request = new XMLHttpRequest();
   request.open("POST", address);
@@ -178,16 +185,24 @@ function post(form, button) {
   return new Promise((resolve) => request.addEventListener("loadend", () => resolve(request)));
 }
 
-async function act(form, button) {
+// The form whose refusal the message shows. The message's button acts for it.
+let refusedForm = null;
+
+async function act(form, button, isQuiet = false) {
   if (form.matches("[aria-busy]")) return;
+  const messages = byId("messages");
+  const origin = messages.contains(form) ? refusedForm : form;
+  const changes = inputs;
   form.setAttribute("aria-busy", "true");
-  byId("messages").contains(form) || byId("messages").replaceChildren();
-  const slow = setTimeout(() => byId("messages").children.length || say("Working …"), 600);
+  if (!isQuiet && !messages.contains(form)) messages.replaceChildren();
+  const slow = setTimeout(() => isQuiet || messages.children.length || say("Working …"), 600);
   const answer = await post(form, button);
   clearTimeout(slow);
   form.removeAttribute("aria-busy");
   generation += 1;
-  byId("messages").replaceChildren();
+  if (!isQuiet) messages.replaceChildren();
+  // Only an action whose outcome is unknown is repeated under its key.
+  if (answer.status >= 200 && answer.status < 500) keys.delete(form);
   const page = parse(answer.responseText);
   if (answer.status === 401 && form.matches(".person")) {
     location.assign(answer.responseURL);
@@ -195,17 +210,24 @@ async function act(form, button) {
     resume = () => act(form, button);
     askToSignIn();
   } else if (page.getElementById("content")) {
-    forget(form);
+    if (origin) forget(origin);
+    refusedForm = null;
     showPage(page, answer.responseURL);
   } else if (answer.status === 200) {
-    const parts = [...page.body.children];
-    for (const fresh of parts) byId(fresh.id) && Idiomorph.morph(byId(fresh.id), fresh);
-    byId(parts[0]?.id)?.scrollIntoView({ block: "nearest" });
+    // A preview of earlier input must not stand above the button that books the present one.
+    if (changes !== inputs && form.querySelector("[data-preview]")) return act(form, null);
+    showParts([...page.body.children], button);
   } else if (page.querySelector(".message")) {
-    byId("messages").replaceChildren(page.querySelector(".message"));
+    refusedForm = origin;
+    messages.replaceChildren(page.querySelector(".message"));
   } else {
     say("The server did not answer. Your input is kept: try again, and it counts once. If a file has changed, choose it again.", true);
   }
+}
+
+function showParts(parts, button) {
+  for (const fresh of parts.filter((part) => byId(part.id))) Idiomorph.morph(byId(fresh.id), fresh, { ignoreActiveValue: true });
+  if (button || document.activeElement.type === "file") byId(parts[0]?.id)?.scrollIntoView({ block: "nearest" });
 }
 
 // Input
@@ -217,9 +239,9 @@ const draftFields = (form) => all("input[name], select[name], textarea[name]", f
 function forget(form) {
   if (form.dataset.draft) localStorage.removeItem(draftKey(form));
   if (form.contains(document.activeElement) && document.activeElement.matches("input, select, textarea")) document.activeElement.blur();
-  keys.delete(form);
   delete form.dataset.changed;
-  HTMLFormElement.prototype.reset.call(form);
+  form.reset();
+  all("[data-preview]", form).forEach((preview) => preview.replaceChildren());
 }
 
 function restoreDrafts() {
@@ -229,6 +251,20 @@ function restoreDrafts() {
       field.value = draft[field.name];
       form.dataset.changed = "";
     }
+  }
+}
+
+function prepare() {
+  restoreDrafts();
+  all("form[data-start]").forEach((form) => act(form, null, true));
+  document.querySelector("[type=search][autofocus]")?.select();
+}
+
+// The server's clock counts, since it has the times of shipments and receipts.
+function noteBeginning(list) {
+  for (const field of all(`[data-began="${list.id}"]`).filter((field) => !field.value || !list.value)) {
+    const now = Date.now() + clockOffset;
+    field.value = list.value && new Date(now - new Date(now).getTimezoneOffset() * 60000).toISOString().slice(0, 19);
   }
 }
 
@@ -258,7 +294,9 @@ function sendByItself(form) {
 document.addEventListener("input", ({ target }) => {
   const form = target.form;
   if (!form || "signIn" in form.dataset) return;
+  inputs += 1;
   if (isAction(form)) form.dataset.changed = "";
+  if (target.tagName === "TEXTAREA") noteBeginning(target);
   if (form.dataset.draft) saveDraft(form);
   for (const preview of all("[data-preview]", form)) preview.contains(target) || preview.replaceChildren();
   clearTimeout(typing);
@@ -268,10 +306,14 @@ document.addEventListener("input", ({ target }) => {
 document.addEventListener("submit", (event) => {
   const form = event.target;
   clearTimeout(typing);
-  if (!isAction(form)) return;
+  const search = form.querySelector("[type=search][data-auto]");
+  if (!isAction(form) && !search) return;
   event.preventDefault();
   if ("signIn" in form.dataset) signIn(form);
-  else act(form, event.submitter);
+  else if (isAction(form)) act(form, event.submitter);
+  else sendByItself(form);
+  // A scanner ends with Enter. Its next code replaces this one.
+  search?.select();
 });
 
 document.addEventListener("keydown", (event) => {
@@ -303,7 +345,7 @@ if (byId("content")) {
   // An address that this script has set has no page of its own in the browser's history.
   addEventListener("popstate", () => location.hash || location.reload());
   writeTimes(document);
-  restoreDrafts();
+  prepare();
   refreshSummary().catch(() => {});
   setTimeout(keepFresh, REFRESH_MS);
 } else if (linkedToken) {

@@ -1,5 +1,113 @@
-//! The page `changes`.
+//! The page `changes`: any file is uploaded here, and any change is undone here.
 
-use super::Route;
+use askama::Template;
+use serde::Deserialize;
 
-pub(super) const ROUTES: &[Route] = routes![];
+use super::{Route, channels, files};
+use crate::filters::{self, address, counted, isolated};
+use crate::reply::{self, Done, Outcome};
+use crate::visit::Visit;
+use client::ApiCall;
+use model::changes::{ChangeDetails, DryRun, Undone};
+use model::channels::ChannelDetails;
+use model::page::{ListPage, Paging};
+
+pub(super) const ROUTES: &[Route] = routes![
+    page "changes" => list,
+    page "changes/change" => one,
+    action "changes/import" => files::import,
+    action "changes/undo" => undo,
+];
+
+const ROWS: usize = 40;
+
+/// The address of a change's page.
+pub(super) fn page_of(id: u64) -> String {
+    address("changes/change", &[("id", &id.to_string())])
+}
+
+/// Offers the undo of a change, if the action has made one.
+pub(super) fn undoable(done: Done, change: Option<u64>) -> Done {
+    let Some(id) = change else { return done };
+    done.undo(address("changes/undo", &[("id", &id.to_string()), ("undo", "true")]))
+}
+
+/// The kind of a change, in a merchant's words.
+fn kind(change: &ChangeDetails) -> &str {
+    match change.kind.as_str() {
+        "levels" => "Count",
+        "movements" => "Movements",
+        "receipt" => "Receipt",
+        "listings" => "Links",
+        "policies" => "Rules",
+        "skus" => "Names",
+        "kits" => "Packs",
+        "live" => "Going live",
+        other => other,
+    }
+}
+
+#[derive(Deserialize)]
+struct Older {
+    older: Option<String>,
+}
+
+#[derive(Template)]
+#[template(path = "changes.html")]
+struct ChangesPage<'a> {
+    visit: &'a Visit,
+    locations: Vec<String>,
+    shops: Vec<ChannelDetails>,
+    changes: ListPage<ChangeDetails>,
+}
+
+async fn list(visit: &Visit) -> Outcome {
+    let paging = Paging { limit: Some(ROWS), cursor: visit.input::<Older>()?.older };
+    let changes = visit.fetch(ApiCall::get(&["v1", "changes"]).query(&paging)).await?;
+    let (locations, shops) = (files::locations(visit).await?, channels::all(visit).await?);
+    reply::page("Changes", &ChangesPage { visit, locations, shops, changes })
+}
+
+#[derive(Deserialize)]
+struct Named {
+    id: String,
+    /// False for the preview of the undo.
+    #[serde(default)]
+    undo: bool,
+}
+
+#[derive(Template)]
+#[template(path = "change.html")]
+struct ChangePage<'a> {
+    visit: &'a Visit,
+    change: &'a ChangeDetails,
+}
+
+async fn one(visit: &Visit) -> Outcome {
+    let Named { id, .. } = visit.input()?;
+    let change: ChangeDetails = visit.fetch(ApiCall::get(&["v1", "changes", &id])).await?;
+    reply::page(kind(&change), &ChangePage { visit, change: &change })
+}
+
+#[derive(Template)]
+#[template(path = "files/undo.html")]
+struct UndoPart {
+    undone: Undone,
+}
+
+async fn undo(visit: &Visit) -> Outcome {
+    let Named { id, undo } = visit.input()?;
+    let call = ApiCall::post(&["v1", "changes", &id, "undo"]).query(&DryRun { dry_run: !undo });
+    let undone: Undone = visit.fetch(call).await?;
+    if !undo {
+        return reply::parts(&UndoPart { undone });
+    }
+    let Undone { change, .. } = undone;
+    let (name, kept) = (isolated(&change.name), change.undo.map_or(0, |undo| undo.kept));
+    let done = match change.status.as_str() {
+        "undone" if kept == 0 => return Ok(Done::new(format!("Undone: {name}.")).into()),
+        "undone" => Done::new(format!("Undone: {name}, except for {}.", counted(kept, "row"))),
+        _ => Done::new(format!("Being undone: {name}.")),
+    };
+    Ok(done.then(page_of(change.id)).into())
+}

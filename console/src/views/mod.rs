@@ -19,6 +19,7 @@ mod attention;
 mod changes;
 mod channels;
 mod count;
+mod files;
 mod orders;
 mod receive;
 mod reorder;

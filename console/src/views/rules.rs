@@ -1,5 +1,238 @@
-//! The page `rules`.
+//! The page `rules`: the allocation policies. A form is one policy, and keeps the settings that it does not show.
 
-use super::Route;
+use std::collections::BTreeMap;
 
-pub(super) const ROUTES: &[Route] = routes![];
+use askama::Template;
+use axum::http::StatusCode;
+use serde::{Deserialize, Serialize};
+use state::allocation::matches;
+
+use super::{Route, changes, channels};
+use crate::filters::{self, address};
+use crate::reply::{self, Done, Outcome, Refusal};
+use crate::visit::{Visit, whole};
+use client::ApiCall;
+use model::changes::{DryRun, Preview};
+
+pub(super) const ROUTES: &[Route] = routes![page "rules" => page, action "rules" => save];
+
+/// The pattern of all SKUs.
+const ALL: &str = "*";
+
+/// A value of a policy, as the API writes it.
+#[derive(Clone, PartialEq, Deserialize, Serialize)]
+#[serde(untagged)]
+enum Setting {
+    Number(i64),
+    Text(String),
+    ByShop(BTreeMap<String, Setting>),
+}
+
+impl Default for Setting {
+    fn default() -> Self {
+        Self::ByShop(BTreeMap::new())
+    }
+}
+
+impl Setting {
+    /// Its value for a shop; empty if it has none.
+    fn of(&self, shop: &str) -> String {
+        match self {
+            Self::Number(number) => number.to_string(),
+            Self::Text(text) => text.clone(),
+            Self::ByShop(all) => all.get(shop).map(|own| own.of(shop)).unwrap_or_default(),
+        }
+    }
+
+    /// Its values in words: `2 on ebay, 5% on amazon`.
+    fn words(&self) -> String {
+        let Self::ByShop(all) = self else { return format!("{} everywhere", self.of("")) };
+        all.iter()
+            .map(|(shop, own)| format!("{} on {shop}", own.of(shop)))
+            .collect::<Vec<_>>()
+            .join(", ")
+    }
+
+    /// Takes the fields of some shops. A value for all shops stays one while they agree, so that a new shop gets it too.
+    fn take(&mut self, label: &str, shops: &[String], fields: &[String]) -> Result<(), Refusal> {
+        if shops.iter().zip(fields).all(|(shop, field)| self.of(shop) == field.trim()) {
+            return Ok(());
+        }
+        let mut all = if let Self::ByShop(all) = self { all.clone() } else { BTreeMap::new() };
+        for (shop, field) in shops.iter().zip(fields) {
+            match field.trim().to_lowercase().as_str() {
+                "" => all.remove(shop),
+                text if text == "auto" || text.ends_with('%') => {
+                    all.insert(shop.clone(), Self::Text(text.replace(' ', "")))
+                }
+                text => all.insert(
+                    shop.clone(),
+                    Self::Number(whole(&format!("{label} on {shop}"), text)?),
+                ),
+            };
+        }
+        let is_common =
+            |first: &&Self| all.len() == shops.len() && all.values().all(|own| own == *first);
+        let common =
+            all.values().next().filter(is_common).filter(|_| !matches!(self, Self::ByShop(_)));
+        *self = common.cloned().unwrap_or(Self::ByShop(all));
+        Ok(())
+    }
+}
+
+#[derive(Clone, Default, Deserialize, Serialize)]
+#[serde(default)]
+struct Rule {
+    sku: String,
+    mode: String,
+    weights: Setting,
+    buffers: Setting,
+    max: Setting,
+    /// The settings that only the command line changes.
+    #[serde(flatten)]
+    others: BTreeMap<String, Setting>,
+}
+
+impl Rule {
+    /// The way its stock is divided: a value of the form's `stock`.
+    fn stock(&self) -> &'static str {
+        match &self.weights {
+            _ if self.mode != "split" => "shared",
+            Setting::Text(_) => "sales",
+            _ => "fixed",
+        }
+    }
+}
+
+#[derive(Deserialize, Serialize)]
+struct Rules {
+    version: u64,
+    policies: Vec<Rule>,
+    #[serde(default, skip_serializing)]
+    warnings: Vec<String>,
+    #[serde(skip_serializing)]
+    change: Option<u64>,
+    #[serde(skip_serializing)]
+    preview: Option<Preview>,
+}
+
+impl Rules {
+    /// The place of the rule that counts for a SKU. For a pattern, that of a rule which would hide it.
+    fn place(&self, sku: &str) -> usize {
+        self.policies.iter().position(|rule| matches(&rule.sku, sku)).unwrap_or(self.policies.len())
+    }
+
+    fn of(&self, sku: &str) -> Rule {
+        let own = self
+            .policies
+            .iter()
+            .find(|rule| rule.sku == sku)
+            .or(self.policies.get(self.place(sku)));
+        own.cloned().unwrap_or_else(|| Rule { sku: ALL.into(), ..Rule::default() })
+    }
+}
+
+#[derive(Deserialize)]
+struct Wanted {
+    /// The pattern of the rule to edit or to make.
+    rule: Option<String>,
+    /// A SKU whose rule is to be edited.
+    #[serde(rename = "for")]
+    sku: Option<String>,
+}
+
+#[derive(Template)]
+#[template(path = "rules.html")]
+struct RulesPage<'a> {
+    visit: &'a Visit,
+    rules: &'a Rules,
+    rule: Rule,
+    is_new: bool,
+    shops: Vec<String>,
+}
+
+async fn page(visit: &Visit) -> Outcome {
+    let Wanted { rule, sku } = visit.input()?;
+    let rules: Rules = visit.fetch(ApiCall::get(&["v1", "policies"])).await?;
+    let pattern = rule
+        .map(|pattern| pattern.trim().into())
+        .or(sku.map(|sku| rules.of(&sku).sku))
+        .unwrap_or_else(|| ALL.to_string());
+    let is_new = rules.policies.iter().all(|rule| rule.sku != pattern);
+    let shops = channels::all(visit)
+        .await?
+        .into_iter()
+        .filter(|shop| shop.erp.is_none())
+        .map(|shop| shop.name)
+        .collect();
+    let rule = Rule { sku: pattern.clone(), ..rules.of(&pattern) };
+    reply::page("Rules", &RulesPage { visit, rules: &rules, rule, is_new, shops })
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct RuleForm {
+    rule: String,
+    /// The version that the person saw.
+    version: u64,
+    stock: String,
+    remove: bool,
+    /// False for the preview.
+    save: bool,
+}
+
+impl RuleForm {
+    fn apply(&self, visit: &Visit, rules: &mut Rules) -> Result<(), Refusal> {
+        let (mut rule, shops) =
+            (Rule { sku: self.rule.clone(), ..rules.of(&self.rule) }, visit.values("shop"));
+        let known = rules.policies.iter().position(|known| known.sku == rule.sku);
+        let place = known
+            .inspect(|place| drop(rules.policies.remove(*place)))
+            .unwrap_or_else(|| rules.place(&rule.sku));
+        if self.remove {
+            return Ok(());
+        }
+        rule.buffers.take("Kept back", &shops, &visit.values("keep"))?;
+        rule.max.take("At most", &shops, &visit.values("most"))?;
+        if self.stock == "sales" {
+            rule.weights = Setting::Text("velocity".into());
+        } else if self.stock == "fixed" {
+            rule.weights = Some(rule.weights)
+                .filter(|weights| matches!(weights, Setting::ByShop(_)))
+                .unwrap_or_default();
+            rule.weights.take("Parts", &shops, &visit.values("parts"))?;
+        }
+        rule.mode = if self.stock == "shared" { "shared" } else { "split" }.into();
+        rules.policies.insert(place, rule);
+        Ok(())
+    }
+}
+
+#[derive(Template)]
+#[template(path = "rule_preview.html")]
+struct RulePart {
+    preview: Preview,
+    is_removal: bool,
+}
+
+async fn save(visit: &Visit) -> Outcome {
+    let form: RuleForm = visit.input()?;
+    let mut rules: Rules = visit.fetch(ApiCall::get(&["v1", "policies"])).await?;
+    if rules.version != form.version {
+        let why = "Somebody has changed the rules since you opened this page. Nothing was saved. Reload it to see theirs.";
+        return Err(Refusal::with(StatusCode::CONFLICT, why));
+    }
+    form.apply(visit, &mut rules)?;
+    let call =
+        ApiCall::put(&["v1", "policies"]).query(&DryRun { dry_run: !form.save }).body(&rules);
+    let Rules { change, preview, .. } = visit.fetch(call).await?;
+    if !form.save {
+        return reply::parts(&RulePart {
+            preview: preview.unwrap_or_default(),
+            is_removal: form.remove,
+        });
+    }
+    let done = Done::new(if form.remove { "The rule is removed." } else { "The rule is saved." });
+    let shown = if form.remove || form.rule == ALL { "" } else { &form.rule };
+    Ok(changes::undoable(done, change).then(address("rules", &[("rule", shown)])).into())
+}

@@ -1,0 +1,227 @@
+//! Connecting a shop: its kind, its credentials, the steps that the cluster does by itself, and the opening count.
+//!
+//! The cluster keeps the progress, so the page can be left and opened again at any time.
+
+use askama::Template;
+use serde::Deserialize;
+
+use super::{KINDS, kind_name, page_of};
+use crate::filters;
+use crate::reply::{self, Done, Outcome, Refusal};
+use crate::views::{changes, files};
+use crate::visit::Visit;
+use crate::wording::sentence;
+use client::ApiCall;
+use model::changes::Imported;
+use model::connect::{
+    ConnectRequest, ConnectionDetails, ConsentPage, ConsentState, KindDetails, KindKey,
+    OpeningChoice, OpeningDetails, PastedConsent,
+};
+
+/// Differences between the shop and the stock that are shown.
+const DIFFERENCES: usize = 100;
+
+#[derive(Deserialize)]
+struct Wanted {
+    kind: Option<String>,
+    channel: Option<String>,
+    /// True for the form of a channel that is connected.
+    #[serde(default)]
+    renew: bool,
+}
+
+#[derive(Template)]
+#[template(path = "channels/kinds.html")]
+struct KindsPage<'a> {
+    visit: &'a Visit,
+}
+
+#[derive(Template)]
+#[template(path = "channels/credentials.html")]
+struct CredentialsPage {
+    guide: KindDetails,
+    channel: String,
+    known: Option<ConnectionDetails>,
+    locations: Vec<String>,
+}
+
+impl CredentialsPage {
+    /// The value that a connected channel has. Credentials are never shown.
+    fn value(&self, key: &str) -> &str {
+        self.known.as_ref().and_then(|known| known.settings.get(key)).map_or("", String::as_str)
+    }
+
+    fn is_required(&self, key: &KindKey) -> bool {
+        key.need == "needed" && self.known.is_none()
+    }
+}
+
+#[derive(Template)]
+#[template(path = "channels/progress.html")]
+struct ProgressPage<'a> {
+    visit: &'a Visit,
+    channel: &'a str,
+    connection: ConnectionDetails,
+    /// The first step that is not done.
+    current: Option<String>,
+    opening: Option<OpeningDetails>,
+}
+
+fn step_name(step: &str) -> &str {
+    match step {
+        "catalogue" => "Read its products",
+        "orders" => "Take over its open orders",
+        "webhooks" => "Hear of its sales",
+        "quantities" => "Read its quantities",
+        "opening" => "Choose the opening count",
+        "live" => "Go live",
+        other => other,
+    }
+}
+
+pub(super) async fn page(visit: &Visit) -> Outcome {
+    let Wanted { kind, channel, renew } = visit.input()?;
+    let Some(channel) = channel else {
+        let Some(kind) = kind else { return reply::page("Connect a shop", &KindsPage { visit }) };
+        let shops = super::all(visit).await?;
+        let mut names =
+            (1..shops.len() + 2).map(|n| if n == 1 { kind.clone() } else { format!("{kind}-{n}") });
+        let free =
+            names.find(|name| shops.iter().all(|shop| shop.name != *name)).unwrap_or_default();
+        return credentials(visit, &kind, free, None).await;
+    };
+    let path = |last| ApiCall::get(&["v1", "channels", &channel, last]);
+    let connection: ConnectionDetails = visit.fetch(path("connection")).await?;
+    if renew {
+        return credentials(visit, &connection.kind.clone(), channel, Some(connection)).await;
+    }
+    let current = connection.steps.iter().find(|step| !step.done).map(|step| step.step.clone());
+    let opening = if current.as_deref() == Some("opening") {
+        Some(visit.fetch(path("opening")).await?)
+    } else {
+        None
+    };
+    reply::page(
+        "Connection",
+        &ProgressPage { visit, channel: &channel, connection, current, opening },
+    )
+}
+
+async fn credentials(
+    visit: &Visit,
+    kind: &str,
+    channel: String,
+    known: Option<ConnectionDetails>,
+) -> Outcome {
+    let guide = visit.fetch(ApiCall::get(&["v1", "kinds", kind])).await?;
+    let page = CredentialsPage { guide, channel, known, locations: files::locations(visit).await? };
+    reply::page(format!("Connect {}", kind_name(kind)), &page)
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ConnectForm {
+    kind: String,
+    channel: String,
+    renew: bool,
+    /// Further settings, with `key=value` in each line.
+    more: String,
+    /// `begin` or `end`, for the buttons of a consent.
+    consent: String,
+    /// The address at which a consent has ended.
+    pasted: Option<String>,
+}
+
+#[derive(Template)]
+#[template(path = "channels/consent.html")]
+struct ConsentPart {
+    url: String,
+    is_pasted: bool,
+}
+
+impl ConnectForm {
+    fn request(&self, visit: &Visit) -> Result<ConnectRequest, Refusal> {
+        let fields = visit.fields().into_iter().filter(|(_, value)| !value.trim().is_empty());
+        let settings = fields.filter_map(|(key, value)| {
+            Some((key.strip_prefix("set.")?.into(), value.trim().into()))
+        });
+        let mut request = ConnectRequest {
+            kind: Some(self.kind.clone()),
+            settings: settings.collect(),
+            linking: None,
+        };
+        for (number, line) in
+            (1..).zip(self.more.lines()).filter(|(_, line)| !line.trim().is_empty())
+        {
+            // The line may be a credential, so the message does not repeat it.
+            let wrong =
+                || Refusal::new(format!("Further settings, line {number}: write key=value."));
+            let (key, value) = line.split_once('=').ok_or_else(wrong)?;
+            request.settings.insert(key.trim().into(), value.trim().into());
+        }
+        Ok(request)
+    }
+}
+
+pub(super) async fn connect(visit: &Visit) -> Outcome {
+    let form: ConnectForm = visit.input()?;
+    let (channel, request) = (form.channel.trim(), form.request(visit)?);
+    let path = |last| ["v1", "channels", channel, last];
+    // The API would replace the shop that has this name.
+    if !form.renew && super::all(visit).await?.iter().any(|shop| shop.name == channel) {
+        return Err(Refusal::new(format!(
+            "A shop has the name {channel} already. Choose another name, or find it under “Shops”."
+        )));
+    }
+    if form.consent == "begin" {
+        let ConsentPage { url } =
+            visit.fetch(ApiCall::post(&path("consent")).body(&request)).await?;
+        let guide: KindDetails = visit.fetch(ApiCall::get(&["v1", "kinds", &form.kind])).await?;
+        if !url.starts_with("https://") && !url.starts_with("http://") {
+            return Err(Refusal::new("The address of the shop must begin with https://."));
+        }
+        return reply::parts(&ConsentPart {
+            url,
+            is_pasted: guide.consent.as_deref() == Some("pasted"),
+        });
+    } else if form.consent == "end" {
+        let call = match form.pasted {
+            Some(address) => ApiCall::put(&path("consent")).body(&PastedConsent { address }),
+            None => ApiCall::get(&path("consent")),
+        };
+        if !visit.fetch::<ConsentState>(call).await?.granted {
+            return Err(Refusal::new(
+                "The shop has not sent its key yet. Agree on its page first, or type a key instead.",
+            ));
+        }
+    }
+    let connected: ConnectionDetails =
+        visit.fetch(ApiCall::put(&path("connection")).body(&request)).await?;
+    let warnings = connected.checks.iter().filter_map(|check| {
+        Some(format!("{} {}", sentence(&check.what), sentence(check.cure.as_ref()?)))
+    });
+    let text: Vec<String> =
+        std::iter::once(format!("{channel} has passed its checks.")).chain(warnings).collect();
+    Ok(Done::new(text.join("\n")).then(page_of("connect", channel)).into())
+}
+
+#[derive(Deserialize)]
+struct OpeningForm {
+    channel: String,
+    source: String,
+}
+
+pub(super) async fn opening(visit: &Visit) -> Outcome {
+    let OpeningForm { channel, source } = visit.input()?;
+    let call =
+        ApiCall::post(&["v1", "channels", &channel, "opening"]).body(&OpeningChoice { source });
+    let counted: Imported = visit.fetch(call).await?;
+    let effect = counted.preview.map(|preview| sentence(&preview.summary));
+    let text: Vec<String> = std::iter::once("The opening count is chosen.".into())
+        .chain(effect)
+        .chain(counted.faults)
+        .collect();
+    Ok(changes::undoable(Done::new(text.join("\n")), counted.change)
+        .then(page_of("live", &channel))
+        .into())
+}

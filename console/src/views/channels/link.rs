@@ -1,0 +1,109 @@
+//! The listings of a shop, and their links to SKUs.
+
+use askama::Template;
+use serde::Deserialize;
+
+use super::named;
+use crate::filters::{self, counted, isolated};
+use crate::reply::{self, Done, Outcome, Refusal};
+use crate::views::changes;
+use crate::visit::Visit;
+use client::ApiCall;
+use model::catalogue::{CatalogueListing, CatalogueQuery, Link, Links, Unlinks};
+use model::changes::Imported;
+use model::channels::ChannelDetails;
+use model::page::{ListPage, Paging};
+
+const ROWS: usize = 50;
+
+#[derive(Deserialize)]
+struct Wanted {
+    /// True for the listings that need nobody too.
+    #[serde(default)]
+    all: bool,
+    after: Option<String>,
+}
+
+#[derive(Template)]
+#[template(path = "channels/link.html")]
+struct LinkPage<'a> {
+    visit: &'a Visit,
+    shop: ChannelDetails,
+    all: bool,
+    listings: ListPage<CatalogueListing>,
+}
+
+pub(super) async fn page(visit: &Visit) -> Outcome {
+    let (Wanted { all, after }, shop) = (visit.input()?, named(visit).await?);
+    let call = ApiCall::get(&["v1", "channels", &shop.name, "catalogue", "listings"]);
+    let call = call
+        .query(&CatalogueQuery { unlinked: !all })
+        .query(&Paging { limit: Some(ROWS), cursor: after });
+    reply::page("Link listings", &LinkPage { visit, listings: visit.fetch(call).await?, shop, all })
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Linking {
+    /// One listing gets the SKU of the form.
+    #[default]
+    One,
+    /// Each listing with one suggestion gets that.
+    Suggested,
+    /// Each listing without a suggestion gets a new SKU.
+    New,
+    /// One listing gets no quantities, and keeps its own.
+    Ignore,
+    /// The catalogue is read again.
+    Read,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct LinkForm {
+    channel: String,
+    how: Linking,
+    id: String,
+    sku: String,
+    new_skus: bool,
+}
+
+pub(super) async fn link(visit: &Visit) -> Outcome {
+    let LinkForm { channel, how, id, sku, new_skus } = visit.input()?;
+    let links = match how {
+        Linking::One if sku.trim().is_empty() => {
+            return Err(Refusal::new("Write the SKU that this listing sells."));
+        }
+        Linking::One => {
+            Links { links: vec![Link { id, sku: sku.clone() }], suggested: false, new_skus }
+        }
+        Linking::Suggested => Links { suggested: true, ..Links::default() },
+        Linking::New => Links { new_skus: true, ..Links::default() },
+        Linking::Ignore => {
+            let unlinks = Unlinks { ids: vec![id], abandon: true };
+            visit
+                .call(ApiCall::post(&["v1", "channels", &channel, "unlink"]).body(&unlinks))
+                .await?;
+            return Ok(Done::new(
+                "The listing keeps its own quantity. You can link it under “All listings”.",
+            )
+            .into());
+        }
+        Linking::Read => {
+            visit.call(ApiCall::post(&["v1", "channels", &channel, "catalogue", "read"])).await?;
+            return Ok(Done::new("The shop's products are being read.").into());
+        }
+    };
+    let linked = visit
+        .fetch::<Imported>(ApiCall::post(&["v1", "channels", &channel, "links"]).body(&links))
+        .await;
+    let linked = linked.map_err(|refusal| match refusal.text.contains("Create unknown SKUs") {
+        true => refusal.offer("Create unknown SKUs", visit.again("new_skus")),
+        false => refusal,
+    })?;
+    let text = match how {
+        Linking::One => format!("The listing sells {} now.", isolated(&sku)),
+        _ => format!("Linked: {}.", counted(linked.rows, "listing")),
+    };
+    Ok(changes::undoable(Done::new(text), linked.change).into())
+}

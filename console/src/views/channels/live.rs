@@ -1,0 +1,51 @@
+//! Going live: the shop's listings before and after, and the button.
+
+use askama::Template;
+use serde::Deserialize;
+
+use super::{named, page_of};
+use crate::filters;
+use crate::reply::{self, Done, Outcome};
+use crate::views::changes;
+use crate::visit::Visit;
+use client::ApiCall;
+use model::changes::DryRun;
+use model::channels::ChannelDetails;
+use model::manage::{LiveChannel, LivePreview};
+
+#[derive(Template)]
+#[template(path = "channels/live.html")]
+struct LivePage<'a> {
+    visit: &'a Visit,
+    shop: ChannelDetails,
+}
+
+pub(super) async fn page(visit: &Visit) -> Outcome {
+    reply::page("Go live", &LivePage { visit, shop: named(visit).await? })
+}
+
+#[derive(Deserialize)]
+struct GoingLive {
+    channel: String,
+    /// False for the preview.
+    #[serde(default)]
+    live: bool,
+}
+
+#[derive(Template)]
+#[template(path = "channels/live_preview.html")]
+struct LivePart {
+    preview: LivePreview,
+}
+
+pub(super) async fn live(visit: &Visit) -> Outcome {
+    let GoingLive { channel, live } = visit.input()?;
+    let call =
+        ApiCall::post(&["v1", "channels", &channel, "live"]).query(&DryRun { dry_run: !live });
+    let LiveChannel { change, preview, .. } = visit.fetch(call).await?;
+    if let Some(preview) = preview.filter(|_| !live) {
+        return reply::parts(&LivePart { preview });
+    }
+    let done = Done::new(format!("{channel} is live: from now on it is told its quantities."));
+    Ok(changes::undoable(done, change).then(page_of("channel", &channel)).into())
+}

@@ -1,0 +1,172 @@
+//! The pages of the shops: their state, and the buttons that stop selling or updating. `connect` leads a new shop to its
+//! opening count, `link` links its listings, and `live` lets it be told its quantities.
+
+mod connect;
+mod link;
+mod live;
+
+use askama::Template;
+use serde::Deserialize;
+
+use super::Route;
+use crate::filters::{self, address};
+use crate::reply::{self, Done, Outcome, Refusal};
+use crate::visit::Visit;
+use client::ApiCall;
+use model::channels::{ChannelDetails, PauseRequestBody, RefusedListing};
+use model::connect::ConnectionDetails;
+use model::manage::{CloseRequest, MissingChannels};
+use model::page::{ListPage, PAGE_MAX, Paging};
+
+pub(super) const ROUTES: &[Route] = routes![
+    page "channels" => list,
+    page "channels/channel" => one,
+    page "channels/connect" => connect::page,
+    page "channels/link" => link::page,
+    page "channels/live" => live::page,
+    action "channels/switch" => switch,
+    action "channels/connect" => connect::connect,
+    action "channels/opening" => connect::opening,
+    action "channels/link" => link::link,
+    action "channels/live" => live::live,
+];
+
+/// The kinds of channel, with their names.
+const KINDS: [(&str, &str); 7] = [
+    ("shopify", "Shopify"),
+    ("woocommerce", "WooCommerce"),
+    ("amazon", "Amazon"),
+    ("ebay", "eBay"),
+    ("walmart", "Walmart"),
+    ("odoo", "Odoo"),
+    ("generic", "Another shop"),
+];
+const FAILURES: usize = 50;
+
+fn kind_name(kind: &str) -> &str {
+    KINDS.iter().find(|(known, _)| *known == kind).map_or(kind, |(_, name)| name)
+}
+
+/// All channels.
+pub(super) async fn all(visit: &Visit) -> Result<Vec<ChannelDetails>, Refusal> {
+    let call =
+        ApiCall::get(&["v1", "channels"]).query(&Paging { limit: Some(PAGE_MAX), cursor: None });
+    Ok(visit.fetch::<ListPage<ChannelDetails>>(call).await?.items)
+}
+
+#[derive(Deserialize)]
+struct Named {
+    channel: String,
+}
+
+/// The channel that a request names.
+async fn named(visit: &Visit) -> Result<ChannelDetails, Refusal> {
+    visit.fetch(ApiCall::get(&["v1", "channels", &visit.input::<Named>()?.channel])).await
+}
+
+fn page_of(path: &str, channel: &str) -> String {
+    address(&format!("channels/{path}"), &[("channel", channel)])
+}
+
+/// Returns true if a shop can be told to show 0.
+fn can_close(shop: &ChannelDetails) -> bool {
+    shop.definition.pushes && !shop.definition.shadow && shop.erp.is_none()
+}
+
+fn unlinked(shop: &ChannelDetails) -> u64 {
+    shop.catalogue.as_ref().map_or(0, |catalogue| catalogue.unlinked)
+}
+
+#[derive(Template)]
+#[template(path = "channels/list.html")]
+struct ShopsPage<'a> {
+    visit: &'a Visit,
+    shops: Vec<ChannelDetails>,
+    /// The channels of the config file that the cluster lacks.
+    missing: Vec<String>,
+}
+
+async fn list(visit: &Visit) -> Outcome {
+    let MissingChannels { missing } =
+        visit.fetch(ApiCall::get(&["v1", "config", "channels"])).await?;
+    reply::page("Shops", &ShopsPage { visit, shops: all(visit).await?, missing })
+}
+
+#[derive(Template)]
+#[template(path = "channels/channel.html")]
+struct ShopPage<'a> {
+    visit: &'a Visit,
+    shop: &'a ChannelDetails,
+    /// False for a channel of a config file.
+    is_connected: bool,
+    failures: Vec<RefusedListing>,
+}
+
+async fn one(visit: &Visit) -> Outcome {
+    let shop = named(visit).await?;
+    let path = |last| ApiCall::get(&["v1", "channels", &shop.name, last]);
+    let is_connected = visit.find::<ConnectionDetails>(path("connection")).await?.is_some();
+    let failures = path("failures").query(&Paging { limit: Some(FAILURES), cursor: None });
+    let failures = visit.fetch::<ListPage<RefusedListing>>(failures).await?.items;
+    reply::page(&shop.name, &ShopPage { visit, shop: &shop, is_connected, failures })
+}
+
+/// The operations that need no preview.
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Switch {
+    Close,
+    Open,
+    Pause,
+    Resume,
+    Reconcile,
+    Add,
+}
+
+#[derive(Deserialize)]
+struct Switching {
+    to: Switch,
+    until: Option<String>,
+}
+
+/// Applies an operation to each `channel` of the form.
+async fn switch(visit: &Visit) -> Outcome {
+    let (Switching { to, until }, shops) = (visit.input()?, visit.values("channel"));
+    let (verb, effect, opposite) = match to {
+        Switch::Close => ("close", "Selling stops, and all listings go to 0", Some("open")),
+        Switch::Open => ("open", "Selling again", None),
+        Switch::Pause => {
+            ("pause", "No longer updated, and still selling what it shows", Some("resume"))
+        }
+        Switch::Resume => ("resume", "Updated again", Some("pause")),
+        Switch::Reconcile => ("reconcile", "All quantities are being checked", None),
+        Switch::Add => ("add", "Added", None),
+    };
+    if shops.is_empty() {
+        return Err(Refusal::new("Choose at least one shop."));
+    }
+    for (done, shop) in shops.iter().enumerate() {
+        let call = ApiCall::post(&["v1", "channels", shop, verb]);
+        let call = match to {
+            Switch::Close => call
+                .body(&CloseRequest { until: until.clone(), time_zone: Some(visit.zone().into()) }),
+            Switch::Pause => call.body(&PauseRequestBody {
+                why: Some(format!("{} stopped the updates", visit.token.name)),
+            }),
+            _ => call,
+        };
+        visit.call(call).await.map_err(|mut refusal| {
+            let before = shops.get(..done).filter(|before| !before.is_empty());
+            let before = before
+                .map(|before| format!("\nIt was done for {}.", before.join(", ")))
+                .unwrap_or_default();
+            refusal.text = format!("{shop}: {}{before}", refusal.text);
+            refusal
+        })?;
+    }
+    let done = Done::new(format!("{effect}: {}.", shops.join(", ")));
+    let Some(opposite) = opposite else { return Ok(done.into()) };
+    let fields: Vec<_> =
+        shops.iter().map(|shop| ("channel", shop.as_str())).chain([("to", opposite)]).collect();
+    Ok(done.undo(address("channels/switch", &fields)).into())
+}

@@ -1,0 +1,250 @@
+//! The action of the pages `receive`, `count` and `changes`: a list or a file is previewed, and then booked.
+//!
+//! The node keeps nothing between the two steps. The form stays in the page, and sends its file again.
+
+use askama::Template;
+use axum::body::Bytes;
+use axum::http::StatusCode;
+use serde::Deserialize;
+
+use super::changes;
+use crate::filters::{self, address, counted, isolated};
+use crate::reply::{self, Done, Outcome, Refusal};
+use crate::visit::Visit;
+use crate::wording::sentence;
+use client::ApiCall;
+use model::changes::{
+    FileLayout, FileQuery, ImportQuery, Imported, LayoutQuery, LocationQuery, MappingQuery,
+    ReceiptDetails, ReceiptQuery, StockImportQuery,
+};
+use model::stock::Locations;
+
+/// Differences and lines that a preview shows.
+pub(super) const ROWS_MAX: usize = 300;
+/// The choice that a field has no column. No heading is a space.
+const NO_COLUMN: &str = " ";
+/// The choice that a list replaces the earlier ones of its order. No delivery has that name.
+const TOTALS: &str = " ";
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a box or a button")]
+struct ImportForm {
+    /// `count`, or a kind of the API's imports.
+    kind: String,
+    list: String,
+    location: Option<String>,
+    sheet: Option<String>,
+    encoding: Option<String>,
+    counted_at: Option<String>,
+    channel: Option<String>,
+    reference: String,
+    /// True if the goods are ordered, and have not arrived.
+    ordered: bool,
+    /// The name of a further delivery, or [`TOTALS`].
+    delivery: Option<String>,
+    new_skus: bool,
+    skip_bad: bool,
+    /// True for the button that books.
+    book: bool,
+}
+
+/// The goods that have arrived under a reference before.
+struct Earlier {
+    units: i64,
+    /// A name that no delivery of it has.
+    next_delivery: String,
+}
+
+#[derive(Template)]
+#[template(path = "files/preview.html")]
+struct PreviewPart<'a> {
+    visit: &'a Visit,
+    form: &'a ImportForm,
+    /// `None` for a list without a header.
+    layout: Option<FileLayout>,
+    earlier: Option<Earlier>,
+    /// The preview, or the reason why the file cannot be booked.
+    outcome: Result<Imported, String>,
+}
+
+impl PreviewPart<'_> {
+    /// The heading that the person has chosen for a field; empty if the node is to find it.
+    fn chosen(&self, field: &str) -> String {
+        self.visit.values(&format!("column.{field}")).pop().unwrap_or_default()
+    }
+
+    /// Returns true if the refusal names a field as its cure, so that the field is offered.
+    fn offers(&self, field: &str) -> bool {
+        self.outcome.as_ref().is_err_and(|why| why.contains(field))
+    }
+
+    fn has_effect(imported: &Imported) -> bool {
+        imported.preview.is_some() && imported.rows > imported.refused
+    }
+}
+
+/// The label of a field of an import.
+fn label(field: &str) -> String {
+    match field {
+        "sku" => "SKU".into(),
+        "id" => "Id".into(),
+        "kit" => "Pack".into(),
+        "component" => "Part".into(),
+        "channel" => "Shop".into(),
+        "expected" => "Ordered".into(),
+        other => sentence(&other.replace('_', " ")).trim_end_matches('.').into(),
+    }
+}
+
+/// The locations that a form offers.
+pub(super) async fn locations(visit: &Visit) -> Result<Vec<String>, Refusal> {
+    let mut all = visit.fetch::<Locations>(ApiCall::get(&["v1", "locations"])).await?.locations;
+    for shop in super::channels::all(visit).await? {
+        for location in
+            std::iter::once(shop.definition.location).chain(shop.places.into_values().flatten())
+        {
+            if !all.contains(&location) {
+                all.push(location);
+            }
+        }
+    }
+    Ok(all)
+}
+
+impl ImportForm {
+    fn api_kind(&self) -> &str {
+        if self.kind == "count" { "stock" } else { &self.kind }
+    }
+
+    /// The columns that the person has chosen. Goods that are only ordered have no column of arrived units.
+    fn columns(&self, visit: &Visit, layout: &FileLayout) -> Option<String> {
+        let fields = visit.fields().into_iter().filter(|(_, heading)| !heading.is_empty());
+        let mut chosen: Vec<String> = fields
+            .filter_map(|(name, heading)| {
+                Some(format!("{}={}", name.strip_prefix("column.")?, heading.trim()))
+            })
+            .collect();
+        let found =
+            |field: &str| layout.fields.iter().find(|of| of.field == field)?.heading.as_ref();
+        if self.ordered {
+            let units = found("arrived").filter(|_| found("expected").is_none());
+            chosen.splice(..0, units.map(|heading| format!("expected={heading}")));
+            chosen.push("arrived=".into());
+        }
+        Some(chosen.join(",")).filter(|_| !chosen.is_empty())
+    }
+
+    fn call(&self, name: &str, file: &FileQuery, dry_run: bool) -> ApiCall {
+        let query = ImportQuery {
+            name: Some(name.into()),
+            dry_run,
+            unless_large: false,
+            differences: Some(ROWS_MAX),
+        };
+        let call = ApiCall::post(&["v1", "imports", self.api_kind()]).query(&query).query(file);
+        let places = LocationQuery { location: self.location.clone(), locations: None };
+        match self.api_kind() {
+            "stock" => {
+                let counted_at = self.counted_at.clone();
+                call.query(&places).query(&StockImportQuery {
+                    counted_at,
+                    skip_bad: self.skip_bad,
+                    list: self.kind == "count",
+                })
+            }
+            "receipt" => call.query(&places).query(&ReceiptQuery {
+                reference: self.reference.clone(),
+                delivery: self.delivery.clone().filter(|name| name != TOTALS),
+                replace: self.delivery.as_deref() == Some(TOTALS),
+                new_skus: self.new_skus,
+                list: Some(if self.ordered { "expected" } else { "arrived" }.into()),
+            }),
+            "listings" => call.query(&MappingQuery { channel: self.channel.clone() }),
+            _ => call,
+        }
+    }
+
+    /// The earlier deliveries of a receipt. Its list may then be a further one, or correct them.
+    async fn earlier(&self, visit: &Visit) -> Result<Option<Earlier>, Refusal> {
+        if self.kind != "receipt" || self.ordered || self.reference.trim().is_empty() {
+            return Ok(None);
+        }
+        let known = visit
+            .find::<ReceiptDetails>(ApiCall::get(&["v1", "receipts", self.reference.trim()]))
+            .await?;
+        let Some(ReceiptDetails { deliveries, lines, .. }) = known else { return Ok(None) };
+        let mut names = (2..deliveries.len() + 3).map(|number| format!("delivery {number}"));
+        let next_delivery = names.find(|name| !deliveries.contains(name)).unwrap_or_default();
+        let units = lines.iter().map(|line| line.arrived).sum();
+        Ok((units > 0).then_some(Earlier { units, next_delivery }))
+    }
+
+    fn done(&self, imported: &Imported) -> Done {
+        let (Some(id), Some(preview)) = (imported.change, &imported.preview) else {
+            return Done::new("The stock had all of this already, so nothing was booked.");
+        };
+        let mut text = format!("Booked: {}", sentence(&preview.summary));
+        if imported.bad + imported.refused > 0 {
+            let rows = counted(imported.bad + imported.refused, "row");
+            text = format!("{text}\nLeft out: {rows}.\n{}", imported.faults.join("\n"));
+        }
+        if let Some(first) = imported.open_orders.first() {
+            let skus = counted(imported.with_open_orders, "SKU");
+            let first = isolated(&first.sku);
+            text = format!(
+                "{text}\nUnshipped orders hold units of {skus}, such as {first}. They count as still on the shelf."
+            );
+        }
+        let page = match self.kind.as_str() {
+            "receipt" => address("receive", &[("reference", self.reference.trim())]),
+            _ => changes::page_of(id),
+        };
+        changes::undoable(Done::new(text), Some(id)).then(page)
+    }
+}
+
+pub(super) async fn import(visit: &Visit) -> Outcome {
+    let form: ImportForm = visit.input()?;
+    let chosen = visit.read_file().await?;
+    let (name, bytes) = match &chosen {
+        Some(file) if form.list.trim().is_empty() => (file.name.as_str(), file.bytes.clone()),
+        Some(_) => {
+            return Err(Refusal::new(
+                "There is a list and a file. Empty the list, or book one after the other.",
+            ));
+        }
+        None if form.list.trim().is_empty() => {
+            return Err(Refusal::new(
+                "There is nothing to book yet. Fill in the list, or choose a file.",
+            ));
+        }
+        None => ("Typed list", Bytes::from(form.list.clone())),
+    };
+    let (sheet, encoding) = (form.sheet.clone(), form.encoding.clone());
+    let mut file =
+        FileQuery { columns: None, sheet, encoding, time_zone: Some(visit.zone().into()) };
+    let call = ApiCall::post(&["v1", "imports", "layout"])
+        .query(&LayoutQuery { kind: form.api_kind().into() });
+    let layout = match visit.upload::<FileLayout>(call.query(&file), bytes.clone()).await {
+        // The import names the same fault, with the file's name.
+        Err(refusal) if refusal.status == StatusCode::UNPROCESSABLE_ENTITY => FileLayout::default(),
+        layout => layout?,
+    };
+    file.columns = form.columns(visit, &layout);
+    let earlier = form.earlier(visit).await?;
+    let is_open = earlier.is_some() && form.delivery.is_none();
+    let call = form.call(name, &file, !form.book || is_open);
+    let outcome = match visit.upload::<Imported>(call, bytes).await {
+        Ok(imported) if !imported.dry_run => return Ok(form.done(&imported).into()),
+        Ok(imported) => Ok(imported),
+        Err(refusal) if refusal.status.is_client_error() => Err(refusal.text),
+        Err(refusal) => return Err(refusal),
+    };
+    let is_table = layout.has_header
+        || layout.sheets.len() > 1
+        || outcome.is_err() && layout.headings.len() > 1;
+    let layout =
+        Some(layout).filter(|_| is_table || !visit.values("column.sku").concat().is_empty());
+    reply::parts(&PreviewPart { visit, form: &form, layout, earlier, outcome })
+}

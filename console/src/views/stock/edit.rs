@@ -1,0 +1,327 @@
+//! The actions on one SKU.
+//!
+//! A form sends the values that its person saw. If somebody else has changed them since, the action is refused, and
+//! offers to overwrite them.
+
+use axum::http::StatusCode;
+use serde::Deserialize;
+
+use crate::filters::{address, counted, grouped, isolated};
+use crate::reply::{Done, Outcome, Refusal};
+use crate::visit::{Visit, whole};
+use crate::wording::sentence;
+use client::ApiCall;
+use model::mapping::{Component, MergeRequest, RenameRequest, SkuDefinition};
+use model::movements::{MovementInput, MovementResult, MovementResults, MovementsRequest};
+use model::stock::{Consistency, Locations, StockDetails, StockQuery};
+
+/// How often a count is sent while sales come between its reading and its booking.
+const COUNT_TRIES: u32 = 3;
+
+fn page_of(sku: &str) -> String {
+    address("stock/sku", &[("sku", sku)])
+}
+
+fn conflict(text: String) -> Refusal {
+    Refusal::with(StatusCode::CONFLICT, text)
+}
+
+/// A SKU with all that any node has booked until now.
+async fn current(visit: &Visit, sku: &str) -> Result<StockDetails, Refusal> {
+    let query = StockQuery { consistency: Consistency::Linearizable, at: None };
+    visit.fetch(ApiCall::get(&["v1", "stock", sku]).query(&query)).await
+}
+
+/// Books one adjustment. The inner error is the ledger's reason to refuse it.
+async fn adjust(visit: &Visit, movement: MovementInput) -> Result<Result<(), String>, Refusal> {
+    let id = format!("console:{}", crate::access::random()?);
+    let movements = vec![MovementInput { id, kind: "adjustment".into(), ..movement }];
+    let call =
+        ApiCall::post(&["v1", "movements"]).body(&MovementsRequest { movements, atomic: false });
+    let booked: MovementResults = visit.fetch_anew(call).await?;
+    let refused =
+        booked.results.into_iter().find(|result| result.outcome != MovementResult::APPLIED);
+    Ok(refused.map_or(Ok(()), |result| Err(result.why.unwrap_or(result.outcome))))
+}
+
+#[derive(Deserialize)]
+struct Correction {
+    sku: String,
+    location: Option<String>,
+    from: i64,
+    to: String,
+    #[serde(default)]
+    reason: String,
+}
+
+/// Sets the units on hand. It is a count of a reading, so a repetition adds nothing.
+pub(super) async fn correct(visit: &Visit) -> Outcome {
+    let Correction { sku, location, from, to, reason } = visit.input()?;
+    let (units, reason, name) = (whole("On hand", &to)?, reason.trim(), isolated(&sku));
+    if to.trim().starts_with(['+', '-', '−']) {
+        return Err(Refusal::new("On hand: write all units that are there, not the difference."));
+    } else if reason.is_empty() {
+        return Err(Refusal::new("Give a reason, so that the history explains the correction."));
+    }
+    let usual: Locations = visit.fetch(ApiCall::get(&["v1", "locations"])).await?;
+    let location = location.or(usual.locations.into_iter().next()).unwrap_or_else(|| "main".into());
+    let setting = |from: i64, to: i64, reason: &str| {
+        let (from, to) = (from.to_string(), to.to_string());
+        address(
+            "stock/correct",
+            &[
+                ("sku", &sku),
+                ("location", &location),
+                ("from", &from),
+                ("to", &to),
+                ("reason", reason),
+            ],
+        )
+    };
+    let mut refused = String::new();
+    for _ in 0..COUNT_TRIES {
+        let stock = current(visit, &sku).await?;
+        let now = stock.locations.get(&location).map_or(0, |level| level.on_hand);
+        let done = Done::new(format!(
+            "{name} has {} on hand now. It had {}.",
+            grouped(units),
+            grouped(from)
+        ));
+        if now != from && now == units {
+            return Ok(done.into());
+        } else if now != from {
+            let why = format!(
+                "{name} went from {} to {} on hand while you were typing. Nothing was saved.",
+                grouped(from),
+                grouped(now)
+            );
+            return Err(conflict(why).offer(
+                format!("Set it to {} anyway", grouped(units)),
+                setting(now, units, reason),
+            ));
+        }
+        let count = MovementInput {
+            sku: stock.sku,
+            count: Some(units),
+            as_of: Some(stock.as_of.index),
+            location: Some(location.clone()),
+            reason: Some(reason.into()),
+            ..MovementInput::default()
+        };
+        match adjust(visit, count).await? {
+            Ok(()) if from < 0 || from == units => return Ok(done.into()),
+            Ok(()) => return Ok(done.undo(setting(units, from, "Undo of a correction")).into()),
+            Err(why) => refused = why,
+        }
+    }
+    Err(Refusal::new(sentence(&refused)))
+}
+
+/// The quantity at which a SKU is low, as its field shows it.
+pub(super) fn low_at(definition: &SkuDefinition) -> String {
+    definition.low_at.filter(|units| *units >= 0).map(|units| units.to_string()).unwrap_or_default()
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Description {
+    sku: String,
+    name: String,
+    was_name: String,
+    barcode: String,
+    was_barcode: String,
+    low_at: String,
+    was_low_at: String,
+    overwrite: bool,
+}
+
+/// Saves the fields that the person has changed, and leaves the others.
+pub(super) async fn describe(visit: &Visit) -> Outcome {
+    let form: Description = visit.input()?;
+    let sku = current(visit, &form.sku).await?.sku;
+    let known: SkuDefinition = visit.fetch(ApiCall::get(&["v1", "skus", &sku])).await?;
+    let changed = |label: &str, wanted: &str, was: &str, now: &str| {
+        // A field of a browser drops line breaks.
+        if wanted == was.replace(['\r', '\n'], "") {
+            Ok(None)
+        } else if now == was || now == wanted || form.overwrite {
+            Ok(Some(wanted.trim().to_string()))
+        } else {
+            let why = format!(
+                "Somebody has changed {label} to “{}” while you were typing. Nothing was saved.",
+                isolated(now)
+            );
+            Err(conflict(why).offer("Save mine anyway", visit.again("overwrite")))
+        }
+    };
+    let low = changed("“Low at”", &form.low_at, &form.was_low_at, &low_at(&known))?;
+    let wanted = SkuDefinition {
+        name: changed("the name", &form.name, &form.was_name, &known.name.unwrap_or_default())?,
+        barcode: changed(
+            "the barcode",
+            &form.barcode,
+            &form.was_barcode,
+            &known.barcode.unwrap_or_default(),
+        )?,
+        low_at: low
+            .map(|low| if low.is_empty() { Ok(-1) } else { whole("Low at", &low) })
+            .transpose()?,
+        ..SkuDefinition::default()
+    };
+    visit.call(ApiCall::put(&["v1", "skus", &sku]).body(&wanted)).await?;
+    Ok(Done::new("Saved.").into())
+}
+
+/// The components of a kit in words; empty for another SKU.
+pub(super) fn recipe(definition: &SkuDefinition) -> String {
+    let parts = definition.components.iter().flatten();
+    parts.map(|part| format!("{} × {}", part.quantity, part.sku)).collect::<Vec<_>>().join(" and ")
+}
+
+#[derive(Deserialize)]
+struct KitForm {
+    sku: String,
+    #[serde(default)]
+    was: String,
+    #[serde(default)]
+    overwrite: bool,
+    /// True if the SKU's own stock may be counted to 0.
+    #[serde(default)]
+    empty: bool,
+}
+
+/// The rows of a kit's form that are filled in.
+async fn components(visit: &Visit) -> Result<Vec<Component>, Refusal> {
+    let mut components = Vec::new();
+    for (each, part) in visit.values("each").into_iter().zip(visit.values("part")) {
+        if !each.trim().is_empty() && part.trim().is_empty() {
+            return Err(Refusal::new(format!(
+                "Name the SKU of which the pack has {}.",
+                each.trim()
+            )));
+        } else if !part.trim().is_empty() {
+            // The API would create a misspelt SKU, and the pack would be sold out.
+            let sku = current(visit, &part).await?.sku;
+            components.push(Component { sku, quantity: whole("Units", &each)? });
+        }
+    }
+    Ok(components)
+}
+
+pub(super) async fn kit(visit: &Visit) -> Outcome {
+    let form: KitForm = visit.input()?;
+    let stock = current(visit, &form.sku).await?;
+    let (sku, name) = (&stock.sku, isolated(&stock.sku));
+    let wanted =
+        SkuDefinition { components: Some(components(visit).await?), ..SkuDefinition::default() };
+    let now = recipe(&visit.fetch(ApiCall::get(&["v1", "skus", sku])).await?);
+    if now != form.was && now != recipe(&wanted) && !form.overwrite {
+        let why = format!(
+            "Somebody has changed the pack to “{}” while you were typing. Nothing was saved.",
+            isolated(&now)
+        );
+        return Err(conflict(why).offer("Save mine anyway", visit.again("overwrite")));
+    }
+    let is_kit = !recipe(&wanted).is_empty();
+    let own: Vec<_> =
+        stock.locations.iter().filter(|(_, level)| is_kit && level.on_hand != 0).collect();
+    if !own.is_empty() && !form.empty {
+        let units = counted(stock.total.on_hand, "unit");
+        let why = format!(
+            "{name} has {units} of its own, and a pack has none. If these are packed goods, add them to the parts afterwards."
+        );
+        return Err(conflict(why).offer("Count it to 0, and save the pack", visit.again("empty")));
+    }
+    let book = async |sign: i64, reason: &str| {
+        for (location, level) in &own {
+            let (sku, location, reason) =
+                (sku.clone(), Some((*location).clone()), Some(reason.into()));
+            let movement = MovementInput {
+                sku,
+                location,
+                reason,
+                quantity: Some(sign * level.on_hand),
+                ..MovementInput::default()
+            };
+            adjust(visit, movement).await?.map_err(|why| Refusal::new(sentence(&why)))?;
+        }
+        Ok::<(), Refusal>(())
+    };
+    book(-1, "It becomes a pack").await?;
+    if let Err(refusal) = visit.call(ApiCall::put(&["v1", "skus", sku]).body(&wanted)).await {
+        book(1, "It did not become a pack").await?;
+        return Err(refusal);
+    }
+    let text = if is_kit {
+        format!("{name} is a pack of {}.", isolated(&recipe(&wanted)))
+    } else {
+        format!("{name} is no pack.")
+    };
+    Ok(Done::new(text).into())
+}
+
+#[derive(Deserialize)]
+struct Renaming {
+    sku: String,
+    to: String,
+}
+
+pub(super) async fn rename(visit: &Visit) -> Outcome {
+    let Renaming { sku, to } = visit.input()?;
+    let now = current(visit, &sku).await?.sku;
+    if now != sku && now != to.trim() {
+        let why = format!(
+            "Somebody has renamed it to {} while you were typing. Nothing was saved.",
+            isolated(&now)
+        );
+        return Err(conflict(why)
+            .offer("Rename it anyway", address("stock/rename", &[("sku", &now), ("to", &to)])));
+    }
+    let call = ApiCall::post(&["v1", "skus", &sku, "rename"]).body(&RenameRequest { to });
+    let to = visit.fetch::<StockDetails>(call).await?.sku;
+    let done = Done::new(format!("{} is now {}.", isolated(&sku), isolated(&to)));
+    Ok(done.undo(address("stock/rename", &[("sku", &to), ("to", &sku)])).then(page_of(&to)).into())
+}
+
+#[derive(Deserialize)]
+struct Merging {
+    sku: String,
+    into: String,
+    #[serde(default)]
+    sure: bool,
+}
+
+/// A merge has no undo, so it asks first.
+pub(super) async fn merge(visit: &Visit) -> Outcome {
+    let Merging { sku, into, sure } = visit.input()?;
+    let (own, other) = (current(visit, &sku).await?, current(visit, &into).await?);
+    let (name, other_name) = (isolated(&sku), isolated(&other.sku));
+    if !sure {
+        let title = other.name.map(|title| format!(" ({})", isolated(&title))).unwrap_or_default();
+        let sum = grouped(own.total.on_hand + other.total.on_hand);
+        let question = format!(
+            "{other_name}{title} will have {sum} on hand, and {name} will be gone. This cannot be undone."
+        );
+        return Err(conflict(question).offer("Merge for good", visit.again("sure")));
+    }
+    visit.call(ApiCall::post(&["v1", "skus", &sku, "merge"]).body(&MergeRequest { into })).await?;
+    Ok(Done::new(format!("{name} is merged into {other_name}.")).then(page_of(&other.sku)).into())
+}
+
+#[derive(Deserialize)]
+struct Archiving {
+    sku: String,
+    archived: bool,
+}
+
+pub(super) async fn archive(visit: &Visit) -> Outcome {
+    let Archiving { sku, archived } = visit.input()?;
+    let (verb, effect) = if archived {
+        ("archive", "is archived, and its listings go to 0")
+    } else {
+        ("unarchive", "is offered again")
+    };
+    visit.call(ApiCall::post(&["v1", "skus", &sku, verb])).await?;
+    let undo = address("stock/archive", &[("sku", &sku), ("archived", &(!archived).to_string())]);
+    Ok(Done::new(format!("{} {effect}.", isolated(&sku))).undo(undo).into())
+}

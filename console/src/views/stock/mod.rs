@@ -1,0 +1,126 @@
+//! The home page: all SKUs, with a search and filters. `sku` is the page of one, and `edit` has the actions of both.
+
+mod chart;
+mod edit;
+mod shown;
+mod sku;
+
+use askama::Template;
+use serde::Deserialize;
+
+use super::{Route, channels};
+use crate::filters::{self, address};
+use crate::reply::{self, Outcome};
+use crate::visit::Visit;
+use client::ApiCall;
+use model::page::ListPage;
+use model::stock::{SkuFilters, StockDetails};
+
+pub(super) const ROUTES: &[Route] = routes![
+    page "stock" => list,
+    page "stock/sku" => sku::page,
+    page "stock/export" => export,
+    action "stock/correct" => edit::correct,
+    action "stock/describe" => edit::describe,
+    action "stock/kit" => edit::kit,
+    action "stock/rename" => edit::rename,
+    action "stock/merge" => edit::merge,
+    action "stock/archive" => edit::archive,
+];
+
+const ROWS: usize = 50;
+/// Shops that get a column. The page of a SKU has all of its own.
+const SHOPS_MAX: usize = 16;
+/// The filters, with their labels.
+const FILTERS: [(&str, &str); 6] = [
+    ("", "All"),
+    ("out", "Out of stock"),
+    ("low", "Low"),
+    ("oversold", "Sold twice"),
+    ("unlinked", "In no shop"),
+    ("archived", "With archived"),
+];
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Wanted {
+    search: String,
+    filter: String,
+    sort: String,
+    after: String,
+}
+
+impl Wanted {
+    fn address(&self, filter: &str, sort: &str, after: &str) -> String {
+        let search = self.search.as_str();
+        address(
+            "stock",
+            &[("search", search), ("filter", filter), ("sort", sort), ("after", after)],
+        )
+    }
+
+    /// The address that sorts by a column, or turns its order around.
+    fn sorted_by(&self, column: &str) -> String {
+        let way = if self.direction(column) == Some("ascending") { "-" } else { "" };
+        self.address(&self.filter, &format!("{way}{column}"), "")
+    }
+
+    /// The value of `aria-sort` for a column.
+    fn direction(&self, column: &str) -> Option<&'static str> {
+        let sort = if self.sort.is_empty() { "sku" } else { &self.sort };
+        let way = if sort.starts_with('-') { "descending" } else { "ascending" };
+        (sort.trim_start_matches('-') == column).then_some(way)
+    }
+}
+
+#[derive(Template)]
+#[template(path = "stock/list.html")]
+struct StockPage<'a> {
+    visit: &'a Visit,
+    wanted: Wanted,
+    shops: Vec<String>,
+    skus: ListPage<StockDetails>,
+}
+
+async fn list(visit: &Visit) -> Outcome {
+    let wanted: Wanted = visit.input()?;
+    let given = |text: &str| Some(text.trim().to_string()).filter(|text| !text.is_empty());
+    let archived = wanted.filter == "archived";
+    let filters = SkuFilters {
+        search: given(&wanted.search),
+        only: given(&wanted.filter).filter(|_| !archived),
+        sort: given(&wanted.sort).or(Some("sku".into())),
+        cursor: Some(wanted.after.clone()).filter(|after| !after.is_empty()),
+        limit: Some(ROWS),
+        archived,
+        ..SkuFilters::default()
+    };
+    let skus = visit.fetch(ApiCall::get(&["v1", "stock"]).query(&filters)).await?;
+    let shops =
+        channels::all(visit).await?.into_iter().map(|shop| shop.name).take(SHOPS_MAX).collect();
+    reply::page("Stock", &StockPage { visit, wanted, shops, skus })
+}
+
+async fn export(visit: &Visit) -> Outcome {
+    visit.download(ApiCall::get(&["v1", "export"]).query(&[("format", "xlsx")]), "stock.xlsx").await
+}
+
+/// The days that a SKU lasts, in few letters.
+fn days_left(stock: &StockDetails) -> String {
+    match stock.days_left {
+        None => "–".into(),
+        Some(days) if days >= 999.5 => "999+".into(),
+        Some(days) if days > 0.0 && days < 1.0 => "<1".into(),
+        Some(days) => format!("{days:.0}"),
+    }
+}
+
+/// The letter that stands for a SKU without a picture.
+fn initial(stock: &StockDetails) -> String {
+    let name = stock.name.as_ref().unwrap_or(&stock.sku);
+    name.chars()
+        .filter(|letter| letter.is_alphanumeric())
+        .take(1)
+        .flat_map(char::to_uppercase)
+        .collect()
+}

@@ -1,0 +1,71 @@
+//! The quantity that a shop shows, and why, in a sentence. The numbers are the steps of the API's explanation.
+
+use crate::filters::{grouped, isolated};
+use model::channels::ChannelDetails;
+use model::explain::Explained;
+use model::stock::StockDetails;
+
+/// One listing on the page of a SKU.
+pub(super) struct Shown {
+    pub(super) explained: Explained,
+    /// Such as "shows 0".
+    pub(super) fact: String,
+    /// Such as "1 available, 2 kept back".
+    pub(super) why: String,
+    pub(super) is_closed: bool,
+}
+
+impl Shown {
+    pub(super) fn new(
+        explained: Explained,
+        stock: &StockDetails,
+        shop: Option<&ChannelDetails>,
+    ) -> Self {
+        let is_closed = shop.is_some_and(|shop| shop.closed.is_some());
+        let fact = match explained.shown {
+            None => format!("was not read yet, and should show {}", grouped(explained.desired)),
+            Some(shown) if shown == explained.desired => format!("shows {}", grouped(shown)),
+            Some(shown) => {
+                format!("shows {}, and should show {}", grouped(shown), grouped(explained.desired))
+            }
+        };
+        Self { why: reasons(&explained, stock, is_closed).join(", "), explained, fact, is_closed }
+    }
+}
+
+fn reasons(explained: &Explained, stock: &StockDetails, is_closed: bool) -> Vec<String> {
+    let step = |what: &str| explained.steps.iter().find(|step| step.what == what)?.units;
+    let location = isolated(&explained.location);
+    let Some(available) = step("available") else {
+        let on_hand =
+            step("on_hand").map(|units| format!("{} on hand at {location}", grouped(units)));
+        return vec![
+            on_hand.unwrap_or_else(|| "this SKU has no stock, so the shop is told nothing".into()),
+        ];
+    };
+    let [share, kept_back, offered, unheard, held] =
+        ["allocated", "buffer", "available_to_sell", "unheard", "held"]
+            .map(|what| step(what).unwrap_or(0));
+    let others = stock.locations.iter().filter(|(name, _)| **name != explained.location);
+    let elsewhere: i64 = others.map(|(_, units)| units.available.max(0)).sum();
+    let place = if elsewhere > 0 { format!(" at {location}") } else { String::new() };
+    let unbounded = (share - kept_back).max(0);
+    let bound = match offered {
+        _ if is_closed => Some("you have stopped selling there".into()),
+        _ if stock.archived => Some("the SKU is archived".into()),
+        _ if offered > unbounded => Some(format!("a rule shows at least {}", grouped(offered))),
+        0 if unbounded > 0 => Some("a rule or its removal ends the listing".into()),
+        _ => (offered < unbounded).then(|| format!("a rule shows at most {}", grouped(offered))),
+    };
+    let some = |units: i64, words: &str| (units > 0).then(|| format!("{} {words}", grouped(units)));
+    let reasons = [
+        Some(format!("{} available{place}", grouped(available))),
+        step("target").map(|_| format!("its share is {}", grouped(share))),
+        some(kept_back, "kept back"),
+        bound,
+        some(unheard, "gone from the shop without an order yet"),
+        some(held, "held for unpaid orders"),
+        some(elsewhere, "more where this shop does not sell from"),
+    ];
+    reasons.into_iter().flatten().collect()
+}

@@ -1,0 +1,97 @@
+//! The page of one SKU.
+
+use askama::Template;
+use serde::Deserialize;
+
+use super::chart::Chart;
+use super::shown::Shown;
+use crate::filters;
+use crate::reply::{self, Outcome};
+use crate::views::channels;
+use crate::visit::Visit;
+use client::ApiCall;
+use model::explain::ExplainQuery;
+use model::mapping::SkuDefinition;
+use model::movements::MovementDetails;
+use model::page::{ListPage, Paging};
+use model::stock::{DaysQuery, StockDays, StockDetails};
+
+const MOVEMENTS: usize = 25;
+/// Listings that are explained, and locations that are shown.
+const LISTINGS_MAX: usize = 40;
+const LOCATIONS_MAX: usize = 100;
+
+#[derive(Deserialize)]
+struct Wanted {
+    sku: String,
+    /// The cursor of the history.
+    older: Option<String>,
+}
+
+#[derive(Template)]
+#[template(path = "stock/sku.html")]
+struct SkuPage<'a> {
+    visit: &'a Visit,
+    stock: &'a StockDetails,
+    definition: SkuDefinition,
+    listings: Vec<Shown>,
+    chart: Chart,
+    history: ListPage<MovementDetails>,
+    is_older: bool,
+}
+
+pub(super) async fn page(visit: &Visit) -> Outcome {
+    let Wanted { sku, older } = visit.input()?;
+    let stock: StockDetails = visit.fetch(ApiCall::get(&["v1", "stock", &sku])).await?;
+    let sku = &stock.sku;
+    let shops = channels::all(visit).await?;
+    let further =
+        stock.more_listings.iter().flat_map(|(shop, all)| all.iter().map(move |one| (shop, one)));
+    let mut listings = Vec::new();
+    for (shop, listing) in
+        stock.channels.iter().chain(further).take(LISTINGS_MAX).collect::<Vec<_>>()
+    {
+        let query = ExplainQuery { listing: listing.listing.clone() };
+        let explained =
+            visit.find(ApiCall::get(&["v1", "explain", shop, sku]).query(&query)).await?;
+        let shop = shops.iter().find(|known| known.name == *shop);
+        listings.extend(explained.map(|explained| Shown::new(explained, &stock, shop)));
+    }
+    let days = DaysQuery { days: Some(30), time_zone: Some(visit.zone().into()) };
+    let days: StockDays =
+        visit.fetch(ApiCall::get(&["v1", "stock", sku, "days"]).query(&days)).await?;
+    let paging = Paging { limit: Some(MOVEMENTS), cursor: older };
+    let page = SkuPage {
+        visit,
+        definition: visit.fetch(ApiCall::get(&["v1", "skus", sku])).await?,
+        history: visit
+            .fetch(ApiCall::get(&["v1", "stock", sku, "movements"]).query(&paging))
+            .await?,
+        is_older: paging.cursor.is_some(),
+        chart: Chart::new(&days.days),
+        stock: &stock,
+        listings,
+    };
+    reply::page(stock.name.as_ref().unwrap_or(sku), &page)
+}
+
+/// The kind of a movement, in a merchant's words.
+fn happened(movement: &MovementDetails) -> &str {
+    match movement.kind.as_str() {
+        "sale" => "Sold",
+        "cancellation" => "Cancelled",
+        "fulfilment" => "Shipped",
+        "return" => "Returned",
+        "receipt" => "Received",
+        "incoming" => "Ordered",
+        "transfer" => "Moved",
+        "adjustment" if movement.quantity < 0 => "Corrected down",
+        "adjustment" if movement.quantity > 0 => "Corrected up",
+        "adjustment" => "Counted, no difference",
+        "hold" => "Reserved",
+        "release" => "Released",
+        "grant" => "Set aside for a region",
+        "surrender" => "Taken back from a region",
+        other => other,
+    }
+}
