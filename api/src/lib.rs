@@ -3,6 +3,7 @@
 //! | modules | hold |
 //! | --- | --- |
 //! | `stock`, `stock_at`, `movements`, `skus`, `lifecycle`, `locations`, `reservations`, `shortfalls` | stock |
+//! | `stock_search`, `stock_days`, `reorder` | sorted lists of SKUs, a SKU by day, and the SKUs that run out next |
 //! | `channels`, `manage`, `places`, `listings`, `allocation`, `pushes`, `drifts`, `explain` | channels and what they show |
 //! | `connect` | the steps that connect a channel, and the cluster's key |
 //! | `imports`, `changes`, `feeds` | files, their previews and their undo |
@@ -10,7 +11,7 @@
 //! | `orders`, `deliveries`, `delivery_status`, `notices` | orders and dead letters, the way of one delivery, notices |
 //! | `cluster_api`, `verify`, `backup`, `export`, `health` | the cluster, all data as files, probes and metrics |
 //! | `pages`, `describe` | the reference, and the `OpenAPI` document |
-//! | `access`, `route`, `parameters`, `extract` | shared: tokens, routes, parsing |
+//! | `access`, `route`, `parameters`, `extract`, `calendar` | shared: tokens, routes, parsing |
 //! | `propose`, `view`, `problem` | shared: proposals, JSON, errors |
 #![forbid(unsafe_code)]
 
@@ -18,6 +19,7 @@ mod access;
 mod allocation;
 mod backup;
 mod bodies;
+mod calendar;
 mod catalogue;
 mod changes;
 mod channels;
@@ -49,6 +51,7 @@ mod places;
 mod problem;
 mod propose;
 mod pushes;
+mod reorder;
 mod reservations;
 mod route;
 mod schedules;
@@ -56,6 +59,8 @@ mod shortfalls;
 mod skus;
 mod stock;
 mod stock_at;
+mod stock_days;
+mod stock_search;
 mod topics;
 mod verify;
 mod view;
@@ -251,6 +256,9 @@ fn reading() -> OpenApiRouter<AdminApi> {
         .routes(routes!(stock::get))
         .routes(routes!(stock::list))
         .routes(routes!(stock::movements))
+        .routes(routes!(stock_days::get))
+        .routes(routes!(reorder::list))
+        .routes(routes!(export::reorder::export))
         .routes(routes!(shortfalls::list))
         .routes(routes!(notices::list))
         .routes(routes!(locations::get))

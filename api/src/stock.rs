@@ -3,12 +3,11 @@
 use axum::extract::State;
 use state::allocation::matches;
 use state::limits::NAME_LEN_MAX;
-use state::skus::{SkuOrder, SkuPosition, SkuSearch};
 use state::{Data, Id};
 
 use super::extract::{Json, Path, Query};
 use super::view;
-use super::{AdminApi, Problem, stock_at};
+use super::{AdminApi, Problem, stock_at, stock_search};
 use model::movements::MovementDetails;
 use model::page::{ListPage, Paging};
 use model::stock::{Consistency, SkuFilters, StockDetails, StockQuery, UnitsByKind};
@@ -86,7 +85,7 @@ fn takes(wanted: &SkuFilters, data: &Data, sku: &str) -> bool {
 #[utoipa::path(get, path = "/v1/stock", operation_id = "list_stock",
     tag = "stock", params(SkuFilters),
     responses((status = 200, body = ListPage<StockDetails>),
-        (status = 422, description = "the glob or the search is too long, or there is no such order", body = Problem)))]
+        (status = 422, description = "the glob or the search is too long, or there is no such order or condition", body = Problem)))]
 pub(super) async fn list(
     State(admin): State<AdminApi>,
     Query(wanted): Query<SkuFilters>,
@@ -97,47 +96,12 @@ pub(super) async fn list(
             return Err(Problem::unprocessable("too_long", why));
         }
     }
-    let read = move |frozen: &Frozen, _: &History| match (&wanted.search, &wanted.sort) {
-        (None, None) => Ok(page(frozen, &wanted, LOOKED_AT_MAX)),
-        _ => searched(frozen, &wanted),
-    };
+    let read =
+        move |frozen: &Frozen, _: &History| match (&wanted.search, &wanted.sort, &wanted.only) {
+            (None, None, None) => Ok(page(frozen, &wanted, LOOKED_AT_MAX)),
+            _ => stock_search::page(frozen, &wanted, |sku| takes(&wanted, &frozen.data, sku)),
+        };
     admin.look(read).await.map(Json)
-}
-
-/// One page of a search or of a sorted list. Its cursor is the rank and the name of its last SKU.
-fn searched(frozen: &Frozen, wanted: &SkuFilters) -> Result<ListPage<StockDetails>, Problem> {
-    let (data, limit) = (&frozen.data, model::page::page_size(wanted.limit));
-    let sort = wanted.sort.as_deref().unwrap_or("sku");
-    let order = match sort {
-        "sku" => SkuOrder::Sku,
-        "quantity" | "-quantity" => SkuOrder::Quantity,
-        "sales" | "-sales" => SkuOrder::Sales,
-        "days" | "-days" => SkuOrder::DaysLeft,
-        _ => {
-            let why = "sort: sku, quantity, sales or days; -quantity, -sales or -days for the highest first";
-            return Err(Problem::unprocessable("invalid", why));
-        }
-    };
-    let position = |cursor: &str| {
-        let (rank, sku) = cursor.split_once(':')?;
-        Some(SkuPosition { rank: rank.parse().ok()?, sku: sku.into() })
-    };
-    let after = wanted.cursor.as_deref().map(|cursor| position(cursor).ok_or_else(view::no_cursor));
-    let search = SkuSearch {
-        text: wanted.search.as_deref().unwrap_or_default(),
-        order,
-        is_descending: sort.starts_with('-'),
-        location: wanted.location.as_deref(),
-        with_archived: wanted.archived || wanted.shortfall,
-        after: after.transpose()?,
-        limit: limit + 1,
-    };
-    let mut found = data.search(&search, |sku| takes(wanted, data, sku));
-    let more = found.len() > limit;
-    found.truncate(limit);
-    let next = found.last().filter(|_| more).map(|last| format!("{}:{}", last.rank, last.sku));
-    let items = found.iter().filter_map(|of| view::stock(data, frozen.index, &of.sku)).collect();
-    Ok(ListPage { items, next })
 }
 
 /// One page, for which at most `most` SKUs are examined beyond their name.

@@ -8,7 +8,9 @@ use state::Data;
 use state::allocation::Exposures;
 use state::catalogue::Description;
 use state::ledger::{Booker, Level, Movement};
+use state::limits::KITS_OF_SKU_MAX;
 use state::listing::ListingKey;
+use state::skus::SkuPosition;
 
 use super::Problem;
 use base::clock::{now_ms, rfc3339};
@@ -23,6 +25,12 @@ pub(super) fn place<T: FromStr>(cursor: &str) -> Result<(u64, T), Problem> {
     let parts = cursor.split_once('.');
     let parts = parts.and_then(|(index, n)| Some((index.parse().ok()?, n.parse().ok()?)));
     parts.ok_or_else(no_cursor)
+}
+
+/// Parses the cursor of a sorted list of SKUs: the rank and the name of the last SKU of a page.
+pub(super) fn sku_position(cursor: &str) -> Result<SkuPosition, Problem> {
+    let (rank, sku) = cursor.split_once(':').ok_or_else(no_cursor)?;
+    Ok(SkuPosition { rank: rank.parse().map_err(|_| no_cursor())?, sku: sku.into() })
 }
 
 /// The error for an invalid cursor.
@@ -126,8 +134,6 @@ pub(super) fn stock(data: &Data, index: u64, sku: &str) -> Option<StockDetails> 
     let overlap = data.overlap(sku);
     let (stock, former) = (data.stock.get(sku)?, data.names.renames.former(sku));
     let Description { name, barcode, picture } = data.description(sku);
-    // Both are shown to a hundredth.
-    let shown = |parts: i64, of: f64| (float(parts.unsigned_abs()) * 100.0 / of).round() / 100.0;
     Some(StockDetails {
         sku: sku.into(),
         name,
@@ -136,8 +142,10 @@ pub(super) fn stock(data: &Data, index: u64, sku: &str) -> Option<StockDetails> 
         archived: stock.status.is_archived,
         no_stock: stock.status.is_stockless,
         former_names: former.iter().map(|former| former.name.to_string()).collect(),
-        sales_per_day: Some(shown(data.daily_sales(sku, stock), 1e6)),
-        days_left: data.days_left(sku, stock, None).map(|days| shown(days, 1e3)),
+        is_kit: data.kits.components(sku).is_some(),
+        in_kits: data.kits.containing(sku).into_iter().take(KITS_OF_SKU_MAX).collect(),
+        sales_per_day: Some(rounded(data.daily_sales(sku, stock), 1e6)),
+        days_left: data.days_left(sku, stock, None).map(|days| rounded(days, 1e3)),
         total,
         locations,
         quotas,
@@ -147,6 +155,11 @@ pub(super) fn stock(data: &Data, index: u64, sku: &str) -> Option<StockDetails> 
         overlap,
         as_of,
     })
+}
+
+/// A number that is counted in parts of a whole, to a hundredth.
+pub(super) fn rounded(parts: i64, whole: f64) -> f64 {
+    (float(parts.unsigned_abs()) * 100.0 / whole).round() / 100.0
 }
 
 /// The remaining units of quotas, by location and node.

@@ -25,6 +25,7 @@ mod output;
 mod plan;
 mod policy;
 mod queue;
+mod reorder;
 mod reservation;
 mod serve;
 mod sim_marketplace;

@@ -6,7 +6,7 @@ use super::ask::{ask, ask_all, ask_at_most, show_all};
 use super::change::Consent;
 use super::import::{FileArgs, LocationArgs, ReceiptArgs};
 use super::output::{Rows, cell, headings, show, table};
-use super::{CommandError, NodeAddress, export, import};
+use super::{CommandError, NodeAddress, export, import, reorder};
 use base::terminal::say_error;
 use client::{Answer, ApiCall};
 use model::changes::ReceiptDetails;
@@ -15,7 +15,8 @@ use model::movements::{
     MovementDetails, MovementInput, MovementResult, MovementResults, MovementsRequest,
 };
 use model::stock::{
-    Consistency, Locations, Shortfall, SkuFilters, StockDetails, StockQuery, UnitsByKind,
+    Consistency, DaysQuery, Locations, Shortfall, SkuFilters, StockDays, StockDetails, StockQuery,
+    UnitsByKind,
 };
 use state::ledger::MovementKind;
 
@@ -49,6 +50,24 @@ pub(super) enum StockCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
+    /// Shows the stock and the sales of a SKU by day.
+    #[command(after_help = "Example:\n  stockraft stock days MUG-01 --days 90")]
+    Days {
+        /// The SKU.
+        sku: String,
+        /// The number of days, today included.
+        #[arg(long, default_value_t = 30)]
+        days: u32,
+        /// The zone in which days begin, such as Europe/Berlin; this computer's if not given.
+        #[arg(long, allow_hyphen_values = true)]
+        time_zone: Option<String>,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Lists the SKUs that run out next, and how many units to order.
+    #[command(after_help = "Example:\n  stockraft stock reorder --limit 10\n  \
+        stockraft stock reorder --days 60 --export po.csv")]
+    Reorder(reorder::ReorderArgs),
     /// Books received goods: of one SKU, which is created if it is new, or those of a file.
     #[command(after_help = "Example:\n  stockraft stock receive MUG-01 100 --reference PO-7\n  \
         stockraft stock receive --file po.csv --reference PO-101\n\nsku,expected,arrived\nMUG-01,24,24\nTEE-M,50,20")]
@@ -134,11 +153,14 @@ pub(super) struct StockFilterArgs {
     /// SKUs of which more was sold than is there.
     #[arg(long)]
     shortfall: bool,
+    /// SKUs of which nothing or little is available, that were oversold, or that have no listing and are in no kit.
+    #[arg(long, value_parser = ["out", "low", "oversold", "unlinked"])]
+    only: Option<String>,
     /// Words that must all be in the SKU, its name or its barcode, in any letter case.
     #[arg(long)]
     search: Option<String>,
-    /// The order: by SKU, available units, sales a day, or days of stock left. With -, the highest comes first.
-    #[arg(long, allow_hyphen_values = true, value_parser = ["sku", "quantity", "-quantity", "sales", "-sales", "days", "-days"])]
+    /// The order: by SKU, name, available units, sales a day, or days of stock left. With -, the highest comes first.
+    #[arg(long, allow_hyphen_values = true, value_parser = ["sku", "-sku", "name", "-name", "quantity", "-quantity", "sales", "-sales", "days", "-days"])]
     sort: Option<String>,
     /// Archived SKUs too.
     #[arg(long)]
@@ -213,13 +235,24 @@ async fn receive(args: ReceiveArgs) -> Result<(), CommandError> {
 }
 
 async fn list(args: StockFilterArgs) -> Result<(), CommandError> {
-    let StockFilterArgs { sku, location, below, shortfall, search, sort, archived, limit, target } =
-        args;
+    let StockFilterArgs {
+        sku,
+        location,
+        below,
+        shortfall,
+        only,
+        search,
+        sort,
+        archived,
+        limit,
+        target,
+    } = args;
     let filters = SkuFilters {
         sku,
         location,
         below,
         shortfall,
+        only,
         search,
         sort,
         archived,
@@ -228,6 +261,24 @@ async fn list(args: StockFilterArgs) -> Result<(), CommandError> {
     let call = ApiCall::get(&["v1", "stock"]).query(&filters);
     let Some(limit) = limit else { return show_all(&target, call, described_levels).await };
     show(&target, &ask_at_most(&target, call, limit).await?, |page| described_levels(&page.items));
+    Ok(())
+}
+
+async fn by_day(
+    target: &NodeAddress,
+    sku: &str,
+    days: u32,
+    time_zone: Option<String>,
+) -> Result<(), CommandError> {
+    let query = DaysQuery { days: Some(days), time_zone: time_zone.or_else(import::own_zone) };
+    let call = ApiCall::get(&["v1", "stock", sku, "days"]).query(&query);
+    let answer = ask::<StockDays>(target, call).await?;
+    show(target, &answer, |answer| table!(&answer.days, [day, on_hand, available, sold]));
+    if !answer.complete {
+        say_error(
+            "earlier days are missing, because too much was booked since: see `stock export`",
+        );
+    }
     Ok(())
 }
 
@@ -252,6 +303,10 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
                 say_error(&format!("there are more than these {limit}: see --limit"));
             }
         }
+        StockCommand::Days { sku, days, time_zone, target } => {
+            by_day(&target, &sku, days, time_zone).await?;
+        }
+        StockCommand::Reorder(args) => reorder::run(args).await?,
         StockCommand::Receive(args) => Box::pin(receive(*args)).await?,
         StockCommand::Receipt { reference, target } => {
             let receipt =

@@ -2,7 +2,7 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `stock`, `movements`, `orders`, `reservations`, `export` | the ledger |
+//! | `stock`, `movements`, `orders`, `reservations`, `reorder`, `export` | the ledger |
 //! | `changes`, `feeds` | files, their previews and their undo |
 //! | `channels`, `catalogue`, `mapping`, `explain` | channels and what they show |
 //! | `queue` | topics, messages and dead letters |
@@ -37,5 +37,6 @@ pub mod movements;
 pub mod orders;
 pub mod page;
 pub mod queue;
+pub mod reorder;
 pub mod reservations;
 pub mod stock;

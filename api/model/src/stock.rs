@@ -22,6 +22,12 @@ pub struct StockDetails {
     /// The SKUs that were renamed to it or merged into it, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former_names: Vec<String>,
+    /// True if it consists of other SKUs.
+    #[serde(default)]
+    pub is_kit: bool,
+    /// The kits that contain it, however deep: at most 100.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub in_kits: Vec<String>,
     /// Units that its listings, and those of its kits, sell a day, as last measured.
     pub sales_per_day: Option<f64>,
     /// Days that the available units last at that pace; null if it does not sell.
@@ -159,18 +165,54 @@ pub struct SkuFilters {
     /// SKUs of which more was sold than is there, at the location if one is given.
     #[serde(default)]
     pub shortfall: bool,
+    /// SKUs in one condition, whatever the location: `out` (nothing is available), `low` (something is available, but at
+    /// most its `low_at`, or for under 14 days), `oversold` (it has a shortfall) or `unlinked` (it has no listing, and is in no
+    /// kit).
+    pub only: Option<String>,
     /// Words that must all be in the SKU, its name or its barcode, in any letter case.
     pub search: Option<String>,
-    /// The order: `sku` (the default), `quantity` (available units, at the location if one is given), `sales` (a day) or
-    /// `days` (of stock left). With `-` before one of the last three, the highest comes first.
+    /// The order: `sku` (the default), `name`, `quantity` (available units, at the location if one is given), `sales` (a
+    /// day) or `days` (of stock left). With `-` before it, the highest comes first.
     pub sort: Option<String>,
-    /// Archived SKUs too. Those with a shortfall are listed with `shortfall` in any case.
+    /// Archived SKUs too. Those with a shortfall are listed with `shortfall` or `only=oversold` in any case.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub archived: bool,
     /// Items a page: 100 if not given, at most 1000.
     pub limit: Option<usize>,
     /// `next` of the previous page.
     pub cursor: Option<String>,
+}
+
+/// The days of a SKU to show.
+#[derive(Default, Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct DaysQuery {
+    /// The number of days, today included: 30 if not given, at most 366.
+    pub days: Option<u32>,
+    /// The zone in which days begin, such as `Europe/Berlin` or `-05:00`; UTC if not given.
+    pub time_zone: Option<String>,
+}
+
+/// Stock and sales of one SKU by day.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct StockDays {
+    /// The days, oldest first. The last one is today.
+    pub days: Vec<StockDay>,
+    /// False if earlier days are missing, because too much was booked since.
+    pub complete: bool,
+}
+
+/// One day of a SKU, over all locations.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct StockDay {
+    #[schema(example = "2026-12-26")]
+    pub day: String,
+    /// Units on hand at its end. A kit has none.
+    pub on_hand: i64,
+    /// Units available at its end.
+    pub available: i64,
+    /// Sold units that were booked on it, less cancelled ones. Those sold in kits count too.
+    pub sold: i64,
 }
 
 /// Locations, in the order in which stock is taken from them.

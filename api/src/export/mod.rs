@@ -1,6 +1,7 @@
 //! `/v1/export`: all data, as files for people and programs.
 
 pub(super) mod channel;
+pub(super) mod reorder;
 mod rows;
 mod xlsx;
 

@@ -127,23 +127,18 @@ pub(super) struct ReceiptArgs {
     new_skus: bool,
 }
 
+/// This computer's time zone: its name, or else its offset.
+pub(super) fn own_zone() -> Option<String> {
+    let zone = jiff::tz::TimeZone::try_system().ok()?;
+    let now = jiff::Timestamp::from_millisecond(base::clock::now_ms().try_into().ok()?).ok()?;
+    Some(zone.iana_name().map_or_else(|| zone.to_offset(now).to_string(), String::from))
+}
+
 impl FileArgs {
     pub(super) fn query(&self) -> FileQuery {
-        let own = || {
-            let zone = jiff::tz::TimeZone::try_system().ok()?;
-            let offset = || {
-                zone.to_offset(
-                    jiff::Timestamp::from_millisecond(base::clock::now_ms().try_into().ok()?)
-                        .ok()?,
-                )
-                .to_string()
-                .into()
-            };
-            zone.iana_name().map(String::from).or_else(offset)
-        };
         let [columns, sheet, encoding] =
             [&self.columns, &self.sheet, &self.encoding].map(Clone::clone);
-        FileQuery { columns, sheet, encoding, time_zone: self.time_zone.clone().or_else(own) }
+        FileQuery { columns, sheet, encoding, time_zone: self.time_zone.clone().or_else(own_zone) }
     }
 }
 

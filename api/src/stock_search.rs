@@ -1,0 +1,138 @@
+//! The lists of `/v1/stock` that need a pass over all SKUs: searches, orders and conditions.
+
+use state::ledger::Stock;
+use state::skus::{SkuOrder, SkuPosition, SkuSearch};
+use state::{Data, Id};
+
+use super::{Problem, view};
+use model::page::{ListPage, page_size};
+use model::stock::{SkuFilters, StockDetails};
+use node::replica::Frozen;
+
+/// Stock that lasts fewer days is low, in thousandths.
+const LOW_DAYS: i64 = 14_000;
+
+/// The values of `only`.
+#[derive(Clone, Copy, PartialEq)]
+enum Condition {
+    Out,
+    Low,
+    Oversold,
+    Unlinked,
+}
+
+impl Condition {
+    fn named(name: &str) -> Result<Self, Problem> {
+        match name {
+            "out" => Ok(Self::Out),
+            "low" => Ok(Self::Low),
+            "oversold" => Ok(Self::Oversold),
+            "unlinked" => Ok(Self::Unlinked),
+            _ => Err(Problem::unprocessable("invalid", "only: out, low, oversold or unlinked")),
+        }
+    }
+
+    /// Unpacks no listing, because it may be asked of every SKU.
+    fn holds(self, data: &Data, sku: &str) -> bool {
+        let Some(stock) = data.stock.get(sku) else { return false };
+        let of_kit = || data.kits.components(sku).and_then(|_| view::quantities(data, sku));
+        let available = || {
+            of_kit()
+                .map_or_else(|| stock.available(), |all| all.values().map(|at| at.available).sum())
+        };
+        match self {
+            Self::Out => available() <= 0 && !data.takes_no_stock(sku),
+            Self::Low => {
+                let is_low = stock.low_at.is_some_and(|low_at| available() <= low_at)
+                    || data.days_left(sku, stock, None).is_some_and(|days| days < LOW_DAYS);
+                is_low && available() > 0
+            }
+            Self::Oversold => of_kit().map_or_else(
+                || stock.levels.values().any(|level| level.available() < 0),
+                |all| all.values().any(|at| at.available < 0),
+            ),
+            Self::Unlinked => stock.listings.is_empty() && data.kits.containing(sku).is_empty(),
+        }
+    }
+}
+
+/// One page of the SKUs that match the search and the condition, and that `takes` accepts.
+pub(super) fn page(
+    frozen: &Frozen,
+    wanted: &SkuFilters,
+    takes: impl Fn(&str) -> bool,
+) -> Result<ListPage<StockDetails>, Problem> {
+    let (data, limit) = (&frozen.data, page_size(wanted.limit));
+    let only = wanted.only.as_deref().map(Condition::named).transpose()?;
+    let sort = wanted.sort.as_deref().unwrap_or("sku");
+    let order = match sort.strip_prefix('-').unwrap_or(sort) {
+        "sku" | "name" => SkuOrder::Sku,
+        "quantity" => SkuOrder::Quantity,
+        "sales" => SkuOrder::Sales,
+        "days" => SkuOrder::DaysLeft,
+        _ => {
+            let why = "sort: sku, name, quantity, sales or days; with - before it, the highest comes first";
+            return Err(Problem::unprocessable("invalid", why));
+        }
+    };
+    let search = SkuSearch {
+        text: wanted.search.as_deref().unwrap_or_default(),
+        order,
+        is_descending: sort.starts_with('-'),
+        location: wanted.location.as_deref(),
+        with_archived: wanted.archived || wanted.shortfall || only == Some(Condition::Oversold),
+        after: wanted.cursor.as_deref().map(view::sku_position).transpose()?,
+        limit: limit + 1,
+    };
+    let is_taken = |sku: &str| only.is_none_or(|only| only.holds(data, sku)) && takes(sku);
+    let mut found = match sort {
+        "name" | "-name" => by_text(data, &search, is_taken, name),
+        "-sku" => by_text(data, &search, is_taken, |_, _| String::new()),
+        _ => data.search(&search, is_taken),
+    };
+    let more = found.len() > limit;
+    found.truncate(limit);
+    let next = found.last().filter(|_| more).map(|last| format!("{}:{}", last.rank, last.sku));
+    let items = found.iter().filter_map(|of| view::stock(data, frozen.index, &of.sku)).collect();
+    Ok(ListPage { items, next })
+}
+
+/// The name by which a SKU is sorted. Without one, lists show the SKU in its place.
+fn name(sku: &str, stock: &Stock) -> String {
+    Some(stock.texts().name.text).filter(|name| !name.is_empty()).unwrap_or(sku).to_lowercase()
+}
+
+/// A search that is sorted by a text and then by SKU. The ranks of the state's own search are numbers.
+fn by_text(
+    data: &Data,
+    search: &SkuSearch<'_>,
+    takes: impl Fn(&str) -> bool,
+    text: fn(&str, &Stock) -> String,
+) -> Vec<SkuPosition> {
+    let key = |sku: &Id| {
+        let stock = data.stock.get(data.current_sku(sku));
+        (stock.map(|stock| text(sku, stock)).unwrap_or_default(), sku.clone())
+    };
+    let mut all: Vec<(String, Id)> = if search.text.is_empty() {
+        let skus = data.stock.iter();
+        skus.filter(|(sku, stock)| {
+            (search.with_archived || !stock.status.is_archived) && takes(sku)
+        })
+        .map(|(sku, stock)| (text(sku, stock), sku.clone()))
+        .collect()
+    } else {
+        let whole = SkuSearch { after: None, limit: usize::MAX, ..search.clone() };
+        data.search(&whole, takes).iter().map(|found| key(&found.sku)).collect()
+    };
+    let order =
+        |a: &(String, Id), b: &(String, Id)| if search.is_descending { b.cmp(a) } else { a.cmp(b) };
+    if let Some(after) = search.after.as_ref().map(|after| key(&after.sku)) {
+        all.retain(|known| order(known, &after).is_gt());
+    }
+    if all.len() > search.limit {
+        all.select_nth_unstable_by(search.limit, order);
+        all.truncate(search.limit);
+    }
+    all.sort_unstable_by(order);
+    all.into_iter().map(|(_, sku)| SkuPosition { rank: 0, sku }).collect()
+}
