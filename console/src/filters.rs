@@ -52,6 +52,15 @@ fn undirected(text: &str) -> String {
     text.replace(|c| matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}'), "")
 }
 
+fn element(text: &str) -> askama::Result<String> {
+    Ok(format!("<bdi>{}</bdi>", escape(undirected(text), Html)?))
+}
+
+fn shortened(name: &str) -> String {
+    let start = name.char_indices().nth(SHORT_LEN).and_then(|(end, _)| name.get(..end));
+    undirected(&start.map_or_else(|| name.into(), |start| format!("{start}…")))
+}
+
 /// `{{ units|n }}`: see [`grouped`].
 #[askama::filter_fn]
 pub(crate) fn n(number: impl Display, _: &dyn Values) -> askama::Result<String> {
@@ -67,18 +76,31 @@ pub(crate) fn of(number: impl Display, _: &dyn Values, noun: &str) -> askama::Re
 /// `{{ name|text }}`: a text of a person or a shop, in its own direction of writing.
 #[askama::filter_fn]
 pub(crate) fn text(text: impl Display, _: &dyn Values) -> askama::Result<Safe<String>> {
-    Ok(Safe(format!("<bdi>{}</bdi>", escape(undirected(&text.to_string()), Html)?)))
+    element(&text.to_string()).map(Safe)
 }
 
 /// `{{ name|short }}`: a name for a row, without its end if it is very long.
 #[askama::filter_fn]
 pub(crate) fn short(name: impl Display, _: &dyn Values) -> askama::Result<String> {
-    let name = undirected(&name.to_string());
-    Ok(name
-        .char_indices()
-        .nth(SHORT_LEN)
-        .and_then(|(end, _)| name.get(..end))
-        .map_or(name.clone(), |start| format!("{start}…")))
+    Ok(shortened(&name.to_string()))
+}
+
+/// `{{ sku|product(name.as_deref()) }}`: the name of a product, with its SKU beside it.
+#[askama::filter_fn]
+pub(crate) fn product(
+    sku: impl Display,
+    _: &dyn Values,
+    name: Option<&'filter str>,
+) -> askama::Result<Safe<String>> {
+    let sku = sku.to_string();
+    Ok(Safe(match name.filter(|name| *name != sku) {
+        Some(name) => format!(
+            "<strong>{}</strong> <small>{}</small>",
+            element(&shortened(name))?,
+            element(&sku)?
+        ),
+        None => format!("<strong>{}</strong>", element(&sku)?),
+    }))
 }
 
 /// `{{ note|told }}`: a sentence of the API in a merchant's words, with its times in the browser's zone.

@@ -104,7 +104,7 @@ async function read(address) {
 }
 
 async function refreshSummary() {
-  replaceById([...(await read("/console/attention/summary")).body.children]);
+  replaceById(all("#attention-count, #alarm", await read("/console/attention/summary")));
 }
 
 async function refresh() {

@@ -232,3 +232,35 @@ fn receipts_and_mappings_have_their_own_columns() {
     );
     assert_eq!(reading.faults.iter().map(|fault| fault.line).collect::<Vec<_>>(), [3]);
 }
+
+// A SKU that ends with a number would lose it as a quantity, and a price beside the quantity would be counted.
+#[test]
+fn a_typed_list_is_read_as_it_is_meant() {
+    let is_code = |code: &str| ["MUG", "TEE 42", "A,B"].contains(&code);
+    for (line, read) in [
+        ("MUG", Ok("MUG=1")),
+        (" MUG  24 ", Ok("MUG=24")),
+        ("MUG; 1,250", Ok("MUG=1250")),
+        ("MUG\t1 250 pcs", Ok("MUG=1250")),
+        ("TEE 42", Ok("TEE 42=1")),
+        ("TEE 42 3", Ok("TEE 42=3")),
+        ("A,B,2", Ok("A,B=2")),
+        ("NEW ONE 5", Ok("NEW ONE=5")),
+        ("MUG\t", Err("no quantity")),
+        ("MUG\t5\t100", Err("more than a code")),
+        ("MUG -3", Err("between 0")),
+        ("MUG 2.5", Err("not a whole number")),
+    ] {
+        let mut reading = Reading::default();
+        let lines = stockraft_sheets::list::read(line.as_bytes(), &is_code, &mut reading).unwrap();
+        let found: Vec<String> =
+            lines.iter().map(|of| format!("{}={}", of.code, of.units)).collect();
+        let fault = reading.faults.pop().map(|fault| fault.why).unwrap_or_default();
+        match read {
+            Ok(read) => assert_eq!(found, [read], "{line:?}: {fault}"),
+            Err(why) => {
+                assert!(found.is_empty() && fault.contains(why), "{line:?}: {found:?} {fault}")
+            }
+        }
+    }
+}

@@ -12,7 +12,7 @@ import { chromium } from "playwright-core";
 
 const PROGRAM = process.env.STOCKRAFT ?? join(import.meta.dirname, "../../target/debug/stockraft");
 const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
-const TIMEOUT_MS = 60_000;
+const TIMEOUT_MS = Number(process.env.TIMEOUT_MS ?? 60_000);
 
 export const TOKENS = { owner: "owner-0123456789abcdef", clerk: "clerk-0123456789abcdef", guest: "guest-0123456789abcdef" };
 
@@ -114,7 +114,7 @@ export class Node {
   /** Runs a command of the command line, and returns its output. */
   async run(...args) {
     const env = { ...process.env, STOCKRAFT_NODE: this.url, STOCKRAFT_TOKEN: TOKENS.owner };
-    return (await promisify(execFile)(PROGRAM, args, { env, timeout: 2 * TIMEOUT_MS })).stdout;
+    return (await promisify(execFile)(PROGRAM, args, { env, timeout: 120_000 })).stdout;
   }
 }
 
@@ -172,6 +172,14 @@ export async function open(node, token = TOKENS.owner, options = {}) {
   await page.goto(`${node.url}/#token=${token}`);
   await page.getByRole("navigation", { name: "Pages" }).waitFor();
   return page;
+}
+
+/** Waits until the open page has a text, or matches a pattern. Any white space counts as one space. */
+export async function sees(page, wanted) {
+  await eventually(async () => {
+    const text = (await page.locator("body").innerText()).replace(/[\u2068\u2069]/g, "").replace(/\s+/g, " ");
+    assert.ok(wanted.test?.(text) ?? text.includes(wanted), `the page lacks ${wanted}: ${text.slice(0, 3000)}`);
+  });
 }
 
 /**

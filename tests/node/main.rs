@@ -16,6 +16,7 @@ mod changes;
 mod clients;
 mod config;
 mod connect;
+mod console;
 mod cut_off;
 mod damage;
 mod deliveries;

@@ -74,6 +74,13 @@ impl PreviewPart<'_> {
         self.visit.values(&format!("column.{field}")).pop().unwrap_or_default()
     }
 
+    fn has_choices(&self) -> bool {
+        self.visit
+            .fields()
+            .iter()
+            .any(|(name, heading)| name.starts_with("column.") && !heading.is_empty())
+    }
+
     /// Returns true if the refusal names a field as its cure, so that the field is offered.
     fn offers(&self, field: &str) -> bool {
         self.outcome.as_ref().is_err_and(|why| why.contains(field))
@@ -219,7 +226,10 @@ pub(super) async fn import(visit: &Visit) -> Outcome {
                 "There is nothing to book yet. Fill in the list, or choose a file.",
             ));
         }
-        None => ("Typed list", Bytes::from(form.list.clone())),
+        None => (
+            Some(form.reference.trim()).filter(|name| !name.is_empty()).unwrap_or("typed list"),
+            Bytes::from(form.list.clone()),
+        ),
     };
     let (sheet, encoding) = (form.sheet.clone(), form.encoding.clone());
     let mut file =
@@ -237,14 +247,22 @@ pub(super) async fn import(visit: &Visit) -> Outcome {
     let call = form.call(name, &file, !form.book || is_open);
     let outcome = match visit.upload::<Imported>(call, bytes).await {
         Ok(imported) if !imported.dry_run => return Ok(form.done(&imported).into()),
-        Ok(imported) => Ok(imported),
-        Err(refusal) if refusal.status.is_client_error() => Err(refusal.text),
+        Ok(mut imported) => {
+            // The zone is the person's own.
+            imported
+                .notes
+                .retain(|note| form.counted_at.is_none() || !note.ends_with(visit.zone()));
+            Ok(imported)
+        }
+        Err(refusal) if refusal.status.is_client_error() => {
+            Err(refusal.text.replace(&format!("{name}:"), "Line "))
+        }
         Err(refusal) => return Err(refusal),
     };
-    let is_table = layout.has_header
-        || layout.sheets.len() > 1
-        || outcome.is_err() && layout.headings.len() > 1;
-    let layout =
-        Some(layout).filter(|_| is_table || !visit.values("column.sku").concat().is_empty());
-    reply::parts(&PreviewPart { visit, form: &form, layout, earlier, outcome })
+    let mut part = PreviewPart { visit, form: &form, layout: None, earlier, outcome };
+    // The choices must stay in the form, so that the booking reads the same columns as its preview.
+    let is_table = layout.has_header || !layout.sheets.is_empty() || part.has_choices();
+    let may_be_table = part.outcome.is_err() && layout.headings.len() > 1 && chosen.is_some();
+    part.layout = Some(layout).filter(|_| is_table || may_be_table);
+    reply::parts(&part)
 }

@@ -173,10 +173,17 @@ pub(super) async fn connect(visit: &Visit) -> Outcome {
             "A shop has the name {channel} already. Choose another name, or find it under “Shops”."
         )));
     }
+    let guide: KindDetails = visit.fetch(ApiCall::get(&["v1", "kinds", &form.kind])).await?;
+    // The API names a field by its key in a config file.
+    let labelled = |mut refusal: Refusal| {
+        for KindKey { key, label, .. } in &guide.keys {
+            refusal.text = refusal.text.replace(key, &format!("“{label}”"));
+        }
+        refusal
+    };
     if form.consent == "begin" {
         let ConsentPage { url } =
-            visit.fetch(ApiCall::post(&path("consent")).body(&request)).await?;
-        let guide: KindDetails = visit.fetch(ApiCall::get(&["v1", "kinds", &form.kind])).await?;
+            visit.fetch(ApiCall::post(&path("consent")).body(&request)).await.map_err(labelled)?;
         if !url.starts_with("https://") && !url.starts_with("http://") {
             return Err(Refusal::new("The address of the shop must begin with https://."));
         }
@@ -195,8 +202,8 @@ pub(super) async fn connect(visit: &Visit) -> Outcome {
             ));
         }
     }
-    let connected: ConnectionDetails =
-        visit.fetch(ApiCall::put(&path("connection")).body(&request)).await?;
+    let connected = visit.fetch(ApiCall::put(&path("connection")).body(&request)).await;
+    let connected: ConnectionDetails = connected.map_err(labelled)?;
     let warnings = connected.checks.iter().filter_map(|check| {
         Some(format!("{} {}", sentence(&check.what), sentence(check.cure.as_ref()?)))
     });

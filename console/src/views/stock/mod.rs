@@ -29,6 +29,7 @@ pub(super) const ROUTES: &[Route] = routes![
 ];
 
 const ROWS: usize = 50;
+const USUAL_ORDER: &str = "name";
 /// Shops that get a column. The page of a SKU has all of its own.
 const SHOPS_MAX: usize = 16;
 /// The filters, with their labels.
@@ -67,7 +68,7 @@ impl Wanted {
 
     /// The value of `aria-sort` for a column.
     fn direction(&self, column: &str) -> Option<&'static str> {
-        let sort = if self.sort.is_empty() { "sku" } else { &self.sort };
+        let sort = if self.sort.is_empty() { USUAL_ORDER } else { &self.sort };
         let way = if sort.starts_with('-') { "descending" } else { "ascending" };
         (sort.trim_start_matches('-') == column).then_some(way)
     }
@@ -89,7 +90,7 @@ async fn list(visit: &Visit) -> Outcome {
     let filters = SkuFilters {
         search: given(&wanted.search),
         only: given(&wanted.filter).filter(|_| !archived),
-        sort: given(&wanted.sort).or(Some("sku".into())),
+        sort: given(&wanted.sort).or(Some(USUAL_ORDER.into())),
         cursor: Some(wanted.after.clone()).filter(|after| !after.is_empty()),
         limit: Some(ROWS),
         archived,
