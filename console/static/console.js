@@ -99,7 +99,9 @@ async function read(address) {
 }
 
 async function refreshSummary() {
-  replaceById([...(await read("/console/attention/summary")).body.children]);
+  const summary = await read("/console/attention/summary");
+  // A refusal is a whole page, which would replace the open one with all that is typed in it.
+  if (!summary.getElementById("refusal")) replaceById([...summary.body.children]);
 }
 
 async function refresh() {
