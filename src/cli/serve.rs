@@ -129,7 +129,7 @@ fn newcomer_config() -> std::io::Result<PathBuf> {
          export STOCKRAFT_TOKEN={token}\n\
          export STOCKRAFT_DEMO_SECRET={secret}\n\n\
          webhooks   http://127.0.0.1:8080/webhooks/demo\n\
-         dashboard  http://127.0.0.1:8081/\n\n\
+         console    http://127.0.0.1:8081/console/\n\n\
          To connect a shop: stockraft channel connect NAME\n",
         path.display()
     ));

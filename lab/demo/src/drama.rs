@@ -1,10 +1,12 @@
-//! The events of the demo besides orders: a last unit is sold, and the leader is killed and restarted.
+//! The events of the demo besides orders: a quantity is edited in a shop, a last unit is sold, and the leader is killed
+//! and restarted.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::nodes::Nodes;
+use super::offers::Offers;
 use super::shops::DemoShops;
 use super::story::Story;
 use super::{DemoOptions, last_unit};
@@ -16,6 +18,8 @@ const BACK_AFTER: Duration = Duration::from_secs(3);
 
 /// The events that are still to come.
 pub(super) struct Drama {
+    /// True once the shops have had their first orders and their edit.
+    has_begun: bool,
     last_unit_at: Option<Instant>,
     kill_at: Option<Instant>,
     back_at: Option<(usize, Instant)>,
@@ -28,6 +32,7 @@ impl Drama {
         let kill_after = options.seconds.map_or(KILL_AFTER, |s| Duration::from_secs(s) / 2);
         let has_customers = options.rate > 0.0;
         Self {
+            has_begun: false,
             last_unit_at: has_customers.then_some(began + kill_after / 2),
             kill_at: (!options.calm).then_some(began + kill_after),
             back_at: None,
@@ -40,9 +45,21 @@ impl Drama {
         &mut self,
         nodes: &mut Nodes,
         shops: &DemoShops,
+        offers: &Offers,
         each: f64,
         story: &mut Story,
     ) -> Result<(), String> {
+        if !self.has_begun && offers.is_stocked() {
+            self.has_begun = true;
+            shops.sell_first();
+            if let Some(shop) = shops.edit_by_hand() {
+                // If no leader takes this request, the regular reading finds the edit.
+                let _ = nodes
+                    .node(0)
+                    .call("POST", &format!("/v1/channels/{shop}/reconcile"), None)
+                    .await;
+            }
+        }
         let now = Instant::now();
         if self.last_unit_at.take_if(|at| now >= *at).is_some() {
             last_unit::sell(nodes, shops, story).await?;

@@ -5,6 +5,7 @@
 mod books;
 mod busy;
 mod drama;
+mod goods;
 mod last_unit;
 mod nodes;
 mod offers;
@@ -107,6 +108,7 @@ async fn act(
 ) -> Result<(), String> {
     nodes.found().await?;
     stock_up(nodes, shops).await?;
+    goods::add_further(nodes).await?;
     let mut offers = Offers::new(shops, UNITS);
     shops.subscribe(nodes)?;
     let each = options.rate / f64::from(u32::try_from(shops.count()).unwrap_or(1));
@@ -132,7 +134,7 @@ async fn act(
         offers.look(shops);
         let scene = Instant::now();
         tokio::select! {
-            played = drama.play(nodes, shops, each, story) => played?,
+            played = drama.play(nodes, shops, &offers, each, story) => played?,
             () = &mut stopped => break,
         }
         // An event delays the end, because there are no orders during it.
@@ -160,7 +162,7 @@ async fn stock_up(nodes: &Nodes, shops: &DemoShops) -> Result<(), String> {
     let node = nodes.node(0);
     for n in 0..=SKUS {
         let name = sku(n);
-        let mapping = json!({ "listings": shops.listings(n) });
+        let mapping = json!({ "listings": shops.listings(n), "name": goods::name(n), "barcode": goods::barcode(n) });
         node.call("PUT", &format!("/v1/skus/{name}"), Some(&mapping)).await?;
         if n < SKUS {
             shops.warehouse.receive(&name, UNITS);

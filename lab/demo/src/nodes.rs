@@ -94,9 +94,16 @@ impl Nodes {
         &self.node(n).region
     }
 
-    /// The URL of the first node's dashboard, with the token.
-    pub(super) fn dashboard(&self) -> String {
-        format!("http://{}/#token={TOKEN}", self.node(0).admin().0)
+    /// The URL of the first node's console, with the token.
+    pub(super) fn console(&self) -> String {
+        format!("http://{}/console/#token={TOKEN}", self.node(0).admin().0)
+    }
+
+    /// Sends a file to an address below `/v1/imports/`.
+    pub(super) async fn import(&self, address: &str, file: &'static str) -> Result<(), String> {
+        let (path, token) = (format!("/v1/imports/{address}"), format!("Bearer {TOKEN}"));
+        let answer = self.node(0).api("POST", &path, &[("authorization", &token)], file).await?;
+        if answer.status == 200 { Ok(()) } else { Err(format!("{path}: {}", answer.text())) }
     }
 
     /// The environment variables for commands that talk to the first node.

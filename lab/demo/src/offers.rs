@@ -108,6 +108,11 @@ impl Offers {
         }
     }
 
+    /// Whether every offer has shown stock.
+    pub(super) const fn is_stocked(&self) -> bool {
+        self.is_stocked
+    }
+
     fn now(&self) -> u64 {
         u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX)
     }

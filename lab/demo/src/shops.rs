@@ -10,7 +10,7 @@ use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehouse, ama
 use serde_json::{Map, Value, json};
 
 use super::nodes::{Nodes, POLL};
-use super::{SKUS, sku};
+use super::{BUFFER, SKUS, goods, sku};
 use marketplace::connect::{shop_config, shop_listing, shop_target};
 
 /// How long a shop may take to find a node for its handshake.
@@ -81,6 +81,9 @@ impl DemoShops {
             };
             // A poll finds orders whose webhooks are never sent.
             options.faults.drop = 0.02;
+            if n == 1 {
+                goods::add_unlinked(&mut options);
+            }
             shops.push(start(options).await?);
         }
         for wanted in kinds.iter().filter(|wanted| *wanted != ShopKind::Shopify.as_str()) {
@@ -168,9 +171,14 @@ impl DemoShops {
         sum(shops)
     }
 
-    /// The quantities that each shop offers to customers.
+    /// The quantities that each shop offers to customers, without its unlinked listing.
     pub(super) fn offered(&self) -> Vec<(String, BTreeMap<String, i64>)> {
-        self.sellers().map(|shop| (name(shop), shop.shown())).collect()
+        let linked = |shop: &SimulatedShop| {
+            let mut shown = shop.shown();
+            shown.retain(|sku, _| sku != goods::UNLINKED);
+            shown
+        };
+        self.sellers().map(|shop| (name(shop), linked(shop))).collect()
     }
 
     /// The stock on hand of every SKU in each ERP.
@@ -243,6 +251,21 @@ impl DemoShops {
         let offers = |shop: &&SimulatedShop| shop.shown().get(sku).is_some_and(|units| *units > 0);
         let Some(seller) = self.sellers().find(offers) else { return Ok(()) };
         seller.sell_one(sku, 1).map(|_| ()).map_err(|error| error.to_string())
+    }
+
+    /// Sells a T-shirt in each shop, so that there are orders also without customers.
+    pub(super) fn sell_first(&self) {
+        for (n, shop) in (1..SKUS).step_by(3).zip(self.sellers()) {
+            // A shop refuses the sale only if customers have bought all units.
+            let _ = shop.sell_one(&sku(n), 1);
+        }
+    }
+
+    /// Raises a quantity in the first shop, as a person does on its pages. Returns the shop's name.
+    pub(super) fn edit_by_hand(&self) -> Option<String> {
+        let (shop, sku) = (self.shops.first()?, sku(5));
+        // Units within the shop's buffer exist, so none can be sold twice before the edit is found.
+        shop.set_available(&sku, shop.available(&sku)? + BUFFER - 1).ok().map(|()| name(shop))
     }
 
     /// The shop that sold units of a SKU.

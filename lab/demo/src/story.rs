@@ -43,12 +43,12 @@ impl Story {
     /// Reports that the shops are open.
     pub(super) fn open(&mut self, nodes: &Nodes, options: &DemoOptions) {
         self.began = Instant::now();
-        say(&format!("Watch it here, without a login:  {}\n", nodes.dashboard()));
+        say(&format!("Open the console, without a login:  {}\n", nodes.console()));
         if options.rate > 0.0 {
             self.tell(&format!("The shops are open. {} orders a second come in.", options.rate));
         } else {
             say(&format!(
-                "Nobody buys. Try it by hand in another terminal:\n\n{}\n",
+                "After a few first orders, nobody buys. Try it by hand there, or in another terminal:\n\n{}\n",
                 nodes.exports()
             ));
         }

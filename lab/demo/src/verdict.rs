@@ -93,7 +93,7 @@ async fn check_beliefs(
             let listing = &stock["channels"][name.as_str()];
             let believed = listing["shown"].as_i64();
             let shown = shown.get(sku).copied();
-            findings.listings += 1;
+            findings.listings += u64::from(shown.is_some());
             if shown != believed {
                 let finding = format!("{name} shows {shown:?} of {sku}, believed is {believed:?}");
                 findings.misbelieved.push(finding);
