@@ -33,7 +33,8 @@ pub struct Stock {
     /// Whether it is sold, and has stock.
     #[serde(with = "formats::since_3")]
     pub status: SkuStatus,
-    /// The sum of the [velocities](crate::velocity::SalesPace::velocity) of its listings. Derived.
+    /// The sum of the [velocities](crate::velocity::SalesPace::velocity) of its listings, lowered on their first
+    /// day. Derived.
     #[serde(skip)]
     pub velocity: u64,
 }

@@ -545,9 +545,9 @@ impl State {
         let packed = stock.listings.get_mut(&place.0)?;
         let mut listing = packed.get();
         let before = Times::of(&listing);
-        let others = stock.velocity.wrapping_sub(listing.pace.velocity);
+        let others = stock.velocity.wrapping_sub(listing.pace.forecast());
         let result = change(&mut listing);
-        stock.velocity = others.wrapping_add(listing.pace.velocity);
+        stock.velocity = others.wrapping_add(listing.pace.forecast());
         let after = Times::of(&listing);
         *packed = Packed::new(&listing);
         self.dues.change(place, before, after);

@@ -32,6 +32,18 @@ pub struct SalesPace {
     pub buffer: i64,
 }
 
+impl SalesPace {
+    /// The velocity for forecasts. The sales of a listing's first hours count as those of a whole day: one sale in its
+    /// first five minutes would otherwise forecast 288 a day.
+    pub(crate) fn forecast(&self) -> u64 {
+        let age = self.at.saturating_sub(self.since);
+        if self.since == 0 || age >= limits::DAY_MS {
+            return self.velocity;
+        }
+        self.velocity.saturating_mul(age) / limits::DAY_MS
+    }
+}
+
 /// A measurement of one listing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Measured {

@@ -55,6 +55,7 @@ mod shares;
 mod skus;
 mod sources;
 mod steady;
+mod stock_lists;
 mod topics;
 mod topics_fed;
 mod two_shops;

@@ -67,7 +67,7 @@ impl Data {
         let mut outdated = Vec::new();
         for (sku, stock) in self.stock.iter() {
             self.barcodes.change(sku, "", stock.texts().barcode.text);
-            let velocities = stock.listings.values().map(|listing| listing.get().pace.velocity);
+            let velocities = stock.listings.values().map(|listing| listing.get().pace.forecast());
             let velocity = velocities.fold(0, u64::wrapping_add);
             outdated.extend((velocity != stock.velocity).then(|| (sku.clone(), velocity)));
         }
