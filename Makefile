@@ -9,7 +9,7 @@ FUZZ_DIR = $(or $(CARGO_TARGET_DIR),target)/fuzz
 # Most tests wait for sockets and clocks: more of them at once than there are processors.
 test: export RUST_TEST_THREADS ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 
-.PHONY: run package test test-planted test-upgrade chaos check lint fix bench bench-catalogue bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package test test-planted test-upgrade chaos check lint fix bench bench-catalogue bench-console bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
 
 run: ## a whole cluster on loopback with simulated stores; Ctrl-C ends it with a verdict
 	$(CARGO) run --locked -- demo
@@ -80,6 +80,10 @@ bench-scale: ## what fits, and who waits for it; SIZE=20000 is a look of some se
 bench-catalogue: ## the intake of two catalogues, searches and sorted pages
 	$(CARGO) bench --locked -p stockraft-state --bench catalogue -- 100000
 	$(CARGO) bench --locked -p stockraft-state --bench catalogue -- $(SIZE)
+
+bench-console: SIZE = 100000
+bench-console: ## the time and the size of each page of the console, with SIZE SKUs and as many orders
+	$(CARGO) bench --locked --bench console -- $(SIZE)
 
 bench-import: ## a file of new SKUs: its preview, import and undo, and the memory of `stock list`
 	$(CARGO) bench --locked --bench import -- 100000

@@ -1,0 +1,234 @@
+//! Measures each page of the console on one node with many SKUs, listings and orders.
+//!
+//! `make bench-console` runs it for 100,000 SKUs, or for `SIZE`. The yardstick is `GET /v1/stock/{sku}`, which reads one SKU.
+
+#![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
+
+use std::error::Error;
+use std::fmt::Write as _;
+use std::time::{Duration, Instant};
+
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use serde_json::{Value, json};
+use testkit::http::Http;
+use testkit::{CHANNEL, Cluster, Node, SECRET, TOKEN, orders};
+use tokio::time::sleep;
+
+type Fallible<T> = Result<T, Box<dyn Error>>;
+
+const SIZE_DEFAULT: u64 = 100_000;
+/// The bounds of a page.
+const TIME_MAX: Duration = Duration::from_millis(200);
+const BYTES_MAX: usize = 300_000;
+/// Requests for each page.
+const REQUESTS: usize = 9;
+/// One SKU in so many is oversold, and another one has no listing.
+const RARE: u64 = 200;
+/// No further order is sent after this time.
+const ORDERS_TIME: Duration = Duration::from_secs(90);
+/// The timeout of an import, and of the first measurement of sales.
+const PATIENCE: Duration = Duration::from_secs(600);
+
+/// The pages below `/console/`.
+const PAGES: [&str; 35] = [
+    "stock",
+    "stock?filter=out",
+    "stock?filter=low",
+    "stock?filter=oversold",
+    "stock?filter=unlinked",
+    "stock?sort=name",
+    "stock?sort=-name",
+    "stock?sort=-sku",
+    "stock?sort=-quantity",
+    "stock?sort=-sales",
+    "stock?sort=days",
+    "stock?search=grey+vase+172",
+    "stock?search=2000000000077",
+    "stock?search=e&sort=name",
+    "stock/sku?sku=SKU-0000007",
+    "attention",
+    "attention/summary",
+    "orders",
+    "orders?search=10000070",
+    "orders/order?channel=north&order=10000070",
+    "receive",
+    "receive?reference=PO-1",
+    "count",
+    "reorder",
+    "reorder?days=90",
+    "changes",
+    "changes/change?id=CHANGE",
+    "channels",
+    "channels/channel?channel=north",
+    "channels/link?channel=north",
+    "channels/live?channel=north",
+    "channels/connect",
+    "rules",
+    "system",
+    "system/topic?topic=labels",
+];
+
+fn sku(n: u64) -> String {
+    format!("SKU-{n:07}")
+}
+
+/// The units of a SKU before its order, which takes two.
+const fn units(n: u64) -> u64 {
+    if n.is_multiple_of(RARE) { 1 } else { 2 + n % 90 }
+}
+
+const fn is_linked(n: u64) -> bool {
+    n % RARE != 1
+}
+
+fn name(n: u64) -> String {
+    let word = |words: &'static str| {
+        let mut words = words.split(' ').cycle();
+        words.nth(usize::try_from(n % 35).unwrap_or(0)).unwrap_or_default()
+    };
+    let (colour, thing) =
+        (word("Red Blue Grey Green White"), word("mug bowl jug tray vase pot pan"));
+    format!("{colour} stoneware {thing} {n}")
+}
+
+/// Imports a file with a row for each of the first SKUs.
+async fn import(
+    node: &Node,
+    path: &str,
+    header: &str,
+    size: u64,
+    row: fn(u64) -> String,
+) -> Fallible<()> {
+    let mut file = format!("sku,{header}\n");
+    for n in 0..size {
+        writeln!(file, "{},{}", sku(n), row(n))?;
+    }
+    let authorization = format!("Bearer {TOKEN}");
+    let answer = node.api("POST", path, &[("authorization", &authorization)], file).await?;
+    if answer.status == 200 { Ok(()) } else { Err(format!("{path}: {}", answer.text()).into()) }
+}
+
+async fn stock_up(node: &Node, size: u64) -> Fallible<()> {
+    import(node, "/v1/imports/stock", "on_hand", size, |n| units(n).to_string()).await?;
+    let texts = |n| format!("{},2{:011}{}", name(n), n, n % 10);
+    import(node, "/v1/imports/skus", "name,barcode", size, texts).await?;
+    let order = "/v1/imports/receipt?reference=PO-1";
+    import(node, order, "expected", size.min(200), |_| "50".into()).await?;
+    let linked: Vec<u64> = (0..size).filter(|n| is_linked(*n)).collect();
+    for some in linked.chunks(500) {
+        let both = |n: &u64| {
+            [CHANNEL, "south"].map(
+                |channel| json!({ "sku": sku(*n), "channel": channel, "id": (n + 1).to_string() }),
+            )
+        };
+        let body = json!({ "listings": some.iter().flat_map(both).collect::<Vec<Value>>() });
+        node.call("POST", "/v1/listings", Some(&body)).await?;
+    }
+    node.call("PUT", "/v1/topics/labels", Some(&json!({}))).await?;
+    Ok(())
+}
+
+/// Sends an order for each SKU, and waits until sales are measured. Returns the number of orders.
+async fn sell(node: &Node, size: u64) -> Fallible<u64> {
+    let began = Instant::now();
+    let order = async |n: u64| -> Fallible<()> {
+        let webhook = orders::create(10_000_000 + 10 * n, &sku(n), 2);
+        loop {
+            match node.webhook(&webhook).await?.status {
+                200 => return Ok(()),
+                429 | 503 if began.elapsed() < PATIENCE => sleep(Duration::from_millis(200)).await,
+                status => return Err(format!("a webhook was answered with {status}").into()),
+            }
+        }
+    };
+    let skus = (0..size).take_while(|_| began.elapsed() < ORDERS_TIME);
+    let sent = stream::iter(skus).map(order).buffer_unordered(64);
+    let sent = sent.try_fold(0, async |sent, ()| Ok(sent + 1)).await?;
+    loop {
+        // Only a command moves the time of the cluster, by which sales are measured.
+        node.call("PUT", &format!("/v1/skus/{}", sku(0)), Some(&json!({}))).await?;
+        let is_booked =
+            node.status().await.is_some_and(|status| status.get("backlog") == Some(&json!(0)));
+        let best = node.get("/v1/stock?sort=-sales&limit=1").await;
+        if is_booked && best.pointer("/items/0/sales_per_day").and_then(Value::as_f64) > Some(0.0) {
+            return Ok(sent);
+        } else if began.elapsed() > PATIENCE {
+            return Err("no sales were measured".into());
+        }
+        sleep(Duration::from_secs(1)).await;
+    }
+}
+
+/// The answers to one address.
+struct Measurement {
+    status: u16,
+    median: Duration,
+    slowest: Duration,
+    bytes: usize,
+}
+
+async fn measure(node: &Node, path: &str, header: (&str, &str)) -> Fallible<Measurement> {
+    let (mut times, mut status, mut bytes) = ([Duration::ZERO; REQUESTS], 0, 0);
+    for time in &mut times {
+        let began = Instant::now();
+        let answer = node.api("GET", path, &[header], "").await?;
+        *time = began.elapsed();
+        (status, bytes) = (status.max(answer.status), bytes.max(answer.body.len()));
+    }
+    times.sort_unstable();
+    Ok(Measurement { status, median: times[REQUESTS / 2], slowest: times[REQUESTS - 1], bytes })
+}
+
+/// Prints a row for each page. Returns the number of pages that were not shown.
+async fn measure_pages(node: &Node) -> Fallible<usize> {
+    let same_origin = [("sec-fetch-site", "same-origin")];
+    let answer =
+        node.api("POST", "/console/sign-in", &same_origin, format!("token={TOKEN}")).await?;
+    let cookie = answer.header("set-cookie").split(';').next().unwrap_or_default();
+    // The oldest change is the import of all stock.
+    let changes = node.list("/v1/changes", 100).await;
+    let change =
+        changes.iter().filter_map(|change| change.get("id")?.as_u64()).min().ok_or("no change")?;
+    let authorization = format!("Bearer {TOKEN}");
+    let plain =
+        measure(node, "/v1/stock/SKU-0000007", ("authorization", &authorization)).await?.median;
+    println!("the yardstick takes {:.2} ms\n", plain.as_secs_f64() * 1e3);
+    println!("{:44} median ms  slowest ms     bytes  yardsticks", "page");
+    let mut failed = 0;
+    for page in PAGES.map(|page| page.replace("CHANGE", &change.to_string())) {
+        let Measurement { status, median, slowest, bytes } =
+            measure(node, &format!("/console/{page}"), ("cookie", cookie)).await?;
+        let marks = [
+            (status != 200).then(|| format!("  status {status}")),
+            (median > TIME_MAX).then(|| "  too slow".into()),
+            (median <= TIME_MAX && slowest > TIME_MAX).then(|| "  too slow at times".into()),
+            (bytes > BYTES_MAX).then(|| "  too large".into()),
+        ];
+        let (marks, ratio) =
+            (marks.into_iter().flatten().collect::<String>(), median.div_duration_f64(plain));
+        let [median, slowest] = [median, slowest].map(|time| time.as_secs_f64() * 1e3);
+        println!("{page:44} {median:9.1} {slowest:11.1} {bytes:9} {ratio:11.0}{marks}");
+        failed += usize::from(status != 200);
+    }
+    Ok(failed)
+}
+
+#[tokio::main]
+async fn main() -> Fallible<()> {
+    let size = std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(SIZE_DEFAULT);
+    let cluster = Cluster::start(1, |node| {
+        node.http = Http::patient(PATIENCE);
+        node.more = format!(
+            "[[channel]]\nname = \"south\"\nkind = \"shopify\"\nsecrets = [\"{SECRET}\"]\n\
+             [allocation]\nmeasure_every = \"10s\"\n"
+        );
+    })
+    .await;
+    let node = cluster.nodes.first().ok_or("no node")?;
+    stock_up(node, size).await?;
+    println!("{size} SKUs with two listings each, {} orders", sell(node, size).await?);
+    match measure_pages(node).await? {
+        0 => Ok(()),
+        failed => Err(format!("{failed} pages were not answered with 200").into()),
+    }
+}
