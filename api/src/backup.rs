@@ -15,7 +15,27 @@ use state::restore::RestorePlan;
 use super::cluster_api::DONE;
 use super::extract::{Json, Query};
 use super::{AdminApi, Problem, export};
-use model::cluster::{Confirmation, RestoreQuery};
+use base::clock::rfc3339;
+use model::cluster::{BackupStatus, Confirmation, RestoreQuery};
+
+/// The scheduled backups of this node: the newest one, the next one, and the last failure.
+#[utoipa::path(get, path = "/cluster/backup-status", operation_id = "backup_status", tag = "cluster",
+    responses((status = 200, body = BackupStatus)))]
+pub(super) async fn status(State(admin): State<AdminApi>) -> Json<BackupStatus> {
+    let (settings, progress) =
+        (admin.config.backup.as_ref(), admin.measures.backup.progress().clone());
+    let (failed_at, failure) = progress.failure.unzip();
+    Json(BackupStatus {
+        schedule: settings.map(|settings| settings.schedule.clone()),
+        to: settings.map(|settings| settings.to.clone()),
+        encrypted: settings.is_some_and(|settings| settings.key.is_some()),
+        made_at: progress.made_at.map(rfc3339),
+        due_at: progress.due_at.map(rfc3339),
+        failures: admin.measures.backup.failures.get(),
+        failed_at: failed_at.map(rfc3339),
+        failure,
+    })
+}
 
 /// Streams all data that this node has applied: ledger, orders, queue, channels and history.
 ///

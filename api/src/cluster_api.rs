@@ -8,7 +8,7 @@ use cluster::{ChangeError, InitError, Member, Role};
 use state::Command;
 
 use super::extract::{Json, Path, Query, RequestBody};
-use super::{AGREEMENT, AdminApi, Problem};
+use super::{AGREEMENT, AdminApi, Problem, health};
 use connectors::hex;
 use model::cluster::{
     Addresses, ClusterStatus, Confirmation, Founding, LeadershipTransfer, MemberSpec, MemberView,
@@ -34,6 +34,7 @@ pub(super) async fn status(State(admin): State<AdminApi>) -> Result<Json<Cluster
         Ok((frozen.index, frozen.digest(&digester), frozen.data.versions.clone()))
     });
     let (index, digest, versions) = look.await?;
+    let dead_deliveries = admin.read().state().data().dead.entries().len();
     let status = admin.raft.status();
     let members = status.members.into_iter().map(|known| MemberView {
         command_version: versions.of(known.member.id),
@@ -64,6 +65,8 @@ pub(super) async fn status(State(admin): State<AdminApi>) -> Result<Json<Cluster
         accepted: admin.measures.accepted.get(),
         backlog: admin.measures.backlog.get(),
         deliveries: admin.measures.applied.get(),
+        dead_deliveries,
+        not_ready: health::not_ready(&admin, true),
     }))
 }
 

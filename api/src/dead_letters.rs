@@ -16,8 +16,8 @@ use super::{AdminApi, Problem, propose};
 use base::clock::{now_ms, rfc3339};
 use model::page::{ListPage, Paging};
 use model::queue::{
-    Concerned, DELIVERIES_TOPIC, DeadLetterDetails, DeadLetterFilters, KeptMessage, MessageFilters,
-    Redrive,
+    Concerned, DELIVERIES_TOPIC, DeadLetterDetails, DeadLetterFilters, DeadLetterOrder,
+    KeptMessage, MessageFilters, Redrive,
 };
 use node::queue::client::{message_id, parse_message_id};
 use node::replica::history::History;
@@ -104,7 +104,7 @@ pub(super) fn takes(which: &DeadLetterFilters, reason: &str, time: u64) -> bool 
 /// The topic `deliveries` lists deliveries that could not be applied. Search it by `reason`, `older_than_s`, `channel`
 /// and `delivery`; other filters match none of them. A page may be short or empty although more follow.
 #[utoipa::path(get, path = "/v1/topics/{topic}/dead", operation_id = "list_dead",
-    tag = "queue", params(("topic" = String, Path), Paging, DeadLetterFilters, MessageFilters),
+    tag = "queue", params(("topic" = String, Path), Paging, DeadLetterFilters, MessageFilters, DeadLetterOrder),
     responses((status = 200, body = ListPage<DeadLetterDetails>), (status = 404, body = Problem)))]
 pub(super) async fn dead(
     State(admin): State<AdminApi>,
@@ -112,10 +112,14 @@ pub(super) async fn dead(
     Query(paging): Query<Paging>,
     Query(which): Query<DeadLetterFilters>,
     Query(filter): Query<MessageFilters>,
+    Query(order): Query<DeadLetterOrder>,
 ) -> Result<axum::response::Response, Problem> {
     use axum::response::IntoResponse as _;
     if topic == DELIVERIES_TOPIC {
-        return Ok(deliveries::dead(&admin, paging, which, filter).await?.into_response());
+        return Ok(deliveries::dead(&admin, paging, which, filter, order).await?.into_response());
+    }
+    if order.newest_first {
+        return Err(Problem::bad_request("newest_first: only the topic `deliveries` takes it"));
     }
     let after = after(&paging)?;
     let page = admin.look(move |frozen, history| {

@@ -1,19 +1,17 @@
 //! Results of deliveries: orders as the ledger knows them, and dead letters.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::State;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde::Serialize;
 use state::Key;
 use state::command::{ApiRequest, Letter};
 use state::data::DeadLetter;
 use state::order::Removal;
 use state::queue::ask::QueueAnswer;
 use state::reply::{AnsweredRequest, StoredContent};
-use utoipa::ToSchema;
 
 use super::bodies;
 use super::dead_letters::{self, PAGE_BYTES_MAX};
@@ -22,44 +20,17 @@ use super::view;
 use super::{AdminApi, Problem, propose};
 use base::clock::rfc3339;
 use connectors::parse_again;
+use model::orders::{OrderDetails, OrderLineDetails};
 use model::page::{ListPage, Paging};
-use model::queue::{DELIVERIES_TOPIC, DeadDelivery, DeadLetterFilters, MessageFilters, Redrive};
+use model::queue::{
+    DELIVERIES_TOPIC, DeadDelivery, DeadLetterFilters, DeadLetterOrder, MessageFilters, Redrive,
+};
 use node::escrow::Requester;
 use node::replica::Frozen;
 use node::replica::history::{Bodies, History};
 
 /// Dead letters applied again by one command. An order has up to a thousand lines.
 const LETTERS: usize = 50;
-
-/// An order, merged from all its deliveries.
-#[derive(Serialize, ToSchema)]
-pub(super) struct OrderDetails {
-    channel: String,
-    #[serde(rename = "order")]
-    id: String,
-    lines: BTreeMap<String, OrderLineDetails>,
-    /// When the ledger last received something about it.
-    touched: String,
-}
-
-/// One line of the order, in whole units.
-#[derive(Serialize, ToSchema)]
-pub(super) struct OrderLineDetails {
-    /// Null while no delivery named a SKU. The line then waits for a mapping.
-    sku: Option<String>,
-    location: String,
-    /// The channel's own id of the ordered listing, if it named one.
-    listing: Option<String>,
-    ordered: i64,
-    cancelled: i64,
-    fulfilled: i64,
-    returned: i64,
-    not_restocked: i64,
-    /// The units of `fulfilled` that were not shipped, but taken out of the order without a restock.
-    written_off: i64,
-    /// The units that the ledger has committed for the line.
-    committed: i64,
-}
 
 /// An order as the ledger knows it, line by line.
 #[utoipa::path(get, path = "/v1/orders/{channel}/{order}", operation_id = "get_order",
@@ -74,12 +45,14 @@ pub(super) async fn order(
     let known = replica.state().data().orders.get(&place).ok_or_else(|| {
         Problem::missing(format!("nothing was heard of an order {order:?} of {channel:?}"))
     })?;
-    let known = known.get();
+    let (known, data) = (known.get(), replica.state().data());
     let lines = known.lines.iter().map(|(id, line)| {
         let implied = line.decided(known.whole);
         let not_restocked = line.removals.values().filter(|(kind, _)| *kind == Removal::NoRestock);
+        let sku = line.sku.as_deref().map(|sku| data.names.renames.since(sku, known.renamed));
         let line = OrderLineDetails {
-            sku: line.sku.clone(),
+            sku: sku.map(Into::into),
+            name: sku.and_then(|sku| data.description(sku).name),
             location: line.location.clone(),
             listing: line.listing.clone(),
             ordered: implied.sold,
@@ -96,17 +69,18 @@ pub(super) async fn order(
     Ok(Json(OrderDetails { lines: lines.collect(), touched, channel, id: order }))
 }
 
-/// Deliveries that could not be applied, oldest first, with their bodies.
+/// Deliveries that could not be applied, with their bodies.
 pub(super) async fn dead(
     admin: &AdminApi,
     paging: Paging,
     which: DeadLetterFilters,
     filter: MessageFilters,
+    order: DeadLetterOrder,
 ) -> Result<Json<ListPage<DeadDelivery>>, Problem> {
     let after = paging.cursor.as_deref().map(view::place).transpose()?;
     let takes = move |letter: &DeadLetter| takes(&which, &filter, letter);
     admin
-        .look(move |frozen, history| letters(frozen, history, takes, after, paging.limit()))
+        .look(move |frozen, history| letters(frozen, history, takes, order, after, paging.limit()))
         .await
         .map(Json)
 }
@@ -120,13 +94,18 @@ fn letters(
     frozen: &Frozen,
     history: &History,
     takes: impl Fn(&DeadLetter) -> bool,
+    DeadLetterOrder { newest_first }: DeadLetterOrder,
     after: Option<(u64, u32)>,
     limit: usize,
 ) -> Result<ListPage<DeadDelivery>, Problem> {
     let letters = frozen.data.dead.entries().iter();
-    let letters = letters.filter(|(id, _)| after.is_none_or(|after| **id > after));
+    let follows = |id, after| if newest_first { id < after } else { id > after };
+    let letters = letters.filter(|(id, _)| after.is_none_or(|after| follows(**id, after)));
     let mut letters: Vec<_> = letters.filter(|(_, letter)| takes(letter)).collect();
     letters.sort_unstable_by_key(|(id, _)| *id);
+    if newest_first {
+        letters.reverse();
+    }
     let mut bodies = history.bodies();
     let mut items = Vec::new();
     let mut bytes = 0;

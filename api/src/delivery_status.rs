@@ -122,19 +122,22 @@ fn agreed(
     }))
 }
 
+/// The SKUs whose listings follow a change of these: themselves, and those that share a kit with them.
+pub(super) fn concerned<'a>(data: &Data, skus: impl Iterator<Item = &'a str>) -> BTreeSet<String> {
+    let skus: BTreeSet<&str> = skus.collect();
+    skus.iter()
+        .flat_map(|sku| data.kits.related(sku).into_iter().chain([(*sku).to_string()]))
+        .collect()
+}
+
 /// Since when the channels show a change that was made at this time.
 fn pushed<'a>(
     data: &Data,
     skus: impl Iterator<Item = &'a str>,
     changed: u64,
 ) -> BTreeMap<String, Option<String>> {
-    let skus: BTreeSet<&str> = skus.collect();
-    let concerned: BTreeSet<String> = skus
-        .iter()
-        .flat_map(|sku| data.kits.related(sku).into_iter().chain([(*sku).to_string()]))
-        .collect();
     let mut all: BTreeMap<String, Option<u64>> = BTreeMap::new();
-    for sku in &concerned {
+    for sku in concerned(data, skus) {
         let listings = data.stock.get(sku.as_str()).map(|stock| &stock.listings);
         for (key, listing) in listings.into_iter().flatten() {
             let pushes = data.channels.get(key.channel()).is_some_and(|c| {
@@ -153,7 +156,7 @@ fn pushed<'a>(
 
 /// Since when a listing shows a change that was made at this time. A listing that needed no push, such as the one that
 /// was sold from, shows it from the start.
-fn shown_since(listing: &Listing, changed: u64) -> Option<u64> {
+pub(super) fn shown_since(listing: &Listing, changed: u64) -> Option<u64> {
     let owed = listing.stale.or(listing.in_flight.map(|push| push.stale));
     if listing.fault.is_some() || owed.is_some_and(|stale| stale.since <= changed) {
         return None;

@@ -3,7 +3,7 @@
 use utoipa::OpenApi;
 use utoipa::openapi::path::{Operation, PathItem};
 use utoipa::openapi::response::{Response, Responses};
-use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
+use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement, SecurityScheme};
 use utoipa::openapi::{Content, Ref, RefOr, Schema};
 
 use config::Scope;
@@ -33,10 +33,14 @@ pub(super) fn base() -> utoipa::openapi::OpenApi {
     api
 }
 
-/// Adds answers that the handlers do not list themselves: those of the token check and of the request's parsing, and a
-/// text for every status.
+/// Adds what the handlers do not list themselves: the scope, the answers of the token check and of the request's parsing,
+/// and a text for every status.
 pub(super) fn complete(api: &mut utoipa::openapi::OpenApi, scope: Option<Scope>) {
     for operation in api.paths.paths.values_mut().flat_map(operations) {
+        if let Some(scope) = scope {
+            let scopes = [format!("{scope:?}").to_lowercase()];
+            operation.security = Some(vec![SecurityRequirement::new("token", scopes)]);
+        }
         for status in implied(operation, scope) {
             let answers = &mut operation.responses.responses;
             answers.entry(status.into()).or_insert_with(|| RefOr::T(problem()));
@@ -45,7 +49,8 @@ pub(super) fn complete(api: &mut utoipa::openapi::OpenApi, scope: Option<Scope>)
     }
 }
 
-fn operations(item: &mut PathItem) -> impl Iterator<Item = &mut Operation> {
+/// The operations of a path.
+pub(super) fn operations(item: &mut PathItem) -> impl Iterator<Item = &mut Operation> {
     let PathItem { get, put, post, delete, .. } = item;
     [get, put, post, delete].into_iter().flatten()
 }

@@ -43,6 +43,16 @@ pub(super) async fn healthz() -> Json<ProcessHealth> {
         description = "Asks for a leader and a majority in reach, too; needs no value")),
     responses((status = 200, body = Readiness), (status = 503, body = Readiness)))]
 pub(super) async fn readyz(State(admin): State<AdminApi>, RawQuery(query): RawQuery) -> Response {
+    let names = query.iter().flat_map(|query| query.split('&'));
+    let asks = names.filter_map(|pair| pair.split('=').next()).any(|name| name == "leader");
+    let reasons = not_ready(&admin, asks);
+    let ready = reasons.is_empty();
+    let code = if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    (code, Json(Readiness { ready, reasons })).into_response()
+}
+
+/// The reasons why this node is not ready.
+pub(super) fn not_ready(admin: &AdminApi, needs_leader: bool) -> Vec<String> {
     let mut reasons = Vec::new();
     if let Err(busy) = admin.inbox.ready() {
         reasons.push(busy.to_string());
@@ -58,13 +68,11 @@ pub(super) async fn readyz(State(admin): State<AdminApi>, RawQuery(query): RawQu
     if behind > admin.config.ready.max_lag {
         reasons.push(format!("the replica is {behind} log entries behind"));
     }
-    let names = query.iter().flat_map(|query| query.split('&'));
-    let asks = names.filter_map(|pair| pair.split('=').next()).any(|name| name == "leader");
-    if asks && !status.has_majority() {
+    if needs_leader && !status.has_majority() {
         let (reached, voters) = status.voters_reached();
         reasons.push(format!("no majority: {reached} of {voters} voters can be reached"));
     }
-    if asks && !status.reaches_leader() {
+    if needs_leader && !status.reaches_leader() {
         reasons.push(match status.leader {
             Some(leader) => format!("the leader, node {leader}, does not answer"),
             None => "no leader is known".into(),
@@ -73,9 +81,7 @@ pub(super) async fn readyz(State(admin): State<AdminApi>, RawQuery(query): RawQu
     if admin.is_stopping.load(Relaxed) {
         reasons.push("this node is about to stop".into());
     }
-    let ready = reasons.is_empty();
-    let code = if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    (code, Json(Readiness { ready, reasons })).into_response()
+    reasons
 }
 
 /// Metrics in Prometheus' text format.

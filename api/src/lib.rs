@@ -7,9 +7,10 @@
 //! | `connect` | the steps that connect a channel, and the cluster's key |
 //! | `imports`, `changes`, `feeds` | files, their previews and their undo |
 //! | `topics`, `messages`, `bodies`, `dead_letters`, `schedules` | the queue |
-//! | `orders`, `deliveries`, `delivery_status`, `notices` | orders and dead letters, the way of one delivery, notices |
+//! | `orders`, `order_directory`, `order_way` | orders: the search, sorted lists, the way of one |
+//! | `deliveries`, `delivery_status`, `notices` | lines of orders and dead letters, the way of one delivery, notices |
 //! | `cluster_api`, `verify`, `backup`, `export`, `health` | the cluster, all data as files, probes and metrics |
-//! | `pages`, `describe` | the reference, and the `OpenAPI` document |
+//! | `pages`, `describe`, `examples` | the reference, and the `OpenAPI` document |
 //! | `access`, `route`, `parameters`, `extract` | shared: tokens, routes, parsing |
 //! | `propose`, `view`, `problem` | shared: proposals, JSON, errors |
 #![forbid(unsafe_code)]
@@ -29,6 +30,7 @@ mod delivery_status;
 mod describe;
 mod drifts;
 mod erp;
+mod examples;
 mod explain;
 mod export;
 mod extract;
@@ -42,6 +44,8 @@ mod manage;
 mod messages;
 mod movements;
 mod notices;
+mod order_directory;
+mod order_way;
 mod orders;
 mod pages;
 mod parameters;
@@ -87,6 +91,7 @@ use node::replica::agreed::{ClusterMember, ClusterView as _};
 use node::replica::history::History;
 use node::replica::{Frozen, Replica, Shared};
 use node::webhook::{CONSENTS, FeedUploads};
+pub use order_directory::OrderDirectory;
 use problem::Problem;
 
 /// Timeout of a commit that a request waits for.
@@ -122,6 +127,8 @@ pub struct AdminApi {
     pub vault: Vault,
     /// Limits on requests that run at once.
     pub turns: Turns,
+    /// The means to sort orders.
+    pub order_directory: Arc<OrderDirectory>,
     /// Set a while before this node stops.
     pub is_stopping: Arc<AtomicBool>,
 }
@@ -257,6 +264,7 @@ fn reading() -> OpenApiRouter<AdminApi> {
         .routes(routes!(export::export))
         .routes(routes!(orders::list))
         .routes(routes!(deliveries::order))
+        .routes(routes!(order_way::get))
         .routes(routes!(delivery_status::get))
         .routes(routes!(topics::list))
         .routes(routes!(topics::get))
@@ -281,6 +289,7 @@ fn reading() -> OpenApiRouter<AdminApi> {
         .merge(connect::reading())
         .routes(routes!(access::token))
         .routes(routes!(cluster_api::status))
+        .routes(routes!(backup::status))
         .routes(routes!(health::metrics))
 }
 
@@ -429,7 +438,7 @@ mod tests {
             describe::complete(group.get_openapi_mut(), scope);
             all = all.merge(group);
         }
-        serde_json::to_value(all.into_openapi()).unwrap()
+        serde_json::to_value(examples::added(all.into_openapi())).unwrap()
     }
 
     fn references<'a>(value: &'a Value, found: &mut Vec<&'a str>) {
@@ -443,7 +452,39 @@ mod tests {
         }
     }
 
-    // A generator of clients fails on each of these.
+    /// Returns true if a value has the types, the words and the required fields of a schema.
+    fn fits(api: &Value, schema: &Value, value: &Value) -> bool {
+        if let Some(reference) = schema["$ref"].as_str() {
+            return fits(api, api.pointer(&reference[1..]).unwrap(), value);
+        }
+        let all = |key: &str| schema[key].as_array().cloned().unwrap_or_default();
+        let has_type = |name: &Value| match name.as_str().unwrap() {
+            "null" => value.is_null(),
+            "boolean" => value.is_boolean(),
+            "integer" => value.is_u64() || value.is_i64() && schema["minimum"].is_null(),
+            "number" => value.is_number(),
+            "string" => value.is_string(),
+            "array" => value.is_array(),
+            _ => value.is_object(),
+        };
+        let field_fits = |(name, field): (&String, &Value)| {
+            fits(
+                api,
+                schema["properties"].get(name).unwrap_or(&schema["additionalProperties"]),
+                field,
+            )
+        };
+        schema.get("type").is_none_or(|one| {
+            if one.is_array() { all("type").iter().any(has_type) } else { has_type(one) }
+        }) && all("allOf").iter().all(|part| fits(api, part, value))
+            && (schema["oneOf"].is_null() || all("oneOf").iter().any(|one| fits(api, one, value)))
+            && (schema["enum"].is_null() || all("enum").contains(value))
+            && all("required").iter().all(|name| value.get(name.as_str().unwrap()).is_some())
+            && value.as_object().into_iter().flatten().all(field_fits)
+            && value.as_array().into_iter().flatten().all(|item| fits(api, &schema["items"], item))
+    }
+
+    // A generator of clients fails on each of these, and a reader who copies a wrong example.
     #[test]
     fn the_description_is_whole() {
         let api = description();
@@ -459,7 +500,8 @@ mod tests {
                 let id = operation["operationId"].as_str().unwrap();
                 assert!(ids.insert(id.to_string()), "{id} is there twice");
                 let answers = operation["responses"].as_object().unwrap();
-                let guarded = operation.get("security").is_none();
+                let scope = operation["security"][0]["token"][0].as_str();
+                let guarded = matches!(scope, Some("read" | "write" | "admin"));
                 let refused = ["401", "403"].iter().all(|status| answers.contains_key(*status));
                 assert_eq!(guarded, refused, "{method} {path}");
                 for (status, answer) in answers {
@@ -467,9 +509,19 @@ mod tests {
                     assert!(said, "{method} {path} {status} has no description");
                     let plain = answer["content"]["application/json"]["schema"]["$ref"].as_str();
                     assert_ne!(plain, Some("#/components/schemas/Problem"), "{method} {path}");
+                    let json = &answer["content"]["application/json"];
+                    if status.starts_with('2') && json["schema"].is_object() {
+                        let example = &json["example"];
+                        assert!(!example.is_null(), "{method} {path} {status} has no example");
+                        assert!(fits(&api, &json["schema"], example), "{method} {path}: {example}");
+                    }
                 }
             }
         }
+        let close = &api["paths"]["/v1/orders/{channel}/{order}/close"]["post"];
+        assert_eq!(close["security"][0]["token"][0], "write");
+        let order = &close["responses"]["200"]["content"]["application/json"]["example"];
+        assert_eq!([&order["status"], &order["skus"][0]], ["open", "MUG-01"], "{order}");
         let body = &api["paths"]["/cluster/init"]["post"]["requestBody"];
         assert_ne!(body["required"], true, "{body}");
         let leader = &api["paths"]["/readyz"]["get"]["parameters"][0];

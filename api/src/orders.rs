@@ -1,6 +1,7 @@
 //! `/v1/orders`: the search for orders, their end by hand, and the open orders behind a count.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::HeaderMap;
@@ -11,23 +12,28 @@ use state::reply::AnsweredRequest;
 use state::{Data, Millis, Packed};
 
 use super::extract::{Json, Path, Query};
+use super::order_directory::{Candidate, OrderDirectory, Sought};
 use super::{AdminApi, Problem, view};
 use base::clock::{now_ms, rfc3339};
 use model::orders::{
     CountedOrder, CountedOrders, OrderClosing, OrderFilters, OrderName, OrderSummary,
+    OrderedProduct,
 };
 use model::page::{ListPage, Paging};
+use node::replica::Frozen;
 
 /// Orders that one page examines: of the index, where each costs a search in its bucket, and of all orders.
 const INDEXED_MAX: usize = 2_000;
 const SCANNED_MAX: usize = 50_000;
+/// Products that the summary of an order names.
+const PRODUCTS_MAX: usize = 3;
 /// Open orders that are examined for one count, and for all counts of a request. The state is locked meanwhile.
 const COUNTED_MAX: usize = 50;
 pub(super) const COUNTED_TOGETHER_MAX: usize = 1_000;
 
 /// The status of an order in a list.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Status {
+pub(super) enum Status {
     Open,
     Unpaid,
     Shipped,
@@ -51,6 +57,16 @@ impl Status {
     ];
 
     fn of(data: &Data, place: &OrderPlace, order: &Order) -> Self {
+        Self::unless_held(order).or_unpaid(data, place)
+    }
+
+    /// This status, or `Unpaid` if the order's channel holds units for it.
+    pub(super) fn or_unpaid(self, data: &Data, place: &OrderPlace) -> Self {
+        if self != Self::Open && data.held.get(place).is_some() { Self::Unpaid } else { self }
+    }
+
+    /// The status that follows from the order alone.
+    pub(super) fn unless_held(order: &Order) -> Self {
         let any = |is: &dyn Fn(&OrderLine) -> bool| order.lines.values().any(is);
         let whole = order.whole;
         let is_elsewhere = |line: &OrderLine| {
@@ -59,8 +75,6 @@ impl Status {
         };
         if order.open() > 0 {
             Self::Open
-        } else if data.held.get(place).is_some() {
-            Self::Unpaid
         } else if order.is_history {
             Self::History
         } else if any(&|line| line.part.as_ref().is_some_and(|part| !part.closings.is_empty())) {
@@ -101,10 +115,12 @@ struct OrderSearch {
 }
 
 impl OrderSearch {
-    fn new(filters: OrderFilters) -> Result<Self, Problem> {
+    fn new(mut filters: OrderFilters) -> Result<Self, Problem> {
+        filters.search = filters.search.map(|text| text.trim().into());
         let statuses = Status::NAMES.map(|(name, status)| (name, Some(status)));
         let statuses = [&statuses[..], &[("all", None)]].concat();
-        let usual = if filters.number.is_some() || filters.waiting { "all" } else { "open" };
+        let is_named = filters.number.is_some() || filters.search.is_some();
+        let usual = if is_named || filters.waiting { "all" } else { "open" };
         let status = named("status", filters.status.as_deref().unwrap_or(usual), &statuses)?;
         Ok(Self { filters, status, now: now_ms() })
     }
@@ -140,12 +156,9 @@ impl OrderSearch {
         }
         let order = order.get();
         let age_s = self.now.saturating_sub(order.placed_at()) / 1_000;
-        let has_number = |number: &String| {
-            let named = order.originals.iter().map(|of| &of.number).chain(&order.former_number);
-            place.1 == *number || named.chain(&order.name).any(|known| known == number)
-        };
-        let status = Status::of(data, place, &order);
+        let has_number = |number: &String| numbers(place, &order).any(|known| known == number);
         let is_match = number.as_ref().is_none_or(has_number)
+            && self.filters.search.as_ref().is_none_or(|text| is_found(data, place, &order, text))
             && sku.as_ref().is_none_or(|sku| {
                 order
                     .lines
@@ -155,27 +168,85 @@ impl OrderSearch {
             && (!self.filters.waiting || waits(&order).is_some())
             && older_than_s.is_none_or(|least| age_s >= least)
             && newer_than_s.is_none_or(|most| age_s <= most)
-            && self.status.is_none_or(|wanted| wanted == status);
-        is_match.then(|| summary(place, &order, status))
+            && self.status.is_none_or(|wanted| wanted == Status::of(data, place, &order));
+        is_match.then(|| summary(data, place, &order))
     }
 
-    /// A page of the matches among the first `examined_max` candidates.
+    /// A page of the matches, by the time at which they were placed.
+    fn sorted(
+        &self,
+        frozen: &Frozen,
+        directory: &OrderDirectory,
+        sort: &str,
+        paging: &Paging,
+    ) -> Result<ListPage<OrderSummary>, Problem> {
+        let OrderFilters { channel, number, sku, search, .. } = &self.filters;
+        let mut words: Vec<&str> =
+            [search, number, sku].into_iter().flatten().map(String::as_str).collect();
+        if let Some(text) = search {
+            // An order that has ended keeps the names that its SKUs had.
+            let former = frozen.data.names.renames.former(text).iter().map(|of| of.name.as_str());
+            words.extend(former.chain(text.strip_prefix('#')));
+        }
+        let sought = Sought {
+            is_oldest_first: named("sort", sort, &[("newest", false), ("oldest", true)])?,
+            channel: channel.as_deref(),
+            status: self.status,
+            words,
+            after: paging.cursor.as_deref().map(str::parse).transpose()?,
+        };
+        let candidates = directory.find(frozen, &sought);
+        let candidates =
+            candidates.map(|Candidate { position, place, order }| (position, Some((place, order))));
+        Ok(self.page(&frozen.data, candidates, SCANNED_MAX, paging.limit()))
+    }
+
+    /// A page of the matches among the first `examined_max` candidates. Each comes with its cursor.
     fn page<'a>(
         &self,
         data: &Data,
-        candidates: impl Iterator<Item = (u64, Option<(&'a OrderPlace, &'a Packed<Order>)>)>,
+        candidates: impl Iterator<Item = (impl ToString, Option<(&'a OrderPlace, &'a Packed<Order>)>)>,
         examined_max: usize,
         limit: usize,
     ) -> ListPage<OrderSummary> {
         let mut items = Vec::new();
-        for (examined, (rank, found)) in (1..).zip(candidates) {
+        for (examined, (cursor, found)) in (1..).zip(candidates) {
             items.extend(found.and_then(|(place, order)| self.summary(data, place, order)));
             if items.len() == limit || examined == examined_max {
-                return ListPage { items, next: Some(rank.to_string()) };
+                return ListPage { items, next: Some(cursor.to_string()) };
             }
         }
         ListPage { items, next: None }
     }
+}
+
+/// The numbers by which an order is found.
+pub(super) fn numbers<'a>(
+    place: &'a OrderPlace,
+    order: &'a Order,
+) -> impl Iterator<Item = &'a str> {
+    let named = order.originals.iter().map(|of| &of.number).chain(&order.former_number);
+    named.chain(&order.name).map(String::as_str).chain([place.1.as_str()])
+}
+
+/// The SKUs of an order's lines and the components of its kits, as the order stores them.
+pub(super) fn stored_skus(order: &Order) -> impl Iterator<Item = &str> {
+    let lines = order.lines.values();
+    let skus =
+        lines.flat_map(|line| line.sku.iter().chain(line.parts.iter().map(|(part, _)| part)));
+    skus.map(String::as_str)
+}
+
+/// Returns true if a text is a number or a SKU of an order, in any letter case.
+fn is_found(data: &Data, place: &OrderPlace, order: &Order, text: &str) -> bool {
+    let text = text.to_lowercase();
+    let number = text.strip_prefix('#').unwrap_or(&text);
+    let skus =
+        stored_skus(order).flat_map(|sku| [sku, data.names.renames.since(sku, order.renamed)]);
+    skus.map(str::to_lowercase).any(|sku| sku == text)
+        || numbers(place, order)
+            .map(str::to_lowercase)
+            .any(|known| known == number || known == text)
 }
 
 /// The units of a SKU that one unit of a line takes.
@@ -192,9 +263,22 @@ fn waits(order: &Order) -> Option<String> {
     Some(format!("the delivery {} waits: {}", delivery.name, delivery.waits.as_ref()?))
 }
 
-fn summary((channel, id): &OrderPlace, order: &Order, status: Status) -> OrderSummary {
-    let skus: BTreeSet<&String> =
-        order.lines.values().filter_map(|line| line.sku.as_ref()).collect();
+/// An order as lists show it, with the names that its SKUs have today.
+pub(super) fn summary(data: &Data, place: &OrderPlace, order: &Order) -> OrderSummary {
+    let ((channel, id), status) = (place, Status::of(data, place, order));
+    let mut skus: BTreeMap<&str, i64> = BTreeMap::new();
+    for line in order.lines.values() {
+        let Some(sku) = &line.sku else { continue };
+        let ordered = line.decided(order.whole).sold;
+        // A cancelled order has no ordered units any more, so the units that were booked as sold stand in.
+        let units = if ordered == 0 { line.moved.sold } else { ordered };
+        *skus.entry(data.names.renames.since(sku, order.renamed)).or_default() += units;
+    }
+    let products = skus.iter().take(PRODUCTS_MAX).map(|(sku, units)| OrderedProduct {
+        sku: (*sku).into(),
+        name: data.description(sku).name,
+        units: *units,
+    });
     let name = |(channel, order): &OrderPlace| OrderName {
         channel: channel.to_string(),
         order: order.to_string(),
@@ -220,10 +304,12 @@ fn summary((channel, id): &OrderPlace, order: &Order, status: Status) -> OrderSu
     OrderSummary {
         channel: channel.to_string(),
         order: id.to_string(),
+        number: order.name.clone().or_else(|| order.former_number.clone()),
         status: status.name().into(),
         placed: rfc3339(order.placed_at()),
         open: order.open(),
-        skus: skus.into_iter().cloned().collect(),
+        products: products.collect(),
+        skus: skus.into_keys().map(Into::into).collect(),
         same_sale: order.same_sale.iter().map(name).collect(),
         note: waits(order).or(note.map(Into::into)),
     }
@@ -231,8 +317,8 @@ fn summary((channel, id): &OrderPlace, order: &Order, status: Status) -> OrderSu
 
 /// Orders, by default the open ones.
 ///
-/// Their sequence is fixed but has no meaning. A page examines a bounded number of orders, so it may be short or empty
-/// and still have a `next`.
+/// Without `sort`, their sequence is fixed but has no meaning. A page examines a bounded number of orders, so it may be
+/// short or empty and still have a `next`.
 #[utoipa::path(get, path = "/v1/orders", operation_id = "list_orders",
     tag = "deliveries", params(Paging, OrderFilters),
     responses((status = 200, body = ListPage<OrderSummary>), (status = 404, body = Problem)))]
@@ -241,18 +327,23 @@ pub(super) async fn list(
     Query(paging): Query<Paging>,
     Query(filters): Query<OrderFilters>,
 ) -> Result<Json<ListPage<OrderSummary>>, Problem> {
-    let after = paging.cursor.as_deref().map(str::parse::<u64>).transpose();
-    let (after, limit) = (after.map_err(|_| view::no_cursor())?, paging.limit());
     let search = OrderSearch::new(filters)?;
-    let ranks = {
+    {
         let replica = admin.read();
         let Data { channels, former, .. } = replica.state().data();
         let is_unknown = |name: &&String| !channels.contains_key(*name) && !former.contains(*name);
         if let Some(channel) = search.filters.channel.as_ref().filter(is_unknown) {
             return Err(admin.no_channel(channel));
         }
-        search.ranks(replica.state(), after)
-    };
+    }
+    if let Some(sort) = search.filters.sort.clone() {
+        let directory = Arc::clone(&admin.order_directory);
+        let page = admin.look(move |frozen, _| search.sorted(frozen, &directory, &sort, &paging));
+        return page.await.map(Json);
+    }
+    let after = paging.cursor.as_deref().map(str::parse::<u64>).transpose();
+    let (after, limit) = (after.map_err(|_| view::no_cursor())?, paging.limit());
+    let ranks = search.ranks(admin.read().state(), after);
     let page = admin.look(move |frozen, _| {
         let orders = frozen.data.orders.entries();
         Ok(if let Some(ranks) = ranks {
@@ -295,8 +386,7 @@ pub(super) async fn close(
     match admin.ask(&headers, content.as_bytes(), asked).await?.1 {
         AnsweredRequest::Changed(Ok(())) => {
             let order = known()?;
-            let status = Status::of(admin.read().state().data(), &place, &order);
-            Ok(Json(summary(&place, &order, status)))
+            Ok(Json(summary(admin.read().state().data(), &place, &order)))
         }
         AnsweredRequest::Changed(Err(why)) => Err(Problem::unprocessable("rejected", why)),
         other => Err(Problem::internal(format!("unexpected answer {other:?}"))),

@@ -8,7 +8,7 @@ use state::{Data, Id};
 
 use super::extract::{Json, Path, Query};
 use super::view;
-use super::{AdminApi, Problem, stock_at};
+use super::{AdminApi, Problem, order_way, stock_at};
 use model::movements::MovementDetails;
 use model::page::{ListPage, Paging};
 use model::stock::{Consistency, SkuFilters, StockDetails, StockQuery, UnitsByKind};
@@ -194,7 +194,7 @@ pub(super) async fn movements(
         names.iter_mut().zip(numbers).for_each(|(name, index)| name.newest = index);
     }
     let limit = paging.limit();
-    let read = move |_: &Frozen, history: &History| {
+    let read = move |frozen: &Frozen, history: &History| {
         let (mut items, mut lines) = (Vec::new(), history.of_names(&names));
         let (mut entry, mut seen) = (lines.head(), 0);
         while let Some(head) = lines.head() {
@@ -215,7 +215,9 @@ pub(super) async fn movements(
             let (index, movement, hash) =
                 line.map_err(|error| Problem::internal(error.to_string()))?;
             seen += 1;
-            items.extend((seen > shown).then(|| view::movement(index, movement, &hash)));
+            items.extend((seen > shown).then(|| {
+                order_way::with_order(&frozen.data, view::movement(index, movement, &hash))
+            }));
         }
         if seen < shown { Err(view::no_cursor()) } else { Ok(ListPage { items, next: None }) }
     };

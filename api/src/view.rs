@@ -68,6 +68,8 @@ pub(super) fn movement(index: u64, movement: Movement, hash: &Hash) -> MovementD
         channel: movement.channel,
         delivery: movement.cause,
         reference: movement.reference,
+        order: None,
+        order_number: None,
         reason: movement.reason,
         occurred_at: movement.occurred.map(rfc3339),
         kit: movement.kit.map(|(sku, _)| sku),
@@ -78,7 +80,8 @@ pub(super) fn movement(index: u64, movement: Movement, hash: &Hash) -> MovementD
     }
 }
 
-fn booked_by(booker: Booker) -> BookedBy {
+/// The origin of a movement.
+pub(super) fn booked_by(booker: Booker) -> BookedBy {
     match booker {
         Booker::Token(name) => BookedBy { token: Some(name), ..BookedBy::default() },
         Booker::Channel(name) => BookedBy { channel: Some(name), ..BookedBy::default() },

@@ -8,15 +8,15 @@ use std::time::Duration;
 use clap::Subcommand;
 
 use super::ask::{ask, ask_all, ask_patiently, client};
-use super::output::{Rows, cell, headings, show};
+use super::output::{Rows, cell, headings, show, table};
 use super::{CommandError, NodeAddress, export, key};
 use base::terminal::say;
 use client::{Answer, ApiCall, ApiClient};
 use config::BackupKey;
 use model::channels::ChannelDetails;
 use model::cluster::{
-    CheckVerdict, ClusterStatus, Confirmation, Founding, LeadershipTransfer, MemberSpec,
-    MemberView, NodeRemoval, RestoreQuery, VerifyQuery,
+    BackupStatus, CheckVerdict, ClusterStatus, Confirmation, Founding, LeadershipTransfer,
+    MemberSpec, MemberView, NodeRemoval, RestoreQuery, VerifyQuery,
 };
 use node::backup::{self, Opener};
 
@@ -111,6 +111,12 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
+    /// Shows the node's scheduled backups: the newest one, the next one, and the last failure.
+    #[command(after_help = "Example:\n  stockraft cluster backup-status")]
+    BackupStatus {
+        #[command(flatten)]
+        target: NodeAddress,
+    },
     /// Creates a cluster from a backup, on a node that belongs to none. All nodes of the old cluster must be gone, with
     /// their data directories.
     #[command(after_help = "Example:\n  stockraft cluster restore monday.stockraft")]
@@ -197,6 +203,7 @@ pub(super) async fn run(command: ClusterCommand) -> Result<(), CommandError> {
             let backup = client.download("/cluster/backup").await?;
             return export::save(&target, backup, &file, "all", export::PRIVATE).await;
         }
+        ClusterCommand::BackupStatus { target } => return backup_status(&target).await,
         ClusterCommand::Restore { file, key, shadow, target } => {
             return restore(&target, &file, key, shadow).await;
         }
@@ -239,6 +246,19 @@ fn show_done(target: &NodeAddress, answer: &Answer<Confirmation>) {
 
 async fn status(target: &NodeAddress) -> Result<Answer<ClusterStatus>, CommandError> {
     ask(target, ApiCall::get(&["cluster", "status"])).await
+}
+
+async fn backup_status(target: &NodeAddress) -> Result<(), CommandError> {
+    let status = ask::<BackupStatus>(target, ApiCall::get(&["cluster", "backup-status"])).await?;
+    show(target, &status, |status| {
+        if status.schedule.is_none() {
+            return vec![vec![
+                "this node makes no backups: add [backup] to its config file".into(),
+            ]];
+        }
+        table!([status], [schedule, to, encrypted, made_at, due_at, failures, failed_at, failure])
+    });
+    Ok(())
 }
 
 /// Returns true if the path is a file that a backup must not replace.

@@ -5,11 +5,11 @@ use clap::{Args, Subcommand};
 use state::order::CloseAs;
 
 use super::ask::{ask, ask_at_most};
-use super::output::{Rows, cell, headings, show};
+use super::output::{Rows, cell, headings, show, table};
 use super::{CommandError, NodeAddress};
 use base::terminal::say_error;
 use client::{Answer, ApiCall};
-use model::orders::{CountedOrders, OrderClosing, OrderFilters, OrderSummary};
+use model::orders::{CountedOrders, OrderClosing, OrderFilters, OrderSummary, OrderWay};
 use model::page::ListPage;
 
 /// Most SKUs or orders that one cell or sentence names.
@@ -17,10 +17,20 @@ const NAMED_MAX: usize = 5;
 
 #[derive(Subcommand)]
 pub(super) enum OrderCommand {
-    /// Lists orders, oldest first: the open ones, unless a number or a status is given.
+    /// Lists orders, oldest first: the open ones, unless a number, a search or a status is given.
     #[command(after_help = "Example:\n  stockraft order list --sku MUG-01 --older-than 14d\n  \
                             stockraft order list --number 1042")]
     List(OrderFilterArgs),
+    /// Shows the way of an order: when it was heard of and booked, and whether the other channels show it.
+    #[command(after_help = "Example:\n  stockraft order show shopify 1042")]
+    Show {
+        /// The channel.
+        channel: String,
+        /// The order's id, or the number that customers see.
+        number: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
     /// Ends orders that their channel will never end, and says what became of their open units.
     #[command(after_help = "Example:\n  stockraft order close woo 1042 1043 --as shipped")]
     Close {
@@ -49,6 +59,12 @@ pub(super) struct OrderFilterArgs {
     /// Orders with a line of this SKU, or of a kit that contains it.
     #[arg(long)]
     sku: Option<String>,
+    /// Orders with this number or this SKU, in any letter case.
+    #[arg(long)]
+    search: Option<String>,
+    /// Sorts all orders by their time before --limit takes the first ones.
+    #[arg(long, value_parser = ["newest", "oldest"])]
+    sort: Option<String>,
     /// Orders with this status: open, unpaid, shipped, cancelled, written-off, closed, history, same-sale, or all.
     #[arg(long)]
     status: Option<String>,
@@ -71,6 +87,11 @@ pub(super) struct OrderFilterArgs {
 pub(super) async fn run(command: OrderCommand) -> Result<(), CommandError> {
     match command {
         OrderCommand::List(filters) => list(filters).await,
+        OrderCommand::Show { channel, number, target } => {
+            let call = ApiCall::get(&["v1", "orders", &channel, &number, "way"]);
+            show(&target, &ask::<OrderWay>(&target, call).await?, |way| way_rows(way));
+            Ok(())
+        }
         OrderCommand::Close { channel, numbers, outcome, target } => {
             close(&target, &channel, &numbers, &OrderClosing { outcome }).await
         }
@@ -82,6 +103,8 @@ async fn list(asked: OrderFilterArgs) -> Result<(), CommandError> {
         channel,
         number,
         sku,
+        search,
+        sort,
         status,
         waiting,
         older_than,
@@ -93,6 +116,8 @@ async fn list(asked: OrderFilterArgs) -> Result<(), CommandError> {
         channel,
         number,
         sku,
+        search,
+        sort,
         status: status.map(|status| status.replace('-', "_")),
         waiting,
         older_than_s: older_than.map(|age| age.as_secs()),
@@ -100,9 +125,13 @@ async fn list(asked: OrderFilterArgs) -> Result<(), CommandError> {
     };
     let call = ApiCall::get(&["v1", "orders"]).query(&filters);
     let mut page = ask_at_most::<OrderSummary>(&target, call, limit).await?;
-    page.items.sort_by(|one, other| one.placed.cmp(&other.placed));
+    if filters.sort.is_none() {
+        page.items.sort_by(|one, other| one.placed.cmp(&other.placed));
+    }
     show(&target, &page, |page| orders(&page.items));
-    if page.next.is_some() {
+    if page.next.is_some() && filters.sort.is_some() {
+        say_error(&format!("there may be more than these {limit}: see --limit"));
+    } else if page.next.is_some() {
         say_error(&format!(
             "there may be more than these {limit}, and older ones: see --limit and --older-than"
         ));
@@ -134,12 +163,24 @@ async fn close(
 
 fn orders(orders: &[Answer<OrderSummary>]) -> Rows {
     let row = |order: &Answer<OrderSummary>| {
-        let OrderSummary { channel, order, status, placed, open, skus, same_sale, note } = &**order;
+        let OrderSummary {
+            channel,
+            order,
+            status,
+            placed,
+            open,
+            skus,
+            same_sale,
+            note,
+            number,
+            ..
+        } = &**order;
         let same_sale: Vec<String> = same_sale.iter().map(ToString::to_string).collect();
         let (skus, same_sale) = (some_of(skus), some_of(&same_sale));
         vec![
             cell(channel),
             cell(order),
+            cell(number),
             cell(status),
             cell(placed),
             cell(open),
@@ -148,9 +189,31 @@ fn orders(orders: &[Answer<OrderSummary>]) -> Rows {
             cell(note),
         ]
     };
-    let header =
-        headings(&["channel", "order", "status", "placed", "open", "skus", "same_sale", "note"]);
+    let header = headings(&[
+        "channel",
+        "order",
+        "number",
+        "status",
+        "placed",
+        "open",
+        "skus",
+        "same_sale",
+        "note",
+    ]);
     std::iter::once(header).chain(orders.iter().map(row)).collect()
+}
+
+fn way_rows(way: &OrderWay) -> Rows {
+    let order = table!([&way.summary], [channel, order, number, status, placed, open, note]);
+    let mut events = table!(&way.events, [kind, received, time, units, delivery, reason]);
+    if !way.complete {
+        events.extend([
+            vec![],
+            vec!["its SKUs have moved so often since that bookings may be left out".into()],
+        ]);
+    }
+    let channels = table!(&way.channels, [channel, status, shown_by, why]);
+    [order, events, channels].join(&Vec::new())
 }
 
 /// The first names of a list as one cell.

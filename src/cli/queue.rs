@@ -9,8 +9,8 @@ use super::output::{Rows, cell, headings, show, table};
 use super::{CommandError, NodeAddress};
 use client::{Answer, ApiCall};
 use model::queue::{
-    Concerned, DELIVERIES_TOPIC, DeadDelivery, DeadLetterDetails, DeadLetterFilters, KeptMessage,
-    MessageFilters, PauseRequest, Redrive, TopicDetails,
+    Concerned, DELIVERIES_TOPIC, DeadDelivery, DeadLetterDetails, DeadLetterFilters,
+    DeadLetterOrder, KeptMessage, MessageFilters, PauseRequest, Redrive, TopicDetails,
 };
 
 /// Timeout for a redrive of all dead letters.
@@ -48,6 +48,9 @@ pub(super) enum QueueCommand {
         which: DeadLetterArgs,
         #[command(flatten)]
         filter: ContentFilterArgs,
+        /// Begins with the newest. Only the topic `deliveries` takes it.
+        #[arg(long)]
+        newest_first: bool,
         /// The most messages to show.
         #[arg(long, default_value_t = 20)]
         limit: u64,
@@ -150,9 +153,10 @@ pub(super) async fn run(command: QueueCommand) -> Result<(), CommandError> {
             let kept = ask_at_most::<KeptMessage>(&target, call, limit).await?;
             show(&target, &kept, |kept| table!(&kept.items, [id, key, enqueued_at, body]));
         }
-        QueueCommand::Dlq { topic, which, filter, limit, target } => {
+        QueueCommand::Dlq { topic, which, filter, newest_first, limit, target } => {
             let call = ApiCall::get(&["v1", "topics", &topic, "dead"])
                 .query(&DeadLetterFilters::from(which))
+                .query(&DeadLetterOrder { newest_first })
                 .query(&MessageFilters::from(filter));
             if topic == DELIVERIES_TOPIC {
                 let dead = ask_at_most::<DeadDelivery>(&target, call, limit).await?;

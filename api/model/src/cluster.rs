@@ -32,6 +32,12 @@ pub struct ClusterStatus {
     pub backlog: i64,
     /// Deliveries applied to this replica since the process started, from all nodes.
     pub deliveries: u64,
+    /// Deliveries that could not be applied: the dead letters of the topic `deliveries`.
+    #[serde(default)]
+    pub dead_deliveries: usize,
+    /// The reasons why this node is not ready, as `/readyz?leader` gives them.
+    #[serde(default)]
+    pub not_ready: Vec<String>,
 }
 
 impl ClusterStatus {
@@ -142,6 +148,26 @@ pub struct NodeVerdict {
     pub fault: Option<String>,
     /// Parts of its state that differ from most nodes.
     pub differs: Vec<String>,
+}
+
+/// The scheduled backups of this node.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct BackupStatus {
+    /// The cron expression; null if this node makes no backups.
+    pub schedule: Option<String>,
+    /// The directory or the bucket.
+    pub to: Option<String>,
+    pub encrypted: bool,
+    /// When the newest backup was made. It has passed a trial restore.
+    pub made_at: Option<String>,
+    /// When the next one is tried.
+    pub due_at: Option<String>,
+    /// Backups that failed since this node started.
+    pub failures: u64,
+    /// When the newest of them failed.
+    pub failed_at: Option<String>,
+    /// The reason for that failure.
+    pub failure: Option<String>,
 }
 
 /// The query of a restore.

@@ -21,6 +21,12 @@ pub struct MovementDetails {
     /// The delivery that caused it, or the id of the request.
     pub delivery: String,
     pub reference: Option<String>,
+    /// The channel's id of its order. Only the movements of a SKU have it, and only while the order is remembered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub order: Option<String>,
+    /// The number that the channel shows to customers for that order, without `#`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub order_number: Option<String>,
     pub reason: Option<String>,
     pub occurred_at: Option<String>,
     /// The kit that was sold or moved, if this is a component of it.

@@ -1,9 +1,12 @@
-//! Orders: the search for them, and their end by hand.
+//! Orders: the search for them, their lines, their way to the other channels, and their end by hand.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
+
+use crate::movements::BookedBy;
 
 /// Which orders to list.
 #[derive(Default, Deserialize, Serialize, IntoParams)]
@@ -15,7 +18,11 @@ pub struct OrderFilters {
     pub number: Option<String>,
     /// Orders with a line of this SKU, or of a kit that contains it.
     pub sku: Option<String>,
-    /// Orders with this status, or `all`. If not given: `all` with a number, and `open` without one.
+    /// Orders with this number, with or without `#`, or with this SKU, in any letter case.
+    pub search: Option<String>,
+    /// `newest` or `oldest` first, by the time at which they were placed. If not given, the sequence has no meaning.
+    pub sort: Option<String>,
+    /// Orders with this status, or `all`. If not given: `all` with a number or a search, and `open` otherwise.
     pub status: Option<String>,
     /// Only orders whose delivery in an ERP waits for a person. They may have any status.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -32,6 +39,8 @@ pub struct OrderSummary {
     pub channel: String,
     /// The channel's number. If a later order has that number, a `~` and a suffix follow it.
     pub order: String,
+    /// The number that the channel shows to customers, without `#`, if that is not `order`.
+    pub number: Option<String>,
     /// `open`, `unpaid`, `shipped`, `cancelled`, `written_off` (ended without a restock), `closed` (by a person), `history`
     /// (imported after it had ended), or `same_sale` (another order books its units).
     pub status: String,
@@ -41,10 +50,97 @@ pub struct OrderSummary {
     pub open: i64,
     /// The SKUs of its lines.
     pub skus: Vec<String>,
+    /// The products of its first three SKUs.
+    #[serde(default)]
+    pub products: Vec<OrderedProduct>,
     /// The orders of other channels that report the same sale.
     pub same_sale: Vec<OrderName>,
     /// A warning about the order, with its cure.
     pub note: Option<String>,
+}
+
+/// A product of an order.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct OrderedProduct {
+    pub sku: String,
+    pub name: Option<String>,
+    /// The ordered units.
+    pub units: i64,
+}
+
+/// An order, merged from all its deliveries.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct OrderDetails {
+    pub channel: String,
+    #[serde(rename = "order")]
+    pub id: String,
+    pub lines: BTreeMap<String, OrderLineDetails>,
+    /// When the ledger last received something about it.
+    pub touched: String,
+}
+
+/// One line of the order, in whole units.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct OrderLineDetails {
+    /// Null while no delivery named a SKU. The line then waits for a mapping.
+    pub sku: Option<String>,
+    /// The name of the product.
+    pub name: Option<String>,
+    pub location: String,
+    /// The channel's own id of the ordered listing, if it named one.
+    pub listing: Option<String>,
+    pub ordered: i64,
+    pub cancelled: i64,
+    pub fulfilled: i64,
+    pub returned: i64,
+    pub not_restocked: i64,
+    /// The units of `fulfilled` that were not shipped, but taken out of the order without a restock.
+    pub written_off: i64,
+    /// The units that the ledger has committed for the line.
+    pub committed: i64,
+}
+
+/// The way of an order, from its sale to the other channels.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct OrderWay {
+    #[serde(flatten)]
+    pub summary: OrderSummary,
+    /// The bookings of its units, oldest first.
+    pub events: Vec<OrderEvent>,
+    /// False if its SKUs have moved so often since that some bookings may be left out.
+    pub complete: bool,
+    /// The other channels that list its SKUs today, each with the progress of the first sale. Empty without a sale.
+    pub channels: Vec<ToldChannel>,
+}
+
+/// The movements of one kind that were booked together for an order.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct OrderEvent {
+    /// `sale`, `cancellation`, `fulfilment`, `return`, or another kind of movement.
+    pub kind: String,
+    /// When a node received the report, by its own clock; null if no delivery caused it.
+    pub received: Option<String>,
+    /// When it was booked.
+    pub time: String,
+    /// The units by SKU. A kit counts as its components.
+    pub units: BTreeMap<String, i64>,
+    /// The delivery that caused it, or the id of the request.
+    pub delivery: String,
+    pub reason: Option<String>,
+    pub booked_by: Option<BookedBy>,
+}
+
+/// The progress of a sale at another channel. Of several listings, the one that is furthest behind counts.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct ToldChannel {
+    pub channel: String,
+    /// `shown`, `unchanged` (it needed no push), `waiting`, `uncounted`, `refused`, `paused`, `shadow`, or `not_pushed`
+    /// (pushes are off).
+    pub status: String,
+    /// If it is shown: since when at the latest. Only the newest push of a listing is recorded, so a later one moves this.
+    pub shown_by: Option<String>,
+    /// The cause of a refusal or a pause.
+    pub why: Option<String>,
 }
 
 /// An order of a channel.

@@ -183,6 +183,15 @@ pub struct DeadLetterFilters {
     pub older_than_s: Option<u64>,
 }
 
+/// The sequence of dead letters.
+#[derive(Clone, Copy, Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct DeadLetterOrder {
+    /// Begins with the newest instead of the oldest. Only the topic `deliveries` takes it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub newest_first: bool,
+}
+
 /// A dead letter.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct DeadLetterDetails {

@@ -23,7 +23,7 @@ fn page(html: &'static str) -> Response {
 pub(super) async fn openapi(
     Extension(api): Extension<Arc<utoipa::openapi::OpenApi>>,
 ) -> impl IntoResponse {
-    axum::Json(api.as_ref().clone())
+    axum::Json(super::examples::added(api.as_ref().clone()))
 }
 
 /// The description of this API as a page.

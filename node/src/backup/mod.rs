@@ -38,7 +38,7 @@ const UNFINISHED: &str = ".part";
 /// How often the clock is read. It may be set while a backup is awaited.
 const LOOK: Duration = Duration::from_secs(30);
 /// The pause before a failed backup is tried again.
-const RETRY: Duration = Duration::from_secs(10 * 60);
+const RETRY_MS: u64 = 10 * 60 * 1_000;
 
 /// Makes backups until `stop`.
 pub async fn run(
@@ -59,6 +59,7 @@ pub async fn run(
             let due = cron::next(&maker.settings.schedule, last.unwrap_or(began));
             // The schedule was parsed when the node started.
             let Ok(due) = due else { return };
+            measures.backup.progress().due_at = Some(due);
             while clock() < due || maker.raft.status().role == Role::Uninitialised {
                 let left = Duration::from_millis(due.saturating_sub(clock()));
                 tokio::time::sleep(left.clamp(Duration::from_millis(100), LOOK)).await;
@@ -73,7 +74,9 @@ pub async fn run(
                 Err(why) => {
                     measures.backup.failures.inc();
                     tracing::error!(why, to = maker.settings.to, "no backup was made");
-                    tokio::time::sleep(RETRY).await;
+                    measures.backup.progress().failure = Some((clock(), why));
+                    measures.backup.progress().due_at = Some(clock() + RETRY_MS);
+                    tokio::time::sleep(Duration::from_millis(RETRY_MS)).await;
                 }
             }
         }

@@ -1,6 +1,7 @@
 //! Metrics of scheduled backups.
 
 use std::sync::atomic::AtomicU64;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
@@ -12,12 +13,30 @@ pub struct Backups {
     made_at: Gauge<u64, AtomicU64>,
     /// Backups that failed.
     pub failures: Counter,
+    progress: Mutex<BackupProgress>,
+}
+
+/// The state of the schedule. Times are milliseconds since the Unix epoch.
+#[derive(Clone, Default)]
+pub struct BackupProgress {
+    /// The time of the newest backup.
+    pub made_at: Option<u64>,
+    /// The time of the next try.
+    pub due_at: Option<u64>,
+    /// The time and the reason of the newest failure since the process started.
+    pub failure: Option<(u64, String)>,
 }
 
 impl Backups {
     /// Sets the time of the newest backup in milliseconds since the Unix epoch, if there is one.
     pub fn made_at(&self, time: Option<u64>) {
         self.made_at.set(time.unwrap_or(0) / 1000);
+        self.progress().made_at = time;
+    }
+
+    /// Locks the state of the schedule.
+    pub fn progress(&self) -> MutexGuard<'_, BackupProgress> {
+        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn register(&self, to: &mut Registry) {
