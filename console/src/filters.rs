@@ -36,6 +36,16 @@ pub(crate) fn counted(number: impl Display, noun: &str) -> String {
     format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
 }
 
+/// A duration for people: `420 ms`, `2.1 s`, `3.5 h`. It is rounded up, so that "at most" stays true.
+pub(crate) fn span(ms: u64) -> String {
+    let units = [(86_400_000, "days"), (3_600_000, "h"), (60_000, "min"), (1_000, "s")];
+    let Some((unit_ms, unit)) = units.into_iter().find(|(unit_ms, _)| ms >= *unit_ms) else {
+        return format!("{ms}\u{a0}ms");
+    };
+    let tenths = ms.div_ceil(unit_ms / 10);
+    format!("{}.{}\u{a0}{unit}", tenths / 10, tenths % 10)
+}
+
 /// A foreign text for a sentence. Its direction of writing does not reach the words around it.
 pub(crate) fn isolated(text: &str) -> String {
     if text.is_ascii() { text.into() } else { format!("\u{2068}{}\u{2069}", undirected(text)) }

@@ -1,5 +1,0 @@
-//! The page `orders`.
-
-use super::Route;
-
-pub(super) const ROUTES: &[Route] = routes![];

@@ -1,0 +1,143 @@
+//! The page `orders`: the list, and one order.
+
+mod way;
+
+use askama::Template;
+use serde::Deserialize;
+
+use super::Route;
+use crate::filters::{self, address, isolated};
+use crate::reply::{self, Done, Outcome};
+use crate::visit::Visit;
+use client::ApiCall;
+use model::channels::ChannelDetails;
+use model::orders::{OrderClosing, OrderDetails, OrderFilters, OrderSummary, OrderWay};
+use model::page::{ListPage, PAGE_MAX, Paging};
+
+pub(super) const ROUTES: &[Route] =
+    routes![page "orders" => list, page "orders/order" => order, action "orders/close" => close];
+
+/// Orders on one page.
+const PAGE_ORDERS: usize = 50;
+/// Lines of an order that are shown. It may have a thousand.
+const LINES_MAX: usize = 200;
+
+/// A status of the API in a merchant's words.
+#[derive(Clone, Copy)]
+struct StatusLabel<'a> {
+    name: &'a str,
+    label: &'a str,
+    tone: &'a str,
+}
+
+const STATUSES: [StatusLabel<'static>; 8] = [
+    StatusLabel { name: "open", label: "Not shipped", tone: "warn" },
+    StatusLabel { name: "unpaid", label: "Unpaid", tone: "warn" },
+    StatusLabel { name: "shipped", label: "Shipped", tone: "good" },
+    StatusLabel { name: "cancelled", label: "Cancelled", tone: "" },
+    StatusLabel { name: "written_off", label: "Written off", tone: "" },
+    StatusLabel { name: "closed", label: "Closed by hand", tone: "" },
+    StatusLabel { name: "history", label: "Imported", tone: "" },
+    StatusLabel { name: "same_sale", label: "Copy", tone: "" },
+];
+
+fn status(order: &OrderSummary) -> StatusLabel<'_> {
+    let known = STATUSES.into_iter().find(|status| status.name == order.status);
+    known.unwrap_or(StatusLabel { name: &order.status, label: &order.status, tone: "" })
+}
+
+/// The number that the shop shows.
+fn number(order: &OrderSummary) -> String {
+    format!("#{}", order.number.as_deref().unwrap_or(&order.order).trim_start_matches('#'))
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ListInput {
+    search: String,
+    channel: String,
+    status: String,
+    cursor: String,
+}
+
+impl ListInput {
+    /// The address of the same list from a cursor on.
+    fn page(&self, cursor: &str) -> String {
+        let Self { search, channel, status, .. } = self;
+        address(
+            "orders",
+            &[("search", search), ("channel", channel), ("status", status), ("cursor", cursor)],
+        )
+    }
+
+    const fn is_filtered(&self) -> bool {
+        !(self.search.is_empty() && self.channel.is_empty() && self.status.is_empty())
+    }
+}
+
+#[derive(Template)]
+#[template(path = "orders/list.html")]
+struct OrdersPage {
+    input: ListInput,
+    shops: Vec<ChannelDetails>,
+    orders: ListPage<OrderSummary>,
+}
+
+async fn list(visit: &Visit) -> Outcome {
+    let input: ListInput = visit.input()?;
+    let given = |text: &str| Some(text.trim().to_string()).filter(|text| !text.is_empty());
+    let filters = OrderFilters {
+        search: given(&input.search),
+        channel: given(&input.channel),
+        status: given(&input.status).or_else(|| given("all")),
+        sort: given("newest"),
+        ..OrderFilters::default()
+    };
+    let paging = Paging { limit: Some(PAGE_ORDERS), cursor: given(&input.cursor) };
+    let orders =
+        visit.fetch(ApiCall::get(&["v1", "orders"]).query(&filters).query(&paging)).await?;
+    let all = Paging { limit: Some(PAGE_MAX), cursor: None };
+    let shops: ListPage<_> = visit.fetch(ApiCall::get(&["v1", "channels"]).query(&all)).await?;
+    reply::page("Orders", &OrdersPage { input, shops: shops.items, orders })
+}
+
+#[derive(Deserialize)]
+struct OrderInput {
+    channel: String,
+    order: String,
+}
+
+#[derive(Template)]
+#[template(path = "orders/order.html")]
+struct OrderPage<'a> {
+    way: &'a OrderWay,
+    order: &'a OrderSummary,
+    details: OrderDetails,
+    steps: Vec<way::Step>,
+    may_write: bool,
+}
+
+async fn order(visit: &Visit) -> Outcome {
+    let OrderInput { channel, order } = visit.input()?;
+    let way: OrderWay =
+        visit.fetch(ApiCall::get(&["v1", "orders", &channel, &order, "way"])).await?;
+    let order = &way.summary;
+    let details = visit.fetch(ApiCall::get(&["v1", "orders", &channel, &order.order])).await?;
+    let (steps, may_write) = (way::steps(&way), visit.may("write"));
+    let title = format!("Order {}", isolated(&number(order)));
+    reply::page(title, &OrderPage { way: &way, order, details, steps, may_write })
+}
+
+#[derive(Deserialize)]
+struct CloseInput {
+    channel: String,
+    order: String,
+    outcome: String,
+}
+
+async fn close(visit: &Visit) -> Outcome {
+    let CloseInput { channel, order, outcome } = visit.input()?;
+    let call = ApiCall::post(&["v1", "orders", &channel, &order, "close"]);
+    let closed = visit.fetch(call.body(&OrderClosing { outcome })).await?;
+    Ok(Done::new(format!("Order {} is closed.", isolated(&number(&closed)))).into())
+}

@@ -1,0 +1,116 @@
+//! The way of an order as steps in a merchant's words.
+
+use jiff::Timestamp;
+
+use crate::filters::{self, address, counted, grouped, isolated};
+use model::orders::{OrderEvent, OrderWay, ToldChannel};
+
+/// SKUs that a step names.
+const NAMED_MAX: usize = 5;
+
+/// One step of the timeline.
+#[derive(Default)]
+pub(super) struct Step {
+    /// The class of its state; empty for a step that is not expected to happen.
+    pub(super) tone: &'static str,
+    pub(super) title: String,
+    pub(super) time: Option<String>,
+    pub(super) detail: String,
+    /// The page on which a person can help it on.
+    pub(super) shop_page: Option<String>,
+}
+
+impl Step {
+    fn done(title: impl Into<String>, time: &str, detail: String) -> Self {
+        Self { tone: "good", title: title.into(), time: Some(time.into()), detail, shop_page: None }
+    }
+}
+
+/// The time between two times of the API; `None` if clocks have put them in the wrong sequence.
+fn between(earlier: &str, later: &str) -> Option<String> {
+    let [earlier, later] =
+        [earlier, later].map(|time| time.parse().ok().map(Timestamp::as_millisecond));
+    u64::try_from(later? - earlier?).ok().map(filters::span)
+}
+
+/// The sale, each shop that has to be told of it, and then the later bookings.
+pub(super) fn steps(way: &OrderWay) -> Vec<Step> {
+    let order = &way.summary;
+    let mut steps =
+        vec![Step::done(format!("Placed in {}", order.channel), &order.placed, String::new())];
+    let sale = way.events.iter().position(|event| event.kind == "sale");
+    for (n, event) in way.events.iter().enumerate() {
+        if Some(n) != sale {
+            steps.push(booking(event));
+            continue;
+        }
+        if let Some(heard) = &event.received {
+            let delay = between(&order.placed, heard).map(|delay| format!("{delay} later"));
+            steps.push(Step::done("stockraft heard of it", heard, delay.unwrap_or_default()));
+        }
+        steps.push(booking(event));
+        steps.extend(way.channels.iter().map(|channel| told(channel, event)));
+    }
+    if sale.is_none() {
+        let detail = match order.status.as_str() {
+            _ if !way.complete => "Its products have moved too often since to find it.",
+            "unpaid" => "The shop holds the units until the order is paid.",
+            "same_sale" => "Another order of the same sale has booked the units.",
+            "history" => "The units had left before the order was imported.",
+            _ => "No units were booked as sold under this order.",
+        };
+        steps.insert(
+            1,
+            Step { title: "No sale on record".into(), detail: detail.into(), ..Step::default() },
+        );
+    }
+    steps
+}
+
+fn booking(event: &OrderEvent) -> Step {
+    let title = match event.kind.as_str() {
+        "sale" => "Booked as sold",
+        "cancellation" => "Put back on sale",
+        "fulfilment" => "Left the stock",
+        "return" => "Came back",
+        "transfer" => "Moved to another location",
+        other => other,
+    };
+    let named = event.units.iter().take(NAMED_MAX);
+    let mut parts: Vec<String> =
+        named.map(|(sku, units)| format!("{} × {}", grouped(units), isolated(sku))).collect();
+    let more = event.units.len().saturating_sub(NAMED_MAX);
+    parts.extend((more > 0).then(|| counted(more, "more SKU")));
+    let person = event.booked_by.as_ref().and_then(|by| by.token.as_deref());
+    let context = person
+        .map(|name| format!("by {}", isolated(name)))
+        .into_iter()
+        .chain(event.reason.as_deref().map(isolated));
+    let detail: Vec<String> = std::iter::once(parts.join(", ")).chain(context).collect();
+    Step::done(title, &event.time, detail.join(" · "))
+}
+
+fn told(channel: &ToldChannel, sale: &OrderEvent) -> Step {
+    let (shop, why) = (&channel.channel, isolated(channel.why.as_deref().unwrap_or_default()));
+    if let Some(time) = &channel.shown_by {
+        let delay =
+            between(&sale.time, time).map(|delay| format!("at most {delay} after the booking"));
+        return Step::done(
+            format!("{shop} showed the new quantity"),
+            time,
+            delay.unwrap_or_default(),
+        );
+    }
+    let (tone, title, detail) = match channel.status.as_str() {
+        "unchanged" => ("good", "needed no update", "Its quantity was still right."),
+        "waiting" => ("warn", "is being updated", "It has not confirmed the new quantity yet."),
+        "uncounted" => ("warn", "is not updated", "The product was never counted. Count it first."),
+        "refused" => ("bad", "refuses the update", why.as_str()),
+        "paused" => ("bad", "waits, because updating is stopped", why.as_str()),
+        "shadow" => ("", "is not told", "stockraft is watching only."),
+        _ => ("", "is not told", "stockraft sends no quantities there."),
+    };
+    let shop_page =
+        matches!(tone, "warn" | "bad").then(|| address("channels/channel", &[("channel", shop)]));
+    Step { tone, title: format!("{shop} {title}"), time: None, detail: detail.into(), shop_page }
+}
