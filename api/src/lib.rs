@@ -3,6 +3,7 @@
 //! | modules | hold |
 //! | --- | --- |
 //! | `stock`, `stock_at`, `movements`, `skus`, `lifecycle`, `locations`, `reservations`, `shortfalls` | stock |
+//! | `stock_search`, `stock_days`, `reorder` | sorted lists of SKUs, a SKU by day, and the SKUs that run out next |
 //! | `channels`, `manage`, `places`, `listings`, `allocation`, `pushes`, `drifts`, `explain` | channels and what they show |
 //! | `connect` | the steps that connect a channel, and the cluster's key |
 //! | `imports`, `changes`, `feeds` | files, their previews and their undo |
@@ -11,7 +12,7 @@
 //! | `deliveries`, `delivery_status`, `notices` | lines of orders and dead letters, the way of one delivery, notices |
 //! | `cluster_api`, `verify`, `backup`, `export`, `health` | the cluster, all data as files, probes and metrics |
 //! | `pages`, `describe`, `examples` | the reference, and the `OpenAPI` document |
-//! | `access`, `route`, `parameters`, `extract` | shared: tokens, routes, parsing |
+//! | `access`, `route`, `parameters`, `extract`, `calendar` | shared: tokens, routes, parsing |
 //! | `propose`, `view`, `problem` | shared: proposals, JSON, errors |
 #![forbid(unsafe_code)]
 
@@ -19,6 +20,7 @@ mod access;
 mod allocation;
 mod backup;
 mod bodies;
+mod calendar;
 mod catalogue;
 mod changes;
 mod channels;
@@ -53,6 +55,7 @@ mod places;
 mod problem;
 mod propose;
 mod pushes;
+mod reorder;
 mod reservations;
 mod route;
 mod schedules;
@@ -60,6 +63,8 @@ mod shortfalls;
 mod skus;
 mod stock;
 mod stock_at;
+mod stock_days;
+mod stock_search;
 mod topics;
 mod verify;
 mod view;
@@ -258,6 +263,9 @@ fn reading() -> OpenApiRouter<AdminApi> {
         .routes(routes!(stock::get))
         .routes(routes!(stock::list))
         .routes(routes!(stock::movements))
+        .routes(routes!(stock_days::get))
+        .routes(routes!(reorder::list))
+        .routes(routes!(export::reorder::export))
         .routes(routes!(shortfalls::list))
         .routes(routes!(notices::list))
         .routes(routes!(locations::get))
@@ -276,6 +284,7 @@ fn reading() -> OpenApiRouter<AdminApi> {
         .routes(routes!(changes::list))
         .routes(routes!(changes::get))
         .routes(routes!(imports::receipt))
+        .routes(routes!(imports::receipts))
         .routes(routes!(feeds::list))
         .routes(routes!(feeds::get))
         .routes(routes!(skus::get))
@@ -331,6 +340,7 @@ fn writing() -> OpenApiRouter<AdminApi> {
         .merge(pushes::operations())
         .merge(drifts::operations())
         .merge(allocation::writes())
+        .routes(routes!(imports::layout))
         .routes(routes!(imports::stock))
         .routes(routes!(imports::receive))
         .routes(routes!(imports::listings))

@@ -3,13 +3,11 @@
 mod topic;
 
 use askama::Template;
-use axum::http::HeaderValue;
-use axum::http::header::CONTENT_DISPOSITION;
 use jiff::Timestamp;
 
 use super::Route;
 use crate::filters::{self, grouped, isolated};
-use crate::reply::{self, Outcome, Refusal, Reply};
+use crate::reply::{self, Outcome};
 use crate::visit::Visit;
 use client::ApiCall;
 use model::channels::ChannelDetails;
@@ -179,12 +177,6 @@ async fn overview(visit: &Visit) -> Outcome {
 }
 
 async fn backup(visit: &Visit) -> Outcome {
-    let mut reply = visit.download(ApiCall::get(&["cluster", "backup"])).await?;
-    if let Reply::File(file) = &mut reply {
-        let name = Timestamp::now().strftime("attachment; filename=\"%FT%H%M%SZ.stockraft\"");
-        let name =
-            HeaderValue::try_from(name.to_string()).map_err(|error| Refusal::internal(&error))?;
-        file.headers_mut().insert(CONTENT_DISPOSITION, name);
-    }
-    Ok(reply)
+    let name = Timestamp::now().strftime("%FT%H%M%SZ.stockraft").to_string();
+    visit.download(ApiCall::get(&["cluster", "backup"]), &name).await
 }
