@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | `channels`, `api`, `verify`, `sources` | a channel: its API, how it signs, and its deliveries besides webhooks |
 //! | `settings`, `tokens` | a channel that the cluster keeps: its keys as texts, and its tokens that change |
-//! | `policies`, `queue`, `backup` | allocation policies; topics, routes and endpoints; scheduled backups |
+//! | `policies`, `queue`, `backup`, `notify` | allocation policies; topics, routes and endpoints; scheduled backups; mail and chat |
 //! | `cron` | schedules |
 //! | `kind`, `log`, `console` | kinds of channel; what a node logs; the console |
 //! | `secret`, `values`, `url` | secrets; durations and sizes; rules for URLs |
@@ -20,6 +20,7 @@ pub mod cron;
 mod faults;
 mod kind;
 mod log;
+mod notify;
 mod orders;
 mod policies;
 mod queue;
@@ -49,6 +50,7 @@ pub use faults::{ConfigError, ConfigErrors};
 pub use kind::ChannelKind;
 pub use log::LOG_FILTER;
 pub use log::{LogConfig, LogFormat};
+pub use notify::{ChatConfig, ChatKind, MailConfig, MailSecurity, NotifyConfig};
 pub use policies::PolicyConfig;
 pub use policies::{Fraction, in_percent};
 pub use queue::{Builtin, EndpointConfig, QueueConfig, Route, TopicConfig};
@@ -89,6 +91,9 @@ pub struct Config {
     /// The settings of the console.
     #[serde(default)]
     pub console: ConsoleConfig,
+    /// Mail and chat messages about the things that wait for a person.
+    #[serde(default)]
+    pub notify: NotifyConfig,
     /// How webhooks are accepted.
     #[serde(default)]
     pub ingest: IngestConfig,
@@ -421,6 +426,7 @@ impl Config {
             }
         }
         config.console.check(&mut fault);
+        config.notify.check(path, private, &mut fault);
         let main = config.ledger.check(&mut fault);
         for channel in config.channels.iter_mut().filter(|channel| channel.location.is_empty()) {
             channel.location.clone_from(&main);

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::allocation::Policy;
 use crate::answers::FirstAnswers;
+use crate::attention::Attention;
 use crate::buckets::Buckets;
 use crate::catalogue::Catalogues;
 use crate::changes::Changes;
@@ -111,6 +112,9 @@ pub struct Data {
     /// The settings and sealed credentials of the channels that the cluster keeps.
     #[serde(with = "formats::since_3")]
     pub connections: Connections,
+    /// The faults that nodes have reported, and the items that were sent by mail or chat.
+    #[serde(with = "formats::since_3")]
+    pub attention: Attention,
 }
 
 /// An order that must be fetched.
@@ -242,6 +246,9 @@ impl Data {
         self.catalogues.visit(visitor);
         if self.connections != Connections::default() {
             visitor.part("connections", &self.connections);
+        }
+        if self.attention != Attention::default() {
+            visitor.part("attention", &self.attention);
         }
         if !self.names.spaced().is_empty() {
             visitor.part("spaced", self.names.spaced());

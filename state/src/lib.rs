@@ -35,7 +35,7 @@
 //! | `erp` | the stock, the orders and the deliveries of an ERP |
 //! | `allocation`, `policy`, `shares`, `velocity` | how much each channel may show |
 //! | `channel`, `setup`, `leaving` | channels: their definition, changes and removal |
-//! | `queue`, `notices` | topics for external workers, notices for people |
+//! | `queue`, `notices`, `attention` | topics for external workers; notices for people; faults of nodes, and what was mailed |
 //! | `data`, `buckets`, `bytes`, `dedup`, `dues`, `few`, `packed` | the replicated data, its containers and derived lists |
 //! | `limits`, `invariant`, `versions` | bounds, rules that every state keeps, versions of commands |
 #![no_std]
@@ -46,6 +46,7 @@ extern crate alloc;
 
 pub mod allocation;
 pub mod answers;
+pub mod attention;
 mod booking;
 pub mod buckets;
 mod bytes;

@@ -88,6 +88,14 @@ pub const REPORTS_MAX: usize = 64;
 pub const NOTICE_KEEP_MS: Millis = 7 * DAY_MS;
 /// Notices that are kept. Beyond it, the oldest are dropped.
 pub const NOTICES_MAX: usize = 100_000;
+/// Faults that one node reports.
+pub const NODE_FAULTS_MAX: usize = 200;
+/// Characters of the reason of a node's fault, or of a failed message.
+pub const FAULT_LEN_MAX: usize = 1_000;
+/// Recipients of messages about things that wait for a person.
+pub const RECIPIENTS_MAX: usize = 20;
+/// Items that are remembered as sent to one recipient. Beyond it, some are sent again.
+pub const SENT_ITEMS_MAX: usize = 20_000;
 /// Units of one listing that are unlikely to be a single purchase. Up to release 0.2, a smaller difference was no drift.
 pub const DRIFT_MIN: i64 = 3;
 /// How far the clocks of a channel and of the cluster may be apart. Units that were sold or put back on sale within

@@ -406,6 +406,7 @@ impl State {
                 self.catalogue_request(work, &channel, request)
             }
             Command::Connection { channel, event } => self.connection_event(work, &channel, event),
+            Command::Attention(event) => self.data.attention.apply(now, event),
         }
     }
 

@@ -53,6 +53,8 @@ pub enum Feature {
     Closing,
     /// The cluster keeps the settings and credentials of channels, and watches their subscriptions.
     Connections,
+    /// Nodes report their faults, and the cluster remembers what it sent by mail or chat.
+    Attention,
 }
 
 impl Feature {
@@ -66,6 +68,7 @@ impl Feature {
             | Self::Changes
             | Self::Closing
             | Self::Connections
+            | Self::Attention
             | Self::Catalogue => 2,
         }
     }

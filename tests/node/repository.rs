@@ -181,8 +181,10 @@ fn the_commented_settings_of_the_default_config_work() {
     }
     fs::write(dir.path().join("secret"), "whsec_YSBzZWNyZXQgb2YgYSB0ZXN0IDAxMjM0").unwrap();
     fs::write(dir.path().join("key"), "a1".repeat(32)).unwrap();
+    fs::write(dir.path().join("chat"), "https://chat.example/hook").unwrap();
     let text = fs::read_to_string(Path::new(ROOT).join("config.default.toml")).unwrap();
     let text = text.replace("env:STOCKRAFT_BACKUP_KEY", "file:key");
+    let text = text.replace("env:STOCKRAFT_CHAT_URL", "file:chat");
     let is_setting = |line: &&str| {
         let Some(commented) = line.strip_prefix("# ") else { return false };
         let key = commented.split([' ', '=']).next().unwrap_or_default();

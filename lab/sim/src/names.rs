@@ -46,6 +46,7 @@ pub(super) const fn of_command(command: &Command) -> &'static str {
         Command::UseVersion(_) => "command use version",
         Command::PutPlaces { .. } => "command put places",
         Command::CloseChannel { .. } => "command close channel",
+        Command::Attention(_) => "command attention",
         Command::OpenChannel { .. } => "command open channel",
         Command::Catalogue { .. } => "command catalogue",
     }

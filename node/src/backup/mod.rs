@@ -71,8 +71,8 @@ pub async fn run(
                     tracing::info!(index, to = maker.settings.to, "a backup was made and checked");
                 }
                 Err(why) => {
-                    measures.backup.failures.inc();
                     tracing::error!(why, to = maker.settings.to, "no backup was made");
+                    measures.backup.failed(why);
                     tokio::time::sleep(RETRY).await;
                 }
             }

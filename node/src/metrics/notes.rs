@@ -64,6 +64,19 @@ impl Notes {
         notes.get(sku).or_else(|| notes.get(CALLS)).cloned()
     }
 
+    /// The reason why the calls or the polls of a channel fail.
+    #[must_use]
+    pub fn of_api(&self, channel: &str) -> Option<String> {
+        self.of_calls(channel, CHANNEL)
+    }
+
+    /// The reason why a site's webhooks are not believed.
+    #[must_use]
+    pub fn of_sender(&self, channel: &str) -> Option<String> {
+        let notes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        notes.get(channel)?.get(SENDER).cloned()
+    }
+
     fn put(&self, channel: &str, about: &str, why: Option<String>) {
         let mut notes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let notes = notes.entry(channel.into()).or_default();

@@ -15,6 +15,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::allocation::Policy;
+use crate::attention::AttentionEvent;
 use crate::catalogue::{CatalogueFact, CatalogueRequest};
 use crate::changes::ChangeStep;
 use crate::channel::Definition;
@@ -289,6 +290,9 @@ pub enum Command {
         /// The event.
         event: ConnectionEvent,
     },
+    /// The faults of a node, or news of mail or a chat: see [`attention`](crate::attention).
+    #[serde(rename = "since 3: Attention")]
+    Attention(AttentionEvent),
 }
 
 /// A dead letter by its log index and number, and the facts to apply now; `None` forgets the letter.
