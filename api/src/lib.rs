@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `stock`, `stock_at`, `movements`, `skus`, `lifecycle`, `locations`, `reservations`, `shortfalls` | stock |
 //! | `channels`, `manage`, `places`, `listings`, `allocation`, `pushes`, `drifts`, `explain` | channels and what they show |
+//! | `attention` | everything that waits for a person; mail and chat |
 //! | `connect` | the steps that connect a channel, and the cluster's key |
 //! | `imports`, `changes`, `feeds` | files, their previews and their undo |
 //! | `topics`, `messages`, `bodies`, `dead_letters`, `schedules` | the queue |
@@ -16,6 +17,7 @@
 
 mod access;
 mod allocation;
+pub mod attention;
 mod backup;
 mod bodies;
 mod catalogue;
@@ -122,6 +124,8 @@ pub struct AdminApi {
     pub vault: Vault,
     /// Limits on requests that run at once.
     pub turns: Turns,
+    /// The results that are kept between two lists of what waits for a person.
+    pub attention: attention::AttentionCache,
     /// Set a while before this node stops.
     pub is_stopping: Arc<AtomicBool>,
 }
@@ -253,6 +257,7 @@ fn reading() -> OpenApiRouter<AdminApi> {
         .routes(routes!(stock::movements))
         .routes(routes!(shortfalls::list))
         .routes(routes!(notices::list))
+        .routes(routes!(attention::list))
         .routes(routes!(locations::get))
         .routes(routes!(export::export))
         .routes(routes!(orders::list))
@@ -330,6 +335,7 @@ fn writing() -> OpenApiRouter<AdminApi> {
         .routes(routes!(feeds::send))
         .routes(routes!(feeds::accept))
         .routes(routes!(feeds::reject))
+        .routes(routes!(attention::test))
 }
 
 fn operating() -> OpenApiRouter<AdminApi> {

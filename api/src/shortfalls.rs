@@ -67,6 +67,17 @@ fn page(
     Ok(ListPage { items, next: None })
 }
 
+/// The shortfalls of one SKU, with the orders that wait.
+pub(super) fn traced(
+    data: &Data,
+    history: &History,
+    sku: &str,
+) -> Result<Vec<Shortfall>, HistoryError> {
+    let mut search = OwedSearch::new(data, sku);
+    search.run(history)?;
+    Ok(search.found.into_values().collect())
+}
+
 /// A search backwards through the movements of one SKU for units that are still owed.
 struct OwedSearch<'a> {
     data: &'a Data,
@@ -172,7 +183,10 @@ impl<'a> OwedSearch<'a> {
 }
 
 /// The order line that a movement belongs to: its reference consists of the ids of the order and the line.
-fn order_line<'a>(data: &Data, movement: &'a Movement) -> Option<(&'a str, &'a str, OrderLine)> {
+pub(super) fn order_line<'a>(
+    data: &Data,
+    movement: &'a Movement,
+) -> Option<(&'a str, &'a str, OrderLine)> {
     let (channel, reference) = (movement.channel.as_ref()?, movement.reference.as_deref()?);
     // Either id may contain a slash.
     reference.match_indices('/').find_map(|(at, slash)| {

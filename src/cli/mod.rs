@@ -5,6 +5,7 @@
 //! node, in the types of the crate `model`, and `output` prints the answers. `import` sends files.
 
 mod ask;
+mod attention;
 mod catalogue;
 mod cert;
 mod change;
@@ -86,6 +87,9 @@ enum CliCommand {
         #[command(subcommand)]
         command: cluster_command::ClusterCommand,
     },
+    /// Lists everything that waits for a person, with its cure.
+    #[command(after_help = "Example:\n  stockraft attention")]
+    Attention(attention::AttentionArgs),
     /// Reads and changes the ledger.
     #[command(after_help = "Example:\n  stockraft stock receive MUG-01 100 --reference PO-7")]
     Stock {
@@ -225,6 +229,7 @@ async fn run(command: CliCommand) -> Result<(), CommandError> {
         CliCommand::SimMarketplace(options) => Box::pin(sim_marketplace::run(options)).await,
         CliCommand::Check { config } => check(&config),
         CliCommand::Cluster { command } => cluster_command::run(command).await,
+        CliCommand::Attention(args) => attention::run(args).await,
         CliCommand::Stock { command } => stock::run(command).await,
         CliCommand::Sku { command } => Box::pin(sku::run(command)).await,
         CliCommand::Kit { command } => Box::pin(sku::run_kit(command)).await,

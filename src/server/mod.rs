@@ -157,6 +157,7 @@ impl Node {
             vault: Vault::new(keys, member.clone()),
             topics: TopicsClient::start(member, &tasks, stop()),
             turns: api::Turns::default(),
+            attention: api::attention::AttentionCache::default(),
             is_stopping: Arc::default(),
         };
         let is_stopping = Arc::clone(&admin.is_stopping);

@@ -66,6 +66,7 @@ enum PartName {
     Chores,
     Velocities,
     Backups,
+    Attention,
 }
 
 struct RunningPart {
@@ -94,6 +95,7 @@ impl PartName {
             (Self::Chores, settings(&seeds)),
             (Self::Velocities, settings(&["allocation"])),
             (Self::Backups, settings(&["backup"])),
+            (Self::Attention, settings(&["notify", "channel", "backup"])),
         ];
         channels.chain(endpoints).chain(others).collect()
     }
@@ -296,6 +298,10 @@ impl NodeParts {
             PartName::Velocities => {
                 let eyes = (clock, measures);
                 task::spawn_in(tasks, velocity::run(node, config.allocation, member, eyes, stop()));
+            }
+            PartName::Attention => {
+                let admin = AdminApi { config: Arc::clone(config), ..self.admin.clone() };
+                task::spawn_in(tasks, Box::pin(api::attention::run(admin, stop())));
             }
             PartName::Backups => {
                 task::spawn_in(

@@ -5,6 +5,7 @@
 //! | `stock`, `movements`, `orders`, `reservations`, `export` | the ledger |
 //! | `changes`, `feeds` | files, their previews and their undo |
 //! | `channels`, `catalogue`, `mapping`, `explain` | channels and what they show |
+//! | `attention` | everything that waits for a person |
 //! | `queue` | topics, messages and dead letters |
 //! | `cluster`, `access` | members and their check; tokens |
 //! | `page` | shared: lists |
@@ -23,6 +24,7 @@
 )]
 
 pub mod access;
+pub mod attention;
 pub mod catalogue;
 pub mod changes;
 pub mod channels;

@@ -82,13 +82,18 @@ impl AdminApi {
     }
 }
 
+/// Returns true if a change lacks rows, and no more are coming.
+pub(super) fn is_broken_off(change: &Change) -> bool {
+    change.undo.is_none() && !change.is_finished() && now_ms() >= change.touched + RUNNING_MS
+}
+
 fn details(id: u64, change: &Change) -> ChangeDetails {
     let status = match &change.undo {
         Some(_) if change.pieces > 0 => "undoing",
         Some(_) => "undone",
         None if change.is_finished() => "done",
-        None if now_ms() < change.touched + RUNNING_MS => "running",
-        None => "unfinished",
+        None if is_broken_off(change) => "unfinished",
+        None => "running",
     };
     let header = &change.header;
     let can_undo = change.undo.is_none() && !change.is_final;

@@ -47,6 +47,12 @@ impl AdminApi {
     }
 }
 
+/// Returns true if no file has come for twice the usual time.
+pub(crate) fn is_late(feed: &StockFeed) -> bool {
+    let last = feed.tried.unwrap_or(feed.since);
+    feed.settings.every_ms.is_some_and(|every| now_ms() > last + 2 * every)
+}
+
 fn details(data: &Data, name: &str, feed: &StockFeed) -> FeedDetails {
     let FeedSettings { source, every_ms, reading, zeroes_missing, creates_skus, is_trusted } =
         &feed.settings;
@@ -58,7 +64,7 @@ fn details(data: &Data, name: &str, feed: &StockFeed) -> FeedDetails {
         ("held", Some(format!("its file of {} is held: {}. {cure}", rfc3339(held.at), held.why)))
     } else if let Some(fault) = &feed.fault {
         ("failing", Some(format!("its levels stay as they were: {fault}")))
-    } else if every_ms.is_some_and(|every| now_ms() > last + 2 * every) {
+    } else if is_late(feed) {
         ("late", Some(format!("no file has come since {}: ask its sender", rfc3339(last))))
     } else {
         (if feed.tried.is_some() { "ok" } else { "new" }, feed.wrong_rows.clone())

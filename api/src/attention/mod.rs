@@ -1,0 +1,142 @@
+//! `/v1/attention`: everything that waits for a person.
+//!
+//! This module alone decides what is wrong. The console, the command line, mail and chat only show its list. The list is
+//! derived from this node's replica and asks no other node, so it is there without a majority.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `findings` | the kinds of items, and the list while it is made |
+//! | `oversold`, `orders`, `goods`, `shops`, `servers` | the items |
+//! | `faults` | faults that only one node sees, and their way to the others |
+//! | `notify` | mail and chat |
+
+mod faults;
+mod findings;
+mod goods;
+mod notify;
+mod orders;
+mod oversold;
+mod servers;
+mod shops;
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use axum::extract::State;
+use state::attention::NodeFault;
+use state::versions::Feature;
+use tokio_util::sync::CancellationToken;
+
+use crate::extract::{Json, Query};
+use crate::{AdminApi, Problem};
+use base::clock::now_ms;
+use findings::Findings;
+use model::attention::{AttentionList, AttentionQuery, TestMessage};
+
+/// Items of each kind, if a request names no number, and at most.
+const ITEMS_USUAL: usize = 20;
+const ITEMS_MAX: usize = 500;
+/// A list is shared for this many times as long as it took to make, so open pages take a bounded part of a processor.
+const SHARED_FACTOR: u32 = 20;
+const SHARED_MAX: Duration = Duration::from_secs(2);
+
+/// The results that a node keeps between two lists.
+#[derive(Clone, Default)]
+pub struct AttentionCache(Arc<Cached>);
+
+#[derive(Default)]
+struct Cached {
+    /// Locked while a list is made, so that requests that come meanwhile can share it.
+    shared: tokio::sync::Mutex<Option<SharedList>>,
+    open_orders: Mutex<orders::OpenOrders>,
+    oversold: Mutex<oversold::TracedSkus>,
+    /// The faults of this node. They are listed here also while they cannot be committed.
+    own_faults: Mutex<Vec<NodeFault>>,
+}
+
+struct SharedList {
+    list: AttentionList,
+    limit: usize,
+    until: Instant,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Reports this node's faults, and sends messages while it leads, until `stop`.
+pub async fn run(admin: AdminApi, stop: CancellationToken) {
+    tokio::join!(stop.run_until_cancelled(faults::report(&admin)), notify::run(&admin, &stop));
+}
+
+/// Makes the list, with up to `limit` items of each kind.
+async fn make(admin: &AdminApi, limit: usize) -> Result<AttentionList, Problem> {
+    let (status, cache) = (admin.raft.status(), Arc::clone(&admin.attention.0));
+    let mut found = Findings::new(limit, now_ms());
+    // The derived lists are no part of a frozen state, so they are read under the lock.
+    let (short, open, alarm, recipients, awaits_upgrade) = {
+        let replica = admin.read();
+        let (state, data) = (replica.state(), replica.state().data());
+        let recipients = notify::details(&admin.config.notify, &data.attention);
+        let alarm = servers::alarm(&mut found, &status, data);
+        servers::members(&mut found, &status);
+        servers::recipients(&mut found, &recipients, data);
+        faults::list(&mut found, &status, data, &lock(&cache.own_faults));
+        shops::list(&mut found, &status, state);
+        orders::deliveries(&mut found, state);
+        let short: Vec<_> = state.short().iter().cloned().collect();
+        let awaits_upgrade = data.seeded && !state.uses(Feature::Attention);
+        (short, orders::open_ranks(state), alarm, recipients, awaits_upgrade)
+    };
+    let made = admin.look(move |frozen, history| {
+        let data = &frozen.data;
+        let traced = lock(&cache.oversold).list(&mut found, data, history, &short);
+        let covered = traced.and_then(|()| oversold::covered(data, history));
+        let covered = covered.map_err(|error| Problem::internal(error.to_string()))?;
+        lock(&cache.open_orders).list(&mut found, data, &open);
+        goods::list(&mut found, data);
+        let groups = found.into_groups();
+        let total = groups.iter().map(|group| group.total).sum();
+        Ok(AttentionList { total, alarm, groups, covered, recipients, awaits_upgrade })
+    });
+    made.await
+}
+
+/// Everything that waits for a person, the most urgent first.
+///
+/// Each item has a sentence and a cure. The node answers from its own replica, also without a majority.
+#[utoipa::path(get, path = "/v1/attention", operation_id = "list_attention", tag = "stock",
+    params(AttentionQuery), responses((status = 200, body = AttentionList)))]
+pub(super) async fn list(
+    State(admin): State<AdminApi>,
+    Query(query): Query<AttentionQuery>,
+) -> Result<Json<AttentionList>, Problem> {
+    let limit = query.limit.unwrap_or(ITEMS_USUAL).clamp(1, ITEMS_MAX);
+    let mut shared = admin.attention.0.shared.lock().await;
+    let began = Instant::now();
+    let serves =
+        |shared: &&SharedList| query.recent && shared.limit == limit && began < shared.until;
+    if let Some(shared) = shared.as_ref().filter(serves) {
+        return Ok(Json(shared.list.clone()));
+    }
+    let list = make(&admin, limit).await?;
+    let until = Instant::now() + (began.elapsed() * SHARED_FACTOR).min(SHARED_MAX);
+    *shared = Some(SharedList { list: list.clone(), limit, until });
+    Ok(Json(list))
+}
+
+/// Sends a test message to the mail addresses and the chats in this node's config.
+///
+/// A recipient that did not take it has a `failure`.
+#[utoipa::path(post, path = "/v1/attention/test", operation_id = "send_test_message", tag = "stock",
+    responses((status = 200, body = TestMessage),
+        (status = 422, description = "The config names no recipient", body = Problem)))]
+pub(super) async fn test(State(admin): State<AdminApi>) -> Result<Json<TestMessage>, Problem> {
+    let recipients = Box::pin(notify::test(&admin)).await;
+    if recipients.is_empty() {
+        let why = "nobody is told: add `mail` or `chat` to the section [notify] of each node's config file, and have \
+                   the nodes reload it (SIGHUP)";
+        return Err(Problem::unprocessable("no_recipient", why));
+    }
+    Ok(Json(TestMessage { recipients }))
+}

@@ -1,0 +1,63 @@
+//! Sending by SMTP. A mail is plain text, and no header has foreign text.
+
+use lettre::message::Mailbox;
+use lettre::message::header::{ContentType, HeaderName, HeaderValue};
+use lettre::transport::smtp::authentication::Credentials;
+use lettre::transport::smtp::client::{Certificate, Tls, TlsParameters};
+use lettre::{Address, AsyncSmtpTransport, AsyncTransport as _, Tokio1Executor};
+
+use super::message::Message;
+use config::{MailConfig, MailSecurity};
+
+type Failure = Box<dyn std::error::Error + Send + Sync>;
+
+pub(super) async fn send(config: &MailConfig, message: &Message<'_>) -> Result<(), String> {
+    let sent = async { Ok::<_, Failure>(transport(config)?.send(mail(config, message)?).await?) };
+    sent.await.map(drop).map_err(|error| {
+        let why = format!("{}: {error}", config.server);
+        // A server may repeat the password in its refusal.
+        config.password.iter().fold(why, |why, password| why.replace(password.expose(), "…"))
+    })
+}
+
+fn transport(config: &MailConfig) -> Result<AsyncSmtpTransport<Tokio1Executor>, Failure> {
+    let parameters = || -> Result<TlsParameters, Failure> {
+        let mut parameters = TlsParameters::builder(config.host().into());
+        if let Some(ca) = &config.ca {
+            parameters =
+                parameters.add_root_certificate(Certificate::from_pem(&std::fs::read(ca)?)?);
+        }
+        Ok(parameters.build_rustls()?)
+    };
+    let tls = match config.security() {
+        MailSecurity::Starttls => Tls::Required(parameters()?),
+        MailSecurity::Tls => Tls::Wrapper(parameters()?),
+        MailSecurity::Plain => Tls::None,
+    };
+    let transport = AsyncSmtpTransport::<Tokio1Executor>::builder_dangerous(config.host());
+    let mut transport = transport.port(config.port()).tls(tls);
+    if let Some((user, password)) = config.user.as_ref().zip(config.password.as_ref()) {
+        transport = transport.credentials(Credentials::new(user.clone(), password.expose().into()));
+    }
+    Ok(transport.build())
+}
+
+fn mail(config: &MailConfig, message: &Message<'_>) -> Result<lettre::Message, Failure> {
+    let from: Address = config.from.parse()?;
+    let id = crate::random_id().map_err(|problem| problem.detail().to_string())?;
+    // This header keeps out-of-office replies away (RFC 3834).
+    let automatic =
+        HeaderValue::new(HeaderName::new_from_ascii_str("Auto-Submitted"), "auto-generated".into());
+    let mut mail = lettre::Message::builder()
+        .message_id(Some(format!("<{id}@{}>", from.domain())))
+        .from(Mailbox::new(Some("stockraft".into()), from))
+        .subject(&message.subject)
+        .raw_header(automatic)
+        .header(ContentType::TEXT_PLAIN);
+    for to in &config.to {
+        mail = mail.to(Mailbox::new(None, to.parse()?));
+    }
+    let mut lines = message.lines(true);
+    lines.push(message.ending.clone());
+    Ok(mail.body(lines.join("\n"))?)
+}

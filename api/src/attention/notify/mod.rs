@@ -1,0 +1,300 @@
+//! Mail and chat messages about the items of the list.
+//!
+//! The leader sends, and then commits which items each recipient took. So a new leader sends exactly the rest. A leader
+//! that dies between the two steps causes one message to be sent twice; the other order would lose it.
+//!
+//! `message` has the text. `mail` and `chat` send it.
+
+mod chat;
+mod mail;
+mod message;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use cluster::{NodeStatus, Role};
+use futures::future::join_all;
+use sha2::{Digest as _, Sha256};
+use state::attention::{Attention, AttentionEvent, Recipient, RecipientEvent, shortened};
+use state::limits::MINUTE_MS;
+use state::versions::Feature;
+use state::{Command, Millis};
+use tokio_util::sync::CancellationToken;
+
+use super::ITEMS_MAX;
+use crate::{AdminApi, Problem};
+use base::clock::{now_ms, rfc3339};
+use config::{ChatConfig, MailConfig, NotifyConfig};
+use message::Message;
+use model::attention::{AttentionItem, AttentionList, RecipientDetails};
+
+/// The bounds of the time between two looks at the list.
+const LOOK_MS_MIN: Millis = 250;
+const LOOK_MS_MAX: Millis = 5_000;
+/// How long a recipient may take for a message.
+const SEND_TIMEOUT: Duration = Duration::from_secs(15);
+/// The bounds of the pause after a failed send. It doubles with each failure.
+const RETRY_MS_MIN: Millis = 1_000;
+const RETRY_MS_MAX: Millis = 5 * MINUTE_MS;
+/// The shortest loss of the majority that is sent.
+const OUTAGE_MS_MIN: Millis = 5_000;
+
+/// A recipient in the config.
+#[derive(Clone, Copy)]
+enum Target<'a> {
+    Mail(&'a MailConfig),
+    Chat(&'a ChatConfig),
+}
+
+impl<'a> Target<'a> {
+    fn all(config: &'a NotifyConfig) -> impl Iterator<Item = Self> {
+        config.mail.iter().map(Self::Mail).chain(config.chats.iter().map(Self::Chat))
+    }
+
+    fn name(self) -> &'a str {
+        match self {
+            Self::Mail(_) => NotifyConfig::MAIL,
+            Self::Chat(chat) => &chat.name,
+        }
+    }
+
+    fn details(self, attention: &Attention) -> RecipientDetails {
+        let known = attention.recipients.get(self.name());
+        let description = match self {
+            Self::Mail(mail) => mail.to.join(", "),
+            Self::Chat(chat) => format!("the chat {} ({:?})", chat.name, chat.kind),
+        };
+        RecipientDetails {
+            name: self.name().into(),
+            description,
+            sent: known.and_then(|known| known.sent_at).map(rfc3339),
+            failure: known.and_then(|known| Some(known.failure.as_ref()?.why.clone())),
+        }
+    }
+
+    async fn send(self, message: &Message<'_>) -> Result<(), String> {
+        let send = async {
+            match self {
+                Self::Mail(config) => mail::send(config, message).await,
+                Self::Chat(config) => chat::send(config, message).await,
+            }
+        };
+        let sent = tokio::time::timeout(SEND_TIMEOUT, Box::pin(send)).await;
+        let sent = sent.unwrap_or_else(|_| Err(format!("no answer within {SEND_TIMEOUT:?}")));
+        sent.inspect_err(|why| {
+            tracing::warn!(recipient = self.name(), why, "a message was not sent")
+        })
+    }
+}
+
+/// The recipients in a config.
+pub(super) fn details(config: &NotifyConfig, attention: &Attention) -> Vec<RecipientDetails> {
+    Target::all(config).map(|target| target.details(attention)).collect()
+}
+
+async fn commit(admin: &AdminApi, name: &str, event: RecipientEvent) -> Result<(), Problem> {
+    admin.change(&Command::Attention(AttentionEvent::Recipient { name: name.into(), event })).await
+}
+
+/// Sends a test message to each recipient.
+pub(super) async fn test(admin: &AdminApi) -> Vec<RecipientDetails> {
+    let message = &Message::test(&admin.config.notify);
+    let mut sends = Vec::new();
+    for target in Target::all(&admin.config.notify) {
+        sends.push(async move {
+            let failure = target.send(message).await.err();
+            let event =
+                failure.clone().map_or(RecipientEvent::Sent(Vec::new()), RecipientEvent::Failed);
+            // The result is in the answer, also if it cannot be committed.
+            if admin.raft.status().has_majority() {
+                let _ = commit(admin, target.name(), event).await;
+            }
+            RecipientDetails { failure, ..target.details(&admin.read().state().data().attention) }
+        });
+    }
+    join_all(sends).await
+}
+
+/// The key under which an item counts as sent. Another order of an oversold SKU is news too.
+fn key(item: &AttentionItem) -> u64 {
+    let order = item.order.as_deref().unwrap_or_default();
+    let hash = Sha256::digest([&item.id, order].join("\0"));
+    hash.first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
+}
+
+/// Sends messages until `stop`. A message that is on its way is finished and committed first.
+pub(super) async fn run(admin: &AdminApi, stop: &CancellationToken) {
+    let config = &admin.config.notify;
+    let mut senders: Vec<_> =
+        Target::all(config).map(|target| Sender::new(admin, target)).collect();
+    let look = Duration::from_millis((config.gather.0 / 4).clamp(LOOK_MS_MIN, LOOK_MS_MAX));
+    let mut had_majority_at = now_ms();
+    while !senders.is_empty() && stop.run_until_cancelled(tokio::time::sleep(look)).await.is_some()
+    {
+        let status = admin.raft.status();
+        let done = if is_cut_off(&status) {
+            let is_lasting = now_ms() >= had_majority_at + config.gather.0.max(OUTAGE_MS_MIN);
+            tell_outage(admin, &status, &mut senders, is_lasting).await
+        } else {
+            had_majority_at = now_ms();
+            lead(admin, &status, &mut senders).await
+        };
+        if let Err(problem) = done {
+            tracing::debug!(?problem, "messages wait for the cluster");
+        }
+    }
+}
+
+fn is_cut_off(status: &NodeStatus) -> bool {
+    status.role != Role::Uninitialised && !status.removed && !status.has_majority()
+}
+
+/// Without a majority there is no leader and no commit. So the first member in reach sends, and remembers that itself.
+async fn tell_outage(
+    admin: &AdminApi,
+    status: &NodeStatus,
+    senders: &mut [Sender<'_>],
+    is_lasting: bool,
+) -> Result<(), Problem> {
+    let first = status.members.iter().find(|known| known.reachable).map(|known| known.member.id);
+    if is_lasting && first == Some(status.id) && senders.iter().any(|of| !of.has_told_outage) {
+        let list = super::make(admin, 1).await?;
+        let is_alarm = |item: &AttentionItem| Some(&item.text) == list.alarm.as_ref();
+        if list.alarm.is_some() {
+            let message = Message::of(&admin.config.notify, &list, is_alarm);
+            for sender in senders.iter_mut().filter(|sender| !sender.has_told_outage) {
+                sender.has_told_outage = matches!(sender.send(&message).await, Some(Ok(())));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Sends the news to each recipient, if this node leads.
+async fn lead(
+    admin: &AdminApi,
+    status: &NodeStatus,
+    senders: &mut [Sender<'_>],
+) -> Result<(), Problem> {
+    let is_leader = status.role == Role::Leader && admin.read().state().uses(Feature::Attention);
+    for sender in &mut *senders {
+        sender.has_told_outage = false;
+        sender.commit_sent().await?;
+        if !is_leader {
+            sender.changed_at.clear();
+        }
+    }
+    if !is_leader {
+        return Ok(());
+    }
+    // A new leader may not have applied what the former one sent.
+    admin.barrier().await?;
+    let mut recipients = admin.read().state().data().attention.recipients.clone();
+    let list = super::make(admin, ITEMS_MAX).await?;
+    let mut rounds = Vec::new();
+    for sender in senders {
+        let known = recipients.remove(sender.target.name()).unwrap_or_default();
+        rounds.push(sender.round(&list, known));
+    }
+    let done = join_all(rounds).await;
+    for name in recipients.keys() {
+        commit(admin, name, RecipientEvent::Removed).await?;
+    }
+    done.into_iter().collect()
+}
+
+/// The sending to one recipient.
+struct Sender<'a> {
+    admin: &'a AdminApi,
+    target: Target<'a>,
+    /// Since when each item is listed and not sent, or sent and no longer listed.
+    changed_at: BTreeMap<u64, Millis>,
+    /// Items that were sent, until that is committed.
+    uncommitted: Vec<u64>,
+    retry_at: Millis,
+    retry_ms: Millis,
+    has_told_outage: bool,
+}
+
+impl<'a> Sender<'a> {
+    const fn new(admin: &'a AdminApi, target: Target<'a>) -> Self {
+        Self {
+            admin,
+            target,
+            changed_at: BTreeMap::new(),
+            uncommitted: Vec::new(),
+            retry_at: 0,
+            retry_ms: RETRY_MS_MIN,
+            has_told_outage: false,
+        }
+    }
+
+    /// Sends a message; `None` during the pause after a failure.
+    async fn send(&mut self, message: &Message<'_>) -> Option<Result<(), String>> {
+        if now_ms() < self.retry_at {
+            return None;
+        }
+        let sent = self.target.send(message).await;
+        (self.retry_at, self.retry_ms) = match sent {
+            Ok(()) => (0, RETRY_MS_MIN),
+            Err(_) => (now_ms() + self.retry_ms, (2 * self.retry_ms).min(RETRY_MS_MAX)),
+        };
+        Some(sent)
+    }
+
+    async fn commit_sent(&mut self) -> Result<(), Problem> {
+        if !self.uncommitted.is_empty() {
+            let event = RecipientEvent::Sent(self.uncommitted.clone());
+            commit(self.admin, self.target.name(), event).await?;
+            self.uncommitted.clear();
+        }
+        Ok(())
+    }
+
+    /// Compares the list with the items that were sent, and acts on differences that have lasted.
+    async fn round(&mut self, list: &AttentionList, known: Recipient) -> Result<(), Problem> {
+        let (admin, name, now) = (self.admin, self.target.name(), now_ms());
+        let config = &admin.config.notify;
+        // A recipient that takes a message does not fail any more.
+        let own_failure = format!("notification/{name}");
+        let items = list.groups.iter().flat_map(|group| &group.items);
+        let listed: BTreeSet<u64> = items.filter(|item| item.id != own_failure).map(key).collect();
+        let new: BTreeSet<u64> =
+            listed.iter().filter(|key| !known.sent.contains_key(key)).copied().collect();
+        let gone = known.sent.iter().filter(|(key, sent)| !sent.has_ended && !listed.contains(key));
+        let mut gone: Vec<u64> = gone.map(|(key, _)| *key).collect();
+        let since = |key: &u64| (*key, self.changed_at.get(key).copied().unwrap_or(now));
+        self.changed_at = new.iter().chain(&gone).map(since).collect();
+        let has_lasted =
+            |key: &u64| self.changed_at.get(key).is_some_and(|at| now >= at + config.gather.0);
+        gone.retain(has_lasted);
+        let is_due = new.iter().any(has_lasted);
+        if !gone.is_empty() {
+            self.changed_at.retain(|key, _| gone.binary_search(key).is_err());
+            commit(admin, name, RecipientEvent::Ended(gone)).await?;
+        }
+        let past = known
+            .sent
+            .iter()
+            .filter(|(_, of)| of.has_ended && now >= of.at + config.repeat_after.0);
+        let past: Vec<u64> = past.map(|(key, _)| *key).collect();
+        if !past.is_empty() {
+            commit(admin, name, RecipientEvent::Forgotten(past)).await?;
+        }
+        if !is_due {
+            return Ok(());
+        }
+        let message = Message::of(config, list, |item| new.contains(&key(item)));
+        match self.send(&message).await {
+            Some(Ok(())) => {
+                self.changed_at.retain(|key, _| !new.contains(key));
+                self.uncommitted = new.into_iter().collect();
+                self.commit_sent().await
+            }
+            Some(Err(why)) if known.failure.is_none_or(|known| known.why != shortened(&why)) => {
+                commit(admin, name, RecipientEvent::Failed(why)).await
+            }
+            _ => Ok(()),
+        }
+    }
+}

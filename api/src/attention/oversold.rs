@@ -1,0 +1,163 @@
+//! SKUs that are oversold, and those that were, with the orders that caused it.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use state::connections::Stage;
+use state::ledger::{MovementKind, Stock};
+use state::notices::{NoticeEvent, shortfalls};
+use state::{Data, Id, Millis};
+
+use super::findings::{Findings, ItemKind, item, named, product};
+use super::orders::order_name;
+use crate::changes::preview::counted;
+use crate::shortfalls::{order_line, traced};
+use model::attention::AttentionItem;
+use node::replica::history::{History, HistoryError};
+
+/// Orders that one sentence names.
+const ORDERS_MAX: usize = 3;
+/// Covered oversells that are listed, and the movements that are read for each.
+const COVERED_MAX: usize = 20;
+const COVERED_LINES_MAX: usize = 100;
+
+/// The items of oversold SKUs, each with the log index of the SKU's newest movement. The search for the orders reads
+/// the history, so it is repeated only after a movement.
+#[derive(Default)]
+pub(super) struct TracedSkus(BTreeMap<Id, (u64, AttentionItem)>);
+
+/// The channel and the id of an order.
+type OrderKey = (String, String);
+
+impl TracedSkus {
+    /// Lists the oversold ones among SKUs with a shortfall, the latest first.
+    pub(super) fn list(
+        &mut self,
+        found: &mut Findings,
+        data: &Data,
+        history: &History,
+        short: &[Id],
+    ) -> Result<(), HistoryError> {
+        self.0.retain(|sku, _| short.binary_search(sku).is_ok());
+        let is_connecting = data.connections.known.values().any(|known| known.stage < Stage::Done);
+        let stocks = short.iter().filter_map(|sku| Some((sku, data.stock.get(sku)?)));
+        let oversold = stocks.filter(|(_, stock)| is_oversold(stock, is_connecting));
+        let mut oversold: Vec<_> = oversold.map(|(sku, stock)| (stock.newest, sku)).collect();
+        oversold.sort_unstable_by_key(|(newest, sku)| (Reverse(*newest), *sku));
+        for (newest, sku) in oversold.iter().take(found.limit) {
+            if self.0.get(*sku).is_none_or(|(known, _)| known != newest) {
+                self.0.insert(Id::clone(sku), (*newest, oversold_item(data, history, sku)?));
+            }
+        }
+        let items = oversold.iter().filter_map(|(_, sku)| Some(self.0.get(*sku)?.1.clone()));
+        found.add_first(ItemKind::Oversold, oversold.len(), items);
+        Ok(())
+    }
+}
+
+/// Returns false for allowed backorders, and for the open orders of a new shop, which come before its opening count.
+fn is_oversold(stock: &Stock, is_connecting: bool) -> bool {
+    let is_blank = stock.levels.values().all(|level| !level.is_counted && level.on_hand <= 0);
+    !(is_blank && is_connecting) && shortfalls(stock).values().any(|units| *units > stock.backorder)
+}
+
+fn oversold_item(data: &Data, history: &History, sku: &str) -> Result<AttentionItem, HistoryError> {
+    let short = traced(data, history, sku)?;
+    let units: i64 = short.iter().map(|at| at.units).sum();
+    let owed = || short.iter().flat_map(|at| &at.orders);
+    let orders = owed().filter_map(|owed| owed.channel.clone().zip(owed.order.clone())).collect();
+    let has_locations = data.stock.get(sku).is_some_and(|stock| stock.levels.len() > 1);
+    let locations: Vec<_> = short.iter().map(|at| named(&at.location)).collect();
+    let at = if has_locations { format!(" at {}", locations.join(" and ")) } else { String::new() };
+    let text = format!("{} is short by {}{at}", product(data, sku), counted(units, "unit"));
+    let cure = "Receive more, or cancel an order in its shop. If the units are on the shelf, correct the quantity.";
+    Ok(AttentionItem {
+        since: owed().map(|owed| owed.time.clone()).min(),
+        sku: Some(sku.into()),
+        units: Some(units),
+        ..with_orders(data, item(sku, None, text, cure), orders)
+    })
+}
+
+/// Ends an item's sentence with its orders, of which the first is the newest.
+fn with_orders(data: &Data, item: AttentionItem, mut orders: Vec<OrderKey>) -> AttentionItem {
+    orders.dedup();
+    let name = |(channel, order): &OrderKey| order_name(data, channel, order);
+    let mut names: Vec<_> = orders.iter().take(ORDERS_MAX).map(name).collect();
+    names.extend((orders.len() > ORDERS_MAX).then(|| "and more".into()));
+    let text = match names.len() {
+        0 => format!("{}.", item.text),
+        1 => format!("{}, for order {}.", item.text, names.concat()),
+        _ => format!("{}, for orders {}.", item.text, names.join(", ")),
+    };
+    let (channel, order) = orders.into_iter().next().unzip();
+    AttentionItem { text, channel, order, ..item }
+}
+
+/// A shortfall that has ended, by the log indices of its two notices.
+struct Episode<'a> {
+    sku: &'a str,
+    location: &'a str,
+    units: i64,
+    since: Millis,
+    began: u64,
+    ended: u64,
+}
+
+/// The newest shortfalls of which the cluster still has both notices.
+pub(super) fn covered(data: &Data, history: &History) -> Result<Vec<AttentionItem>, HistoryError> {
+    let mut notices: Vec<_> = data.notices.entries().iter().collect();
+    notices.retain(|(_, notice)| {
+        matches!(notice.event, NoticeEvent::Shortfall { .. } | NoticeEvent::Covered { .. })
+    });
+    notices.sort_unstable_by_key(|(place, _)| Reverse(**place));
+    let (mut ends, mut items) = (BTreeMap::new(), Vec::new());
+    for ((index, _), notice) in notices {
+        let current = data.current_sku(&notice.sku);
+        match &notice.event {
+            NoticeEvent::Covered { location } => {
+                ends.insert((current, location), (*index, notice.sku.as_str()));
+            }
+            NoticeEvent::Shortfall { location, units } => {
+                let Some((ended, sku)) = ends.remove(&(current, location)) else { continue };
+                let (units, since, began) = (*units, notice.time, *index);
+                let episode = Episode { sku, location, units, since, began, ended };
+                items.extend(episode.item(data, history)?);
+            }
+            _ => {}
+        }
+        if items.len() == COVERED_MAX {
+            break;
+        }
+    }
+    Ok(items)
+}
+
+impl Episode<'_> {
+    /// The item, unless the shortfall was an allowed backorder.
+    fn item(&self, data: &Data, history: &History) -> Result<Option<AttentionItem>, HistoryError> {
+        let (mut orders, mut units) = (Vec::new(), self.units);
+        for line in history.of_sku(self.sku, self.ended).take(COVERED_LINES_MAX) {
+            let (index, movement, _) = line?;
+            if index < self.began {
+                break;
+            }
+            if movement.location != self.location || movement.available >= 0 {
+                continue;
+            }
+            units = units.max(-movement.available);
+            if movement.kind == MovementKind::Sale {
+                let order = order_line(data, &movement).map(|(order, ..)| order.to_string());
+                orders.extend(movement.channel.clone().zip(order));
+            }
+        }
+        let sku = data.current_sku(self.sku);
+        if data.stock.get(sku).is_some_and(|stock| units <= stock.backorder) {
+            return Ok(None);
+        }
+        let id = format!("covered/{}/{}/{sku}", self.began, self.location);
+        let text = format!("{} was short by {}", product(data, sku), counted(units, "unit"));
+        let item = with_orders(data, item(&id, Some(self.since), text, "It is covered."), orders);
+        Ok(Some(AttentionItem { sku: Some(sku.into()), units: Some(units), ..item }))
+    }
+}
