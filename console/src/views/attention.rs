@@ -1,5 +1,278 @@
-//! The page `attention`.
+//! The page `attention`: everything that waits for a person, with its cure.
+
+use askama::Template;
+use serde::Deserialize;
 
 use super::Route;
+use crate::filters::{self, address, counted, grouped, isolated};
+use crate::reply::{Done, Outcome, Refusal, page, parts};
+use crate::visit::{Visit, header};
+use client::ApiCall;
+use model::attention::{AttentionGroup, AttentionItem, AttentionList, AttentionQuery, TestMessage};
+use model::channels::PushRequest;
+use model::feeds::FeedResult;
+use model::orders::OrderClosing;
+use model::queue::{Concerned, DELIVERIES_TOPIC, Redrive};
+use model::stock::Locations;
 
-pub(super) const ROUTES: &[Route] = routes![];
+pub(super) const ROUTES: &[Route] = routes![
+    page "attention" => list,
+    page "attention/summary" => summary,
+    action "attention/difference" => decide,
+    action "attention/feed" => feed,
+    action "attention/order" => close_order,
+    action "attention/resume" => resume,
+    action "attention/push" => push,
+    action "attention/retry" => retry,
+    action "attention/location" => keep_location,
+    action "attention/test" => test,
+];
+
+/// Items of each kind. With more, a page with all kinds would be too large.
+const ITEMS_MAX: usize = 10;
+/// Items on the page of one kind.
+const KIND_ITEMS_MAX: usize = 100;
+
+#[derive(Template)]
+#[template(path = "attention.html")]
+struct AttentionPage {
+    list: AttentionList,
+    /// The only kind that is shown.
+    kind: Option<String>,
+    may_write: bool,
+}
+
+#[derive(Template)]
+#[template(path = "attention_summary.html")]
+struct Summary {
+    list: AttentionList,
+}
+
+/// A button of an item: an action, or a link to the page that has the cure.
+struct Button {
+    label: String,
+    address: String,
+    is_action: bool,
+}
+
+fn link(label: &str, path: &str, fields: &[(&str, &str)]) -> Button {
+    Button { label: label.into(), address: address(path, fields), is_action: false }
+}
+
+fn action(label: &str, path: &str, fields: &[(&str, &str)]) -> Button {
+    Button { is_action: true, ..link(label, &format!("attention/{path}"), fields) }
+}
+
+impl AttentionPage {
+    fn shows(&self, group: &AttentionGroup) -> bool {
+        self.kind.as_ref().is_none_or(|kind| *kind == group.kind)
+    }
+
+    /// An id for an element. That of an item may hold any text.
+    fn element(item: &AttentionItem) -> String {
+        let id =
+            percent_encoding::utf8_percent_encode(&item.id, percent_encoding::NON_ALPHANUMERIC);
+        format!("item-{id}")
+    }
+
+    fn buttons(&self, kind: &str, item: &AttentionItem) -> Vec<Button> {
+        let mut buttons = buttons(kind, item);
+        buttons.retain(|button| self.may_write || !button.is_action);
+        buttons
+    }
+}
+
+#[rustfmt::skip]
+fn buttons(kind: &str, item: &AttentionItem) -> Vec<Button> {
+    let [channel, sku, order, feed, drift, location] =
+        [("channel", &item.channel), ("sku", &item.sku), ("order", &item.order), ("feed", &item.feed),
+            ("drift", &item.drift), ("location", &item.location)]
+        .map(|(name, value)| (name, value.as_deref().unwrap_or_default()));
+    let (yes, no) = (("accept", "true"), ("accept", "false"));
+    let shop = link("Open the shop", "channels/channel", &[channel]);
+    let goods = link("Open the SKU", "stock/sku", &[sku]);
+    let sale = item.order.as_ref().map(|_| link("Open the order", "orders/order", &[channel, order]));
+    match kind {
+        "oversold" | "covered" => sale.into_iter().chain([goods]).collect(),
+        "credentials" => vec![link("Enter credentials", "channels/connect", &[channel]), shop],
+        "not_updated" => vec![action("Update again", "resume", &[channel]), shop],
+        "not_booked" => {
+            vec![action("Try again", "retry", &[channel]), link("See them", "system/topic", &[("topic", DELIVERIES_TOPIC)])]
+        }
+        "refused" => vec![action("Try again", "push", &[channel, sku]), goods],
+        "difference" => {
+            let units = item.units.unwrap_or_default();
+            let side = if item.location.is_some() { "ERP" } else { "shop" };
+            let accept = format!("The {side} is right: book {}{}", if units > 0 { "+" } else { "" }, grouped(units));
+            vec![action(&accept, "difference", &[drift, yes]), action("The stock is right", "difference", &[drift, no]), goods]
+        }
+        "feed_held" => vec![action("Book the file", "feed", &[feed, yes]), action("Drop it", "feed", &[feed, no])],
+        "feed_failing" => vec![link("See the changes", "changes", &[])],
+        "unfinished_change" => {
+            vec![link("Open the change", "changes/change", &[("id", &item.change.unwrap_or_default().to_string())])]
+        }
+        "open_order" => {
+            let close = |label, outcome| action(label, "order", &[channel, order, ("outcome", outcome)]);
+            [close("It was shipped", "shipped"), close("It was cancelled", "cancelled")].into_iter().chain(sale).collect()
+        }
+        "erp_delivery" => sale.into_iter().collect(),
+        "unlinked" => vec![link("Link listings", "channels/link", &[channel])],
+        "uncounted" => vec![link("Count stock", "count", &[]), shop],
+        "watching" => vec![link("Go live", "channels/live", &[channel]), shop],
+        "unsold_location" => vec![action("It is meant so", "location", &[location, yes]), goods],
+        "notification" => vec![action("Try again", "test", &[])],
+        _ if item.channel.is_some() => vec![shop],
+        _ => vec![link("Open System", "system", &[])],
+    }
+}
+
+async fn fetch(visit: &Visit, limit: usize, recent: bool) -> Result<AttentionList, Refusal> {
+    let query = AttentionQuery { limit: Some(limit), recent };
+    visit.fetch(ApiCall::get(&["v1", "attention"]).query(&query)).await
+}
+
+async fn list(visit: &Visit) -> Outcome {
+    #[derive(Deserialize)]
+    struct Input {
+        kind: Option<String>,
+    }
+    let Input { kind } = visit.input()?;
+    // The page after an action must show its effect, so only a refresh takes a shared list.
+    let is_refresh = header(&visit.parts.headers, "console-refresh").is_some();
+    let list =
+        fetch(visit, if kind.is_some() { KIND_ITEMS_MAX } else { ITEMS_MAX }, is_refresh).await?;
+    let kind = kind.filter(|kind| list.groups.iter().any(|group| group.kind == *kind));
+    page("Needs you", &AttentionPage { list, kind, may_write: visit.may("write") })
+}
+
+async fn summary(visit: &Visit) -> Outcome {
+    parts(&Summary { list: fetch(visit, ITEMS_MAX, true).await? })
+}
+
+async fn decide(visit: &Visit) -> Outcome {
+    #[derive(Deserialize)]
+    struct Input {
+        drift: String,
+        accept: bool,
+    }
+    let Input { drift, accept } = visit.input()?;
+    let (verb, done) = if accept {
+        ("accept", "The difference is booked.")
+    } else {
+        ("reject", "The stock stays as it is.")
+    };
+    visit.call(ApiCall::post(&["v1", "drifts", &drift, verb])).await?;
+    Ok(Done::new(done).into())
+}
+
+async fn feed(visit: &Visit) -> Outcome {
+    #[derive(Deserialize)]
+    struct Input {
+        feed: String,
+        accept: bool,
+    }
+    let Input { feed, accept } = visit.input()?;
+    if !accept {
+        visit.call(ApiCall::post(&["v1", "feeds", &feed, "reject"])).await?;
+        return Ok(Done::new(format!("The file of {feed} is dropped.")).into());
+    }
+    let booked: FeedResult = visit.fetch(ApiCall::post(&["v1", "feeds", &feed, "accept"])).await?;
+    let (rows, change) = booked.import.map_or((0, None), |import| (import.rows, import.change));
+    let done = Done::new(format!("The file of {feed} is booked: {}.", counted(rows, "row")));
+    let Some(id) = change else { return Ok(done.into()) };
+    Ok(done.undo(address("changes/undo", &[("id", &id.to_string()), ("undo", "true")])).into())
+}
+
+async fn close_order(visit: &Visit) -> Outcome {
+    #[derive(Deserialize)]
+    struct Input {
+        channel: String,
+        order: String,
+        outcome: String,
+    }
+    let Input { channel, order, outcome } = visit.input()?;
+    let done = Done::new(format!("The order is closed as {outcome}."));
+    let call = ApiCall::post(&["v1", "orders", &channel, &order, "close"]);
+    visit.call(call.body(&OrderClosing { outcome })).await?;
+    Ok(done.into())
+}
+
+#[derive(Deserialize)]
+struct ShopInput {
+    channel: String,
+    sku: Option<String>,
+}
+
+async fn resume(visit: &Visit) -> Outcome {
+    let ShopInput { channel, .. } = visit.input()?;
+    visit.call(ApiCall::post(&["v1", "channels", &channel, "resume"])).await?;
+    Ok(Done::new(format!("{channel} is updated again.")).into())
+}
+
+async fn push(visit: &Visit) -> Outcome {
+    let ShopInput { channel, sku } = visit.input()?;
+    visit
+        .call(ApiCall::post(&["v1", "channels", &channel, "push"]).body(&PushRequest { sku }))
+        .await?;
+    Ok(Done::new(format!(
+        "The quantity is sent again. If {channel} refuses it, it comes back here."
+    ))
+    .into())
+}
+
+async fn retry(visit: &Visit) -> Outcome {
+    let ShopInput { channel, .. } = visit.input()?;
+    let mut which = Redrive::default();
+    which.filter.channel = Some(channel);
+    let call = ApiCall::post(&["v1", "topics", DELIVERIES_TOPIC, "dead", "redrive"]);
+    let Concerned { messages } = visit.fetch(call.body(&which)).await?;
+    if messages == 0 {
+        return Err(Refusal::new(
+            "These messages still cannot be read. Look at them, and book their sales by hand.",
+        ));
+    }
+    let messages = counted(messages, "message");
+    Ok(Done::new(format!("Tried {messages} again. Those that still cannot be booked stay here."))
+        .into())
+}
+
+/// Enters a location behind the others, which says that it is no misspelling, or takes it out again.
+async fn keep_location(visit: &Visit) -> Outcome {
+    #[derive(Deserialize)]
+    struct Input {
+        location: String,
+        accept: bool,
+    }
+    let Input { location, accept } = visit.input()?;
+    let mut known: Locations = visit.fetch(ApiCall::get(&["v1", "locations"])).await?;
+    let name = isolated(&location);
+    if known.locations.first().is_none_or(|first| *first == location) {
+        return Err(Refusal::new(format!(
+            "Goods are booked at the first location if you name none, so a shop should sell from it. Let one sell \
+             from {name}, or put another location first."
+        )));
+    }
+    known.locations.retain(|known| *known != location);
+    known.locations.extend(accept.then(|| location.clone()));
+    visit.call(ApiCall::put(&["v1", "locations"]).body(&known)).await?;
+    if !accept {
+        return Ok(Done::new(format!("{name} is listed again.")).into());
+    }
+    let undo = address("attention/location", &[("location", &location), ("accept", "false")]);
+    Ok(Done::new(format!("{name} is now one of your locations. No shop sells from it."))
+        .undo(undo)
+        .into())
+}
+
+async fn test(visit: &Visit) -> Outcome {
+    let tested: TestMessage = visit.fetch(ApiCall::post(&["v1", "attention", "test"])).await?;
+    let lines = tested.recipients.iter().map(|to| match &to.failure {
+        Some(why) => format!("Not sent to {}: {}.", to.description, isolated(why)),
+        None => format!("A test message was sent to {}.", to.description),
+    });
+    let text = lines.collect::<Vec<_>>().join("\n");
+    if tested.recipients.iter().any(|to| to.failure.is_some()) {
+        return Err(Refusal::new(text));
+    }
+    Ok(Done::new(text).into())
+}

@@ -1,0 +1,91 @@
+// The page "Needs you". Without it, a merchant would read "All is well" above an oversold SKU.
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { MARKET, deliver, order } from "./sender.js";
+import { Node, Shop, TOKENS, eventually, inspect, open, stop } from "./world.js";
+
+const NAME = "<b>כוס</b> 12";
+const LONG_AGO = new Date(Date.now() - 20 * 24 * 3600 * 1000);
+let node, shop, page;
+
+const section = (title) => page.locator("section").filter({ has: page.getByRole("heading", { name: title }) });
+const stock = (sku) => node.api("GET", `/v1/stock/${sku}`);
+const receive = (sku, quantity, location) =>
+  node.api("POST", "/v1/movements", { movements: [{ id: `${sku}-${quantity}`, kind: "receipt", sku, quantity, location }] });
+const kinds = async () => (await node.api("GET", "/v1/attention")).groups.map(({ kind }) => kind);
+/** Waits for these kinds. An edit in the shop becomes a difference only after some seconds, so it is left out. */
+const listed = (...expected) => eventually(async () => {
+  assert.deepEqual((await kinds()).filter((kind) => kind !== "difference"), expected);
+});
+
+/** Presses a button. The page that brings the answer must lack the section already. */
+async function cure(title, button, answer) {
+  await section(title).getByRole("button", { name: button }).click();
+  await page.getByRole("status").getByText(answer).waitFor();
+  assert.equal(await section(title).count(), 0);
+}
+
+before(async () => {
+  [node, shop] = await Promise.all([Node.found(MARKET), Shop.start("woocommerce", "--items", "2", "--quantity", "20")]);
+  [page] = await Promise.all([open(node), shop.connect(node)]);
+});
+after(stop);
+
+test("each thing that waits is listed with its cause, the most urgent first", async () => {
+  await listed();
+  await page.goto("attention");
+  await page.getByRole("heading", { name: "All is well" }).waitFor();
+
+  shop.type("set SIM-002 25");
+  await shop.shows({ "SIM-002": 25 });
+  await node.api("POST", "/v1/channels/woocommerce/reconcile");
+  await Promise.all([receive("MUG", 1), receive("POT", 5), receive("CUP", 12, "Main")]);
+  await node.api("PUT", "/v1/skus/MUG", { name: NAME });
+  await order(node, "1001", { MUG: 3 });
+  await order(node, "0900", { POT: 2 }, LONG_AGO);
+  await deliver(node, "order.craeted", {});
+  await node.api("PUT", "/v1/feeds/warehouse", { never_hold: false });
+  await node.api("POST", "/v1/feeds/warehouse/files", "sku,location,on_hand\nPOT,depot,400\n");
+  await listed("oversold", "not_booked", "feed_held", "open_order", "unsold_location");
+
+  await page.reload();
+  assert.equal(await page.getByText("All is well").count(), 0);
+  assert.match(await section("Sold twice").innerText(), /<b>כוס<\/b> 12.* \(MUG\) is short by 2 units, for order 1001 of market/);
+  assert.match(await section("Stock that no shop sells").innerText(), /Main, which has 12 units of CUP/);
+  await page.getByRole("link", { name: /Needs you\s*: [56]$/ }).waitFor();
+  await inspect(page, "attention");
+  assert.match(await node.run("attention"), /Sold twice \(1\).*\n.*for order 1001 of market/);
+});
+
+test("a person who may only read gets no button", async () => {
+  const guest = await open(node, TOKENS.guest);
+  await guest.goto("attention");
+  await guest.getByRole("link", { name: "Open the order" }).first().waitFor();
+  assert.equal(await guest.locator("#content button").count(), 0);
+  await guest.close();
+});
+
+test("the buttons cure in place, and a covered oversell stays in sight", async () => {
+  await cure("Orders that stay open", "It was shipped", "closed as shipped");
+  assert.equal((await stock("POT")).on_hand, 3);
+  await cure("Stock that no shop sells", "It is meant so", "one of your locations");
+  await cure("Files that are held", "Book the file", "is booked: 1 row");
+  assert.equal((await stock("POT")).on_hand, 403);
+  await cure("Stock that no shop sells", "It is meant so", "depot is now one of your locations");
+  await section("Could not be booked").getByRole("button", { name: "Try again" }).click();
+  await page.getByText("These messages still cannot be read").waitFor();
+  const [letter] = (await node.api("GET", "/v1/topics/deliveries/dead")).items;
+  await node.api("DELETE", `/v1/topics/deliveries/dead/${letter.id}`);
+
+  await receive("MUG", 2);
+  await node.api("POST", "/v1/channels/woocommerce/pause");
+  await page.reload();
+  await cure("Shops that are not updated", "Update again", "is updated again");
+  await eventually(async () => assert.deepEqual(await kinds(), ["difference"]));
+  await page.reload();
+  await cure("Differences to decide", "The shop is right: book +5", "The difference is booked");
+  assert.equal((await stock("SIM-002")).on_hand, 25);
+  await page.getByRole("heading", { name: "All is well" }).waitFor();
+  assert.match(await section("covered by now").innerText(), /was short by 2 units, for order 1001 of market/);
+  await page.getByRole("link", { name: "Needs you", exact: true }).waitFor();
+});
