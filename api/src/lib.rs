@@ -5,6 +5,7 @@
 //! | `stock`, `stock_at`, `movements`, `skus`, `lifecycle`, `locations`, `reservations`, `shortfalls` | stock |
 //! | `stock_search`, `stock_days`, `reorder` | sorted lists of SKUs, a SKU by day, and the SKUs that run out next |
 //! | `channels`, `manage`, `places`, `listings`, `allocation`, `pushes`, `drifts`, `explain` | channels and what they show |
+//! | `attention` | everything that waits for a person; mail and chat |
 //! | `connect` | the steps that connect a channel, and the cluster's key |
 //! | `imports`, `changes`, `feeds` | files, their previews and their undo |
 //! | `topics`, `messages`, `bodies`, `dead_letters`, `schedules` | the queue |
@@ -18,6 +19,7 @@
 
 mod access;
 mod allocation;
+pub mod attention;
 mod backup;
 mod bodies;
 mod calendar;
@@ -134,6 +136,8 @@ pub struct AdminApi {
     pub turns: Turns,
     /// The means to sort orders.
     pub order_directory: Arc<OrderDirectory>,
+    /// The results that are kept between two lists of what waits for a person.
+    pub attention: attention::AttentionCache,
     /// Set a while before this node stops.
     pub is_stopping: Arc<AtomicBool>,
 }
@@ -268,6 +272,7 @@ fn reading() -> OpenApiRouter<AdminApi> {
         .routes(routes!(export::reorder::export))
         .routes(routes!(shortfalls::list))
         .routes(routes!(notices::list))
+        .routes(routes!(attention::list))
         .routes(routes!(locations::get))
         .routes(routes!(export::export))
         .routes(routes!(orders::list))
@@ -349,6 +354,7 @@ fn writing() -> OpenApiRouter<AdminApi> {
         .routes(routes!(feeds::send))
         .routes(routes!(feeds::accept))
         .routes(routes!(feeds::reject))
+        .routes(routes!(attention::test))
 }
 
 fn operating() -> OpenApiRouter<AdminApi> {

@@ -158,6 +158,7 @@ impl Node {
             topics: TopicsClient::start(member, &tasks, stop()),
             turns: api::Turns::default(),
             order_directory: Arc::default(),
+            attention: api::attention::AttentionCache::default(),
             is_stopping: Arc::default(),
         };
         let is_stopping = Arc::clone(&admin.is_stopping);

@@ -72,8 +72,8 @@ pub async fn run(
                     tracing::info!(index, to = maker.settings.to, "a backup was made and checked");
                 }
                 Err(why) => {
-                    measures.backup.failures.inc();
                     tracing::error!(why, to = maker.settings.to, "no backup was made");
+                    measures.backup.failures.inc();
                     measures.backup.progress().failure = Some((clock(), why));
                     measures.backup.progress().due_at = Some(clock() + RETRY_MS);
                     tokio::time::sleep(Duration::from_millis(RETRY_MS)).await;

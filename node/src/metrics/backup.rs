@@ -34,6 +34,13 @@ impl Backups {
         self.progress().made_at = time;
     }
 
+    /// The reason why the last backup failed, unless one was made since.
+    #[must_use]
+    pub fn fault(&self) -> Option<String> {
+        let BackupProgress { made_at, failure, .. } = self.progress().clone();
+        failure.filter(|(at, _)| made_at.is_none_or(|made| made < *at)).map(|(_, why)| why)
+    }
+
     /// Locks the state of the schedule.
     pub fn progress(&self) -> MutexGuard<'_, BackupProgress> {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner)
