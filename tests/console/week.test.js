@@ -101,7 +101,7 @@ task("see why a shop shows 0", async () => {
   await ebay.shows({ "SIM-002": 0 });
   await find("sim-002");
   await sees(page, "ebay shows 0: 1 available, 2 kept back.");
-  await sees(page, /Sold 19 20 1 shopify Order #?\d+/);
+  await sees(page, /Sold 19 20 1 shopify Order \d{4} /);
   await inspect(page, "sku");
   await node.api("POST", "/v1/changes/last/undo");
   await ebay.shows({ "SIM-002": 1 });

@@ -70,5 +70,5 @@ async fn list(visit: &Visit) -> Outcome {
 async fn export(visit: &Visit) -> Outcome {
     let Input { days, .. } = visit.input()?;
     let query = ReorderExportQuery { days, time_zone: Some(visit.zone().into()), format: None };
-    visit.download(ApiCall::get(&["v1", "reorder", "export"]).query(&query)).await
+    visit.download(ApiCall::get(&["v1", "reorder", "export"]).query(&query), "reorder.csv").await
 }
