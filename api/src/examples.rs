@@ -1,8 +1,8 @@
 //! An example of each answer in the `OpenAPI` document, made from its schema.
 //!
-//! A field takes the first of these values that has its type:
+//! A field without an `enum` or an `example` of its own takes the first of these values that has its type:
 //!
-//! 1. that of `Schema.field` in `pages/samples.json`
+//! 1. that of `operation.field` or `Schema.field` in `pages/samples.json`
 //! 2. the first of the words that its description lists, as in "`open` or `shipped`"
 //! 3. that of `field` in `pages/samples.json`
 //! 4. null, 0, false, a time, or an ellipsis
@@ -33,7 +33,9 @@ pub(super) fn added(mut api: OpenApi) -> OpenApi {
                 content.example = if media_type == "application/json" {
                     let schema =
                         content.schema.as_ref().and_then(|of| serde_json::to_value(of).ok());
-                    schema.map(|schema| maker.value(&schema, Field::default()))
+                    schema.map(|schema| {
+                        maker.value(&schema, Field { operation: id, ..Field::default() })
+                    })
                 } else {
                     maker.samples.get(&format!("{id} {media_type}")).cloned()
                 };
@@ -46,6 +48,8 @@ pub(super) fn added(mut api: OpenApi) -> OpenApi {
 /// The place of a value in an answer.
 #[derive(Clone, Copy, Default)]
 struct Field<'a> {
+    /// The id of the operation that answers.
+    operation: &'a str,
     /// The name of the schema that has the field.
     owner: &'a str,
     name: &'a str,
@@ -102,13 +106,16 @@ fn is_time(name: &str) -> bool {
 }
 
 impl ExampleMaker {
-    fn sample(&self, schema: &Value, Field { owner, name, .. }: Field<'_>) -> Option<Value> {
-        let [own, common] =
-            [&format!("{owner}.{name}"), name].map(|key| self.samples.get(key).cloned());
-        let word = list(schema, "enum").next().cloned();
-        word.or_else(|| {
-            [own, listed_word(schema), common].into_iter().flatten().find(|one| takes(schema, one))
-        })
+    fn sample(
+        &self,
+        schema: &Value,
+        Field { operation, owner, name, .. }: Field<'_>,
+    ) -> Option<Value> {
+        let of = |prefix| self.samples.get(&format!("{prefix}.{name}")).cloned();
+        let samples =
+            [of(operation), of(owner), listed_word(schema), self.samples.get(name).cloned()];
+        let word = list(schema, "enum").next().or_else(|| schema.get("example")).cloned();
+        word.or_else(|| samples.into_iter().flatten().find(|sample| takes(schema, sample)))
     }
 
     fn value(&self, schema: &Value, outer: Field<'_>) -> Value {
@@ -160,9 +167,8 @@ impl ExampleMaker {
             object.insert(name.clone(), self.value(inner, Field { name, ..field }));
         }
         let key = self.samples.get(&format!("{}{{}}", field.name)).and_then(Value::as_str);
-        if let Some((key, values)) =
-            key.zip(schema.get("additionalProperties").filter(|of| of.is_object()))
-        {
+        let values = schema.get("additionalProperties").filter(|_| object.is_empty());
+        if let Some((key, values)) = key.zip(values) {
             object.insert(key.into(), self.value(values, field));
         }
         object

@@ -531,7 +531,7 @@ mod tests {
         let close = &api["paths"]["/v1/orders/{channel}/{order}/close"]["post"];
         assert_eq!(close["security"][0]["token"][0], "write");
         let order = &close["responses"]["200"]["content"]["application/json"]["example"];
-        assert_eq!([&order["status"], &order["skus"][0]], ["open", "MUG-01"], "{order}");
+        assert_eq!([&order["status"], &order["skus"][0]], ["closed", "MUG-01"], "{order}");
         let body = &api["paths"]["/cluster/init"]["post"]["requestBody"];
         assert_ne!(body["required"], true, "{body}");
         let leader = &api["paths"]["/readyz"]["get"]["parameters"][0];

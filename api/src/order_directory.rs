@@ -47,7 +47,7 @@ impl DirectoryEntry {
 /// The three bits of a word in the filter, whatever its letter case.
 fn bits(word: &str) -> u128 {
     let hash = rank_of(&word.to_lowercase());
-    [0, 7, 57].into_iter().fold(0, |all, shift| all | 1 << ((hash >> shift) % 128))
+    [0, 7, 57].into_iter().fold(0, |all, shift| all | (1 << ((hash >> shift) % 128)))
 }
 
 /// The orders to find.

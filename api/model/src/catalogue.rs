@@ -38,11 +38,20 @@ pub struct CatalogueQuery {
     pub unlinked: bool,
 }
 
+// The schema of `SkuListing` takes only texts as further fields, and would refuse the other fields of `CatalogueListing`.
+/// The id of a listing. Its further settings stand beside it as texts, as in `SkuListing`.
+#[derive(ToSchema)]
+pub struct ListingId {
+    /// The channel's own id of the listing.
+    pub id: String,
+}
+
 /// One listing of a channel's catalogue.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct CatalogueListing {
     pub channel: String,
     #[serde(flatten)]
+    #[schema(value_type = ListingId)]
     pub listed: SkuListing,
     /// Its SKU as the channel spells it.
     pub channel_sku: Option<String>,

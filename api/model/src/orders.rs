@@ -85,6 +85,7 @@ pub struct OrderLineDetails {
     /// Null while no delivery named a SKU. The line then waits for a mapping.
     pub sku: Option<String>,
     /// The name of the product.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     pub location: String,
     /// The channel's own id of the ordered listing, if it named one.
