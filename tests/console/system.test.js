@@ -171,7 +171,7 @@ test("the reference shows the scope and an answer", async () => {
   await page.getByLabel("Filter").fill("/v1/orders/{channel}");
   const close = page.locator("article", { hasText: "Closes an order" });
   assert.equal(await close.locator(".scope").textContent(), "write");
-  assert.equal(JSON.parse(await close.locator(".answer").textContent()).status, "open");
+  assert.equal(JSON.parse(await close.locator(".answer").textContent()).status, "closed");
   // The articles that the filter hides would only make axe slow.
   await page.locator("article[hidden]").evaluateAll((hidden) => hidden.forEach((article) => article.remove()));
   await inspect(page, "reference");

@@ -1,8 +1,7 @@
 //! The way of an order as steps in a merchant's words.
 
-use jiff::Timestamp;
-
 use crate::filters::{self, address, counted, grouped, isolated};
+use base::clock::parse_rfc3339;
 use model::orders::{OrderEvent, OrderWay, ToldChannel};
 
 /// SKUs that a step names.
@@ -28,9 +27,7 @@ impl Step {
 
 /// The time between two times of the API; `None` if clocks have put them in the wrong sequence.
 fn between(earlier: &str, later: &str) -> Option<String> {
-    let [earlier, later] =
-        [earlier, later].map(|time| time.parse().ok().map(Timestamp::as_millisecond));
-    u64::try_from(later? - earlier?).ok().map(filters::span)
+    parse_rfc3339(later).ok()?.checked_sub(parse_rfc3339(earlier).ok()?).map(filters::span)
 }
 
 /// The sale, each shop that has to be told of it, and then the later bookings.

@@ -3,12 +3,12 @@
 mod topic;
 
 use askama::Template;
-use jiff::Timestamp;
 
 use super::Route;
 use crate::filters::{self, grouped, isolated};
 use crate::reply::{self, Outcome};
 use crate::visit::Visit;
+use base::clock::{now_ms, parse_rfc3339, rfc3339};
 use client::ApiCall;
 use model::channels::ChannelDetails;
 use model::cluster::{BackupStatus, ClusterStatus};
@@ -103,6 +103,9 @@ impl SystemPage {
                 ),
             );
         }
+        if self.backups_fail() {
+            add("bad", "This node's last backup failed. The reason is under Backups.".into());
+        }
         all
     }
 
@@ -112,7 +115,7 @@ impl SystemPage {
 
     fn pushes(&self, shop: &ChannelDetails) -> Verdict {
         let owner = self.status.members.iter().find(|member| Some(member.id) == shop.owner);
-        let deadline = shop.next_deadline.as_ref().and_then(|time| time.parse::<Timestamp>().ok());
+        let deadline = shop.next_deadline.as_ref().and_then(|time| parse_rfc3339(time).ok());
         let (tone, text) = match owner {
             _ if shop.paused.is_some() => ("bad", "paused"),
             _ if shop.erp.as_ref().is_some_and(|erp| erp.deliveries) && !shop.definition.pushes => {
@@ -122,7 +125,7 @@ impl SystemPage {
             _ if shop.definition.shadow => ("", "in shadow"),
             None => ("bad", "no owner"),
             Some(owner) if !owner.reachable => ("bad", "owner is silent"),
-            _ if deadline.is_some_and(|deadline| deadline < Timestamp::now()) => ("bad", "late"),
+            _ if deadline.is_some_and(|deadline| deadline < now_ms()) => ("bad", "late"),
             _ if shop.backlog > 0 => ("warn", "pushing"),
             _ => ("good", "up to date"),
         };
@@ -137,8 +140,8 @@ impl SystemPage {
     }
 
     fn backups_fail(&self) -> bool {
-        let time = |text: &Option<String>| text.as_ref()?.parse::<Timestamp>().ok();
-        time(&self.backups.failed_at) > time(&self.backups.made_at)
+        let time = |text: Option<&str>| parse_rfc3339(text?).ok();
+        time(self.backups.failed_at.as_deref()) > time(self.backups.made_at.as_deref())
     }
 }
 
@@ -177,6 +180,6 @@ async fn overview(visit: &Visit) -> Outcome {
 }
 
 async fn backup(visit: &Visit) -> Outcome {
-    let name = Timestamp::now().strftime("%FT%H%M%SZ.stockraft").to_string();
-    visit.download(ApiCall::get(&["cluster", "backup"]), &name).await
+    let time: String = rfc3339(now_ms()).chars().take(19).filter(|c| *c != ':').collect();
+    visit.download(ApiCall::get(&["cluster", "backup"]), &format!("{time}Z.stockraft")).await
 }
