@@ -8,7 +8,7 @@ use axum::body::{Body, Bytes};
 use axum::extract::Request;
 use axum::http::header::{COOKIE, HOST, ORIGIN, SET_COOKIE};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, Method, StatusCode};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Redirect, Response};
 use futures::StreamExt as _;
 use serde::Deserialize;
@@ -124,11 +124,14 @@ fn is_from_own_page(headers: &HeaderMap) -> bool {
 struct SignIn {
     token: String,
     zone: Option<String>,
+    /// The minutes by which the browser's clock is ahead of UTC.
+    #[serde(default)]
+    offset: i16,
 }
 
 async fn sign_in(console: &Console, parts: &Parts, body: Body) -> Result<Response, Refusal> {
     let form = read(body, SIGN_IN_BYTES_MAX).await?;
-    let SignIn { token, zone } =
+    let SignIn { token, zone, offset } =
         serde_urlencoded::from_bytes(&form).map_err(|_| Refusal::new("Enter a token."))?;
     let token = token.trim().to_string();
     let api = ApiAccess::new(console, parts, &token);
@@ -141,10 +144,12 @@ async fn sign_in(console: &Console, parts: &Parts, body: Body) -> Result<Respons
             "This token may not look at anything: it lacks the scope “read”.",
         ));
     }
-    // A zone that this machine does not know would make the API refuse every time.
+    // This machine may lack the zone, or all zones.
     let zone = zone.filter(|zone| jiff::tz::TimeZone::get(zone).is_ok());
+    let (sign, minutes) = (if offset < 0 { '-' } else { '+' }, offset.unsigned_abs());
+    let zone = zone.unwrap_or_else(|| format!("{sign}{:02}:{:02}", minutes / 60, minutes % 60));
     let cookie = random()?;
-    console.sessions.begin(&cookie, token, zone.unwrap_or_else(|| "UTC".into()), now_ms());
+    console.sessions.begin(&cookie, token, zone, now_ms());
     tracing::info!(token = known.name, "a session of the console began");
     let cookie = set_cookie(console, parts, &cookie, SESSION_MS / 1000);
     Ok(([(SET_COOKIE, cookie)], StatusCode::NO_CONTENT).into_response())
@@ -164,7 +169,7 @@ fn cookie_name(console: &Console) -> String {
 
 fn cookie<'a>(console: &Console, headers: &'a HeaderMap) -> Option<&'a str> {
     let name = cookie_name(console);
-    let lines = headers.get_all(COOKIE).iter().map(|line| line.as_bytes());
+    let lines = headers.get_all(COOKIE).iter().map(HeaderValue::as_bytes);
     let pairs = lines.flat_map(|line| line.split(|byte| *byte == b';'));
     let mut pairs = pairs.filter_map(|pair| str::from_utf8(pair).ok()?.trim().split_once('='));
     pairs.find(|(key, _)| *key == name).map(|(_, value)| value)

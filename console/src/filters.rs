@@ -1,5 +1,11 @@
 //! Numbers, times, names and addresses in templates. A view imports this module to use its filters.
-#![expect(unreachable_pub, reason = "askama makes a public method for each filter")]
+#![expect(
+    unreachable_pub,
+    clippy::inline_always,
+    clippy::unnecessary_wraps,
+    clippy::unused_self,
+    reason = "askama makes a method of a fixed form for each filter"
+)]
 
 use std::fmt::Display;
 
@@ -119,9 +125,10 @@ pub(crate) fn told(text: impl Display, _: &dyn Values) -> askama::Result<Safe<St
     let text = escape(undirected(&sentence(&text.to_string())), Html)?.to_string();
     let word = |word: &str| {
         let time = word.trim_end_matches([' ', '.', ',', ':', ';', ')']);
-        match time.ends_with('Z') && parse_rfc3339(time).is_ok() {
-            true => word.replace(time, &format!("<time datetime=\"{time}\">{time}</time>")),
-            false => word.into(),
+        if time.ends_with('Z') && parse_rfc3339(time).is_ok() {
+            word.replace(time, &format!("<time datetime=\"{time}\">{time}</time>"))
+        } else {
+            word.into()
         }
     };
     Ok(Safe(text.split_inclusive(' ').map(word).collect()))

@@ -100,7 +100,10 @@ async function read(address) {
   const answer = await fetch(address, { headers: { "Console-Refresh": "1" }, signal: AbortSignal.timeout(20000) });
   clockOffset = Date.parse(answer.headers.get("Date")) + 1000 - Date.now() || 0;
   if (answer.status === 401) throw Object.assign(new Error(), { isSignedOut: true });
-  return parse(await answer.text());
+  const page = parse(await answer.text());
+  // A proxy answers for a node that is down.
+  if (!answer.ok && !page.getElementById("refusal")) throw new Error();
+  return page;
 }
 
 async function refreshSummary() {
@@ -111,9 +114,9 @@ async function refresh() {
   const began = generation;
   let fault = "";
   try {
-    await refreshSummary();
     const page = document.querySelector("[data-live]") && (await read(location.href));
     if (page && began === generation) replaceById(all("[data-live]", page));
+    await refreshSummary();
     fault = page?.querySelector("#refusal p")?.textContent ?? "";
   } catch (error) {
     if (error.isSignedOut) askToSignIn();
@@ -140,7 +143,8 @@ function askToSignIn() {
 }
 
 async function signIn(form) {
-  const body = new URLSearchParams({ token: form.token.value, zone: Intl.DateTimeFormat().resolvedOptions().timeZone });
+  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  const body = new URLSearchParams({ token: form.token.value, zone, offset: -new Date().getTimezoneOffset() });
   const answer = await fetch(form.action, { method: "POST", body }).catch(() => null);
   const refusal = answer ? parse(await answer.text()).querySelector("p")?.textContent : "The server does not answer.";
   form.querySelector(".refused").textContent = refusal ?? "";
@@ -196,13 +200,18 @@ async function act(form, button, isQuiet = false) {
   form.setAttribute("aria-busy", "true");
   if (!isQuiet && !messages.contains(form)) messages.replaceChildren();
   const slow = setTimeout(() => isQuiet || messages.children.length || say("Working …"), 600);
+  // Only a scanner can add to a list that is being booked.
+  const list = byId(form.querySelector("[data-scan]")?.dataset.scan) ?? {};
+  const sent = list.value;
+  list.readOnly = Boolean(button?.name);
   const answer = await post(form, button);
+  list.readOnly = false;
   clearTimeout(slow);
   form.removeAttribute("aria-busy");
   generation += 1;
   if (!isQuiet) messages.replaceChildren();
   // Only an action whose outcome is unknown is repeated under its key.
-  if (answer.status >= 200 && answer.status < 500) keys.delete(form);
+  if (answer.status >= 200 && answer.status < 500 && answer.status !== 401) keys.delete(form);
   const page = parse(answer.responseText);
   if (answer.status === 401 && form.matches(".person")) {
     location.assign(answer.responseURL);
@@ -210,9 +219,11 @@ async function act(form, button, isQuiet = false) {
     resume = () => act(form, button);
     askToSignIn();
   } else if (page.getElementById("content")) {
+    const scanned = list.value?.slice(sent.length).trimStart();
     if (origin) forget(origin);
     refusedForm = null;
-    showPage(page, answer.responseURL);
+    if (scanned) keepScans(list, scanned, page);
+    else showPage(page, answer.responseURL);
   } else if (answer.status === 200) {
     // A preview of earlier input must not stand above the button that books the present one.
     if (changes !== inputs && form.querySelector("[data-preview]")) return act(form, null);
@@ -223,6 +234,15 @@ async function act(form, button, isQuiet = false) {
   } else {
     say("The server did not answer. Your input is kept: try again, and it counts once. If a file has changed, choose it again.", true);
   }
+}
+
+// The lines that were scanned during a booking begin the next list.
+function keepScans(list, lines, page) {
+  byId("messages").replaceChildren(...page.getElementById("messages").children);
+  byId("messages").querySelector("p").append("\nThe lines that you scanned meanwhile are still on the list.");
+  list.value = lines;
+  list.dispatchEvent(new Event("input", { bubbles: true }));
+  list.form.querySelector("[data-scan]").focus();
 }
 
 function showParts(parts, button) {
@@ -298,7 +318,11 @@ document.addEventListener("input", ({ target }) => {
   if (isAction(form)) form.dataset.changed = "";
   if (target.tagName === "TEXTAREA") noteBeginning(target);
   if (form.dataset.draft) saveDraft(form);
-  for (const preview of all("[data-preview]", form)) preview.contains(target) || preview.replaceChildren();
+  for (const preview of all("[data-preview]", form)) {
+    if (!preview.contains(target)) preview.replaceChildren();
+    // The button must not book a choice before its preview has come.
+    else if ("auto" in target.dataset) preview.querySelector("button")?.remove();
+  }
   clearTimeout(typing);
   if ("auto" in target.dataset) typing = setTimeout(sendByItself, TYPING_MS, form);
 });

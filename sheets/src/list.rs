@@ -55,9 +55,10 @@ fn split<'a>(line: &'a str, is_code: &dyn Fn(&str) -> bool) -> Result<(&'a str, 
     let parts: Vec<(&str, &str)> = ends.filter_map(|(at, _)| line.split_at_checked(at)).collect();
     let known = parts.iter().rev().find(|(code, _)| is_code(code));
     let Some((code, rest)) = known.or(parts.last()) else { return Ok((line, 1)) };
+    let has_two_commas = rest.trim_start().strip_prefix(',').is_some_and(|rest| rest.contains(','));
     let (code, rest) = (code.trim_end_matches(is_separator), rest.trim_start_matches(is_separator));
     // Cells of a spreadsheet such as `5` and `100` must not be read as 5,100.
-    if rest.contains(['\t', ';']) || code.contains('\t') {
+    if has_two_commas || rest.contains(['\t', ';']) || code.contains('\t') {
         return Err(
             "it has more than a code and a quantity; put a line with headings above the list"
                 .into(),

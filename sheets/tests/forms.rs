@@ -248,6 +248,7 @@ fn a_typed_list_is_read_as_it_is_meant() {
         ("NEW ONE 5", Ok("NEW ONE=5")),
         ("MUG\t", Err("no quantity")),
         ("MUG\t5\t100", Err("more than a code")),
+        ("MUG,5,100", Err("more than a code")),
         ("MUG -3", Err("between 0")),
         ("MUG 2.5", Err("not a whole number")),
     ] {

@@ -239,6 +239,11 @@ impl Data {
         for (n, writes, entries) in self.held.buckets().filter(|(.., held)| !held.is_empty()) {
             visitor.bucket("held", n, writes, &entries);
         }
+        self.visit_newer(visitor);
+    }
+
+    /// Passes the parts that release 0.2 lacks. They are left out while they are empty, so its digests stay the same.
+    fn visit_newer(&self, visitor: &mut impl Visitor) {
         if let Some(restored) = &self.restored {
             visitor.part("restored", restored);
         }

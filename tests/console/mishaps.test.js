@@ -79,6 +79,30 @@ test("two people edit one SKU", async () => {
   assert.deepEqual((await history("CUP")).map((line) => line.quantity), [5, -5, 2, 10]);
 });
 
+test("a delivery is not booked over one that came since its preview", async () => {
+  await node.api("POST", "/v1/imports/receipt?reference=PO-1&new_skus=true", "sku,arrived\nJUG,10\n");
+  await page.goto("receive?reference=PO-1");
+  await page.getByLabel("List").fill("JUG 5");
+  await page.getByRole("button", { name: "Show the differences" }).click();
+  await page.getByLabel("A further delivery").click();
+  await page.getByRole("button", { name: "Book it" }).waitFor();
+  await node.api("POST", "/v1/imports/receipt?reference=PO-1&delivery=delivery+2", "sku,arrived\nJUG,10\n");
+  await page.getByRole("button", { name: "Book it" }).click();
+  await sees(page, "20 units arrived for this order before");
+  await page.getByLabel("A further delivery").click();
+  await page.route("**/changes/import", async (route) => {
+    if (route.request().postData().includes("book=true")) {
+      await page.getByLabel("Scan").fill("CUP");
+      await page.keyboard.press("Enter");
+    }
+    await route.continue();
+  });
+  await page.getByRole("button", { name: "Book it" }).click();
+  await sees(page, "The lines that you scanned meanwhile are still on the list");
+  await page.unrouteAll();
+  assert.deepEqual([await onHand("JUG"), await page.getByLabel("List").inputValue()], [25, "CUP\n"]);
+});
+
 test("a token that may only read changes nothing, and a session ends on request", async () => {
   const guest = await open(node, TOKENS.guest);
   assert.equal(await guest.getByLabel("On hand of").count(), 0);

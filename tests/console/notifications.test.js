@@ -107,6 +107,14 @@ test("a chat that fails is shown and tried again, and the others get nothing twi
   assert.ok(nodes.every(({ process }) => !process.output.includes("hook-secret")));
 });
 
+test("a SKU that keeps selling is sent while it does", async () => {
+  let number = 0;
+  await eventually(async () => {
+    await order(nodes[0], `JUG-${(number += 1)}`, { JUG: 1 });
+    assert.notDeepEqual(about("mail", "JUG is short"), []);
+  });
+});
+
 test("each node knows why a shop fails that only one of them calls", async () => {
   await told("webshop cannot be reached");
   for (const node of nodes) await eventually(async () => assert.match((await items(node, "shop_down"))[0].reason, /500/));

@@ -94,7 +94,7 @@ fn buttons(kind: &str, item: &AttentionItem) -> Vec<Button> {
     let sale = item.order.as_ref().map(|_| link("Open the order", "orders/order", &[channel, order]));
     match kind {
         "oversold" | "covered" => sale.into_iter().chain([goods]).collect(),
-        "credentials" => vec![link("Enter credentials", "channels/connect", &[channel]), shop],
+        "credentials" => vec![link("Enter credentials", "channels/connect", &[channel, ("renew", "true")]), shop],
         "not_updated" => vec![action("Update again", "resume", &[channel]), shop],
         "not_booked" => {
             vec![action("Try again", "retry", &[channel]), link("See them", "system/topic", &[("topic", DELIVERIES_TOPIC)])]
@@ -106,7 +106,10 @@ fn buttons(kind: &str, item: &AttentionItem) -> Vec<Button> {
             let accept = format!("The {side} is right: book {}{}", if units > 0 { "+" } else { "" }, grouped(units));
             vec![action(&accept, "difference", &[drift, yes]), action("The stock is right", "difference", &[drift, no]), goods]
         }
-        "feed_held" => vec![action("Book the file", "feed", &[feed, yes]), action("Drop it", "feed", &[feed, no])],
+        "feed_held" => {
+            let since = ("since", item.since.as_deref().unwrap_or_default());
+            vec![action("Book the file", "feed", &[feed, since, yes]), action("Drop it", "feed", &[feed, since, no])]
+        }
         "feed_failing" => vec![link("See the changes", "changes", &[])],
         "unfinished_change" => {
             vec![link("Open the change", "changes/change", &[("id", &item.change.unwrap_or_default().to_string())])]
@@ -169,9 +172,18 @@ async fn feed(visit: &Visit) -> Outcome {
     #[derive(Deserialize)]
     struct Input {
         feed: String,
+        /// When the file came that the person saw.
+        since: Option<String>,
         accept: bool,
     }
-    let Input { feed, accept } = visit.input()?;
+    let Input { feed, since, accept } = visit.input()?;
+    let list = fetch(visit, KIND_ITEMS_MAX, false).await?;
+    let mut items = list.groups.iter().flat_map(|group| &group.items);
+    if !items.any(|item| item.feed.as_ref() == Some(&feed) && item.since == since) {
+        return Err(Refusal::new(
+            "This file is no longer held. If a newer one is, decide on that.",
+        ));
+    }
     if !accept {
         visit.call(ApiCall::post(&["v1", "feeds", &feed, "reject"])).await?;
         return Ok(Done::new(format!("The file of {feed} is dropped.")).into());
@@ -179,8 +191,7 @@ async fn feed(visit: &Visit) -> Outcome {
     let booked: FeedResult = visit.fetch(ApiCall::post(&["v1", "feeds", &feed, "accept"])).await?;
     let (rows, change) = booked.import.map_or((0, None), |import| (import.rows, import.change));
     let done = Done::new(format!("The file of {feed} is booked: {}.", counted(rows, "row")));
-    let Some(id) = change else { return Ok(done.into()) };
-    Ok(done.undo(address("changes/undo", &[("id", &id.to_string()), ("undo", "true")])).into())
+    Ok(super::changes::undoable(done, change).into())
 }
 
 async fn close_order(visit: &Visit) -> Outcome {

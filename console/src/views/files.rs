@@ -10,7 +10,7 @@ use serde::Deserialize;
 use super::changes;
 use crate::filters::{self, address, counted, isolated};
 use crate::reply::{self, Done, Outcome, Refusal};
-use crate::visit::Visit;
+use crate::visit::{ChosenFile, Visit};
 use crate::wording::sentence;
 use client::ApiCall;
 use model::changes::{
@@ -124,6 +124,22 @@ impl ImportForm {
         if self.kind == "count" { "stock" } else { &self.kind }
     }
 
+    /// The name and the bytes of the file, or of the list.
+    fn content(&self, file: Option<&ChosenFile<'_>>) -> Result<(String, Bytes), Refusal> {
+        let name =
+            Some(self.reference.trim()).filter(|name| !name.is_empty()).unwrap_or("typed list");
+        match (file, self.list.trim().is_empty()) {
+            (Some(file), true) => Ok((file.name.clone(), file.bytes.clone())),
+            (None, false) => Ok((name.into(), self.list.clone().into())),
+            (Some(_), false) => Err(Refusal::new(
+                "There is a list and a file. Empty the list, or book one after the other.",
+            )),
+            (None, true) => Err(Refusal::new(
+                "There is nothing to book yet. Fill in the list, or choose a file.",
+            )),
+        }
+    }
+
     /// The columns that the person has chosen. Goods that are only ordered have no column of arrived units.
     fn columns(&self, visit: &Visit, layout: &FileLayout) -> Option<String> {
         let fields = visit.fields().into_iter().filter(|(_, heading)| !heading.is_empty());
@@ -212,25 +228,9 @@ impl ImportForm {
 }
 
 pub(super) async fn import(visit: &Visit) -> Outcome {
-    let form: ImportForm = visit.input()?;
+    let mut form: ImportForm = visit.input()?;
     let chosen = visit.read_file().await?;
-    let (name, bytes) = match &chosen {
-        Some(file) if form.list.trim().is_empty() => (file.name.as_str(), file.bytes.clone()),
-        Some(_) => {
-            return Err(Refusal::new(
-                "There is a list and a file. Empty the list, or book one after the other.",
-            ));
-        }
-        None if form.list.trim().is_empty() => {
-            return Err(Refusal::new(
-                "There is nothing to book yet. Fill in the list, or choose a file.",
-            ));
-        }
-        None => (
-            Some(form.reference.trim()).filter(|name| !name.is_empty()).unwrap_or("typed list"),
-            Bytes::from(form.list.clone()),
-        ),
-    };
+    let (name, bytes) = form.content(chosen.as_ref())?;
     let (sheet, encoding) = (form.sheet.clone(), form.encoding.clone());
     let mut file =
         FileQuery { columns: None, sheet, encoding, time_zone: Some(visit.zone().into()) };
@@ -243,9 +243,19 @@ pub(super) async fn import(visit: &Visit) -> Outcome {
     };
     file.columns = form.columns(visit, &layout);
     let earlier = form.earlier(visit).await?;
+    // Another delivery may have taken the name since the preview, perhaps this very list. Then the person is asked again.
+    let is_free = |name: &String| {
+        earlier
+            .as_ref()
+            .is_some_and(|earlier| [TOTALS, &earlier.next_delivery].contains(&name.as_str()))
+    };
+    form.delivery = form.delivery.take().filter(is_free);
     let is_open = earlier.is_some() && form.delivery.is_none();
-    let call = form.call(name, &file, !form.book || is_open);
+    let call = form.call(&name, &file, !form.book || is_open);
     let outcome = match visit.upload::<Imported>(call, bytes).await {
+        Ok(imported) if !imported.dry_run && imported.change.is_none() && imported.refused > 0 => {
+            Err(sentence(&imported.faults.join("\n")))
+        }
         Ok(imported) if !imported.dry_run => return Ok(form.done(&imported).into()),
         Ok(mut imported) => {
             // The zone is the person's own.

@@ -80,7 +80,7 @@ impl Setting {
     }
 }
 
-#[derive(Clone, Default, Deserialize, Serialize)]
+#[derive(Clone, Default, PartialEq, Deserialize, Serialize)]
 #[serde(default)]
 struct Rule {
     sku: String,
@@ -218,11 +218,13 @@ struct RulePart {
 async fn save(visit: &Visit) -> Outcome {
     let form: RuleForm = visit.input()?;
     let mut rules: Rules = visit.fetch(ApiCall::get(&["v1", "policies"])).await?;
-    if rules.version != form.version {
+    let before = rules.policies.clone();
+    form.apply(visit, &mut rules)?;
+    // If nothing differs, the newer version may be an earlier try of this very form.
+    if rules.version != form.version && rules.policies != before {
         let why = "Somebody has changed the rules since you opened this page. Nothing was saved. Reload it to see theirs.";
         return Err(Refusal::with(StatusCode::CONFLICT, why));
     }
-    form.apply(visit, &mut rules)?;
     let call =
         ApiCall::put(&["v1", "policies"]).query(&DryRun { dry_run: !form.save }).body(&rules);
     let Rules { change, preview, .. } = visit.fetch(call).await?;

@@ -86,8 +86,8 @@ pub(super) async fn add_further(nodes: &Nodes) -> Result<(), String> {
         ["P-2041", "P-2042", "P-2043"].map(|parcel| json!({ "body": { "parcel": parcel } }));
     post("messages", json!({ "messages": labels })).await?;
     let leased = post("lease", json!({ "consumer": "printer", "wait_s": 10 })).await?;
-    let leases = [leased.pointer("/messages/0/lease")];
-    post("nack", json!({ "leases": leases, "reason": "the printer is out of labels" }))
+    let tokens = [leased.pointer("/messages/0/lease")];
+    post("nack", json!({ "leases": tokens, "reason": "the printer is out of labels" }))
         .await
         .map(drop)
 }

@@ -1,4 +1,4 @@
-//! Metrics by name. `/metrics`, the dashboard and the demo read them here.
+//! Metrics by name. `/metrics`, the API and the demo read them here.
 //!
 //! | modules | measure |
 //! | --- | --- |

@@ -72,7 +72,7 @@ fn escaped(kind: ChatKind, line: &str) -> String {
             // Mattermost replaces Slack's `<!channel>` before it reads the markdown.
             '<' => text.push_str("<\u{200b}"),
             '\\' | '`' | '*' | '_' | '~' | '[' | ']' | '|' | '&' if is_markdown => {
-                text.extend(['\\', c])
+                text.extend(['\\', c]);
             }
             _ => text.push(c),
         }

@@ -73,16 +73,16 @@ impl<'a> Target<'a> {
     }
 
     async fn send(self, message: &Message<'_>) -> Result<(), String> {
-        let send = async {
+        let delivery = async {
             match self {
                 Self::Mail(config) => mail::send(config, message).await,
                 Self::Chat(config) => chat::send(config, message).await,
             }
         };
-        let sent = tokio::time::timeout(SEND_TIMEOUT, Box::pin(send)).await;
+        let sent = tokio::time::timeout(SEND_TIMEOUT, Box::pin(delivery)).await;
         let sent = sent.unwrap_or_else(|_| Err(format!("no answer within {SEND_TIMEOUT:?}")));
         sent.inspect_err(|why| {
-            tracing::warn!(recipient = self.name(), why, "a message was not sent")
+            tracing::warn!(recipient = self.name(), why, "a message was not sent");
         })
     }
 }
@@ -117,8 +117,11 @@ pub(super) async fn test(admin: &AdminApi) -> Vec<RecipientDetails> {
 
 /// The key under which an item counts as sent. Another order of an oversold SKU is news too.
 fn key(item: &AttentionItem) -> u64 {
-    let order = item.order.as_deref().unwrap_or_default();
-    let hash = Sha256::digest([&item.id, order].join("\0"));
+    hash(&item.id, item.order.as_deref().unwrap_or_default())
+}
+
+fn hash(id: &str, order: &str) -> u64 {
+    let hash = Sha256::digest([id, order].join("\0"));
     hash.first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
 }
 
@@ -258,17 +261,21 @@ impl<'a> Sender<'a> {
         // A recipient that takes a message does not fail any more.
         let own_failure = format!("notification/{name}");
         let items = list.groups.iter().flat_map(|group| &group.items);
-        let listed: BTreeSet<u64> = items.filter(|item| item.id != own_failure).map(key).collect();
+        let items = items.filter(|item| item.id != own_failure);
+        let listed: BTreeSet<u64> = items.clone().map(key).collect();
         let new: BTreeSet<u64> =
             listed.iter().filter(|key| !known.sent.contains_key(key)).copied().collect();
+        // A further order does not begin the wait anew, or a SKU that keeps selling would never be sent.
+        let waiting = items.filter(|item| new.contains(&key(item))).map(|item| hash(&item.id, ""));
+        let waiting: BTreeSet<u64> = waiting.collect();
         let gone = known.sent.iter().filter(|(key, sent)| !sent.has_ended && !listed.contains(key));
         let mut gone: Vec<u64> = gone.map(|(key, _)| *key).collect();
         let since = |key: &u64| (*key, self.changed_at.get(key).copied().unwrap_or(now));
-        self.changed_at = new.iter().chain(&gone).map(since).collect();
+        self.changed_at = waiting.iter().chain(&gone).map(since).collect();
         let has_lasted =
             |key: &u64| self.changed_at.get(key).is_some_and(|at| now >= at + config.gather.0);
         gone.retain(has_lasted);
-        let is_due = new.iter().any(has_lasted);
+        let is_due = waiting.iter().any(has_lasted);
         if !gone.is_empty() {
             self.changed_at.retain(|key, _| gone.binary_search(key).is_err());
             commit(admin, name, RecipientEvent::Ended(gone)).await?;
@@ -287,7 +294,7 @@ impl<'a> Sender<'a> {
         let message = Message::of(config, list, |item| new.contains(&key(item)));
         match self.send(&message).await {
             Some(Ok(())) => {
-                self.changed_at.retain(|key, _| !new.contains(key));
+                self.changed_at.retain(|key, _| !waiting.contains(key));
                 self.uncommitted = new.into_iter().collect();
                 self.commit_sent().await
             }

@@ -15,6 +15,8 @@ use model::channels::ChannelDetails;
 use model::page::{ListPage, Paging};
 
 const ROWS: usize = 50;
+/// The cure that the refusal of an unknown SKU names.
+const NEW_SKUS: &str = "Create unknown SKUs";
 
 #[derive(Deserialize)]
 struct Wanted {
@@ -97,9 +99,12 @@ pub(super) async fn link(visit: &Visit) -> Outcome {
     let linked = visit
         .fetch::<Imported>(ApiCall::post(&["v1", "channels", &channel, "links"]).body(&links))
         .await;
-    let linked = linked.map_err(|refusal| match refusal.text.contains("Create unknown SKUs") {
-        true => refusal.offer("Create unknown SKUs", visit.again("new_skus")),
-        false => refusal,
+    let linked = linked.map_err(|refusal| {
+        if refusal.text.contains(NEW_SKUS) {
+            refusal.offer(NEW_SKUS, visit.again("new_skus"))
+        } else {
+            refusal
+        }
     })?;
     let text = match how {
         Linking::One => format!("The listing sells {} now.", isolated(&sku)),
