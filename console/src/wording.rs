@@ -4,7 +4,7 @@
 //! in the console stays as it is, and so does all that is quoted.
 
 /// The beginnings of commands, and their places in the console.
-const COMMANDS: [(&str, &str); 12] = [
+const COMMANDS: [(&str, &str); 13] = [
     ("stockraft channel connect", "“Connection”"),
     ("stockraft channel listings", "“Link listings”"),
     ("stockraft channel link", "“Link listings”"),
@@ -16,12 +16,16 @@ const COMMANDS: [(&str, &str); 12] = [
     ("stockraft change list", "“Changes”"),
     ("stockraft drift list", "“Needs you”"),
     ("stockraft policy", "“Rules”"),
+    ("sku merge", "“Merge”"),
     ("stock receive --file", "“Receive”"),
 ];
 
 /// Whole words, and their replacements. The first that fits counts.
-const PHRASES: [(&str, &str); 21] = [
+const PHRASES: [(&str, &str); 24] = [
     ("stockraft drift list", "see “Needs you”"),
+    ("stockraft channel", "stockraft channel"),
+    ("no units on hand and no listing change", "no quantity changes"),
+    ("--locations", "“Locations”"),
     ("--new-skus", "“Create unknown SKUs”"),
     ("--skip-bad", "“Leave out wrong rows”"),
     ("--sheet", "“Sheet”"),

@@ -296,6 +296,15 @@ function saveDraft(form) {
   }
 }
 
+function addScan(field) {
+  const list = byId(field.dataset.scan);
+  if (!field.value.trim()) return;
+  list.value += `${/(^|\n)$/.test(list.value) ? "" : "\n"}${field.value.trim()}\n`;
+  field.value = "";
+  list.scrollTop = list.scrollHeight;
+  list.dispatchEvent(new Event("input", { bubbles: true }));
+}
+
 let typing;
 
 function sendByItself(form) {
@@ -315,6 +324,8 @@ document.addEventListener("input", ({ target }) => {
   const form = target.form;
   if (!form || "signIn" in form.dataset) return;
   inputs += 1;
+  // The button of a message would act on the earlier input.
+  if (form === refusedForm) document.querySelector("#messages .bad form")?.remove();
   if (isAction(form)) form.dataset.changed = "";
   if (target.tagName === "TEXTAREA") noteBeginning(target);
   if (form.dataset.draft) saveDraft(form);
@@ -327,8 +338,15 @@ document.addEventListener("input", ({ target }) => {
   if ("auto" in target.dataset) typing = setTimeout(sendByItself, TYPING_MS, form);
 });
 
+// A list that is overwritten as a whole is a new count.
+document.addEventListener("beforeinput", ({ target: list }) => {
+  if (list.tagName !== "TEXTAREA" || !list.value || list.selectionEnd - list.selectionStart < list.value.trimEnd().length) return;
+  for (const field of all(`[data-began="${list.id}"]`)) field.value = "";
+});
+
 document.addEventListener("submit", (event) => {
   const form = event.target;
+  all("[data-scan]", form).forEach(addScan);
   clearTimeout(typing);
   const search = form.querySelector("[type=search][data-auto]");
   if (!isAction(form) && !search) return;
@@ -344,11 +362,7 @@ document.addEventListener("keydown", (event) => {
   const field = event.target;
   if (event.key === "Enter" && field.dataset?.scan) {
     event.preventDefault();
-    const list = byId(field.dataset.scan);
-    if (field.value.trim()) list.value += `${/(^|\n)$/.test(list.value) ? "" : "\n"}${field.value.trim()}\n`;
-    field.value = "";
-    list.scrollTop = list.scrollHeight;
-    list.dispatchEvent(new Event("input", { bubbles: true }));
+    addScan(field);
   } else if (event.key === "Escape" && field.form?.matches(".cell")) {
     forget(field.form);
   } else if (event.key === "/" && !field.matches("input, select, textarea") && document.querySelector("[type=search]")) {

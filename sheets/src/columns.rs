@@ -124,7 +124,7 @@ impl Field {
             Self::Picture => {
                 &[&["picture"], &["variantimage"], &["image images imageurl imagesrc pictureurl"]]
             }
-            Self::Kit => &[&["kit"], &["kitsku bundle bundlesku set"]],
+            Self::Kit => &[&["kit"], &["kitsku bundle bundlesku set pack packsku"]],
             Self::Component => &[&["component"], &["componentsku part"], &["sku"]],
             Self::Kind => &[&["kind"]],
             Self::Quantity => &[&[QUANTITY]],

@@ -260,7 +260,7 @@ fn a_typed_list_is_read_as_it_is_meant() {
         match read {
             Ok(read) => assert_eq!(found, [read], "{line:?}: {fault}"),
             Err(why) => {
-                assert!(found.is_empty() && fault.contains(why), "{line:?}: {found:?} {fault}")
+                assert!(found.is_empty() && fault.contains(why), "{line:?}: {found:?} {fault}");
             }
         }
     }

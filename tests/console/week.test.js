@@ -168,6 +168,7 @@ task("count stock", async () => {
   await node.run("stock", "receive", "SIM-006", "10");
   await click(role("button", "Show the differences"));
   await sees(page, "SIM-005 at main 20 3 −17");
+  await sees(page, "17 counted, and 10 booked since counting began");
   await inspect(page, "count");
   await click(role("button", "Book it"));
   await bothShow({ "SIM-005": 3, "SIM-006": 27, "SIM-007": 20 });

@@ -157,6 +157,9 @@ pub struct LevelDifference {
     pub location: String,
     pub before: i64,
     pub after: i64,
+    /// The counted units, if movements since the count come on top of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub counted: Option<i64>,
 }
 
 /// The quantity that a listing is to show, before and after a change.

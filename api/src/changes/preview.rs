@@ -208,7 +208,8 @@ impl Sums {
             let place = preview.largest.partition_point(|of| size(of) >= before.abs_diff(after));
             if before != after && place < self.differences {
                 let (sku, location) = (sku.into(), location.to_string());
-                let difference = LevelDifference { sku, name: None, location, before, after };
+                let difference =
+                    LevelDifference { sku, name: None, location, before, after, counted: None };
                 preview.largest.insert(place, difference);
                 preview.largest.truncate(self.differences);
             }

@@ -1,5 +1,6 @@
 //! Previews a plan on a copy of the state, and then carries it out.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -227,6 +228,7 @@ impl Import {
         rehearsal.differences = page_size(self.query.differences.or(Some(rehearsal.differences)));
         let mut preview =
             Preview { new_locations: plan.new_locations.clone(), ..rehearsal.preview() };
+        note_counted(&plan, &mut preview);
         let new = plan
             .new_locations
             .first()
@@ -319,6 +321,17 @@ impl Import {
             Ok(answer)
         });
         named.await
+    }
+}
+
+/// Gives the counted units beside each level that ends with others, so that a person sees a wrong time of the count.
+fn note_counted(plan: &Plan, preview: &mut Preview) {
+    let PlannedRows::Levels { rows, is_available: false, .. } = &plan.rows else { return };
+    let timed = rows.iter().map(|of| &of.row).filter(|row| row.at.is_some());
+    let counted: HashMap<_, _> = timed.map(|row| ((&row.sku, &row.location), row.units)).collect();
+    for level in &mut preview.largest {
+        let units = counted.get(&(&level.sku, &level.location)).copied();
+        level.counted = units.filter(|units| *units != level.after);
     }
 }
 

@@ -103,10 +103,18 @@ async fn undo(visit: &Visit) -> Outcome {
         return reply::parts(&UndoPart { undone });
     }
     let Undone { change, .. } = undone;
-    let (name, kept) = (isolated(&change.name), change.undo.map_or(0, |undo| undo.kept));
+    let name = match change.kind.as_str() {
+        "policies" => "the change of the rules".into(),
+        "listings" => format!(
+            "{}. Listings that it had linked go to 0, and are ignored until you link them",
+            isolated(&change.name)
+        ),
+        _ => isolated(&change.name),
+    };
+    let kept = change.undo.map_or(0, |undo| undo.kept);
     let done = match change.status.as_str() {
         "undone" if kept == 0 => return Ok(Done::new(format!("Undone: {name}.")).into()),
-        "undone" => Done::new(format!("Undone: {name}, except for {}.", counted(kept, "row"))),
+        "undone" => Done::new(format!("Undone: {name}. Not undone: {}.", counted(kept, "row"))),
         _ => Done::new(format!("Being undone: {name}.")),
     };
     Ok(done.then(page_of(change.id)).into())

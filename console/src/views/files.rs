@@ -13,6 +13,7 @@ use crate::reply::{self, Done, Outcome, Refusal};
 use crate::visit::{ChosenFile, Visit};
 use crate::wording::sentence;
 use client::ApiCall;
+use model::attention::{AttentionList, AttentionQuery};
 use model::changes::{
     FileLayout, FileQuery, ImportQuery, Imported, LayoutQuery, LocationQuery, MappingQuery,
     ReceiptDetails, ReceiptQuery, StockImportQuery,
@@ -34,6 +35,7 @@ struct ImportForm {
     kind: String,
     list: String,
     location: Option<String>,
+    locations: Option<String>,
     sheet: Option<String>,
     encoding: Option<String>,
     counted_at: Option<String>,
@@ -91,6 +93,11 @@ impl PreviewPart<'_> {
     }
 }
 
+/// The heading that the API has found for a field.
+fn found<'a>(layout: &'a FileLayout, field: &str) -> Option<&'a String> {
+    layout.fields.iter().find(|of| of.field == field)?.heading.as_ref()
+}
+
 /// The label of a field of an import.
 fn label(field: &str) -> String {
     match field {
@@ -104,16 +111,20 @@ fn label(field: &str) -> String {
     }
 }
 
-/// The locations that a form offers.
+/// The locations that a form offers: the listed ones, those that shops sell from, and others that have stock.
 pub(super) async fn locations(visit: &Visit) -> Result<Vec<String>, Refusal> {
     let mut all = visit.fetch::<Locations>(ApiCall::get(&["v1", "locations"])).await?.locations;
-    for shop in super::channels::all(visit).await? {
-        for location in
-            std::iter::once(shop.definition.location).chain(shop.places.into_values().flatten())
-        {
-            if !all.contains(&location) {
-                all.push(location);
-            }
+    let waiting =
+        ApiCall::get(&["v1", "attention"]).query(&AttentionQuery { limit: None, recent: true });
+    let waiting: AttentionList = visit.fetch(waiting).await?;
+    let unsold =
+        waiting.groups.into_iter().flat_map(|group| group.items).filter_map(|item| item.location);
+    let shops = super::channels::all(visit).await?.into_iter();
+    let sold = shops
+        .flat_map(|shop| shop.places.into_values().flatten().chain([shop.definition.location]));
+    for location in sold.chain(unsold) {
+        if !all.contains(&location) {
+            all.push(location);
         }
     }
     Ok(all)
@@ -148,14 +159,23 @@ impl ImportForm {
                 Some(format!("{}={}", name.strip_prefix("column.")?, heading.trim()))
             })
             .collect();
-        let found =
-            |field: &str| layout.fields.iter().find(|of| of.field == field)?.heading.as_ref();
         if self.ordered {
-            let units = found("arrived").filter(|_| found("expected").is_none());
+            let units = found(layout, "arrived").filter(|_| found(layout, "expected").is_none());
             chosen.splice(..0, units.map(|heading| format!("expected={heading}")));
             chosen.push("arrived=".into());
         }
         Some(chosen.join(",")).filter(|_| !chosen.is_empty())
+    }
+
+    /// Refuses a purchase order as goods that have arrived. The API would announce them, and book nothing.
+    fn check_has_arrivals(&self, layout: &FileLayout, file: &FileQuery) -> Result<(), Refusal> {
+        let is_chosen = file.columns.as_ref().is_some_and(|columns| columns.contains("arrived="));
+        if is_chosen || found(layout, "arrived").is_some() || found(layout, "expected").is_none() {
+            return Ok(());
+        }
+        Err(Refusal::new(
+            "This file has only ordered units. Choose “are ordered” above, or give “Arrived” a column below.",
+        ))
     }
 
     fn call(&self, name: &str, file: &FileQuery, dry_run: bool) -> ApiCall {
@@ -166,7 +186,8 @@ impl ImportForm {
             differences: Some(ROWS_MAX),
         };
         let call = ApiCall::post(&["v1", "imports", self.api_kind()]).query(&query).query(file);
-        let places = LocationQuery { location: self.location.clone(), locations: None };
+        let places =
+            LocationQuery { location: self.location.clone(), locations: self.locations.clone() };
         match self.api_kind() {
             "stock" => {
                 let counted_at = self.counted_at.clone();
@@ -190,7 +211,7 @@ impl ImportForm {
 
     /// The earlier deliveries of a receipt. Its list may then be a further one, or correct them.
     async fn earlier(&self, visit: &Visit) -> Result<Option<Earlier>, Refusal> {
-        if self.kind != "receipt" || self.ordered || self.reference.trim().is_empty() {
+        if self.kind != "receipt" || self.reference.trim().is_empty() {
             return Ok(None);
         }
         let known = visit
@@ -200,7 +221,7 @@ impl ImportForm {
         let mut names = (2..deliveries.len() + 3).map(|number| format!("delivery {number}"));
         let next_delivery = names.find(|name| !deliveries.contains(name)).unwrap_or_default();
         let units = lines.iter().map(|line| line.arrived).sum();
-        Ok((units > 0).then_some(Earlier { units, next_delivery }))
+        Ok((units > 0 || self.ordered).then_some(Earlier { units, next_delivery }))
     }
 
     fn done(&self, imported: &Imported) -> Done {
@@ -252,7 +273,11 @@ pub(super) async fn import(visit: &Visit) -> Outcome {
     form.delivery = form.delivery.take().filter(is_free);
     let is_open = earlier.is_some() && form.delivery.is_none();
     let call = form.call(&name, &file, !form.book || is_open);
-    let outcome = match visit.upload::<Imported>(call, bytes).await {
+    let imported = match form.check_has_arrivals(&layout, &file) {
+        Ok(()) => visit.upload::<Imported>(call, bytes).await,
+        Err(refusal) => Err(refusal),
+    };
+    let outcome = match imported {
         Ok(imported) if !imported.dry_run && imported.change.is_none() && imported.refused > 0 => {
             Err(sentence(&imported.faults.join("\n")))
         }
@@ -265,7 +290,10 @@ pub(super) async fn import(visit: &Visit) -> Outcome {
             Ok(imported)
         }
         Err(refusal) if refusal.status.is_client_error() => {
-            Err(refusal.text.replace(&format!("{name}:"), "Line "))
+            // A fault of a whole file has its first line.
+            let text =
+                refusal.text.strip_prefix(&format!("{name}:1: ")).filter(|_| chosen.is_some());
+            Err(text.map_or(refusal.text.clone(), sentence).replace(&format!("{name}:"), "Line "))
         }
         Err(refusal) => return Err(refusal),
     };

@@ -18,6 +18,8 @@ pub(super) const ROUTES: &[Route] = routes![page "rules" => page, action "rules"
 
 /// The pattern of all SKUs.
 const ALL: &str = "*";
+/// The label of the only field that takes more than a number.
+const KEPT_BACK: &str = "Kept back";
 
 /// A value of a policy, as the API writes it.
 #[derive(Clone, PartialEq, Deserialize, Serialize)]
@@ -61,9 +63,9 @@ impl Setting {
         let mut all = if let Self::ByShop(all) = self { all.clone() } else { BTreeMap::new() };
         for (shop, field) in shops.iter().zip(fields) {
             match field.trim().to_lowercase().as_str() {
-                "" => all.remove(shop),
-                text if text == "auto" || text.ends_with('%') => {
-                    all.insert(shop.clone(), Self::Text(text.replace(' ', "")))
+                "" | "all" => all.remove(shop),
+                text if label == KEPT_BACK && (text == "auto" || text.ends_with('%')) => {
+                    all.insert(shop.clone(), Self::Text(text.replace(' ', "").replace(',', ".")))
                 }
                 text => all.insert(
                     shop.clone(),
@@ -94,6 +96,16 @@ struct Rule {
 }
 
 impl Rule {
+    /// The parts of a shop, as its field shows them.
+    fn parts(&self, shop: &str) -> String {
+        match &self.weights {
+            Setting::ByShop(all) if !all.is_empty() => {
+                all.get(shop).map_or("0".into(), |own| own.of(shop))
+            }
+            _ => String::new(),
+        }
+    }
+
     /// The way its stock is divided: a value of the form's `stock`.
     fn stock(&self) -> &'static str {
         match &self.weights {
@@ -130,6 +142,12 @@ impl Rules {
             .or(self.policies.get(self.place(sku)));
         own.cloned().unwrap_or_else(|| Rule { sku: ALL.into(), ..Rule::default() })
     }
+}
+
+/// A warning of the API, which begins with the place of its rule: `policies[0] ("*"): …`.
+fn warning(text: &str) -> String {
+    text.split_once("] (")
+        .map_or(text.into(), |(_, rest)| format!("the rule {}", rest.replacen("): ", ": ", 1)))
 }
 
 #[derive(Deserialize)]
@@ -192,7 +210,7 @@ impl RuleForm {
         if self.remove {
             return Ok(());
         }
-        rule.buffers.take("Kept back", &shops, &visit.values("keep"))?;
+        rule.buffers.take(KEPT_BACK, &shops, &visit.values("keep"))?;
         rule.max.take("At most", &shops, &visit.values("most"))?;
         if self.stock == "sales" {
             rule.weights = Setting::Text("velocity".into());
@@ -200,7 +218,15 @@ impl RuleForm {
             rule.weights = Some(rule.weights)
                 .filter(|weights| matches!(weights, Setting::ByShop(_)))
                 .unwrap_or_default();
-            rule.weights.take("Parts", &shops, &visit.values("parts"))?;
+            let mut parts = visit.values("parts");
+            // The API would give nothing to a shop without a number.
+            if parts.iter().any(|part| !part.trim().is_empty()) {
+                parts
+                    .iter_mut()
+                    .filter(|part| part.trim().is_empty())
+                    .for_each(|part| *part = "1".into());
+            }
+            rule.weights.take("Parts", &shops, &parts)?;
         }
         rule.mode = if self.stock == "shared" { "shared" } else { "split" }.into();
         rules.policies.insert(place, rule);
@@ -227,7 +253,11 @@ async fn save(visit: &Visit) -> Outcome {
     }
     let call =
         ApiCall::put(&["v1", "policies"]).query(&DryRun { dry_run: !form.save }).body(&rules);
-    let Rules { change, preview, .. } = visit.fetch(call).await?;
+    let Rules { change, preview, .. } = visit.fetch(call).await.map_err(|mut refusal| {
+        // The place in the request's JSON means nothing to a person.
+        refusal.text.truncate(refusal.text.find(" at line ").unwrap_or(refusal.text.len()));
+        refusal
+    })?;
     if !form.save {
         return reply::parts(&RulePart {
             preview: preview.unwrap_or_default(),

@@ -223,7 +223,7 @@ pub(super) async fn opening(visit: &Visit) -> Outcome {
     let call =
         ApiCall::post(&["v1", "channels", &channel, "opening"]).body(&OpeningChoice { source });
     let counted: Imported = visit.fetch(call).await?;
-    let effect = counted.preview.map(|preview| sentence(&preview.summary));
+    let effect = counted.change.and(counted.preview).map(|preview| sentence(&preview.summary));
     let text: Vec<String> = std::iter::once("The opening count is chosen.".into())
         .chain(effect)
         .chain(counted.faults)

@@ -42,10 +42,15 @@ pub(super) async fn live(visit: &Visit) -> Outcome {
     let GoingLive { channel, live } = visit.input()?;
     let call =
         ApiCall::post(&["v1", "channels", &channel, "live"]).query(&DryRun { dry_run: !live });
-    let LiveChannel { change, preview, .. } = visit.fetch(call).await?;
+    let LiveChannel { change, preview, channel: shop } = visit.fetch(call).await?;
     if let Some(preview) = preview.filter(|_| !live) {
         return reply::parts(&LivePart { preview });
     }
-    let done = Done::new(format!("{channel} is live: from now on it is told its quantities."));
+    let effect = if shop.definition.pushes {
+        "from now on it is told its quantities"
+    } else {
+        "it is listened to"
+    };
+    let done = Done::new(format!("{channel} is live: {effect}."));
     Ok(changes::undoable(done, change).then(page_of("channel", &channel)).into())
 }
