@@ -119,6 +119,12 @@ fn listing(state: &state::State, channel: &str, entry: &CatalogueEntry) -> Catal
     }
 }
 
+/// Returns true if one of a listing's texts contains a text in lower case.
+fn has_text(CatalogueEntry { item, .. }: &CatalogueEntry, text: &str) -> bool {
+    let texts = [&item.sku, &item.description.name, &item.description.barcode];
+    texts.into_iter().flatten().chain([&item.spec.id]).any(|own| own.to_lowercase().contains(text))
+}
+
 /// The listings that a channel has, in no particular order. A page may be short, or empty, and not be the last.
 #[utoipa::path(get, path = "/v1/channels/{channel}/catalogue/listings", operation_id = "list_catalogue",
     tag = "mapping", params(("channel" = String, Path), CatalogueQuery, Paging),
@@ -126,11 +132,12 @@ fn listing(state: &state::State, channel: &str, entry: &CatalogueEntry) -> Catal
 pub(super) async fn list(
     State(admin): State<AdminApi>,
     Path(channel): Path<String>,
-    Query(CatalogueQuery { unlinked }): Query<CatalogueQuery>,
+    Query(CatalogueQuery { unlinked, search }): Query<CatalogueQuery>,
     Query(paging): Query<Paging>,
 ) -> Result<Json<ListPage<CatalogueListing>>, Problem> {
     let after =
         paging.cursor.as_deref().map(str::parse).transpose().map_err(|_| view::no_cursor())?;
+    let search = search.map(|text| text.trim().to_lowercase());
     let replica = admin.read();
     let state = replica.state();
     kind_of(state, &channel).map_err(|_| admin.no_channel(&channel))?;
@@ -146,6 +153,7 @@ pub(super) async fn list(
         last = Some(key);
         let entry = (key.0 == channel).then(|| entry.get());
         let entry = entry.filter(|entry| entry.presence != Presence::Unreported);
+        let entry = entry.filter(|entry| search.as_ref().is_none_or(|text| has_text(entry, text)));
         items.extend(entry.map(|entry| listing(state, &channel, &entry)));
     }
     Ok(Json(ListPage { items, next: None }))

@@ -32,6 +32,9 @@ pub(super) struct CatalogueArgs {
     /// Lists all its listings.
     #[arg(long)]
     list: bool,
+    /// Lists only those that have this text in their id, SKU, name or barcode.
+    #[arg(long, requires = "list")]
+    search: Option<String>,
     #[command(flatten)]
     target: NodeAddress,
 }
@@ -90,7 +93,7 @@ pub(super) fn summary(channel: &str, catalogue: &CatalogueDetails) -> String {
 }
 
 pub(super) async fn catalogue(args: CatalogueArgs) -> Result<(), CommandError> {
-    let CatalogueArgs { channel, read: is_read, linking, list, target } = args;
+    let CatalogueArgs { channel, read: is_read, linking, list, search, target } = args;
     let path = ["v1", "channels", &channel, "catalogue"];
     if let Some(linking) = linking {
         ask::<CatalogueDetails>(&target, ApiCall::put(&path).body(&CatalogueSettings { linking }))
@@ -100,7 +103,7 @@ pub(super) async fn catalogue(args: CatalogueArgs) -> Result<(), CommandError> {
         read(&target, &channel).await?;
     }
     if list {
-        return show_all(&target, listings(&channel, false), rows).await;
+        return show_all(&target, listings(&channel, false, search), rows).await;
     }
     let answer = ask::<CatalogueDetails>(&target, ApiCall::get(&path)).await?;
     show(&target, &answer, |answer| vec![vec![summary(&channel, answer)]]);
@@ -135,9 +138,9 @@ async fn read(target: &NodeAddress, channel: &str) -> Result<(), CommandError> {
     outcome.map_err(CommandError::Operation)
 }
 
-fn listings(channel: &str, unlinked: bool) -> ApiCall {
+fn listings(channel: &str, unlinked: bool, search: Option<String>) -> ApiCall {
     ApiCall::get(&["v1", "channels", channel, "catalogue", "listings"])
-        .query(&CatalogueQuery { unlinked })
+        .query(&CatalogueQuery { unlinked, search })
 }
 
 fn rows(listings: &[Answer<CatalogueListing>]) -> Rows {
@@ -175,7 +178,7 @@ pub(super) async fn unlinked(
     };
     let mut items: Vec<Answer<CatalogueListing>> = Vec::new();
     for channel in channels {
-        items.extend(ask_all(target, listings(&channel, true)).await?.items);
+        items.extend(ask_all(target, listings(&channel, true, None)).await?.items);
     }
     items.sort_by_cached_key(|of| {
         (of.channel.clone(), of.channel_sku.clone(), of.listed.id.clone())

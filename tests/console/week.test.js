@@ -232,8 +232,8 @@ task("link a listing", async () => {
   await click(role("link", /^Listings$/));
   await click(role("link", "All listings"));
   const row = page.locator("#listing-SIM-012");
-  await page.locator("tbody").waitFor();
-  if ((await row.count()) === 0) await role("link", "Next page").click();
+  await type(role("searchbox"), "sim-012");
+  await eventually(async () => assert.equal(await page.locator("tbody tr").count(), 1));
   await type(row.getByRole("textbox"), "SIM-010");
   await inspect(page, "link");
   await click(row.getByRole("button", { name: "Link" }));

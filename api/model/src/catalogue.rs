@@ -36,6 +36,8 @@ pub struct CatalogueQuery {
     /// Only those that need a person: they get no quantity, or their link is in doubt.
     #[serde(default)]
     pub unlinked: bool,
+    /// Only those that have this text in their id, SKU, name or barcode, in any letter case.
+    pub search: Option<String>,
 }
 
 // The schema of `SkuListing` takes only texts as further fields, and would refuse the other fields of `CatalogueListing`.

@@ -14,6 +14,9 @@ use super::{BUFFER, DemoOptions, SKUS, sku};
 const TOKEN: &str = "demo-token-0123456789abcdef";
 const TOKENS: [Token; 1] =
     [Token { name: "demo", secret: TOKEN, scopes: &["read", "write", "admin"] }];
+/// A laptop may have little free disk, and the console should soon know how fast products sell.
+const SETTINGS: &str =
+    "\n[ingest]\nmin_free_disk = \"64MiB\"\n[allocation]\nmeasure_every = \"30s\"\n";
 /// How long a node may take to start, to answer and to end.
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -59,7 +62,7 @@ impl Nodes {
             node.timing_ms = Some([200, 800]);
             node.raft = "snapshot_every = 2000\nkeep_log = 500\n".into();
             node.channels = shops.config(&node.webhook_url(""), options.regions.len());
-            node.more = policies(shops) + "\n[ingest]\nmin_free_disk = \"64MiB\"\n";
+            node.more = policies(shops) + SETTINGS;
             node.env.extend(logging.iter().flatten().cloned());
             node.patience = PATIENCE;
             node.http = Http::patient(PATIENCE);

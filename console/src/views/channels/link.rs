@@ -23,6 +23,8 @@ struct Wanted {
     /// True for the listings that need nobody too.
     #[serde(default)]
     all: bool,
+    #[serde(default)]
+    search: String,
     after: Option<String>,
 }
 
@@ -32,16 +34,29 @@ struct LinkPage<'a> {
     visit: &'a Visit,
     shop: ChannelDetails,
     all: bool,
+    search: String,
     listings: ListPage<CatalogueListing>,
 }
 
 pub(super) async fn page(visit: &Visit) -> Outcome {
-    let (Wanted { all, after }, shop) = (visit.input()?, named(visit).await?);
-    let call = ApiCall::get(&["v1", "channels", &shop.name, "catalogue", "listings"]);
-    let call = call
-        .query(&CatalogueQuery { unlinked: !all })
-        .query(&Paging { limit: Some(ROWS), cursor: after });
-    reply::page("Link listings", &LinkPage { visit, listings: visit.fetch(call).await?, shop, all })
+    let (Wanted { all, search, after }, shop) = (visit.input()?, named(visit).await?);
+    let query = CatalogueQuery {
+        unlinked: !all,
+        search: Some(search.clone()).filter(|text| !text.is_empty()),
+    };
+    let call = ApiCall::get(&["v1", "channels", &shop.name, "catalogue", "listings"]).query(&query);
+    let mut listings = ListPage { items: Vec::new(), next: after };
+    // The API looks at a part of a large catalogue for each page.
+    loop {
+        listings = visit
+            .fetch(call.clone().query(&Paging { limit: Some(ROWS), cursor: listings.next }))
+            .await?;
+        if !listings.items.is_empty() || listings.next.is_none() {
+            break;
+        }
+    }
+    listings.items.sort_by(|one: &CatalogueListing, other| one.name.cmp(&other.name));
+    reply::page("Link listings", &LinkPage { visit, shop, all, search, listings })
 }
 
 #[derive(Default, Deserialize)]
