@@ -240,8 +240,11 @@ task("link a listing", async () => {
   await ebay.shows({ "SIM-012": 20 });
 });
 
-// Sales are first measured a minute after a listing is linked.
 task("see the 10 SKUs that run out next", async () => {
   await go("Reorder");
-  await eventually(async () => assert.match((await page.locator("tbody tr").allInnerTexts()).slice(0, 2).join(), /SIM-009[^]*SIM-002/));
+  await eventually(async () => {
+    // Sales are first measured a minute after a listing is linked, by the cluster's time. Only a command moves that.
+    await node.api("PUT", "/v1/skus/SIM-060", {});
+    assert.match((await page.locator("tbody tr").allInnerTexts()).slice(0, 2).join(), /SIM-009[^]*SIM-002/);
+  });
 });
