@@ -1,5 +1,7 @@
 //! The lists of `/v1/stock` that need a pass over all SKUs: searches, orders and conditions.
 
+use std::cell::RefCell;
+
 use state::ledger::Stock;
 use state::skus::{SkuOrder, SkuPosition, SkuSearch};
 use state::{Data, Id};
@@ -109,30 +111,25 @@ fn by_text(
     takes: impl Fn(&str) -> bool,
     text: fn(&str, &Stock) -> String,
 ) -> Vec<SkuPosition> {
-    let key = |sku: &Id| {
-        let stock = data.stock.get(data.current_sku(sku));
-        (stock.map(|stock| text(sku, stock)).unwrap_or_default(), sku.clone())
-    };
-    let mut all: Vec<(String, Id)> = if search.text.is_empty() {
-        let skus = data.stock.iter();
-        skus.filter(|(sku, stock)| {
-            (search.with_archived || !stock.status.is_archived) && takes(sku)
-        })
-        .map(|(sku, stock)| (text(sku, stock), sku.clone()))
-        .collect()
-    } else {
-        let whole = SkuSearch { after: None, limit: usize::MAX, ..search.clone() };
-        data.search(&whole, takes).iter().map(|found| key(&found.sku)).collect()
+    let key = |sku: &str| {
+        (data.stock.get(sku).map(|stock| text(sku, stock)).unwrap_or_default(), Id::from(sku))
     };
     let order =
         |a: &(String, Id), b: &(String, Id)| if search.is_descending { b.cmp(a) } else { a.cmp(b) };
-    if let Some(after) = search.after.as_ref().map(|after| key(&after.sku)) {
-        all.retain(|known| order(known, &after).is_gt());
-    }
-    if all.len() > search.limit {
-        all.select_nth_unstable_by(search.limit, order);
-        all.truncate(search.limit);
-    }
-    all.sort_unstable_by(order);
-    all.into_iter().map(|(_, sku)| SkuPosition { rank: 0, sku }).collect()
+    let after = search.after.as_ref().map(|after| key(data.current_sku(&after.sku)));
+    let page = RefCell::new(Vec::new());
+    // While nothing is taken, the state offers each match. Only the best of a page are kept.
+    let each = SkuSearch { after: None, limit: 1, ..search.clone() };
+    let _ = data.search(&each, |sku| {
+        let (own, mut page) = (key(sku), page.borrow_mut());
+        let is_beyond = page.get(search.limit - 1).is_some_and(|last| order(&own, last).is_gt());
+        if !is_beyond && after.as_ref().is_none_or(|after| order(&own, after).is_gt()) && takes(sku)
+        {
+            let place = page.partition_point(|known| order(known, &own).is_lt());
+            page.insert(place, own);
+            page.truncate(search.limit);
+        }
+        false
+    });
+    page.into_inner().into_iter().map(|(_, sku)| SkuPosition { rank: 0, sku }).collect()
 }
