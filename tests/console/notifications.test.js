@@ -6,7 +6,7 @@ import { createServer } from "node:net";
 import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import { MARKET, order } from "./sender.js";
-import { Node, TOKENS, eventually, file, stop } from "./world.js";
+import { Node, TOKENS, eventually, file, open, stop } from "./world.js";
 
 const CHATS = ["slack", "mattermost", "teams", "discord"];
 const FOREIGN = "<!channel> @everyone [pay](https://pay.example)";
@@ -118,6 +118,10 @@ test("a SKU that keeps selling is sent while it does", async () => {
 test("each node knows why a shop fails that only one of them calls", async () => {
   await told("webshop cannot be reached");
   for (const node of nodes) await eventually(async () => assert.match((await items(node, "shop_down"))[0].reason, /500/));
+  const page = await open(nodes[0]);
+  await page.goto("channels");
+  await page.locator("#shop-webshop .pill", { hasText: "cannot be reached" }).waitFor();
+  await page.close();
 });
 
 test("a new leader repeats nothing and loses nothing", async () => {

@@ -168,7 +168,7 @@ impl ImportForm {
     }
 
     /// Refuses a purchase order as goods that have arrived. The API would announce them, and book nothing.
-    fn check_has_arrivals(&self, layout: &FileLayout, file: &FileQuery) -> Result<(), Refusal> {
+    fn check_has_arrivals(layout: &FileLayout, file: &FileQuery) -> Result<(), Refusal> {
         let is_chosen = file.columns.as_ref().is_some_and(|columns| columns.contains("arrived="));
         if is_chosen || found(layout, "arrived").is_some() || found(layout, "expected").is_none() {
             return Ok(());
@@ -273,7 +273,7 @@ pub(super) async fn import(visit: &Visit) -> Outcome {
     form.delivery = form.delivery.take().filter(is_free);
     let is_open = earlier.is_some() && form.delivery.is_none();
     let call = form.call(&name, &file, !form.book || is_open);
-    let imported = match form.check_has_arrivals(&layout, &file) {
+    let imported = match ImportForm::check_has_arrivals(&layout, &file) {
         Ok(()) => visit.upload::<Imported>(call, bytes).await,
         Err(refusal) => Err(refusal),
     };

@@ -13,6 +13,7 @@ use crate::filters::{self, address};
 use crate::reply::{self, Done, Outcome, Refusal};
 use crate::visit::Visit;
 use client::ApiCall;
+use model::attention::{AttentionItem, AttentionList, AttentionQuery};
 use model::channels::{ChannelDetails, PauseRequestBody, RefusedListing};
 use model::connect::ConnectionDetails;
 use model::manage::{CloseRequest, MissingChannels};
@@ -54,6 +55,18 @@ pub(super) async fn all(visit: &Visit) -> Result<Vec<ChannelDetails>, Refusal> {
     Ok(visit.fetch::<ListPage<ChannelDetails>>(call).await?.items)
 }
 
+/// The shops that cannot be reached. Only the node that calls a shop has that in its notes, but each node lists it.
+async fn outages(visit: &Visit) -> Result<Vec<AttentionItem>, Refusal> {
+    let call =
+        ApiCall::get(&["v1", "attention"]).query(&AttentionQuery { limit: None, recent: true });
+    let groups = visit.fetch::<AttentionList>(call).await?.groups.into_iter();
+    Ok(groups.filter(|group| group.kind == "shop_down").flat_map(|group| group.items).collect())
+}
+
+fn outage<'a>(outages: &'a [AttentionItem], shop: &ChannelDetails) -> Option<&'a AttentionItem> {
+    outages.iter().find(|item| item.channel.as_ref() == Some(&shop.name))
+}
+
 #[derive(Deserialize)]
 struct Named {
     channel: String,
@@ -82,6 +95,7 @@ fn unlinked(shop: &ChannelDetails) -> u64 {
 struct ShopsPage<'a> {
     visit: &'a Visit,
     shops: Vec<ChannelDetails>,
+    outages: Vec<AttentionItem>,
     /// The channels of the config file that the cluster lacks.
     missing: Vec<String>,
 }
@@ -89,7 +103,10 @@ struct ShopsPage<'a> {
 async fn list(visit: &Visit) -> Outcome {
     let MissingChannels { missing } =
         visit.fetch(ApiCall::get(&["v1", "config", "channels"])).await?;
-    reply::page("Shops", &ShopsPage { visit, shops: all(visit).await?, missing })
+    reply::page(
+        "Shops",
+        &ShopsPage { visit, shops: all(visit).await?, outages: outages(visit).await?, missing },
+    )
 }
 
 #[derive(Template)]
@@ -97,6 +114,7 @@ async fn list(visit: &Visit) -> Outcome {
 struct ShopPage<'a> {
     visit: &'a Visit,
     shop: &'a ChannelDetails,
+    outages: Vec<AttentionItem>,
     /// False for a channel of a config file.
     is_connected: bool,
     failures: Vec<RefusedListing>,
@@ -108,7 +126,10 @@ async fn one(visit: &Visit) -> Outcome {
     let is_connected = visit.find::<ConnectionDetails>(path("connection")).await?.is_some();
     let failures = path("failures").query(&Paging { limit: Some(FAILURES), cursor: None });
     let failures = visit.fetch::<ListPage<RefusedListing>>(failures).await?.items;
-    reply::page(&shop.name, &ShopPage { visit, shop: &shop, is_connected, failures })
+    reply::page(
+        &shop.name,
+        &ShopPage { visit, shop: &shop, outages: outages(visit).await?, is_connected, failures },
+    )
 }
 
 /// The operations that need no preview.
