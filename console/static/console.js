@@ -126,11 +126,11 @@ async function refresh() {
   if (byId("offline").textContent !== text) Object.assign(byId("offline"), { textContent: text, hidden: !text });
 }
 
-async function keepFresh() {
-  // New text would end a selection that a person is about to copy.
-  const isSelecting = !getSelection().isCollapsed && !document.activeElement.matches("input, textarea");
+async function keepFresh(skipped = 0) {
+  // New text would end a selection that a person is about to copy. One that is forgotten must not freeze the page.
+  const isSelecting = skipped < 5 && !getSelection().isCollapsed && !document.activeElement.matches("input, textarea");
   if (!document.hidden && !isSelecting && !byId("sign-in").open) await refresh();
-  setTimeout(keepFresh, REFRESH_MS);
+  setTimeout(keepFresh, REFRESH_MS, isSelecting ? skipped + 1 : 0);
 }
 
 // Signing in
