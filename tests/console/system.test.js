@@ -46,9 +46,13 @@ test("the system page says why a node is not ready, and why backups fail", async
   await node.api("POST", "/cluster/init");
   await woo.connect(node);
   await page.reload();
-  await sees(/1 failure since this node started.*no-folder/);
+  // The overdue backup begins with the cluster, and may fail before it comes to its folder.
+  const failure = await eventually(async () => (await node.api("GET", "/cluster/backup-status")).failure ?? assert.fail("no failure"));
+  await sees("1 failure since this node started");
+  await sees(failure);
   await sees("Mar 4, 2020");
-  assert.match(await node.run("cluster", "backup-status"), /2020-03-04.*no-folder/);
+  const status = await node.run("cluster", "backup-status");
+  assert.ok(status.includes("2020-03-04") && status.includes(failure), status);
   const [download] = await Promise.all([page.waitForEvent("download"), click("link", "Download a backup")]);
   assert.match(download.suggestedFilename(), /Z\.stockraft$/);
   assert.equal(await download.failure(), null);
