@@ -9,7 +9,7 @@ FUZZ_DIR = $(or $(CARGO_TARGET_DIR),target)/fuzz
 # Most tests wait for sockets and clocks: more of them at once than there are processors.
 test: export RUST_TEST_THREADS ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 
-.PHONY: run package test test-planted test-upgrade chaos check lint fix bench bench-catalogue bench-console bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package test test-planted test-upgrade chaos check lint conventions fix bench bench-catalogue bench-console bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
 
 run: ## a whole cluster on loopback with simulated stores; Ctrl-C ends it with a verdict
 	$(CARGO) run --locked -- demo
@@ -26,7 +26,8 @@ package: ## an optimised binary for servers, in target/package, with its symbols
 test: ## everything that is promised; root, mount and ip are needed where disks and networks fail
 	CARGO="$(CARGO)" tests/run
 
-test-planted: ## puts mistakes into a copy of the state's source, and sees that its tests catch each
+test-planted: ## puts mistakes into the simulated nodes and into a copy of the state's source, and sees that tests catch each
+	$(CARGO) test --locked --workspace --test sim planted:: -- --ignored
 	$(CARGO) test --locked --workspace --test planted_bugs
 
 test-upgrade: ## builds release 0.2 from the history, and replaces its nodes under traffic; RELEASED=FILE names a built one
@@ -40,11 +41,13 @@ check: lint ## `make lint`, the lints of the fuzz targets, and the links in the 
 	$(CARGO) clippy $(FUZZ) --target-dir $(or $(CARGO_TARGET_DIR),target) --lib --bins --no-default-features --locked -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --locked
 
-lint: ## format, lints, licences
-	$(CARGO) fmt --all --check
-	$(CARGO) fmt $(FUZZ) --check
+lint: conventions ## format, lints, licences
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 	$(CARGO) clippy --workspace --test upgrade --test planted_bugs --locked -- -D warnings
+
+conventions: ## format and licences
+	$(CARGO) fmt --all --check
+	$(CARGO) fmt $(FUZZ) --check
 	@if $(CARGO) deny --version >/dev/null 2>&1; then $(CARGO) deny --locked check bans licenses sources && \
 	$(CARGO) deny --locked --manifest-path fuzz/Cargo.toml check bans licenses sources; \
 	else echo "skipped: cargo deny is not installed, so licences and sources were not checked"; fi

@@ -18,6 +18,7 @@ fn simulated(bug: &str, options: &str) -> String {
 // Each of these bugs is one harmless-looking line in the product, and loses, sells or does something twice without a
 // trace. After other changes in the product, another seed may find it.
 #[test]
+#[ignore = "`make test-planted` runs it"]
 fn the_simulator_names_the_invariant_that_a_bug_breaks() {
     let all = "--hours 1 --events 300";
     let bugs = [
@@ -59,6 +60,7 @@ fn the_simulator_names_the_invariant_that_a_bug_breaks() {
 // Nobody reads a history of hundreds of events. A shortened history that does not fail again, or fails in another
 // way, misleads its reader.
 #[test]
+#[ignore = "`make test-planted` runs it"]
 fn a_shortened_history_fails_again_and_is_much_shorter() {
     let bug = "gap-is-applied";
     let found = simulated(bug, "--seed 2 --hours 1 --events 300 --patience 20");
@@ -80,6 +82,7 @@ fn a_shortened_history_fails_again_and_is_much_shorter() {
 // With prompt webhooks, a sold unit that is put back on sale is taken off again within seconds, and the end is right in
 // any case. Only a judge of the way under faults can find it.
 #[test]
+#[ignore = "`make test-planted` runs it"]
 fn the_oracle_finds_a_raise_over_sales_whose_webhooks_are_lost() {
     let options = "--offers --seed 1 --minutes 1 --modes shared --sales 2 --troubles scarce+flash \
                    --rules 0.2 --no-yardstick";
