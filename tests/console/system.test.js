@@ -1,6 +1,7 @@
 // The pages `orders` and `system`, and the API reference. The test itself sends the webhooks of the shop "north".
 import assert from "node:assert/strict";
 import { createHmac, randomUUID } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { Node, Shop, TOKENS, eventually, file, inspect, open, stop } from "./world.js";
 
@@ -29,12 +30,9 @@ const lists = (selector, expected) => eventually(async () => assert.deepEqual(aw
 before(async () => {
   // A backup cannot be written below a file.
   const more = `
-    backup = { schedule = "0 3 * * *", to = "${file("no-folder", "")}/backups" }
+    backup = { schedule = "0 0 1 1 *", to = "${file("no-folder", "")}/backups" }
     channel = [{ name = "north", kind = "shopify", secrets = ["${SECRET}"] }]`;
   [node, woo] = await Promise.all([Node.start(1, more), Shop.start("woocommerce", "--items", "2", "--quantity", "20")]);
-  await node.kill();
-  file(`data-${node.admin}/backup.done`, String(Date.parse("2020-03-04T12:00:00Z")));
-  await node.restart();
   page = await open(node);
 });
 after(stop);
@@ -45,14 +43,14 @@ test("the system page says why a node is not ready, and why backups fail", async
   await sees("This node is in no cluster");
   await node.api("POST", "/cluster/init");
   await woo.connect(node);
+  // A new schedule reads the time of the last backup again, and finds the next one overdue.
+  file(`data-${node.admin}/backup.done`, String(Date.parse("2020-03-04T12:00:00Z")));
+  writeFileSync(node.config, readFileSync(node.config, "utf8").replace("0 0 1 1 *", "0 3 * * *"));
+  node.process.kill("SIGHUP");
   await page.reload();
-  // The overdue backup begins with the cluster, and may fail before it comes to its folder.
-  const failure = await eventually(async () => (await node.api("GET", "/cluster/backup-status")).failure ?? assert.fail("no failure"));
-  await sees("1 failure since this node started");
-  await sees(failure);
+  await sees(/1 failure since this node started.*no-folder/);
   await sees("Mar 4, 2020");
-  const status = await node.run("cluster", "backup-status");
-  assert.ok(status.includes("2020-03-04") && status.includes(failure), status);
+  assert.match(await node.run("cluster", "backup-status"), /2020-03-04.*no-folder/);
   const [download] = await Promise.all([page.waitForEvent("download"), click("link", "Download a backup")]);
   assert.match(download.suggestedFilename(), /Z\.stockraft$/);
   assert.equal(await download.failure(), null);
