@@ -12,7 +12,7 @@ use crate::secret::Secret;
 use crate::url::check_base_url;
 use crate::values::Millis;
 
-/// Who is told of the things that wait for a person, and how soon.
+/// The recipients of notifications, and the delays before they are sent.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct NotifyConfig {

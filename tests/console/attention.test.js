@@ -80,7 +80,7 @@ test("the buttons cure in place, and a covered oversell stays in sight", async (
   await receive("MUG", 2);
   await node.api("POST", "/v1/channels/woocommerce/pause");
   await page.reload();
-  await cure("Shops that are not updated", "Update again", "is updated again");
+  await cure("Shops that are not updated", "Update again", "Updated again: woocommerce");
   await eventually(async () => assert.deepEqual(await kinds(), ["difference"]));
   await page.reload();
   await cure("Differences to decide", "The shop is right: book +5", "The difference is booked");

@@ -21,7 +21,6 @@ pub(super) const ROUTES: &[Route] = routes![
     action "attention/difference" => decide,
     action "attention/feed" => feed,
     action "attention/order" => close_order,
-    action "attention/resume" => resume,
     action "attention/push" => push,
     action "attention/retry" => retry,
     action "attention/location" => keep_location,
@@ -95,7 +94,9 @@ fn buttons(kind: &str, item: &AttentionItem) -> Vec<Button> {
     match kind {
         "oversold" | "covered" => sale.into_iter().chain([goods]).collect(),
         "credentials" => vec![link("Enter credentials", "channels/connect", &[channel, ("renew", "true")]), shop],
-        "not_updated" => vec![action("Update again", "resume", &[channel]), shop],
+        "not_updated" => {
+            vec![Button { is_action: true, ..link("Update again", "channels/switch", &[channel, ("to", "resume")]) }, shop]
+        }
         "not_booked" => {
             vec![action("Try again", "retry", &[channel]), link("See them", "system/topic", &[("topic", DELIVERIES_TOPIC)])]
         }
@@ -132,6 +133,13 @@ fn buttons(kind: &str, item: &AttentionItem) -> Vec<Button> {
 async fn fetch(visit: &Visit, limit: usize, recent: bool) -> Result<AttentionList, Refusal> {
     let query = AttentionQuery { limit: Some(limit), recent };
     visit.fetch(ApiCall::get(&["v1", "attention"]).query(&query)).await
+}
+
+/// The groups of the list, for other pages. Each has the API's usual number of items.
+pub(super) async fn groups(visit: &Visit) -> Result<Vec<AttentionGroup>, Refusal> {
+    let query = AttentionQuery { limit: None, recent: true };
+    let call = ApiCall::get(&["v1", "attention"]).query(&query);
+    Ok(visit.fetch::<AttentionList>(call).await?.groups)
 }
 
 async fn list(visit: &Visit) -> Outcome {
@@ -212,12 +220,6 @@ async fn close_order(visit: &Visit) -> Outcome {
 struct ShopInput {
     channel: String,
     sku: Option<String>,
-}
-
-async fn resume(visit: &Visit) -> Outcome {
-    let ShopInput { channel, .. } = visit.input()?;
-    visit.call(ApiCall::post(&["v1", "channels", &channel, "resume"])).await?;
-    Ok(Done::new(format!("{channel} is updated again.")).into())
 }
 
 async fn push(visit: &Visit) -> Outcome {

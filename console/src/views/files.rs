@@ -13,7 +13,6 @@ use crate::reply::{self, Done, Outcome, Refusal};
 use crate::visit::{ChosenFile, Visit};
 use crate::wording::sentence;
 use client::ApiCall;
-use model::attention::{AttentionList, AttentionQuery};
 use model::changes::{
     FileLayout, FileQuery, ImportQuery, Imported, LayoutQuery, LocationQuery, MappingQuery,
     ReceiptDetails, ReceiptQuery, StockImportQuery,
@@ -114,11 +113,8 @@ fn label(field: &str) -> String {
 /// The locations that a form offers: the listed ones, those that shops sell from, and others that have stock.
 pub(super) async fn locations(visit: &Visit) -> Result<Vec<String>, Refusal> {
     let mut all = visit.fetch::<Locations>(ApiCall::get(&["v1", "locations"])).await?.locations;
-    let waiting =
-        ApiCall::get(&["v1", "attention"]).query(&AttentionQuery { limit: None, recent: true });
-    let waiting: AttentionList = visit.fetch(waiting).await?;
-    let unsold =
-        waiting.groups.into_iter().flat_map(|group| group.items).filter_map(|item| item.location);
+    let waiting = super::attention::groups(visit).await?.into_iter();
+    let unsold = waiting.flat_map(|group| group.items).filter_map(|item| item.location);
     let shops = super::channels::all(visit).await?.into_iter();
     let sold = shops
         .flat_map(|shop| shop.places.into_values().flatten().chain([shop.definition.location]));

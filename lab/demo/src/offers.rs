@@ -108,7 +108,7 @@ impl Offers {
         }
     }
 
-    /// Whether every offer has shown stock.
+    /// Returns true once every offer has shown stock.
     pub(super) const fn is_stocked(&self) -> bool {
         self.is_stocked
     }

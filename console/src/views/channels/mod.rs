@@ -13,7 +13,7 @@ use crate::filters::{self, address};
 use crate::reply::{self, Done, Outcome, Refusal};
 use crate::visit::Visit;
 use client::ApiCall;
-use model::attention::{AttentionItem, AttentionList, AttentionQuery};
+use model::attention::AttentionItem;
 use model::channels::{ChannelDetails, PauseRequestBody, RefusedListing};
 use model::connect::ConnectionDetails;
 use model::manage::{CloseRequest, MissingChannels};
@@ -57,9 +57,7 @@ pub(super) async fn all(visit: &Visit) -> Result<Vec<ChannelDetails>, Refusal> {
 
 /// The shops that cannot be reached. Only the node that calls a shop has that in its notes, but each node lists it.
 async fn outages(visit: &Visit) -> Result<Vec<AttentionItem>, Refusal> {
-    let call =
-        ApiCall::get(&["v1", "attention"]).query(&AttentionQuery { limit: None, recent: true });
-    let groups = visit.fetch::<AttentionList>(call).await?.groups.into_iter();
+    let groups = super::attention::groups(visit).await?.into_iter();
     Ok(groups.filter(|group| group.kind == "shop_down").flat_map(|group| group.items).collect())
 }
 
