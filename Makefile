@@ -17,11 +17,9 @@ run: ## a whole cluster on loopback with simulated stores; Ctrl-C ends it with a
 cluster: ## the same cluster without customers and without a killed node, to try things by hand
 	$(CARGO) run --locked -- demo --rate 0 --calm --dir stockraft-demo
 
-package: ## an optimised binary for servers, in target/package, with its symbols in a file beside it
+package: ## a Debian package and a tarball in target/package, and the optimised binary with its symbols beside it
 	$(CARGO) build --release --locked --bin stockraft
-	mkdir -p target/package
-	objcopy --only-keep-debug target/release/stockraft target/package/stockraft.debug
-	objcopy --strip-all --add-gnu-debuglink=target/package/stockraft.debug target/release/stockraft target/package/stockraft
+	packaging/build $(or $(CARGO_TARGET_DIR),target)/release/stockraft target/package
 
 test: ## everything that is promised; root, mount and ip are needed where disks and networks fail
 	CARGO="$(CARGO)" tests/run

@@ -95,7 +95,7 @@ async fn build(path: &Path, goods: Goods) -> Fallible<()> {
     // The node runs in this process. `api` only sends requests to it.
     let mut api = Node::new(1, path.parent().ok_or("the config is in no folder")?.into());
     api.ports[1] = config.listen.admin.port();
-    let node = stockraft::server::Node::start(config).await?;
+    let node = server::Node::start(config).await?;
     let raft = node.raft().clone();
     let (stop, mut stopped) = watch::channel(());
     let running = tokio::spawn(node.run(async move {

@@ -1,10 +1,4 @@
-//! The binary: it joins the crates of the workspace. `ARCHITECTURE.md` lists them.
-//!
-//! | module | job |
-//! | --- | --- |
-//! | [`cli`] | the commands |
-//! | [`server`] | starts the parts of a node and its API, and connects them |
+//! The commands of the binary. `ARCHITECTURE.md` lists the crates that they use.
 #![forbid(unsafe_code)]
 
 pub mod cli;
-pub mod server;

@@ -19,14 +19,14 @@ use node::listen::Caller;
 
 /// Delay of the answer to a wrong token. The connection is closed afterwards. Requests with a valid token are never
 /// delayed, however many wrong ones come.
-const WRONG: Duration = Duration::from_millis(100);
+pub(super) const WRONG: Duration = Duration::from_millis(100);
 
 /// An internal header with the name of the request's token. A value from the client is overwritten.
 pub(super) const ASKER: &str = "stockraft-token";
 
 /// The token of a request. It is compared with all known tokens, by hash, so that neither the time nor the answer says
 /// how close a guess was.
-fn sent_token<'a>(admin: &'a AdminApi, headers: &HeaderMap) -> Option<&'a AdminToken> {
+pub(super) fn sent_token<'a>(admin: &'a AdminApi, headers: &HeaderMap) -> Option<&'a AdminToken> {
     let header = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
     let sent = header.and_then(|value| value.split_once(' '));
     let sent = sent.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
@@ -49,8 +49,12 @@ pub(super) async fn token(
     headers: HeaderMap,
 ) -> Result<Json<TokenDetails>, Problem> {
     let token = sent_token(&admin, &headers).ok_or_else(Problem::unauthorised)?;
-    let scopes = token.scopes.iter().map(|scope| format!("{scope:?}").to_lowercase()).collect();
-    Ok(Json(TokenDetails { name: token.name.clone(), scopes }))
+    Ok(Json(TokenDetails { name: token.name.clone(), scopes: scope_names(token) }))
+}
+
+/// The scopes of a token as a config names them.
+pub(super) fn scope_names(token: &AdminToken) -> Vec<String> {
+    token.scopes.iter().map(|scope| format!("{scope:?}").to_lowercase()).collect()
 }
 
 /// Lets a request through if its token has the scope.

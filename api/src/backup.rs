@@ -43,15 +43,20 @@ pub(super) async fn status(State(admin): State<AdminApi>) -> Json<BackupStatus> 
 /// refuses it.
 #[utoipa::path(get, path = "/cluster/backup", operation_id = "backup", tag = "cluster",
     responses((status = 200, content((Vec<u8> = "application/octet-stream")),
-        headers(("X-Stockraft-Index" = u64, description = "Log index of the last entry that it holds"))),
+        headers(("X-Stockraft-Index" = u64, description = "Log index of the last entry that it holds"),
+            ("X-Stockraft-Current" = bool, description = "False if the node reaches no leader, and may lack committed changes"))),
         (status = 503, description = "Nothing was agreed on yet, or too many exports go on", body = Problem)))]
 pub(super) async fn backup(State(admin): State<AdminApi>) -> Result<Response, Problem> {
     let turn = export::turn()?;
+    let status = admin.raft.status();
+    let is_current =
+        status.has_majority() && status.reaches_leader() && admin.barrier().await.is_ok();
     let backup = admin.raft.backup().await;
     let backup = backup.map_err(|error| Problem::unavailable(error.to_string()))?;
     let headers = [
         (CONTENT_TYPE.as_str(), "application/octet-stream".to_string()),
         ("x-stockraft-index", backup.index().to_string()),
+        ("x-stockraft-current", is_current.to_string()),
     ];
     let body = export::body(turn, move |out| backup.write(out).map_err(io::Error::other));
     Ok((headers, body).into_response())

@@ -1,5 +1,6 @@
 //! `/cluster`: creates, shows and changes the cluster itself.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::State;
@@ -9,11 +10,13 @@ use state::Command;
 
 use super::extract::{Json, Path, Query, RequestBody};
 use super::{AGREEMENT, AdminApi, Problem, health};
+use base::clock::rfc3339;
 use connectors::hex;
 use model::cluster::{
-    Addresses, ClusterStatus, Confirmation, Founding, LeadershipTransfer, MemberSpec, MemberView,
-    NodeRemoval,
+    Addresses, CertificateDetails, ClusterStatus, Confirmation, Founding, LeadershipTransfer,
+    MemberSpec, MemberView, NodeRemoval, Recovered, Recovery,
 };
+use node::tls::CertificateStatus;
 
 const fn role_name(role: Role) -> &'static str {
     match role {
@@ -46,6 +49,7 @@ pub(super) async fn status(State(admin): State<AdminApi>) -> Result<Json<Cluster
         matched: known.matched,
         lag: known.lag,
         reachable: known.reachable,
+        failure: known.failure.map(|failure| failure.why),
     });
     Ok(Json(ClusterStatus {
         id: status.id,
@@ -67,7 +71,17 @@ pub(super) async fn status(State(admin): State<AdminApi>) -> Result<Json<Cluster
         deliveries: admin.measures.applied.get(),
         dead_deliveries,
         not_ready: health::not_ready(&admin, true),
+        certificates: admin.tls.statuses().into_iter().map(certificate).collect(),
     }))
+}
+
+fn certificate(status: CertificateStatus) -> CertificateDetails {
+    CertificateDetails {
+        purpose: status.purpose.name().into(),
+        ends_at: status.validity.map(|validity| rfc3339(validity.ends)),
+        renews: status.renews,
+        fault: status.fault,
+    }
 }
 
 fn member(spec: MemberSpec) -> Member {
@@ -188,6 +202,9 @@ pub(super) async fn remove(
     Query(NodeRemoval { destroyed }): Query<NodeRemoval>,
 ) -> Result<Json<Confirmation>, Problem> {
     let members = admin.raft.status().members;
+    if members.iter().any(|known| known.member.id == id) {
+        admin.note_id(id).await?;
+    }
     if !destroyed || members.iter().any(|known| known.member.id == id) {
         admin.raft.remove(id).await?;
     }
@@ -195,6 +212,46 @@ pub(super) async fn remove(
         admin.change(&Command::Destroyed { node: id, keeping: None }).await?;
     }
     Ok(DONE)
+}
+
+/// Makes a cluster of this node alone, after the disks of all others were lost.
+///
+/// It needs no majority, and keeps all that this node's log holds. The other members must never run with their data
+/// again. Refused while one of them answers.
+#[utoipa::path(post, path = "/cluster/recover", operation_id = "recover_cluster", tag = "cluster", request_body = Recovery,
+    responses((status = 200, body = Recovered), (status = 409, body = Problem)))]
+pub(super) async fn recover(
+    State(admin): State<AdminApi>,
+    Json(recovery): Json<Recovery>,
+) -> Result<Json<Recovered>, Problem> {
+    if !recovery.others_destroyed {
+        return Err(Problem::unprocessable(
+            "invalid_body",
+            "this is only for a cluster whose other disks are destroyed",
+        ));
+    }
+    // Run to the end, even if the client disconnects.
+    let recovered = tokio::spawn(async move {
+        let _turn = Arc::clone(&admin.turns.founding).lock_owned().await;
+        let removed = admin.raft.go_on_alone().await?;
+        tracing::warn!(?removed, "this node is the cluster's only member now");
+        admin.barrier().await?;
+        admin.note_id(removed.iter().copied().max().unwrap_or(0)).await?;
+        // All holders, and not only `removed`: a repeated request must finish one that broke off.
+        let holders: BTreeSet<u64> = {
+            let replica = admin.read();
+            let open =
+                replica.state().data().escrow.holders().iter().filter(|(_, known)| !known.closed);
+            open.map(|(holder, _)| holder.node)
+                .filter(|node| *node != admin.config.node.id)
+                .collect()
+        };
+        for node in holders {
+            admin.change(&Command::Destroyed { node, keeping: None }).await?;
+        }
+        Ok(Json(Recovered { removed }))
+    });
+    recovered.await.map_err(|error| Problem::internal(error.to_string()))?
 }
 
 /// Reports that the disk that a node used before its current one is destroyed.

@@ -1,7 +1,7 @@
 //! The `OpenAPI` document: the handlers' descriptions, and what is common to all of them.
 
 use utoipa::OpenApi;
-use utoipa::openapi::path::{Operation, PathItem};
+use utoipa::openapi::path::{Operation, ParameterIn, PathItem};
 use utoipa::openapi::response::{Response, Responses};
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement, SecurityScheme};
 use utoipa::openapi::{Content, Ref, RefOr, Schema};
@@ -57,18 +57,24 @@ pub(super) fn operations(item: &mut PathItem) -> impl Iterator<Item = &mut Opera
 
 /// Statuses that an operation may return whatever its handler does.
 fn implied(operation: &Operation, scope: Option<Scope>) -> Vec<&'static str> {
-    let Some(scope) = scope else { return Vec::new() };
-    let mut statuses = vec!["401", "403", "500"];
-    if operation.parameters.as_ref().is_some_and(|parameters| !parameters.is_empty()) {
-        statuses.push("400");
+    if scope.is_none() {
+        return Vec::new();
     }
+    // An unknown parameter is refused by each operation.
+    let mut statuses = vec!["400", "401", "403", "500"];
     if operation.request_body.is_some() {
-        statuses.extend(["400", "408", "413", "422"]);
+        statuses.extend(["408", "413", "422"]);
     }
-    // Every change needs a commit of the cluster.
-    if scope != Scope::Read {
-        statuses.push("503");
+    let mut parameters = operation.parameters.iter().flatten();
+    if parameters.any(|one| matches!(one, RefOr::T(one) if one.name == "Idempotency-Key")) {
+        statuses.push("422");
     }
+    let mut parameters = operation.parameters.iter().flatten();
+    if parameters.any(|one| matches!(one, RefOr::T(one) if one.parameter_in == ParameterIn::Path)) {
+        statuses.push("404");
+    }
+    // Every change needs a commit of the cluster, and a reading may wait for one.
+    statuses.push("503");
     statuses
 }
 

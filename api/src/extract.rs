@@ -64,13 +64,21 @@ impl RequestBody {
         if self.0.is_empty() { Ok(T::default()) } else { self.json() }
     }
 
-    /// The body as JSON, which may be the answer `A` of a `GET`. The members that only that answer has are ignored.
+    /// The body as JSON, which may be the answer `A` of a `GET`. The members that only that answer has are ignored, and
+    /// all other unknown ones are refused.
     pub(super) fn json_of_answer<T: DeserializeOwned + PartialSchema, A: PartialSchema>(
         &self,
     ) -> Result<T, Problem> {
         let mut sent: serde_json::Map<String, serde_json::Value> = self.json()?;
         let (own, answered) = (members(T::schema()), members(A::schema()));
         sent.retain(|member, _| own.contains(member) || !answered.contains(member));
+        if let Some(member) = sent.keys().find(|member| !own.contains(*member)) {
+            let known = own.iter().map(|known| format!("`{known}`")).collect::<Vec<_>>().join(", ");
+            return Err(Problem::unprocessable(
+                "invalid_body",
+                format!("unknown field `{member}`, expected one of {known}"),
+            ));
+        }
         serde_json::from_value(sent.into())
             .map_err(|error| Problem::unprocessable("invalid_body", error.to_string()))
     }

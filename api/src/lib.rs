@@ -11,8 +11,9 @@
 //! | `topics`, `messages`, `bodies`, `dead_letters`, `schedules` | the queue |
 //! | `orders`, `order_directory`, `order_way` | orders: the search, sorted lists, the way of one |
 //! | `deliveries`, `delivery_status`, `notices` | lines of orders and dead letters, the way of one delivery, notices |
-//! | `cluster_api`, `verify`, `backup`, `export`, `health` | the cluster, all data as files, probes and metrics |
-//! | `pages`, `describe`, `examples` | the reference, and the `OpenAPI` document |
+//! | `cluster_api`, `joining`, `verify`, `backup`, `export` | the cluster, new nodes, all data as files |
+//! | `health`, `doctor` | probes and metrics; one verdict |
+//! | `pages`, `describe`, `examples`, `recorded` | the reference, the `OpenAPI` document, and its check |
 //! | `access`, `route`, `parameters`, `extract`, `calendar` | shared: tokens, routes, parsing |
 //! | `propose`, `view`, `problem` | shared: proposals, JSON, errors |
 #![forbid(unsafe_code)]
@@ -32,6 +33,7 @@ mod dead_letters;
 mod deliveries;
 mod delivery_status;
 mod describe;
+mod doctor;
 mod drifts;
 mod erp;
 mod examples;
@@ -41,6 +43,7 @@ mod extract;
 pub mod feeds;
 mod health;
 pub mod imports;
+mod joining;
 mod lifecycle;
 mod listings;
 mod locations;
@@ -57,6 +60,7 @@ mod places;
 mod problem;
 mod propose;
 mod pushes;
+mod recorded;
 mod reorder;
 mod reservations;
 mod route;
@@ -81,7 +85,6 @@ use cluster::{ProposeError, Raft, codec};
 use hyper::service::{Service as _, service_fn};
 use hyper_util::service::TowerToHyperService;
 use state::{Command, Reply};
-use tokio::net::TcpListener;
 use tokio::sync::{Mutex, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::router::OpenApiRouter;
@@ -97,6 +100,7 @@ use node::queue::client::TopicsClient;
 use node::replica::agreed::{ClusterMember, ClusterView as _};
 use node::replica::history::History;
 use node::replica::{Frozen, Replica, Shared};
+use node::tls::NodeTls;
 use node::webhook::{CONSENTS, FeedUploads};
 pub use order_directory::OrderDirectory;
 use problem::Problem;
@@ -132,6 +136,8 @@ pub struct AdminApi {
     pub topics: TopicsClient,
     /// The credentials of connected channels.
     pub vault: Vault,
+    /// The node's certificates.
+    pub tls: NodeTls,
     /// Limits on requests that run at once.
     pub turns: Turns,
     /// The means to sort orders.
@@ -303,6 +309,7 @@ fn reading() -> OpenApiRouter<AdminApi> {
         .merge(connect::reading())
         .routes(routes!(access::token))
         .routes(routes!(cluster_api::status))
+        .routes(routes!(doctor::health))
         .routes(routes!(backup::status))
         .routes(routes!(health::metrics))
 }
@@ -368,6 +375,8 @@ fn operating() -> OpenApiRouter<AdminApi> {
         .routes(routes!(verify::verify))
         .routes(routes!(cluster_api::init))
         .routes(routes!(cluster_api::add))
+        .routes(routes!(joining::invite))
+        .routes(routes!(cluster_api::recover))
         .routes(routes!(cluster_api::promote))
         .routes(routes!(cluster_api::demote))
         .routes(routes!(cluster_api::remove))
@@ -383,6 +392,7 @@ fn open() -> OpenApiRouter<AdminApi> {
     OpenApiRouter::new()
         .routes(routes!(health::healthz))
         .routes(routes!(health::readyz))
+        .routes(routes!(joining::join))
         .routes(routes!(pages::openapi))
         .routes(routes!(pages::docs))
         .routes(routes!(pages::dashboard))
@@ -409,12 +419,14 @@ pub type Api = Router;
 /// The API of a node.
 pub fn api(admin: AdminApi) -> Api {
     let (router, api) = router(&admin);
-    router
+    let api = Arc::new(api);
+    let router = router
         .fallback(problem::not_found)
         .method_not_allowed_fallback(problem::method_not_allowed)
-        .layer(axum::Extension(Arc::new(api)))
+        .layer(axum::Extension(Arc::clone(&api)))
         .layer(axum::extract::DefaultBodyLimit::max(BODY_BYTES_MAX))
-        .with_state(admin)
+        .with_state(admin);
+    recorded::around(router, &api)
 }
 
 /// Answers the requests to the public listener that are no webhooks.
@@ -431,7 +443,7 @@ pub fn public(admin: AdminApi) -> FeedUploads {
 }
 
 /// Serves until `stop`, then finishes what is in progress. Each request is answered by the newest `api`.
-pub async fn serve(listener: TcpListener, api: watch::Receiver<Api>, stop: CancellationToken) {
+pub async fn serve(listener: listen::Listener, api: watch::Receiver<Api>, stop: CancellationToken) {
     let service = service_fn(move |request| {
         let api = TowerToHyperService::new(api.borrow().clone());
         api.call(request)

@@ -1,18 +1,37 @@
 //! The terminal and the signals of the process that a command runs in.
 
+use std::borrow::Cow;
 use std::io::Write as _;
 
 use tokio::signal::unix::{SignalKind, signal};
 
-/// Prints a line. If nobody reads it any more (`| head`), nothing is lost.
-pub fn say(line: &str) {
-    let _ = writeln!(std::io::stdout(), "{line}");
+/// Returns true for a character that a terminal obeys, or that turns the rest of a line around.
+#[must_use]
+pub fn steers(c: char) -> bool {
+    c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// Prints an error.
+/// Writes each character that [`steers`] as `\u001b`, except tabs and line feeds. JSON keeps its meaning.
+#[must_use]
+pub fn harmless(text: &str) -> Cow<'_, str> {
+    let is_escaped = |c: char| steers(c) && !matches!(c, '\n' | '\t');
+    if !text.contains(is_escaped) {
+        return text.into();
+    }
+    let escaped =
+        |c: char| if is_escaped(c) { format!("\\u{:04x}", u32::from(c)) } else { c.into() };
+    text.chars().map(escaped).collect::<String>().into()
+}
+
+/// Prints a line, made [`harmless`]. If nobody reads it any more (`| head`), nothing is lost.
+pub fn say(line: &str) {
+    let _ = writeln!(std::io::stdout(), "{}", harmless(line));
+}
+
+/// Prints an error, made [`harmless`].
 #[expect(clippy::print_stderr, reason = "this is what the command line complains with")]
 pub fn say_error(line: &str) {
-    eprintln!("{line}");
+    eprintln!("{}", harmless(line));
 }
 
 /// SIGTERM, SIGINT, or SIGHUP, which a closed terminal sends.

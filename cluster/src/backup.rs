@@ -5,7 +5,7 @@
 //! cluster may have written more entries, and other systems may have seen their indexes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -67,16 +67,18 @@ impl Backup {
     /// Restores a file into a separate state machine, as a node would. The error says why a node could not restore
     /// it. Returns the last index that the file holds.
     ///
-    /// `machine` is new. `scratch` is a directory for this check alone, on a disk with room for the whole backup.
+    /// `machine` is new. `scratch` is a directory for this check alone. `guard` wraps the reader of the file, so that the
+    /// caller can end the check, for instance before its disk is full.
     pub fn check<M: StateMachine>(
         file: &Path,
         machine: &mut M,
         scratch: &Path,
+        guard: impl Fn(Box<dyn Read>) -> Box<dyn Read>,
     ) -> Result<u64, Halt> {
         let stored = StoredSnapshot::open_backup(file)?;
         let files = Files::open(scratch).map_err(|error| Halt(error.to_string()))?;
         let transfer = machine.transfer();
-        let import = |to: &mut dyn Write| transfer.import(&mut stored.body(), to);
+        let import = |to: &mut dyn Write| transfer.import(&mut guard(Box::new(stored.body())), to);
         let prepared = files.prepare(&stored.header, import)?;
         let replace = machine.restore(&mut prepared.body())?;
         replace(machine);
@@ -84,7 +86,7 @@ impl Backup {
     }
 }
 
-/// A node that belongs to no cluster and is about to found one from a backup.
+/// A node that is about to found a cluster of its own: from a backup, or as the last one of its cluster.
 pub(crate) struct Founder<'a> {
     pub(crate) config: &'a ClusterConfig,
     pub(crate) core: &'a Core,
@@ -145,6 +147,11 @@ impl Founder<'_> {
     /// Returns an error if a node of the backed-up cluster still belongs to a cluster. It would sell the same stock a
     /// second time. It might also take this node for its peer and make it follow the old log.
     async fn are_gone(&self, members: &BTreeMap<u64, Member>) -> Result<(), RestoreError> {
+        self.survivor(members).await.map_or(Ok(()), |id| Err(RestoreError::StillThere(id)))
+    }
+
+    /// Returns another of these members that still belongs to a cluster.
+    pub(crate) async fn survivor(&self, members: &BTreeMap<u64, Member>) -> Option<u64> {
         // These nodes are not peers of the new cluster, so their connections end with this function.
         let peers = &self.peers.apart();
         let ask = |member| async move {
@@ -160,9 +167,20 @@ impl Founder<'_> {
             };
             belongs.then_some(member.id)
         };
-        let others = members.values().filter(|member| member.id != self.config.member.id);
-        let survivor = join_all(others.map(ask)).await.into_iter().flatten().next();
-        survivor.map_or(Ok(()), |id| Err(RestoreError::StillThere(id)))
+        // A new node may have the address of a former member.
+        let own = &self.config.member;
+        let others =
+            members.values().filter(|member| member.id != own.id && member.peer != own.peer);
+        join_all(others.map(ask)).await.into_iter().flatten().next()
+    }
+
+    /// The membership of this node alone.
+    pub(crate) fn only_member(&self) -> MembersForm {
+        let this = &self.config.member;
+        MembersForm {
+            voters: vec![BTreeSet::from([this.id])],
+            members: BTreeMap::from([(this.id, this.clone())]),
+        }
     }
 
     /// The backup's header at a later index, with this node as the only member.
@@ -172,12 +190,7 @@ impl Founder<'_> {
         let last = last.ok_or_else(nothing)?;
         let index = (self.config.clock)().saturating_mul(ENTRIES_A_MS).max(last.index);
         let last = LogId { index, ..last };
-        let this = &self.config.member;
-        let members = MembersForm {
-            voters: vec![BTreeSet::from([this.id])],
-            members: BTreeMap::from([(this.id, this.clone())]),
-        };
-        let members = MembersAt { at: Some(last), members };
+        let members = MembersAt { at: Some(last), members: self.only_member() };
         Ok(SnapshotHeader { last: Some(last), members, at_ms: backup.at_ms })
     }
 }

@@ -53,6 +53,7 @@
 //! | stamping, membership, leadership | `leader`, `clock` |
 //! | how long a silent leader is waited for | `election`, and `Timing` in `config` |
 //! | how a node learns that it was removed | `removal` |
+//! | a cluster of the last living node | `survivor` |
 //!
 //! # Reasons for the design
 //!
@@ -95,6 +96,7 @@ mod raft;
 mod removal;
 mod route;
 mod status;
+mod survivor;
 mod transport;
 mod types;
 
@@ -105,5 +107,6 @@ pub use config::{
 pub use error::{ChangeError, InitError, NodeStartError, ProposeError, RestoreError};
 pub use machine::{CommittedCommand, Halt, Snapshot, SnapshotTransfer, StateMachine, Swap};
 pub use raft::{ProposalReply, Raft};
-pub use status::{MemberStatus, NodeStatus, Role};
+pub use status::{MemberStatus, NodeStatus, PeerFailure, Role};
+pub use transport::dns_name;
 pub use types::Member;

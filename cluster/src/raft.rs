@@ -29,6 +29,7 @@ use crate::purge::{self, KeptLog, LogHolds};
 use crate::removal::{self, Heard, MembershipStatus};
 use crate::route::LeaderRouter;
 use crate::status::{NodeStatus, View, wait_for};
+use crate::survivor::Outcasts;
 use crate::transport::dial::Dialer;
 use crate::transport::message::{Lead, LeaderRefusal, Led, MemberChange, PeerReply, PeerRequest};
 use crate::transport::network::Factory;
@@ -63,6 +64,7 @@ struct RaftInner {
     closed: Mutex<Option<Closed>>,
     installer: Installer,
     recovery: Recovery,
+    outcasts: Outcasts,
     config: ClusterConfig,
     tls: Option<Tls>,
 }
@@ -111,6 +113,7 @@ impl Raft {
             .map_err(|source| NodeStartError::Listen { address, source })?;
         let listening = listener.local_addr()?;
         let (log, closed, files) = open(&config, id).await?;
+        let outcasts = Outcasts::open(&config.dir)?;
 
         let (progress, applied) = watch::channel(AppliedProgress::default());
         let transfer = machine.transfer().map_err(|halt| NodeStartError::Restore(halt.0))?;
@@ -125,8 +128,7 @@ impl Raft {
             .await
             .map_err(|error| NodeStartError::Restore(error.to_string()))?;
 
-        let clock = Arc::clone(&config.clock);
-        let known = Arc::clone(&peers);
+        let (clock, known) = (Arc::clone(&config.clock), Arc::clone(&peers));
         let leader =
             Arc::new(Leader::new(core.clone(), Arc::clone(&clock), applied.clone(), known));
         let services = Services {
@@ -136,24 +138,24 @@ impl Raft {
             clock,
             heard: Heard::new(),
             recovery: recovery.clone(),
+            outcasts: outcasts.clone(),
             on_keys: config.on_keys.clone(),
         };
-        let tasks = TaskTracker::new();
-        let standing = MembershipStatus::new();
+        let (tasks, standing) = (TaskTracker::new(), MembershipStatus::new());
         let beside = beside(&config, &services, &peers, holds, &standing);
-        Server::new(id, tls.clone(), services, stop.clone(), tasks.clone()).spawn(listener);
-        for task in beside {
-            tasks.spawn(stop.clone().run_until_cancelled_owned(task));
-        }
         let view = View {
             region: config.member.region.clone(),
             peers: Arc::clone(&peers),
             removed: standing.removed.subscribe(),
+            heard: services.heard.clone(),
         };
+        Server::new(id, tls.clone(), services, stop.clone(), tasks.clone()).spawn(listener);
+        for task in beside {
+            tasks.spawn(stop.clone().run_until_cancelled_owned(task));
+        }
         let status = view.clone().follow(core.clone(), &tasks, &stop);
         core.run();
-        let leader_changes = standing.leader.subscribe();
-        let router = LeaderRouter::new(core.clone(), leader, peers, leader_changes);
+        let router = LeaderRouter::new(core.clone(), leader, peers, standing.leader.subscribe());
         Ok(Self(Arc::new(RaftInner {
             core,
             router,
@@ -166,6 +168,7 @@ impl Raft {
             closed: Mutex::new(Some(closed)),
             installer,
             recovery,
+            outcasts,
             config,
             tls,
         })))
@@ -368,6 +371,12 @@ impl Raft {
         }
     }
 
+    /// The bytes of disk that the next snapshot is taken to need.
+    #[must_use]
+    pub fn snapshot_bytes(&self) -> u64 {
+        self.0.installer.files.next_bytes()
+    }
+
     /// Writes everything that this node has applied to one file. Works without a majority.
     pub async fn backup(&self) -> Result<Backup, NodeStartError> {
         self.snapshot().await?;
@@ -385,10 +394,18 @@ impl Raft {
         pieces: impl Stream<Item = io::Result<Bytes>> + Unpin,
         plan: Vec<u8>,
     ) -> Result<(), RestoreError> {
+        self.founder().restore(pieces, plan).await
+    }
+
+    /// Makes this node the only member, without a majority, and returns the ids of the former others. They must never
+    /// run with their data again. Refused while one of them answers.
+    pub async fn go_on_alone(&self) -> Result<Vec<u64>, ChangeError> {
+        self.founder().go_on_alone(&self.0.outcasts).await
+    }
+
+    fn founder(&self) -> Founder<'_> {
         let RaftInner { config, core, installer, recovery, view, .. } = &*self.0;
         Founder { config, core, installer, recovery, peers: &view.peers }
-            .restore(pieces, plan)
-            .await
     }
 
     /// Stops the node: accepts no more calls and ends those in progress. Returns once everything that was reported as
@@ -454,7 +471,6 @@ fn why(refusal: LeaderRefusal) -> String {
     }
 }
 
-/// Those whom this node speaks to, and how.
 /// The tasks that run beside Raft: they purge its log, hold elections early, and notice a removal.
 fn beside(
     config: &ClusterConfig,

@@ -6,6 +6,7 @@
 //! than the one that this node knows. No answer proves nothing.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use openraft::ServerState;
@@ -18,23 +19,33 @@ use crate::transport::message::{PeerReply, PeerRequest};
 use crate::transport::peers::Peers;
 use crate::types::{Core, Member, Metrics};
 
-/// Records when this node last heard from a leader.
+/// Records when this node last heard from a leader, and how far the leader had committed.
 #[derive(Clone)]
-pub(crate) struct Heard(Arc<watch::Sender<Instant>>);
+pub(crate) struct Heard {
+    at: Arc<watch::Sender<Instant>>,
+    /// 0 until a leader has named an index since this node started.
+    committed: Arc<AtomicU64>,
+}
 
 impl Heard {
     pub(crate) fn new() -> Self {
-        Self(Arc::new(watch::Sender::new(Instant::now())))
+        Self { at: Arc::new(watch::Sender::new(Instant::now())), committed: Arc::default() }
     }
 
-    /// Records that a leader was heard now.
-    pub(crate) fn now(&self) {
-        self.0.send_replace(Instant::now());
+    /// Records a heartbeat.
+    pub(crate) fn now(&self, committed: Option<LogId>) {
+        self.at.send_replace(Instant::now());
+        self.committed.store(committed.map_or(0, |id| id.index), Relaxed);
+    }
+
+    /// The commit index in the last heartbeat.
+    pub(crate) fn committed(&self) -> Option<u64> {
+        Some(self.committed.load(Relaxed)).filter(|index| *index > 0)
     }
 
     /// When a leader was heard last; before the first time, when this node started.
     pub(crate) fn last(&self) -> watch::Receiver<Instant> {
-        self.0.subscribe()
+        self.at.subscribe()
     }
 }
 

@@ -9,6 +9,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::backup::NOBODY;
+use crate::removal::Heard;
 use crate::transport::peers::Peers;
 use crate::types::{Core, Member, Metrics, MetricsWatch};
 
@@ -44,6 +45,9 @@ pub struct NodeStatus {
     pub last_log: Option<u64>,
     /// The index of the last entry that it knows to be committed.
     pub committed: Option<u64>,
+    /// The leader's commit index, even if this node lacks those entries. `None` until it has heard a leader since its
+    /// start.
+    pub leader_committed: Option<u64>,
     /// The index of the last entry that its state machine has applied.
     pub applied: Option<u64>,
     /// The last index that its newest snapshot covers.
@@ -70,9 +74,27 @@ pub struct MemberStatus {
     pub lag: Option<u64>,
     /// True if the member has answered recently.
     pub reachable: bool,
+    /// Why the last connection to the member failed, while it is not reachable.
+    pub failure: Option<PeerFailure>,
+}
+
+/// The reason why a peer cannot be reached.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PeerFailure {
+    /// The reason in words.
+    pub why: String,
+    /// True if one side refuses the certificate of the other.
+    pub is_certificate: bool,
 }
 
 impl NodeStatus {
+    /// The number of committed entries that this node has not applied.
+    #[must_use]
+    pub fn behind(&self) -> u64 {
+        let committed = self.committed.max(self.leader_committed).unwrap_or(0);
+        committed.saturating_sub(self.applied.unwrap_or(0))
+    }
+
     /// The number of voters that this node reaches, including itself, and the number of all voters.
     #[must_use]
     pub fn voters_reached(&self) -> (usize, usize) {
@@ -101,6 +123,7 @@ pub(crate) struct View {
     pub(crate) region: String,
     pub(crate) peers: Arc<Peers>,
     pub(crate) removed: watch::Receiver<bool>,
+    pub(crate) heard: Heard,
 }
 
 impl View {
@@ -120,12 +143,14 @@ impl View {
             // Indexes begin at 0, so a log that ends at 4 has five entries.
             let length = |last: Option<u64>| last.map_or(0, |last| last + 1);
             let lag = metrics.replication.is_some();
+            let reachable = own || self.peers.health(*id).reachable;
             MemberStatus {
                 member: member.clone(),
                 voter: membership.voter_ids().any(|voter| voter == *id),
                 matched,
                 lag: lag.then(|| length(last_log).saturating_sub(length(matched))),
-                reachable: own || self.peers.health(*id).reachable,
+                reachable,
+                failure: if reachable { None } else { self.peers.failure(*id) },
             }
         });
         let index = |id: &Option<crate::types::LogId>| id.map(|id| id.index);
@@ -137,6 +162,10 @@ impl View {
             term: metrics.current_term,
             last_log,
             committed: index(&metrics.local_committed),
+            leader_committed: match metrics.state {
+                ServerState::Leader => index(&metrics.local_committed),
+                _ => self.heard.committed(),
+            },
             applied: index(&metrics.last_applied),
             snapshot: index(&metrics.snapshot),
             purged: index(&metrics.purged),

@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 
-use super::secret::Secret;
+use super::secret::{Secret, aws_variable, named_secret};
 use super::url::check_base_url;
 use crate::cron;
 
@@ -19,9 +19,8 @@ pub struct BackupConfig {
     pub schedule: String,
     /// A directory, or the URL of an S3 bucket and a prefix.
     pub to: String,
-    /// Number of backups that are kept in a directory. A bucket has lifecycle rules.
-    #[serde(default = "keep")]
-    pub keep: usize,
+    /// Number of backups that are kept: see [`Self::keep`].
+    keep: Option<usize>,
     /// The encryption key: 32 random bytes, as hex or base64.
     pub key: Option<Secret>,
     /// Credentials for the bucket.
@@ -35,16 +34,42 @@ pub struct S3 {
     /// The region that requests are signed for.
     pub region: String,
     /// The access key of a user that may put and get objects.
-    pub access_key_id: String,
+    pub access_key_id: Option<String>,
     /// Its secret.
-    pub secret_access_key: Secret,
+    pub secret_access_key: Option<Secret>,
+    /// The token, if these are temporary.
+    pub session_token: Option<Secret>,
+    /// Takes the temporary credentials of the machine's role, in place of a key.
+    #[serde(default)]
+    pub role: bool,
 }
 
-const fn keep() -> usize {
-    14
+/// Backups that stay in a directory, unless the config names a number.
+const KEEP_USUAL: usize = 14;
+
+impl S3 {
+    /// The credentials in the variables that Amazon's tools read.
+    pub fn of_environment(region: String) -> Result<Self, String> {
+        let secret = |name| named_secret(&format!("env:AWS_{name}"));
+        Ok(Self {
+            region,
+            access_key_id: Some(
+                aws_variable("ACCESS_KEY_ID").ok_or("the environment has no AWS_ACCESS_KEY_ID")?,
+            ),
+            secret_access_key: Some(secret("SECRET_ACCESS_KEY")?),
+            session_token: secret("SESSION_TOKEN").ok(),
+            role: false,
+        })
+    }
 }
 
 impl BackupConfig {
+    /// The number of backups that are kept; `None` for all. A node deletes from a bucket only if the config asks for it.
+    #[must_use]
+    pub fn keep(&self) -> Option<usize> {
+        self.keep.or((!self.is_remote()).then_some(KEEP_USUAL))
+    }
+
     /// Returns true if backups go to a bucket.
     #[must_use]
     pub fn is_remote(&self) -> bool {
@@ -69,12 +94,24 @@ impl BackupConfig {
                 fault("key", why);
             }
         }
-        if let Some(s3) = &mut self.s3
-            && let Err(why) = s3.secret_access_key.resolve(path, private)
-        {
-            fault("secret_access_key", why);
+        if let Some(s3) = &mut self.s3 {
+            if [s3.access_key_id.is_some(), s3.secret_access_key.is_some()].contains(&s3.role) {
+                fault(
+                    "s3",
+                    "name either `access_key_id` and `secret_access_key`, or `role = true`".into(),
+                );
+            }
+            for (key, secret) in [
+                ("secret_access_key", &mut s3.secret_access_key),
+                ("session_token", &mut s3.session_token),
+            ] {
+                if let Some(Err(why)) = secret.as_mut().map(|secret| secret.resolve(path, private))
+                {
+                    fault(key, why);
+                }
+            }
         }
-        if self.keep == 0 {
+        if self.keep == Some(0) {
             fault("keep", "1 or more".into());
         }
         if !self.is_remote() {

@@ -7,7 +7,8 @@
 //! | `policies`, `queue`, `backup`, `notify` | allocation policies; topics, routes and endpoints; scheduled backups; mail and chat |
 //! | `cron` | schedules |
 //! | `kind`, `log`, `console` | kinds of channel; what a node logs; the console |
-//! | `secret`, `values`, `url` | secrets; durations and sizes; rules for URLs |
+//! | `tls`, `invitation` | certificates of the listeners, and the trust of outgoing calls; the token of a new node |
+//! | `secret`, `hidden`, `values`, `url` | secrets; their removal from foreign text; durations and sizes; rules for URLs |
 //! | `written` | what the file says, key by key, so that a node that reads it again knows what changed |
 //! | `faults` | errors, with their lines |
 #![forbid(unsafe_code)]
@@ -18,6 +19,8 @@ mod channels;
 mod console;
 pub mod cron;
 mod faults;
+mod hidden;
+mod invitation;
 mod kind;
 mod log;
 mod notify;
@@ -27,6 +30,7 @@ mod queue;
 mod secret;
 mod settings;
 mod sources;
+mod tls;
 mod tokens;
 mod url;
 mod values;
@@ -47,6 +51,8 @@ pub use channels::{CallLimits, ChannelConfig, Meaning};
 pub use console::ConsoleConfig;
 pub use faults::nearest;
 pub use faults::{ConfigError, ConfigErrors};
+pub use hidden::{Credential, without_secrets};
+pub use invitation::Invitation;
 pub use kind::ChannelKind;
 pub use log::LOG_FILTER;
 pub use log::{LogConfig, LogFormat};
@@ -54,11 +60,15 @@ pub use notify::{ChatConfig, ChatKind, MailConfig, MailSecurity, NotifyConfig};
 pub use policies::PolicyConfig;
 pub use policies::{Fraction, in_percent};
 pub use queue::{Builtin, EndpointConfig, QueueConfig, Route, TopicConfig};
-pub use secret::{Secret, log_filter, log_format, named_secret, named_text, planted_bug};
+pub use secret::{
+    Secret, answers_dir, aws_variable, log_filter, log_format, named_secret, named_text,
+    planted_bug,
+};
 pub use settings::ChannelSettings;
 pub use sources::{OdooConfig, PollConfig, SnsConfig, Sqs};
+pub use tls::{AcmeConfig, ListenerTlsConfig, OutgoingConfig, PeerTlsConfig};
 pub use tokens::{IssuedTokens, Stored, TokenStore};
-pub use url::check_base_url;
+pub use url::{allow_plain_http, check_base_url, is_domain, is_host, is_on_loopback};
 pub use values::{ByteSize, Day, Millis};
 pub use verify::Verify;
 pub use written::{SettingScope, WrittenSettings};
@@ -84,7 +94,14 @@ pub struct Config {
     #[serde(default)]
     pub log: LogConfig,
     /// Certificates for the peer listener; without them peers are on loopback only.
-    pub peer_tls: Option<PeerTlsFiles>,
+    pub peer_tls: Option<PeerTlsConfig>,
+    /// TLS for the admin listener.
+    pub admin_tls: Option<ListenerTlsConfig>,
+    /// TLS for the public listener.
+    pub public_tls: Option<ListenerTlsConfig>,
+    /// The trust of outgoing calls.
+    #[serde(default)]
+    pub outgoing: OutgoingConfig,
     /// Access to the admin listener.
     #[serde(default)]
     pub admin: AdminConfig,
@@ -234,18 +251,6 @@ impl Default for Listen {
             admin_advertised: None,
         }
     }
-}
-
-/// Certificates for the peer listener, as PEM files.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct PeerTlsFiles {
-    /// The certificate of the cluster's own authority.
-    pub ca: PathBuf,
-    /// This node's certificate.
-    pub cert: PathBuf,
-    /// The key of this node's certificate.
-    pub key: PathBuf,
 }
 
 /// Access to the admin listener.
@@ -410,36 +415,40 @@ impl Config {
     /// Parses and checks a text. `path` names it in errors, and relative paths in it start there.
     pub fn parse(text: &str, path: &Path) -> Result<Self, ConfigErrors> {
         let mut config: Self = faults::deserialize(text).map_err(|f| ConfigErrors::of(path, f))?;
-        let private = secret::is_private(path);
         let mut faults = Vec::new();
         let mut fault = |at: &str, message: String| {
             faults.push(ConfigError { line: faults::line_of(text, at), message });
         };
-        for token in &mut config.admin.tokens {
+        url::with_plain_http(config.outgoing.plain_http.clone(), || config.check(path, &mut fault));
+        config.written = WrittenSettings::of(text, path);
+        if faults.is_empty() { Ok(config) } else { Err(ConfigErrors::of(path, faults)) }
+    }
+
+    fn check(&mut self, path: &Path, fault: &mut impl FnMut(&str, String)) {
+        let private = secret::is_private(path);
+        for token in &mut self.admin.tokens {
             if let Err(why) = token.secret.resolve(path, private) {
                 fault(&format!("\"{}\"", token.name), format!("token {:?}: {why}", token.name));
             }
         }
-        if let Some(backup) = &mut config.backup {
+        if let Some(backup) = &mut self.backup {
             for (key, why) in backup.check(path, private) {
                 fault(key, why);
             }
         }
-        config.console.check(&mut fault);
-        config.notify.check(path, private, &mut fault);
-        let main = config.ledger.check(&mut fault);
-        for channel in config.channels.iter_mut().filter(|channel| channel.location.is_empty()) {
+        self.console.check(fault);
+        self.notify.check(path, private, fault);
+        let main = self.ledger.check(fault);
+        for channel in self.channels.iter_mut().filter(|channel| channel.location.is_empty()) {
             channel.location.clone_from(&main);
         }
-        channels::check(&mut config.channels, path, private, &mut fault);
-        queue::check(&mut config, path, private, &mut fault);
-        let known: Vec<&str> = config.channels.iter().map(|c| c.name.as_str()).collect();
-        for (at, message) in policies::check(&config.policies, &known) {
+        channels::check(&mut self.channels, path, private, fault);
+        queue::check(self, path, private, fault);
+        let known: Vec<&str> = self.channels.iter().map(|c| c.name.as_str()).collect();
+        for (at, message) in policies::check(&self.policies, &known) {
             fault(&at, message);
         }
-        config.check_node(path, &mut fault);
-        config.written = WrittenSettings::of(text, path);
-        if faults.is_empty() { Ok(config) } else { Err(ConfigErrors::of(path, faults)) }
+        self.check_node(path, fault);
     }
 
     fn check_node(&mut self, path: &Path, fault: &mut impl FnMut(&str, String)) {
@@ -448,7 +457,7 @@ impl Config {
         }
         if self.peer_tls.is_none() && !self.listen.peer.ip().is_loopback() {
             let message = "listen.peer: peers beyond loopback need [peer_tls]; \
-                           `stockraft cert ca` and `stockraft cert node` make the certificates";
+                           `stockraft setup` writes a config that has it";
             fault("peer", message.into());
         }
         // A body that cannot be parsed is stored as a whole, in one log entry.
@@ -465,14 +474,15 @@ impl Config {
         if let Some(message) = self.log.check() {
             fault("filter", message);
         }
-        let base = path.parent().unwrap_or(Path::new("."));
+        self.outgoing.check(path, fault);
         if let Some(tls) = &mut self.peer_tls {
-            for file in [&mut tls.ca, &mut tls.cert, &mut tls.key] {
-                *file = base.join(&*file);
-                if !file.is_file() {
-                    let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
-                    fault(&name, format!("peer_tls: there is no file {}", file.display()));
-                }
+            tls.check(path, fault);
+        }
+        for (section, tls) in
+            [("admin_tls", &mut self.admin_tls), ("public_tls", &mut self.public_tls)]
+        {
+            if let Some(tls) = tls {
+                tls.check(section, self.peer_tls.is_some(), path, fault);
             }
         }
     }
@@ -495,6 +505,13 @@ impl Config {
                 let cure = "each listing's mapping must name one";
                 notes.insert(format!("channel {name:?}: api has no location_id, so {cure}"));
             }
+        }
+        if self.admin_tls.is_none() && !self.listen.admin.ip().is_loopback() {
+            let cure = "add [admin_tls], unless a proxy or the network protects it";
+            notes.insert(format!(
+                "listen.admin: tokens reach {} without TLS; {cure}",
+                self.listen.admin
+            ));
         }
         notes.into_iter().collect()
     }

@@ -9,7 +9,7 @@ use state::limits::{HOUR_MS, MINUTE_MS, RECIPIENTS_MAX};
 
 use crate::channels::{CHANNEL_NAME_RULE, is_channel_name};
 use crate::secret::Secret;
-use crate::url::check_base_url;
+use crate::url::{check_base_url, is_host};
 use crate::values::Millis;
 
 /// The recipients of notifications, and the delays before they are sent.
@@ -177,8 +177,8 @@ impl MailConfig {
 
     fn check(&mut self, path: &Path, private: bool, fault: &mut impl FnMut(String)) {
         let (host, port) = self.split();
-        let is_host = is_domain(host) || host.parse::<IpAddr>().is_ok();
-        if !is_host || port.is_some_and(|port| !port.parse().is_ok_and(|port: u16| port > 0)) {
+        if !is_host(host) || port.is_some_and(|port| !port.parse().is_ok_and(|port: u16| port > 0))
+        {
             fault("server: write a host and its port, as in \"smtp.example:587\"".into());
         }
         if self.to.is_empty() {
@@ -208,14 +208,9 @@ impl MailConfig {
     }
 }
 
-fn is_domain(text: &str) -> bool {
-    let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_');
-    text.split('.').all(|label| !label.is_empty() && label.chars().all(is_plain))
-}
-
-fn is_address(text: &str) -> bool {
+pub(crate) fn is_address(text: &str) -> bool {
     let is_plain = |c: char| c.is_alphanumeric() || ".!#$%&'*+-/=?^_`{|}~".contains(c);
     text.split_once('@').is_some_and(|(user, domain)| {
-        !user.is_empty() && user.chars().all(is_plain) && is_domain(domain)
+        !user.is_empty() && user.chars().all(is_plain) && is_host(domain)
     })
 }

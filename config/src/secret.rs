@@ -5,17 +5,25 @@ use std::path::Path;
 
 use serde::Deserialize;
 
+use crate::hidden::{Credential, SECRET_LEN_MIN};
+
 /// A secret as the config names it, and its value once it is resolved.
 #[derive(Clone, Deserialize)]
 #[serde(from = "String")]
 pub struct Secret {
     source: String,
-    value: String,
+    value: Credential,
 }
 
 impl From<String> for Secret {
     fn from(source: String) -> Self {
-        Self { source, value: String::new() }
+        Self { source, value: Credential::default() }
+    }
+}
+
+impl From<&Secret> for Credential {
+    fn from(secret: &Secret) -> Self {
+        secret.value.clone()
     }
 }
 
@@ -30,18 +38,18 @@ impl Secret {
     /// The value. Never log it.
     #[must_use]
     pub fn expose(&self) -> &str {
-        &self.value
+        self.value.expose()
     }
 
     /// Takes the text as the value, whatever it begins with.
     pub(super) fn take_literally(&mut self) {
-        self.value.clone_from(&self.source);
+        self.value = self.source.as_str().into();
     }
 
     /// Reads the value: `env:NAME`, `file:PATH` relative to the config, or a literal in a private file.
     pub(super) fn resolve(&mut self, config: &Path, private: bool) -> Result<(), String> {
-        let value = if !self.value.is_empty() {
-            self.value.clone()
+        let value = if !self.expose().is_empty() {
+            self.expose().into()
         } else if let Some(value) = read(&self.source, config) {
             value?
         } else if private {
@@ -51,10 +59,10 @@ impl Secret {
                         or write env:NAME or file:PATH"
                 .into());
         };
-        if value.len() < 8 {
+        if value.len() < SECRET_LEN_MIN {
             return Err("a secret has at least 8 characters".into());
         }
-        self.value = value;
+        self.value = value.into();
         Ok(())
     }
 }
@@ -106,6 +114,18 @@ pub fn log_filter() -> Option<String> {
 #[must_use]
 pub fn log_format() -> Option<String> {
     std::env::var("STOCKRAFT_LOG_FORMAT").ok()
+}
+
+/// A variable of the environment that Amazon's tools read too, such as `AWS_REGION`; `None` if it is empty.
+#[must_use]
+pub fn aws_variable(name: &str) -> Option<String> {
+    std::env::var(format!("AWS_{name}")).ok().filter(|value| !value.is_empty())
+}
+
+/// The directory in which tests collect the API's answers. A release does not ask.
+#[must_use]
+pub fn answers_dir() -> Option<String> {
+    if cfg!(debug_assertions) { std::env::var("STOCKRAFT_ANSWERS_DIR").ok() } else { None }
 }
 
 /// The bug that a test plants. What is built without debug assertions, as a release is, does not ask.

@@ -1,33 +1,91 @@
 //! Rules for the URLs of a config file.
 
+use std::cell::RefCell;
 use std::net::IpAddr;
+use std::sync::{PoisonError, RwLock};
 
-/// Checks the URL of an API: https, or http on loopback, without a query. The error does not contain the URL, which may
-/// hold a password.
+/// The hosts of `outgoing.plain_http` in the config that this process runs with. They hold for connected channels too.
+static INNER_HOSTS: RwLock<Vec<String>> = RwLock::new(Vec::new());
+
+thread_local! {
+    /// The same of a config that this thread is checking, which may never be used.
+    static CHECKED_HOSTS: RefCell<Option<Vec<String>>> = const { RefCell::new(None) };
+}
+
+/// Allows plain HTTP to these hosts from now on, and to no others beyond loopback.
+pub fn allow_plain_http(hosts: &[String]) {
+    *INNER_HOSTS.write().unwrap_or_else(PoisonError::into_inner) = hosts.to_vec();
+}
+
+/// Runs checks as if plain HTTP were allowed to these hosts.
+pub(crate) fn with_plain_http(hosts: Vec<String>, checks: impl FnOnce()) {
+    CHECKED_HOSTS.set(Some(hosts));
+    checks();
+    CHECKED_HOSTS.set(None);
+}
+
+fn bare(host: &str) -> &str {
+    host.trim_start_matches('[').trim_end_matches(']')
+}
+
+fn is_inner(host: &str) -> bool {
+    let names = |hosts: &Vec<String>| {
+        hosts.iter().any(|inner| bare(inner).eq_ignore_ascii_case(bare(host)))
+    };
+    let checked = CHECKED_HOSTS.with_borrow(|hosts| hosts.as_ref().map(names));
+    checked.unwrap_or_else(|| names(&INNER_HOSTS.read().unwrap_or_else(PoisonError::into_inner)))
+}
+
+/// Returns true for a DNS name or an IP address, without a port.
+#[must_use]
+pub fn is_host(text: &str) -> bool {
+    let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_');
+    bare(text).parse::<IpAddr>().is_ok()
+        || text.split('.').all(|label| !label.is_empty() && label.chars().all(is_plain))
+}
+
+/// Returns true for a DNS name that a certificate can carry.
+#[must_use]
+pub fn is_domain(text: &str) -> bool {
+    is_host(text) && text.is_ascii() && bare(text).parse::<IpAddr>().is_err()
+}
+
+/// Returns true if a URL leads to this machine.
+#[must_use]
+pub fn is_on_loopback(url: &str) -> bool {
+    let uri: hyper::Uri = url.parse().unwrap_or_default();
+    let host = uri.host().unwrap_or_default();
+    host == "localhost" || bare(host).parse().is_ok_and(|address: IpAddr| address.is_loopback())
+}
+
+/// Checks the URL of an API: https, or http on loopback or to a host of `outgoing.plain_http`, without a query. The error
+/// does not contain the URL, which may hold a password.
 pub fn check_base_url(url: &str) -> Result<(), String> {
     let uri: hyper::Uri = url.parse().map_err(|_| "this is no URL")?;
     if url.contains(['?', '#']) {
         return Err("the URL of an API has neither a query nor a fragment".into());
     }
     let host = uri.host().ok_or("this URL names no host")?;
-    let address = host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>();
-    let loopback = host == "localhost" || address.is_ok_and(|address| address.is_loopback());
     match uri.scheme_str() {
         Some("https") => Ok(()),
-        Some("http") if loopback => Ok(()),
-        _ => Err("must begin with https:// (http:// on loopback only)".into()),
+        Some("http") if is_on_loopback(url) || is_inner(host) => Ok(()),
+        _ => Err(
+            "must begin with https:// (http:// on loopback, or for a host in outgoing.plain_http)"
+                .into(),
+        ),
     }
 }
 
-/// Returns true if a URL contains the IP address of a private network, where no marketplace can be. Loopback does not
-/// count.
+/// Returns true if a URL contains the IP address of a private network, where no marketplace can be. Loopback and the
+/// hosts of `outgoing.plain_http` do not count.
 #[must_use]
 pub(crate) fn is_private(url: &str) -> bool {
     let uri: Option<hyper::Uri> = url.parse().ok();
     let host = uri.as_ref().and_then(hyper::Uri::host).unwrap_or_default();
-    let address = host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>();
-    let Ok(address) = address.map(|address| address.to_canonical()) else { return false };
-    match address {
+    let Some(address) = bare(host).parse::<IpAddr>().ok().filter(|_| !is_inner(host)) else {
+        return false;
+    };
+    match address.to_canonical() {
         IpAddr::V4(v4) => {
             let [first, second, ..] = v4.octets();
             let shared = first == 100 && (64..128).contains(&second);

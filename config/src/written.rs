@@ -58,6 +58,12 @@ impl WrittenSettings {
         let mut written = Self::default();
         for (section, value) in text.parse::<toml::Table>().unwrap_or_default() {
             match value {
+                // `[admin_tls]` has a meaning without any key.
+                toml::Value::Table(settings)
+                    if settings.is_empty() && section.ends_with("_tls") =>
+                {
+                    written.0.insert(format!("{section}.cert"), [0; 32]);
+                }
                 toml::Value::Table(settings) => written.note(&section, &settings, base),
                 toml::Value::Array(entries) => {
                     for (place, entry) in entries.iter().enumerate() {
@@ -76,8 +82,13 @@ impl WrittenSettings {
     fn note(&mut self, section: &str, settings: &toml::Table, base: &Path) {
         for (key, value) in settings {
             let mut hash = Sha256::new_with_prefix(value.to_string());
-            // The values of this section are paths of certificates.
-            add_files(&mut hash, value, base, section == "peer_tls");
+            // The values of these sections are paths of certificates.
+            add_files(
+                &mut hash,
+                value,
+                base,
+                section.ends_with("_tls") || (section, &**key) == ("outgoing", "ca"),
+            );
             self.0.insert(format!("{section}.{key}"), hash.finalize().into());
         }
     }
@@ -94,6 +105,12 @@ impl WrittenSettings {
     pub fn changed(&self, other: &Self) -> BTreeSet<String> {
         let keys = self.0.keys().chain(other.0.keys());
         keys.filter(|key| self.0.get(*key) != other.0.get(*key)).cloned().collect()
+    }
+
+    /// Returns true if the file sets a key of this section.
+    #[must_use]
+    pub fn has(&self, section: &str) -> bool {
+        !self.sections(&[section]).0.is_empty()
     }
 
     /// The settings of these sections, for instance of `channel.shopify-eu` or `raft`.

@@ -24,6 +24,7 @@ mod signature;
 mod signing;
 mod sns;
 mod sound;
+mod texts;
 mod time;
 
 pub use cluster::{codec, fuzzing};
@@ -42,7 +43,7 @@ pub fn memory_max(target: &str, input: usize) -> Option<usize> {
 }
 
 /// All targets by name.
-pub const TARGETS: [(&str, Target); 29] = [
+pub const TARGETS: [(&str, Target); 30] = [
     ("answers", answers::any),
     ("command", agreed::command),
     ("config", config::any),
@@ -71,5 +72,6 @@ pub const TARGETS: [(&str, Target); 29] = [
     ("snapshot", records::snapshot),
     ("sns", sns::message),
     ("stored", records::stored),
+    ("texts", texts::any),
     ("time", time::any),
 ];

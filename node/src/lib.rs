@@ -22,10 +22,11 @@
 //! | backups on a schedule | [`backup`] |
 //! | **shared** | |
 //! | the cluster's key, and the credentials of connected channels | [`credentials`] |
+//! | certificates, their renewal, and the cluster's authority | [`tls`] |
 //! | signatures of Amazon's services | `sigv4` |
 //! | bugs that tests plant, to see whether they are caught | [`planted`] |
 //!
-//! Modules that run side by side do not know each other. The binary connects them, in `src/server/`.
+//! Modules that run side by side do not know each other. The crate `server` connects them.
 #![forbid(unsafe_code)]
 
 pub mod backup;
@@ -45,4 +46,5 @@ pub mod replica;
 mod shop_tests;
 mod sigv4;
 pub mod sqs;
+pub mod tls;
 pub mod webhook;

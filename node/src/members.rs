@@ -41,6 +41,8 @@ struct LoggedStatus {
     /// Members that were ever reached.
     reached: BTreeSet<u64>,
     lost: BTreeSet<u64>,
+    /// Members whose connection fails because of a certificate.
+    refused: BTreeSet<u64>,
     has_majority: Option<bool>,
 }
 
@@ -63,7 +65,20 @@ impl LoggedStatus {
                     tracing::info!(node = id, region, "a member is back");
                 }
             } else if (is_started || self.reached.contains(&id)) && self.lost.insert(id) {
-                tracing::warn!(node = id, region, "a member does not answer");
+                let why = member.failure.as_ref().map(|failure| failure.why.as_str());
+                tracing::warn!(node = id, region, why, "a member does not answer");
+            }
+            match member.failure.as_ref().filter(|failure| failure.is_certificate) {
+                Some(failure) if self.refused.insert(id) => {
+                    tracing::error!(
+                        node = id,
+                        region,
+                        why = failure.why,
+                        "a certificate keeps a member out"
+                    );
+                }
+                Some(_) => {}
+                None => _ = self.refused.remove(&id),
             }
         }
         let members: BTreeSet<u64> = now.members.iter().map(|member| member.member.id).collect();

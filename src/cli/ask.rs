@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 
 use super::output::{LongList, Rows};
 use super::{CommandError, NodeAddress};
+use base::http::Authorities;
 use client::{Answer, ApiCall, ApiClient, ClientError};
 use model::page::{ListPage, PAGE_MAX, Paging};
 
@@ -14,13 +15,44 @@ use model::page::{ListPage, PAGE_MAX, Paging};
 const TRIES: u32 = 6;
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// A client for the node of a command.
+/// A client for the nodes of a command. All of them share the choice of a node.
 pub(super) fn client(target: &NodeAddress) -> Result<ApiClient, CommandError> {
+    if let Some(client) = target.client.get() {
+        return Ok(client.clone());
+    }
     let token = target.token.as_deref().ok_or_else(|| {
         let how = "an admin token is needed: --token or the environment's STOCKRAFT_TOKEN";
         CommandError::Usage(how.into())
     })?;
-    Ok(ApiClient::new(&target.node, token)?)
+    if let Some(file) = &target.ca {
+        Authorities::read(file).map_err(|why| CommandError::Usage(format!("--ca: {why}")))?.trust();
+    }
+    let client = ApiClient::new(&target.node, token)?;
+    Ok(target.client.get_or_init(|| client).clone())
+}
+
+/// A client for another member. If the command's node has TLS, the token is sent to no member without it.
+pub(super) fn member_client(
+    target: &NodeAddress,
+    address: &str,
+) -> Result<ApiClient, CommandError> {
+    let schemes: &[&str] = match client(target)?.node().starts_with("https:") {
+        _ if address.contains("://") => &[""],
+        true => &["https://"],
+        false => &["https://", "http://"],
+    };
+    let urls: Vec<String> = schemes.iter().map(|scheme| format!("{scheme}{address}")).collect();
+    Ok(ApiClient::new(&urls, target.token.as_deref().unwrap_or_default())?)
+}
+
+/// Returns an error if a command that makes a cluster of one node names several.
+pub(super) fn one_node(target: &NodeAddress) -> Result<(), CommandError> {
+    if client(target)?.nodes().len() > 1 {
+        return Err(CommandError::Usage(
+            "this command is for one node: name it alone in --node".into(),
+        ));
+    }
+    Ok(())
 }
 
 impl From<ClientError> for CommandError {

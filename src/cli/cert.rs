@@ -5,17 +5,18 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
-use rcgen::{
-    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose,
-};
+use state::limits::{DAY_MS, SECOND_MS};
 
 use super::CommandError;
+use base::clock::now_ms;
 use base::terminal::say;
+use node::tls::Authority;
+
+const LIFE_MS_MAX: u64 = 30 * 366 * DAY_MS;
 
 #[derive(Subcommand)]
 pub(super) enum CertCommand {
-    /// Creates the certificate authority: ca.pem for every node, and ca.key, which you keep to yourself.
+    /// Creates the certificate authority: ca.pem for every node, and its key ca.key.
     #[command(after_help = "Example:\n  stockraft cert ca --dir certs")]
     Ca {
         /// The directory to write to.
@@ -33,56 +34,54 @@ pub(super) enum CertCommand {
         /// The node's id.
         #[arg(long)]
         id: u64,
-        /// Names or addresses of the node. They are only information for people: peers check the id.
+        /// Names or addresses of the node. Peers check only the id, and clients of its admin listener check these.
         #[arg(long = "host")]
         hosts: Vec<String>,
+        /// The certificate's life. Nothing renews it.
+        #[arg(long, default_value = "10years", value_parser = life)]
+        valid_for: u64,
     },
 }
 
 pub(super) fn run(command: CertCommand) -> Result<(), CommandError> {
-    let failed = |error: rcgen::Error| CommandError::Operation(error.to_string());
-    match command {
+    let (made, dir, name) = match command {
         CertCommand::Ca { dir } => {
             std::fs::create_dir_all(&dir)
                 .map_err(|error| CommandError::Operation(format!("{}: {error}", dir.display())))?;
-            let key = KeyPair::generate().map_err(failed)?;
-            let cert = authority().self_signed(&key).map_err(failed)?;
-            write(&dir.join("ca.key"), &key.serialize_pem(), 0o600)?;
-            write(&dir.join("ca.pem"), &cert.pem(), 0o644)
+            (Authority::create(now_ms()), dir, "ca".to_owned())
         }
-        CertCommand::Node { dir, id, hosts } => {
+        CertCommand::Node { dir, id, hosts, valid_for } => {
             let read = |name: &str| {
                 let path = dir.join(name);
-                std::fs::read_to_string(&path).map_err(|error| {
+                std::fs::read(&path).map_err(|error| {
                     let hint = "make the authority first: stockraft cert ca";
                     CommandError::Operation(format!("{}: {error}; {hint}", path.display()))
                 })
             };
-            let authority_key = KeyPair::from_pem(&read("ca.key")?).map_err(failed)?;
-            let authority = Issuer::new(authority(), authority_key);
-            let key = KeyPair::generate().map_err(failed)?;
-            // Peers check the id in this name; see `cluster`.
-            let names = std::iter::once(format!("node-{id}.stockraft")).chain(hosts);
-            let mut params = CertificateParams::new(names.collect::<Vec<_>>()).map_err(failed)?;
-            params.distinguished_name.push(DnType::CommonName, format!("stockraft node {id}"));
-            params.use_authority_key_identifier_extension = true;
-            params.extended_key_usages =
-                vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-            let cert = params.signed_by(&key, &authority).map_err(failed)?;
-            write(&dir.join(format!("node-{id}.key")), &key.serialize_pem(), 0o600)?;
-            write(&dir.join(format!("node-{id}.pem")), &cert.pem(), 0o644)
+            let key = read("ca.key")?;
+            // The key of an authority that `cert ca` has made is enough.
+            let certificate = read("ca.pem")
+                .or_else(|error| Authority::certificate_of(&key, now_ms()).map_err(|_| error))?;
+            let authority =
+                Authority::open(&certificate, &key).map_err(|why| format!("ca.key: {why}"));
+            (
+                authority.and_then(|authority| authority.issue(id, hosts, now_ms(), valid_for)),
+                dir,
+                format!("node-{id}"),
+            )
         }
-    }
+    };
+    let made = made.map_err(CommandError::Operation)?;
+    write(&dir.join(format!("{name}.key")), &made.key, 0o600)?;
+    write(&dir.join(format!("{name}.pem")), &made.cert, 0o644)
 }
 
-/// The parameters of the authority's certificate, without its key. They are always the same, so the name and the key
-/// are enough to sign with.
-fn authority() -> CertificateParams {
-    let mut params = CertificateParams::default();
-    params.distinguished_name.push(DnType::CommonName, "stockraft cluster authority");
-    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    params
+/// Parses the life of a certificate into milliseconds.
+fn life(text: &str) -> Result<u64, String> {
+    let life = humantime::parse_duration(text).map_err(|error| error.to_string())?;
+    let ms =
+        u64::try_from(life.as_millis()).ok().filter(|ms| (SECOND_MS..=LIFE_MS_MAX).contains(ms));
+    ms.ok_or_else(|| "between 1s and 30years".into())
 }
 
 /// Writes a new file. An existing one is never overwritten, because lost keys cannot be restored.

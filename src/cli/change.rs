@@ -89,7 +89,7 @@ impl Consent {
 pub(super) fn confirm(preview: &Rows, question: &str) -> Result<(), CommandError> {
     say_error(&lines(preview).join("\n"));
     let mut answer = String::new();
-    let asked = write!(std::io::stderr(), "\n{question} [y/N] ")
+    let asked = write!(std::io::stderr(), "\n{} [y/N] ", base::terminal::harmless(question))
         .and_then(|()| std::io::stdin().read_line(&mut answer));
     if asked.is_ok() && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes") {
         return Ok(());

@@ -1,30 +1,24 @@
 //! `stockraft cluster …`
 
-use std::fs::File;
-use std::io::{BufReader, Read};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Subcommand;
 
-use super::ask::{ask, ask_all, ask_patiently, client};
-use super::output::{Rows, cell, headings, show, table};
-use super::{CommandError, NodeAddress, export, key};
-use base::terminal::say;
-use client::{Answer, ApiCall, ApiClient};
-use config::BackupKey;
-use model::channels::ChannelDetails;
+use super::ask::{ask, ask_patiently, member_client, one_node};
+use super::backup::{self, BackupSource};
+use super::output::{Rows, cell, headings, line, show};
+use super::{CommandError, NodeAddress, key};
+use base::terminal::say_error;
+use client::{Answer, ApiCall};
 use model::cluster::{
-    BackupStatus, CheckVerdict, ClusterStatus, Confirmation, Founding, LeadershipTransfer,
-    MemberSpec, MemberView, NodeRemoval, RestoreQuery, VerifyQuery,
+    CheckVerdict, ClusterStatus, Confirmation, Founding, LeadershipTransfer, MemberSpec,
+    MemberView, NodeRemoval, Recovered, Recovery, VerifyQuery,
 };
-use node::backup::{self, Opener};
+use model::joining::{InvitationRequest, NewInvitation};
 
-/// How long a node may take to start a backup.
-const BACKUP_MAX: Duration = Duration::from_secs(10 * 60);
-/// How long a backup may take to be sent and restored.
-const RESTORE_MAX: Duration = Duration::from_secs(60 * 60);
-
+/// How long the last node may take to see that the others are gone, and to lead.
+const RECOVERY_MAX: Duration = Duration::from_secs(60);
 /// How long the leader may take to report the progress of the members.
 const LEADER_ANSWERS: Duration = Duration::from_secs(2);
 
@@ -47,7 +41,16 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-    /// Adds a node. It copies the log and does not vote yet.
+    /// Prints the command with which one new machine joins the cluster.
+    #[command(after_help = "Example:\n  stockraft cluster invite --valid-for 10m")]
+    Invite {
+        /// How long the token can be used, a day at most.
+        #[arg(long, default_value = "1h", value_parser = humantime::parse_duration)]
+        valid_for: Duration,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Adds a node that was set up by hand. It copies the log and does not vote yet.
     #[command(after_help = "Example:\n  stockraft cluster join 4,us2,10.0.0.4:8082,10.0.0.4:8081")]
     Join {
         /// ID,REGION,PEER,ADMIN.
@@ -119,13 +122,12 @@ pub(super) enum ClusterCommand {
     },
     /// Creates a cluster from a backup, on a node that belongs to none. All nodes of the old cluster must be gone, with
     /// their data directories.
-    #[command(after_help = "Example:\n  stockraft cluster restore monday.stockraft")]
+    #[command(
+        after_help = "Example:\n  stockraft cluster restore monday.stockraft\n  stockraft cluster restore --config /etc/stockraft/node.toml"
+    )]
     Restore {
-        /// A file that `cluster backup` or a node's schedule wrote.
-        file: PathBuf,
-        /// The key of an encrypted backup.
-        #[arg(long, value_name = "env:NAME|file:PATH", value_parser = key)]
-        key: Option<BackupKey>,
+        #[command(flatten)]
+        source: BackupSource,
         /// Sends nothing to any channel until `channel live`. Book what happened since the backup before that.
         #[arg(long)]
         shadow: bool,
@@ -151,11 +153,25 @@ pub(super) enum ClusterCommand {
     /// Checks a backup by restoring it to a temporary directory beside it. No node is needed.
     #[command(after_help = "Example:\n  stockraft cluster check-backup monday.stockraft")]
     CheckBackup {
-        /// A file that `cluster backup` or a node's schedule wrote.
-        file: PathBuf,
-        /// The key of an encrypted backup.
-        #[arg(long, value_name = "env:NAME|file:PATH", value_parser = key)]
-        key: Option<BackupKey>,
+        #[command(flatten)]
+        source: BackupSource,
+    },
+    /// Lists the scheduled backups in a directory or a bucket, the newest last. No node is needed.
+    #[command(
+        after_help = "Example:\n  stockraft cluster list-backups --config /etc/stockraft/node.toml"
+    )]
+    ListBackups {
+        #[command(flatten)]
+        source: BackupSource,
+    },
+    /// Makes a cluster of this node alone, after the disks of all others were lost.
+    #[command(after_help = "Example:\n  stockraft cluster recover --others-destroyed")]
+    Recover {
+        /// No other member will ever run with its data again. If one did, the same units would be sold twice.
+        #[arg(long, required = true)]
+        others_destroyed: bool,
+        #[command(flatten)]
+        target: NodeAddress,
     },
     /// Builds a snapshot on the node now.
     #[command(after_help = "Example:\n  stockraft cluster snapshot")]
@@ -163,10 +179,6 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
-}
-
-fn key(source: &str) -> Result<BackupKey, String> {
-    BackupKey::parse(config::named_secret(source)?.expose())
 }
 
 fn member(text: &str) -> Result<MemberSpec, String> {
@@ -191,24 +203,17 @@ pub(super) async fn run(command: ClusterCommand) -> Result<(), CommandError> {
         ClusterCommand::Verify { wait_s, target } => return verify(&target, wait_s).await,
         ClusterCommand::ExportKey { file, target } => return key::export(&target, &file).await,
         ClusterCommand::ImportKey { file, target } => return key::import(&target, &file).await,
-        ClusterCommand::Backup { file, target } => {
-            let other = |error: &dyn std::fmt::Display| {
-                CommandError::Operation(format!("{}: {error}", file.display()))
-            };
-            if is_other_file(&file).map_err(|error| other(&error))? {
-                return Err(other(&"it is there and is no backup, so it is not overwritten"));
-            }
-            // The node writes a snapshot before it answers.
-            let client = client(&target)?.patient(BACKUP_MAX);
-            let backup = client.download("/cluster/backup").await?;
-            return export::save(&target, backup, &file, "all", export::PRIVATE).await;
+        ClusterCommand::Backup { file, target } => return backup::save(&target, &file).await,
+        ClusterCommand::BackupStatus { target } => return backup::status(&target).await,
+        ClusterCommand::Restore { source, shadow, target } => {
+            return backup::restore(&target, source, shadow).await;
         }
-        ClusterCommand::BackupStatus { target } => return backup_status(&target).await,
-        ClusterCommand::Restore { file, key, shadow, target } => {
-            return restore(&target, &file, key, shadow).await;
-        }
-        ClusterCommand::CheckBackup { file, key } => return check_backup(file, key).await,
+        ClusterCommand::CheckBackup { source } => return backup::check(source).await,
+        ClusterCommand::ListBackups { source } => return backup::list(source).await,
+        ClusterCommand::Invite { valid_for, target } => return invite(&target, valid_for).await,
+        ClusterCommand::Recover { target, .. } => return recover(&target).await,
         ClusterCommand::Init { members, target } => {
+            one_node(&target)?;
             (target, ApiCall::post(&["cluster", "init"]).body(&Founding { members }))
         }
         ClusterCommand::Join { member, target } => {
@@ -244,71 +249,18 @@ fn show_done(target: &NodeAddress, answer: &Answer<Confirmation>) {
     show(target, answer, |_| vec![vec!["done".into()]]);
 }
 
-async fn status(target: &NodeAddress) -> Result<Answer<ClusterStatus>, CommandError> {
+pub(super) async fn status(target: &NodeAddress) -> Result<Answer<ClusterStatus>, CommandError> {
     ask(target, ApiCall::get(&["cluster", "status"])).await
-}
-
-async fn backup_status(target: &NodeAddress) -> Result<(), CommandError> {
-    let status = ask::<BackupStatus>(target, ApiCall::get(&["cluster", "backup-status"])).await?;
-    show(target, &status, |status| {
-        if status.schedule.is_none() {
-            return vec![vec![
-                "this node makes no backups: add [backup] to its config file".into(),
-            ]];
-        }
-        table!([status], [schedule, to, encrypted, made_at, due_at, failures, failed_at, failure])
-    });
-    Ok(())
-}
-
-/// Returns true if the path is a file that a backup must not replace.
-fn is_other_file(path: &Path) -> std::io::Result<bool> {
-    let is_there = path.is_file() && std::fs::metadata(path)?.len() > 0;
-    Ok(is_there && !backup::is_backup(path)?)
-}
-
-/// Opens a backup for reading, and decrypts it if necessary.
-fn open(file: &Path, key: Option<&BackupKey>) -> std::io::Result<Box<dyn Read + Send>> {
-    let from = BufReader::new(File::open(file)?);
-    if let Some(key) = key_for(file, key)? {
-        return Ok(Box::new(Opener::new(from, key)?));
-    }
-    Ok(Box::new(from))
-}
-
-/// The key that a file needs; `None` if it is not encrypted.
-fn key_for<'a>(file: &Path, key: Option<&'a BackupKey>) -> std::io::Result<Option<&'a BackupKey>> {
-    let mut first = Vec::new();
-    File::open(file)?.take(16).read_to_end(&mut first)?;
-    if !backup::is_sealed(&first) {
-        return Ok(None);
-    }
-    let missing = "it is encrypted: name its key, as in --key env:STOCKRAFT_BACKUP_KEY";
-    key.map(Some).ok_or_else(|| std::io::Error::other(missing))
-}
-
-async fn check_backup(file: PathBuf, key: Option<BackupKey>) -> Result<(), CommandError> {
-    let name = file.display().to_string();
-    let check = move || {
-        let key = key_for(&file, key.as_ref());
-        let key = key.map_err(|error| format!("{}: {error}", file.display()))?;
-        let mut scratch = file.clone().into_os_string();
-        scratch.push(".check");
-        backup::check(&file, key, Path::new(&scratch))
-    };
-    let checked = tokio::task::spawn_blocking(check).await;
-    let index =
-        checked.map_err(|error| error.to_string()).flatten().map_err(CommandError::Operation)?;
-    say(&format!("{name}: it can be restored, as of log index {index}"));
-    Ok(())
 }
 
 /// Adds how far each member is behind, which only the leader knows.
 async fn add_lag(target: &NodeAddress, status: &mut Answer<ClusterStatus>) {
     let other_leader = status.leader.filter(|leader| *leader != status.id);
     let leader = status.members.iter().find(|member| Some(member.id) == other_leader);
-    let (Some(leader), Some(token)) = (leader, &target.token) else { return };
-    let Ok(client) = ApiClient::new(&leader.addresses.admin, token) else { return };
+    let Some(Ok(client)) = leader.map(|leader| member_client(target, &leader.addresses.admin))
+    else {
+        return;
+    };
     let call = ApiCall::get(&["cluster", "status"]);
     // Do not wait for a leader that cannot be reached from here.
     let asked = tokio::time::timeout(LEADER_ANSWERS, client.fetch::<ClusterStatus>(&call));
@@ -334,34 +286,32 @@ async fn is_member(target: &NodeAddress, id: u64) -> Result<(), CommandError> {
     Err(CommandError::Operation(format!("node {id} is no member; the members are {members}")))
 }
 
-async fn restore(
-    target: &NodeAddress,
-    file: &Path,
-    key: Option<BackupKey>,
-    shadow: bool,
-) -> Result<(), CommandError> {
-    let failed = |error| CommandError::Operation(format!("{}: {error}", file.display()));
-    let backup = open(file, key.as_ref()).map_err(failed)?;
-    let client = client(target)?.patient(RESTORE_MAX);
-    let call = ApiCall::post(&["cluster", "restore"]).query(&RestoreQuery { shadow });
-    let answer = if status(target).await?.role == ClusterStatus::UNINITIALISED {
-        client.decode(&client.upload(call.target()?, backup).await?)?
-    } else {
-        // This node will refuse. Ask without the file, because a refusal during the upload would look like a broken
-        // connection.
-        client.fetch(&call).await?
-    };
-    // A token for the cluster need not be allowed to read channels.
-    let channels = ask_all::<ChannelDetails>(target, ApiCall::get(&["v1", "channels"])).await;
-    let channels = channels.map(|all| all.items).unwrap_or_default();
-    show(target, &answer, |_: &Answer<Confirmation>| {
-        let in_shadow = channels.iter().filter(|channel| channel.definition.shadow).map(|channel| {
-            let name = cell(&channel.name);
-            format!(
-                "nothing is sent to {name}: book what happened since the backup, then `stockraft channel live {name}`"
-            )
-        });
-        std::iter::once("done".into()).chain(in_shadow).map(|line| vec![line]).collect()
+async fn invite(target: &NodeAddress, valid_for: Duration) -> Result<(), CommandError> {
+    let call = ApiCall::post(&["cluster", "invitations"])
+        .body(&InvitationRequest { valid_s: Some(valid_for.as_secs()) });
+    show(target, &ask::<NewInvitation>(target, call).await?, |invitation| {
+        say_error(&format!(
+            "Run this on the new machine. It works once, until {}.",
+            invitation.ends_at
+        ));
+        vec![vec![format!(
+            "stockraft join {} --region REGION --host HOST",
+            cell(&invitation.token)
+        )]]
+    });
+    Ok(())
+}
+
+async fn recover(target: &NodeAddress) -> Result<(), CommandError> {
+    one_node(target)?;
+    let call = ApiCall::post(&["cluster", "recover"]).body(&Recovery { others_destroyed: true });
+    show(target, &ask_patiently::<Recovered>(target, call, RECOVERY_MAX).await?, |recovered| {
+        let removed: Vec<String> =
+            recovered.removed.iter().map(|id| format!("node {id}")).collect();
+        let removed = if removed.is_empty() { "none".into() } else { removed.join(", ") };
+        vec![vec![format!(
+            "this node is the only member (removed: {removed}); `stockraft cluster invite` adds others"
+        )]]
     });
     Ok(())
 }
@@ -388,7 +338,21 @@ async fn verify(target: &NodeAddress, wait_s: u64) -> Result<(), CommandError> {
     if verdict.ok {
         return Ok(());
     }
-    Err(CommandError::Operation("the nodes do not all hold the same, or not what happened".into()))
+    let silent: Vec<String> = verdict
+        .nodes
+        .iter()
+        .filter(|node| !node.reported)
+        .map(|node| format!("node {}", node.id))
+        .collect();
+    let is_wrong = verdict
+        .nodes
+        .iter()
+        .any(|node| node.fault.is_some() || (node.reported && !node.differs.is_empty()));
+    Err(CommandError::Operation(if is_wrong || silent.is_empty() {
+        "the nodes do not all hold the same, or not what happened".into()
+    } else {
+        format!("no report came from {}; the others hold the same", silent.join(", "))
+    }))
 }
 
 /// The members that keep the others from using newer commands.
@@ -405,15 +369,37 @@ fn release(member: &MemberView) -> Option<&str> {
     member.release.as_deref().or_else(|| state::versions::release(member.command_version))
 }
 
+/// The leader. A node remembers one that has died, and one without a majority commits nothing.
+fn leader(status: &ClusterStatus) -> String {
+    let voters = || status.members.iter().filter(|member| member.voter);
+    let has_majority = 2 * voters().filter(|voter| voter.reachable).count() > voters().count();
+    match status.leader {
+        Some(id) if !has_majority || voters().any(|voter| voter.id == id && !voter.reachable) => {
+            format!("- (it was node {id})")
+        }
+        leader => cell(&leader),
+    }
+}
+
 fn status_rows(status: &ClusterStatus) -> Rows {
     let mut rows = vec![
         vec![format!("node {} ({})", status.id, cell(&status.region)), cell(&status.role)],
-        vec!["leader".into(), cell(&status.leader)],
+        vec!["leader".into(), leader(status)],
         vec!["term".into(), cell(&status.term)],
         vec!["applied".into(), cell(&status.applied)],
         vec!["digest".into(), format!("{} at {}", cell(&status.digest), status.index)],
     ];
     rows.extend(to_upgrade(status));
+    rows.extend(status.not_ready.iter().map(|why| vec!["not ready".into(), line(why)]));
+    for certificate in &status.certificates {
+        let renews = if certificate.renews { ", and renews itself" } else { "" };
+        let usual =
+            || format!("{} ends at {}{renews}", certificate.purpose, cell(&certificate.ends_at));
+        rows.push(vec![
+            "certificate".into(),
+            line(&certificate.fault.clone().unwrap_or_else(usual)),
+        ]);
+    }
     rows.push(vec![]);
     rows.push(headings(&["id", "region", "votes", "match", "lag", "reachable", "peer", "release"]));
     rows.extend(status.members.iter().map(|member| {
@@ -428,5 +414,10 @@ fn status_rows(status: &ClusterStatus) -> Rows {
             cell(&release(member)),
         ]
     }));
+    let failures = status
+        .members
+        .iter()
+        .filter_map(|member| Some(format!("node {}: {}", member.id, member.failure.as_ref()?)));
+    rows.extend(failures.flat_map(|failure| [vec![], vec![line(&failure)]]));
     rows
 }

@@ -1,5 +1,6 @@
 //! `stockraft stock export`: all data as of one log index, as a file.
 
+use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
@@ -11,6 +12,7 @@ use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 use super::ask::client;
 use super::output::{progress, show};
 use super::{CommandError, NodeAddress};
+use base::terminal::say;
 use client::{ApiCall, Download};
 use model::export::{ExportFormat, ExportKind, ExportQuery};
 
@@ -102,6 +104,9 @@ pub(super) async fn save(
 ) -> Result<(), CommandError> {
     let index = download.header("x-stockraft-index").unwrap_or_default().to_string();
     if file.as_os_str() == "-" {
+        if std::io::stdout().is_terminal() {
+            return to_terminal(download).await;
+        }
         write(download, tokio::io::stdout(), "standard output").await?;
         return Ok(());
     }
@@ -129,6 +134,18 @@ pub(super) async fn save(
     show(target, &saved, |_| {
         vec![vec![format!("{name}: {what} as of log index {index}, {bytes} bytes")]]
     });
+    Ok(())
+}
+
+/// Shows a download line by line, without the characters that a terminal would obey.
+async fn to_terminal(mut from: Download) -> Result<(), CommandError> {
+    let mut rest = Vec::new();
+    while let Some(piece) = from.next().await? {
+        rest.extend_from_slice(&piece);
+        let whole = rest.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1);
+        String::from_utf8_lossy(rest.drain(..whole).as_slice()).lines().for_each(say);
+    }
+    String::from_utf8_lossy(&rest).lines().for_each(say);
     Ok(())
 }
 

@@ -9,15 +9,18 @@ use serde_json::{Map, Value};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Subscriber};
 use tracing_subscriber::EnvFilter;
-use tracing_subscriber::fmt::format::{Format, Writer};
+use tracing_subscriber::fmt::format::{Format, Writer, debug_fn};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
 use base::clock;
-use config::{LOG_FILTER, LogConfig, LogFormat};
+use base::terminal::{harmless, say_error};
+use config::{LOG_FILTER, LogConfig, LogFormat, without_secrets};
 
 /// True if lines are JSON.
 static IS_JSON: AtomicBool = AtomicBool::new(false);
+/// True in `stockraft serve`.
+static IS_NODE: AtomicBool = AtomicBool::new(false);
 /// Replaces the filter.
 static FILTER: OnceLock<Box<dyn Fn(EnvFilter) + Send + Sync>> = OnceLock::new();
 
@@ -28,6 +31,7 @@ pub(super) fn start() {
     let log = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(std::io::stderr)
+        .fmt_fields(debug_fn(text_field))
         .with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr()))
         .event_format(LogLine(Format::default()))
         .with_filter_reloading();
@@ -36,6 +40,32 @@ pub(super) fn start() {
         let _ = handle.reload(filter);
     }));
     log.init();
+}
+
+/// Prints the error with which the process ends, as a line of the log if those are JSON.
+pub(super) fn last_words(text: &str) {
+    if IS_JSON.load(Relaxed) && IS_NODE.load(Relaxed) {
+        let line = serde_json::json!({ "time": clock::rfc3339(clock::now_ms()), "level": "ERROR", "module": "stockraft", "message": text });
+        say_error(&line.to_string());
+    } else {
+        say_error(text);
+    }
+}
+
+/// Notes that this process is a node, whose standard error a program may read.
+pub(super) fn is_node() {
+    IS_NODE.store(true, Relaxed);
+}
+
+/// Writes a field of a line for people. A foreign text in it tells no secret, and stays on its line.
+fn text_field(writer: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) -> fmt::Result {
+    let value = harmless(&without_secrets(&format!("{value:?}"))).replace('\n', "\\n");
+    match field.name() {
+        "message" => writer.write_str(&value),
+        // Events of the `log` crate have their place in fields.
+        name if name.starts_with("log.") => Ok(()),
+        name => write!(writer, " {name}={value}"),
+    }
 }
 
 /// Applies the settings of a config file, except those that the environment sets.
@@ -60,7 +90,7 @@ fn by_crate(filter: &str) -> String {
             Some(format!("stockraft_{name}{}", module.strip_prefix(former)?))
         });
         Some(in_own_crate.unwrap_or_else(|| match module.strip_prefix("node") {
-            Some(rest) => format!("stockraft::server{rest}"),
+            Some(rest) => format!("stockraft_server{rest}"),
             None => format!("stockraft_node::{module}"),
         }))
     });
@@ -97,7 +127,7 @@ where
         let module = fields.0.remove("log.target");
         line.insert("module".into(), module.unwrap_or_else(|| event.metadata().target().into()));
         line.extend(fields.0.into_iter().filter(|(name, _)| !name.starts_with("log.")));
-        writeln!(writer, "{}", Value::Object(line))
+        writeln!(writer, "{}", harmless(&Value::Object(line).to_string()))
     }
 }
 
@@ -112,11 +142,11 @@ impl LogFields {
 
 impl Visit for LogFields {
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
-        self.add(field, format!("{value:?}"));
+        self.record_str(field, &format!("{value:?}"));
     }
 
     fn record_str(&mut self, field: &Field, value: &str) {
-        self.add(field, value);
+        self.add(field, without_secrets(value));
     }
 
     fn record_bool(&mut self, field: &Field, value: bool) {
@@ -148,7 +178,7 @@ mod tests {
             ("stockraft::push=debug", "stockraft_node::push=debug"),
             ("stockraft::channel::odoo=trace", "stockraft_connectors::odoo=trace"),
             ("stockraft::api=off", "stockraft_api=off"),
-            ("stockraft::node::parts", "stockraft::server::parts"),
+            ("stockraft::node::parts", "stockraft_server::parts"),
         ] {
             assert_eq!(by_crate(&format!("warn,{former}")), format!("warn,{former},{today}"));
         }

@@ -1,17 +1,21 @@
 //! The command line. Exit codes: 0 success, 1 the operation failed, 2 wrong usage or config.
 //!
-//! Each command has a file of its name; `demo` and `sim` are in `lab/`, `kit` is in `sku`, and parts of
-//! `channel` are in `connect`, `manage` and `live`. `ask` sends requests to a
+//! Each command has a file of its name; `demo` and `sim` are in `lab/`, `kit` is in `sku`, `join` in `setup`,
+//! `completions` in `manual`, parts of `cluster` in `backup` and `key`, and parts of `channel` in `connect`, `manage` and
+//! `live`. `ask` sends requests to a
 //! node, in the types of the crate `model`, and `output` prints the answers. `import` sends files.
 
 mod ask;
 mod attention;
+mod backup;
 mod catalogue;
 mod cert;
 mod change;
 mod channel;
+mod check;
 mod cluster_command;
 mod connect;
+mod doctor;
 mod drift;
 mod erp;
 mod export;
@@ -21,6 +25,7 @@ mod key;
 mod live;
 mod logging;
 mod manage;
+mod manual;
 mod order;
 mod output;
 mod plan;
@@ -29,6 +34,7 @@ mod queue;
 mod reorder;
 mod reservation;
 mod serve;
+mod setup;
 mod sim_marketplace;
 mod sku;
 mod stock;
@@ -36,11 +42,11 @@ mod workbook;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::OnceLock;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 use base::terminal::{say, say_error};
-use config::Config;
 
 /// Inventory sync for sellers on several channels, in several regions: one binary a region and nothing else.
 #[derive(Parser)]
@@ -62,6 +68,35 @@ enum CliCommand {
         #[arg(long, hide = true)]
         stop_with_stdin: bool,
     },
+    /// Writes the config and the keys of a new cluster's first node, with TLS on each listener.
+    #[command(
+        after_help = "Example:\n  stockraft setup --region eu --host eu.example.net --domain eu.example.net"
+    )]
+    Setup(setup::SetupArgs),
+    /// Makes this machine a node of a cluster, with a token of `cluster invite`.
+    #[command(
+        after_help = "Example:\n  stockraft join stockraft-join.aHR0… --region us --host us.example.net"
+    )]
+    Join(setup::JoinArgs),
+    /// Asks all nodes, and gives one verdict with reasons and cures. Exit code 1 if there is a fault.
+    #[command(
+        after_help = "Example:\n  stockraft doctor --node https://eu.example.net:8081,https://us.example.net:8081"
+    )]
+    Doctor(NodeAddress),
+    /// Prints the completions for a shell.
+    #[command(
+        after_help = "Example:\n  stockraft completions bash > ~/.local/share/bash-completion/completions/stockraft"
+    )]
+    Completions {
+        /// The shell.
+        shell: clap_complete::Shell,
+    },
+    /// Writes a manual page for each command.
+    #[command(after_help = "Example:\n  stockraft man ~/.local/share/man/man1")]
+    Man {
+        /// The directory to write to.
+        dir: PathBuf,
+    },
     /// Runs a whole cluster on loopback, with simulated stores that sell and receive quantities.
     #[command(
         after_help = "Example:\n  stockraft demo --regions eu,us,apac --rate 50 --seconds 60"
@@ -75,7 +110,7 @@ enum CliCommand {
         after_help = "Example:\n  stockraft sim-marketplace --kind woocommerce --items 20 --orders-per-second 2"
     )]
     SimMarketplace(sim_marketplace::SimulateArgs),
-    /// Validates a config and reports every error with its line.
+    /// Validates a config and its certificates, and reports every error with its line.
     #[command(after_help = "Example:\n  stockraft check --config eu.toml")]
     Check {
         /// The config to validate.
@@ -179,15 +214,26 @@ enum CliCommand {
 /// How to reach a node.
 #[derive(Args)]
 struct NodeAddress {
-    /// URL of a node's admin listener.
-    #[arg(long, env = "STOCKRAFT_NODE", default_value = "http://127.0.0.1:8081", global = true)]
-    node: String,
+    /// URL of a node's admin listener. Of several, with commas between them, the first that is ready is asked.
+    #[arg(
+        long,
+        env = "STOCKRAFT_NODE",
+        default_value = "http://127.0.0.1:8081",
+        value_delimiter = ',',
+        global = true
+    )]
+    node: Vec<String>,
+    /// A PEM file with the authority of the node's certificate, if the system does not trust it.
+    #[arg(long, env = "STOCKRAFT_CA", value_name = "FILE", global = true)]
+    ca: Option<PathBuf>,
     /// An admin token.
     #[arg(long, env = "STOCKRAFT_TOKEN", hide_env_values = true, global = true)]
     token: Option<String>,
     /// The output format.
     #[arg(long, value_enum, default_value_t = Output::Table, global = true)]
     output: Output,
+    #[arg(skip)]
+    client: OnceLock<client::ApiClient>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -214,7 +260,7 @@ pub fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(CommandError::Operation(why)) => fail(&why),
         Err(CommandError::Usage(why)) => {
-            say_error(&why);
+            logging::last_words(&why);
             ExitCode::from(2)
         }
     }
@@ -222,14 +268,24 @@ pub fn main() -> ExitCode {
 
 async fn run(command: CliCommand) -> Result<(), CommandError> {
     match command {
-        CliCommand::Serve { config, stop_with_stdin } => serve::run(config, stop_with_stdin).await,
+        CliCommand::Serve { config, stop_with_stdin } => {
+            Box::pin(serve::run(config, stop_with_stdin)).await
+        }
         CliCommand::Demo(options) => {
             Box::pin(demo::run(options)).await.map_err(CommandError::Operation)
         }
         CliCommand::Sim(options) => simulate(options).await,
         CliCommand::SimMarketplace(options) => Box::pin(sim_marketplace::run(options)).await,
-        CliCommand::Check { config } => check(&config),
-        CliCommand::Cluster { command } => cluster_command::run(command).await,
+        CliCommand::Check { config } => check::run(&config),
+        CliCommand::Setup(args) => Box::pin(setup::setup(args)).await,
+        CliCommand::Join(args) => Box::pin(setup::join(args)).await,
+        CliCommand::Doctor(target) => doctor::run(&target).await,
+        CliCommand::Completions { shell } => {
+            manual::completions(shell);
+            Ok(())
+        }
+        CliCommand::Man { dir } => manual::pages(&dir),
+        CliCommand::Cluster { command } => Box::pin(cluster_command::run(command)).await,
         CliCommand::Attention(args) => attention::run(args).await,
         CliCommand::Stock { command } => stock::run(command).await,
         CliCommand::Sku { command } => Box::pin(sku::run(command)).await,
@@ -264,17 +320,8 @@ async fn simulate(options: sim::SimOptions) -> Result<(), CommandError> {
         .map_err(CommandError::Operation)
 }
 
-fn check(path: &std::path::Path) -> Result<(), CommandError> {
-    let config = Config::load(path).map_err(|faults| CommandError::Usage(faults.to_string()))?;
-    for note in config.notes() {
-        say(&format!("note: {note}"));
-    }
-    say(&format!("{}: no faults", path.display()));
-    Ok(())
-}
-
 fn fail(why: &str) -> ExitCode {
-    say_error(&format!("stockraft: {why}"));
+    logging::last_words(&format!("stockraft: {why}"));
     ExitCode::FAILURE
 }
 

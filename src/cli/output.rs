@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{NodeAddress, Output};
-use base::terminal::say;
+use base::terminal::{say, steers};
 
 /// Rows of cells. An empty row ends a table, and the next table has its own column widths.
 pub(super) type Rows = Vec<Vec<String>>;
@@ -34,9 +34,7 @@ pub(super) fn headings(names: &[&str]) -> Vec<String> {
 
 /// A text without control characters, because a terminal would obey those in a user's text.
 pub(super) fn line(text: &str) -> String {
-    // These turn the rest of the line around.
-    let turns = |c: char| matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    text.replace(|c: char| c.is_control() || turns(c), "\u{fffd}")
+    text.replace(steers, "\u{fffd}")
 }
 
 /// A value as a cell.

@@ -1,22 +1,22 @@
 //! `stockraft serve`: runs one node until it is told to stop.
 
-use std::io::{IsTerminal as _, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 
 use cluster::{InitError, Role};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::{CommandError, logging};
-use crate::server::{Node, NodeParts};
 use base::terminal::{say, terminated};
 use config::Config;
 use connectors::hex;
+use server::{Node, NodeParts};
 
 /// The directory of a node that was started without a config. It also holds its config.
 const NEWCOMER_DIR: &str = "stockraft-data";
 
 pub(super) async fn run(path: Option<PathBuf>, stop_with_stdin: bool) -> Result<(), CommandError> {
+    logging::is_node();
     let newcomer = path.is_none();
     let path = match path {
         Some(path) => path,
@@ -51,7 +51,7 @@ pub(super) async fn run(path: Option<PathBuf>, stop_with_stdin: bool) -> Result<
         }
         tracing::info!("stopping");
     };
-    node.run(stop).await.map_err(CommandError::Operation)
+    Box::pin(node.run(stop)).await.map_err(CommandError::Operation)
 }
 
 async fn stdin_closed() {
@@ -69,29 +69,27 @@ async fn reload_on_hangup(hangups: Option<Signal>, path: &Path, parts: &NodePart
         if was_in_terminal && !is_in_terminal() {
             return;
         }
-        let config = match Config::load(path) {
-            Ok(config) => config,
+        let read = Config::load(path).map_err(|faults| faults.to_string());
+        let log = read.as_ref().map(|config| config.log.clone()).unwrap_or_default();
+        match parts.reload(read).await {
+            Ok(()) => logging::follow(&log),
             Err(faults) => {
-                for fault in faults.to_string().lines() {
+                for fault in faults.lines() {
                     tracing::error!(
                         fault,
                         "the config has faults: the node goes on with the old one"
                     );
                 }
-                continue;
-            }
-        };
-        let log = config.log.clone();
-        match parts.reload(config).await {
-            Ok(()) => logging::follow(&log),
-            Err(fault) => {
-                tracing::error!(
-                    fault,
-                    "the config cannot be used: the node goes on with the old one"
-                );
             }
         }
     }
+}
+
+/// A new token or webhook secret.
+pub(super) fn random_secret() -> std::io::Result<String> {
+    let mut bytes = [0; 24];
+    getrandom::fill(&mut bytes).map_err(std::io::Error::other)?;
+    Ok(hex(&bytes))
 }
 
 /// Creates a config for a cluster of one node on loopback, with its own secrets, unless it exists.
@@ -102,12 +100,7 @@ fn newcomer_config() -> std::io::Result<PathBuf> {
         say(&format!("token and webhook secret are in {}", path.display()));
         return Ok(path);
     }
-    let random = || {
-        let mut bytes = [0; 24];
-        getrandom::fill(&mut bytes).map_err(std::io::Error::other)?;
-        Ok::<_, std::io::Error>(hex(&bytes))
-    };
-    let (token, secret) = (random()?, random()?);
+    let (token, secret) = (random_secret()?, random_secret()?);
     let text = format!(
         "# A cluster of one on loopback. config.default.toml explains every setting.\n\
          [node]\nid = 1\nregion = \"local\"\ndata_dir = \"{NEWCOMER_DIR}\"\n\n\
@@ -117,13 +110,7 @@ fn newcomer_config() -> std::io::Result<PathBuf> {
          [[channel]]\nname = \"demo\"\nkind = \"shopify\"\nsecrets = [\"{secret}\"]\n"
     );
     std::fs::create_dir_all(dir)?;
-    // Written to a new file first, because half a config would fail every later start.
-    let new = path.with_extension("new");
-    let mut options = std::fs::OpenOptions::new();
-    let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    std::fs::rename(&new, &path)?;
+    cluster::durable::write_private(&path, text.as_bytes())?;
     say(&format!(
         "A cluster of one, on loopback. This is printed once; {} keeps it.\n\n\
          export STOCKRAFT_TOKEN={token}\n\

@@ -10,6 +10,7 @@ use crate::data::Visitor;
 use crate::dedup::Expiring;
 use crate::limits::{ANSWER_BYTES_MAX, ANSWER_KEEP_MS, ANSWERS_MAX, TOPIC_ANSWERS_MAX};
 use crate::queue::ask::QueueRequestKind;
+use crate::tables::TableUse;
 use crate::{Key, Millis, Packed, Reply};
 
 /// The first answer to an idempotency key.
@@ -118,6 +119,14 @@ impl FirstAnswers {
     #[must_use]
     pub const fn evicted(&self) -> u64 {
         self.requests.answers.evicted() + self.topics.answers.evicted()
+    }
+
+    /// The use of the tables whose forgotten answers have an effect.
+    pub(crate) const fn tables(&self, effect: &'static str) -> [TableUse; 2] {
+        [
+            TableUse::of("idempotency_keys", &self.requests.answers, ANSWERS_MAX, effect),
+            TableUse::of("topic_idempotency_keys", &self.topics.answers, TOPIC_ANSWERS_MAX, effect),
+        ]
     }
 
     /// Passes every part to a visitor.

@@ -35,6 +35,8 @@ pub enum FaultSubject {
     Backup,
     /// Accepting webhooks, and applying the log.
     Node,
+    /// Its certificates, or reading its config file again.
+    Setup,
 }
 
 /// A fault that only one node sees.

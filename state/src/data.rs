@@ -115,6 +115,9 @@ pub struct Data {
     /// The faults that nodes have reported, and the items that were sent by mail or chat.
     #[serde(with = "formats::since_3")]
     pub attention: Attention,
+    /// The highest id of a node that has joined or was removed, so that no invited node gets a former one's.
+    #[serde(with = "formats::since_3")]
+    pub highest_node: NodeId,
 }
 
 /// An order that must be fetched.
@@ -254,6 +257,9 @@ impl Data {
         }
         if self.attention != Attention::default() {
             visitor.part("attention", &self.attention);
+        }
+        if self.highest_node > 0 {
+            visitor.part("highest_node", &self.highest_node);
         }
         if !self.names.spaced().is_empty() {
             visitor.part("spaced", self.names.spaced());

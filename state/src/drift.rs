@@ -32,7 +32,7 @@ pub struct Drift {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Drifts {
     /// By listing and SKU.
-    known: Expiring<Place, Drift>,
+    pub(crate) known: Expiring<Place, Drift>,
     /// The last number that was given.
     last: u64,
 }

@@ -37,7 +37,7 @@
 //! | `channel`, `setup`, `leaving` | channels: their definition, changes and removal |
 //! | `queue`, `notices`, `attention` | topics for external workers; notices for people; faults of nodes, and what was mailed |
 //! | `data`, `buckets`, `bytes`, `dedup`, `dues`, `few`, `packed` | the replicated data, its containers and derived lists |
-//! | `limits`, `invariant`, `versions` | bounds, rules that every state keeps, versions of commands |
+//! | `limits`, `tables`, `invariant`, `versions` | bounds and their use, rules that every state keeps, versions of commands |
 #![no_std]
 #![forbid(unsafe_code)]
 #![deny(clippy::float_arithmetic)]
@@ -89,6 +89,7 @@ pub mod restore;
 mod setup;
 pub mod shares;
 pub mod skus;
+pub mod tables;
 pub mod velocity;
 pub mod versions;
 pub mod writers;

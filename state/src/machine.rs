@@ -396,9 +396,7 @@ impl State {
             Command::TakeOpening { channel } => {
                 self.change_erp(now, &channel, |erp| erp.opening = Some(now))
             }
-            Command::Overrule { channel } => {
-                self.change_erp(now, &channel, |erp| erp.overruled = now)
-            }
+            Command::Overrule { channel: c } => self.change_erp(now, &c, |erp| erp.overruled = now),
             Command::Change { step, token } => {
                 work.with_token(token, |work| self.change_step(work, step))
             }
@@ -407,6 +405,7 @@ impl State {
             }
             Command::Connection { channel, event } => self.connection_event(work, &channel, event),
             Command::Attention(event) => self.data.attention.apply(now, event),
+            Command::NodeIdUsed(node) => self.note_node_id(node),
         }
     }
 

@@ -65,6 +65,12 @@ pub enum SequenceVerdict {
 pub struct Origins(BTreeMap<NodeId, Vec<(u64, Sequences)>>);
 
 impl Origins {
+    /// The highest id of a node that has ever handed in a delivery.
+    #[must_use]
+    pub fn highest_node(&self) -> Option<NodeId> {
+        self.0.keys().next_back().copied()
+    }
+
     /// The last applied number of a lane of an origin.
     #[must_use]
     pub fn last(&self, origin: Origin, lane: Lane) -> u64 {

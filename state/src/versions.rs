@@ -148,6 +148,11 @@ impl State {
         Reply::Done
     }
 
+    pub(crate) fn note_node_id(&mut self, node: NodeId) -> Reply {
+        self.data.highest_node = node.max(self.data.highest_node);
+        Reply::Done
+    }
+
     pub(crate) fn use_version(&mut self, work: &mut Work, version: u32) -> Reply {
         let trims = self.uses(Feature::Changes);
         self.data.versions.switch(version);

@@ -238,7 +238,7 @@ async fn the_api_is_closed_and_says_no_in_one_shape() {
             let answer = node.api(&method, &concrete, &[], "").await.unwrap();
             if open.contains(path.as_str()) {
                 assert_eq!(answer.status, 200, "{method} {path}");
-            } else {
+            } else if path != "/cluster/join" {
                 assert_problem(&answer, 401);
                 assert_eq!(answer.header("www-authenticate"), "Bearer");
                 let wrong = with_token(node, &method, &concrete, "a wrong token", "").await;

@@ -4,12 +4,18 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::time::Instant;
+use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::{Duration, Instant};
 
 use marketplace::ShopKind;
 use serde_json::{Value, json};
-use testkit::{Cluster, Node, orders, unique, until, until_true};
+use testkit::{Cluster, Node, orders, skip, unique, until, until_true};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
 
+use crate::command::{at, metrics, run};
 use crate::mugs;
 use crate::seller::{Seller, shop, shows};
 
@@ -19,10 +25,6 @@ async fn readiness(node: &Node, path: &str) -> (u16, Value) {
         Some((answer.status, answer.json()))
     })
     .await
-}
-
-async fn metrics(node: &Node) -> String {
-    node.send("GET", "/metrics", None).await.unwrap().text()
 }
 
 async fn is_without_majority(node: &Node) {
@@ -63,7 +65,89 @@ async fn a_lost_majority_is_told() {
     let leader = cluster.leader().await;
     cluster.nodes[leader].kill();
     let left = [0, 1, 2].into_iter().find(|n| cluster.nodes[*n].runs()).unwrap();
-    is_without_majority(&cluster.nodes[left]).await;
+    let node = &cluster.nodes[left];
+    is_without_majority(node).await;
+    run(&mut at(node, "doctor")).ends(1, "no majority: 1 of 3 voters");
+    let status = run(&mut at(node, "cluster status")).said;
+    assert!(
+        status.lines().any(|line| line.starts_with("leader") && line.contains(" -")),
+        "{status}"
+    );
+    // Now each webhook would be answered 503.
+    node.reload(&format!("{}[ingest]\nack = \"quorum\"\n", node.config()));
+    until_true("it takes no webhooks", async || readiness(node, "/readyz").await.0 == 503).await;
+}
+
+/// Relays connections to a port. While `is_narrow`, one stands still after its first 50 kB: heartbeats pass, and entries
+/// do not.
+async fn relay(listener: TcpListener, to: u16, is_narrow: Arc<AtomicBool>) {
+    while let Ok((from, _)) = listener.accept().await {
+        let Ok(to) = TcpStream::connect(("127.0.0.1", to)).await else { continue };
+        let ((mut from, mut back), (mut answers, mut to), is_narrow) =
+            (from.into_split(), to.into_split(), Arc::clone(&is_narrow));
+        tokio::spawn(async move { tokio::io::copy(&mut answers, &mut back).await });
+        tokio::spawn(async move {
+            let (mut piece, mut passed) = (vec![0; 4096], 0);
+            while let Ok(length @ 1..) = from.read(&mut piece).await {
+                passed += length;
+                while passed > 50_000 && is_narrow.load(Relaxed) {
+                    tokio::time::sleep(Duration::from_millis(20)).await;
+                }
+                to.write_all(&piece[..length]).await?;
+            }
+            std::io::Result::Ok(())
+        });
+    }
+}
+
+// An upgrade stops the next node once this one is ready. With two nodes behind, nothing would be committed.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_that_is_far_behind_is_not_ready() {
+    let (listener, is_narrow) =
+        (TcpListener::bind("127.0.0.1:0").await.unwrap(), Arc::new(AtomicBool::new(false)));
+    let mut cluster = Cluster::plan(2, |node| node.more.push_str("[ready]\nmax_lag = 10\n"));
+    let [leader, learner] = &mut cluster.nodes[..] else { unreachable!() };
+    learner.advertised = Some(listener.local_addr().unwrap().port());
+    tokio::spawn(relay(listener, learner.ports[2], Arc::clone(&is_narrow)));
+    leader.start().await;
+    learner.start().await;
+    testkit::found(&[leader]).await;
+    leader.post("/cluster/members", &learner.member()).await;
+    until_true("it is ready", async || readiness(learner, "/readyz?leader").await.0 == 200).await;
+    is_narrow.store(true, Relaxed);
+    for _ in 0..30 {
+        leader
+            .post(
+                "/v1/topics/labels/messages",
+                &json!({ "messages": [{ "body": "a".repeat(10_000) }] }),
+            )
+            .await;
+    }
+    until_true("it is behind", async || {
+        readiness(learner, "/readyz").await.1.to_string().contains("log entries behind")
+    })
+    .await;
+    is_narrow.store(false, Relaxed);
+    until_true("it is ready again", async || readiness(learner, "/readyz?leader").await.0 == 200)
+        .await;
+}
+
+// A rule that never fires is noticed on the day on which it should have.
+#[tokio::test(flavor = "multi_thread")]
+async fn each_alert_fires_for_its_cause() {
+    if skip::lacks(&["promtool"]) {
+        return;
+    }
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("monitoring");
+    run(Command::new("promtool").args(["check", "rules", "alerts.yml"]).current_dir(&folder))
+        .ends(0, "SUCCESS");
+    run(Command::new("promtool").args(["test", "rules", "alerts.test.yml"]).current_dir(&folder))
+        .ends(0, "SUCCESS");
+    let [rules, tests] = ["alerts.yml", "alerts.test.yml"]
+        .map(|file| fs::read_to_string(folder.join(file)).unwrap());
+    for alert in rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")) {
+        assert!(tests.contains(&format!("\"{alert}\"")), "no test fires {alert}");
+    }
 }
 
 // If a load balancer learned of a stop only from refused connections, requests would fail for some seconds.
@@ -162,10 +246,18 @@ fn names(text: &str) -> BTreeSet<String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn alerts_and_dashboard_name_metrics_that_there_are() {
     let store = mugs::store(5).await;
-    let cluster = Cluster::start(1, |node| node.more.push_str(&mugs::channel(&store))).await;
+    let cluster = Cluster::start(1, |node| {
+        crate::tls::cert(&node.dir, "ca");
+        node.more = mugs::channel(&store) + "[peer_tls]\nca = \"ca.pem\"\nca_key = \"ca.key\"\n";
+    })
+    .await;
     let node = &cluster.nodes[0];
     mugs::connect(node, &store).await;
+    let has_pushed = async || metrics(node).await.contains("\nstockraft_pushes_confirmed_total");
     mugs::receive(node, "more", 3).await;
+    until_true("something was pushed", has_pushed).await;
+    // A listing waits, and that is listed for a person.
+    node.post("/v1/channels/south/pause", &json!({ "why": "stock take" })).await;
     node.webhook(&orders::create(unique(), "MUG", 1)).await.unwrap();
     node.post("/v1/topics/labels/messages", &json!({ "messages": [{ "body": "a" }] })).await;
     let group = json!({ "group": "printers", "max": 1 });
@@ -181,5 +273,13 @@ async fn alerts_and_dashboard_name_metrics_that_there_are() {
         assert!(began.elapsed() < testkit::PATIENCE, "there are no such metrics: {missing:?}");
         let there = names(&metrics(node).await);
         missing.retain(|name| !there.contains(name));
+    }
+    if !skip::lacks(&["promtool"]) {
+        let file = node.dir.join("metrics");
+        fs::write(&file, metrics(node).await).unwrap();
+        run(Command::new("promtool")
+            .args(["check", "metrics"])
+            .stdin(fs::File::open(file).unwrap()))
+        .ends(0, "");
     }
 }

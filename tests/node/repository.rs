@@ -176,7 +176,9 @@ fn the_default_config_is_what_the_code_does() {
 #[test]
 fn the_commented_settings_of_the_default_config_work() {
     let dir = tempfile::tempdir().unwrap();
-    for file in ["ca.pem", "node-1.pem", "node-1.key"] {
+    for file in
+        ["ca.pem", "ca.key", "node-1.pem", "node-1.key", "admin.pem", "admin.key", "company.pem"]
+    {
         fs::write(dir.path().join(file), "x").unwrap();
     }
     fs::write(dir.path().join("secret"), "whsec_YSBzZWNyZXQgb2YgYSB0ZXN0IDAxMjM0").unwrap();

@@ -6,9 +6,11 @@
 #![expect(clippy::indexing_slicing, reason = "JSON indexed by name is null where nothing is")]
 
 mod answer;
+mod nodes;
 mod request;
 
 use std::io::{self, Read};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -25,17 +27,18 @@ use base::clock::now_ms;
 use base::http::{Https, https, retry_after_ms, root};
 
 pub use answer::Answer;
+use nodes::Nodes;
 pub use request::ApiCall;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Bytes of a file that are read at once.
 const PIECE_BYTES: usize = 64 * 1024;
 
-/// A client of one node's API.
+/// A client of the API at one node, or at the best of several.
 #[derive(Clone)]
 pub struct ApiClient {
     http: Https,
-    node: String,
+    nodes: Arc<Nodes>,
     token: String,
     timeout: Duration,
 }
@@ -74,19 +77,35 @@ pub enum ClientError {
         /// The part of the answer that does not fit.
         why: String,
     },
-    /// The URL is invalid, or this machine has no randomness for TLS.
+    /// The URL is invalid.
     #[error("{0}")]
     Setup(String),
 }
 
 impl ApiClient {
-    /// Creates a client of the node at a URL, with an admin token.
-    pub fn new(node: &str, token: &str) -> Result<Self, ClientError> {
-        let http = https().map_err(|error| ClientError::Setup(error.to_string()))?;
-        // Accept an address without a scheme too.
-        let scheme = if node.contains("://") { "" } else { "http://" };
-        let node = format!("{scheme}{}", node.trim_end_matches('/'));
-        Ok(Self { http, node, token: token.into(), timeout: TIMEOUT })
+    /// Creates a client of the nodes at some URLs, with an admin token. An address without a scheme means `http://`.
+    pub fn new(nodes: &[impl AsRef<str>], token: &str) -> Result<Self, ClientError> {
+        let nodes =
+            Nodes::new(nodes).ok_or_else(|| ClientError::Setup("no node is named".into()))?;
+        Ok(Self { http: https(), nodes: Arc::new(nodes), token: token.into(), timeout: TIMEOUT })
+    }
+
+    /// The URL of the node that is asked.
+    #[must_use]
+    pub fn node(&self) -> String {
+        self.nodes.current().into()
+    }
+
+    /// The URLs of all nodes.
+    #[must_use]
+    pub fn nodes(&self) -> &[String] {
+        &self.nodes.urls
+    }
+
+    /// Chooses the node to ask, unless one is chosen.
+    async fn choose(&self) -> Result<(), ClientError> {
+        let none = |why| ClientError::Unreachable { node: self.nodes.urls.join(", "), why };
+        self.nodes.choose(&self.http).await.map_err(none)
     }
 
     /// Extends the timeout of answers by `longer`.
@@ -103,7 +122,7 @@ impl ApiClient {
     /// Reads the JSON of an answer as a `T`, as [`fetch`](Self::fetch) does.
     pub fn decode<T: DeserializeOwned>(&self, json: &Value) -> Result<T, ClientError> {
         let read = if json.is_null() { Err("it is no JSON".into()) } else { answer::read(json) };
-        read.map_err(|why| ClientError::Unreadable { node: self.node.clone(), why })
+        read.map_err(|why| ClientError::Unreadable { node: self.node(), why })
     }
 
     /// Sends a request. Returns the answer's JSON if it succeeded.
@@ -133,11 +152,11 @@ impl ApiClient {
             let (piece, rest) = read.await.map_err(io::Error::other).flatten()?;
             Ok::<_, io::Error>(rest.map(|rest| (piece, rest)))
         });
+        self.choose().await?;
         let request = self.request(Method::POST, path, "application/octet-stream");
         let request = request.body(StreamBody::new(pieces.boxed())).map_err(|e| self.setup(&e))?;
-        let http = https().map_err(|error| self.setup(&error))?;
         let exchange = async {
-            let response = http.request(request).await;
+            let response = https().request(request).await;
             self.read(response.map_err(|error| self.failed(root(&error)))?).await
         };
         self.in_time(exchange).await
@@ -155,7 +174,7 @@ impl ApiClient {
         }
         let detail = answer["detail"].as_str().unwrap_or_default().to_string();
         let retry_after = retry_after.map(Duration::from_millis);
-        Err(ClientError::Refused { node: self.node.clone(), status, detail, retry_after })
+        Err(ClientError::Refused { node: self.node(), status, detail, retry_after })
     }
 
     /// Requests a large answer, which is then read in pieces.
@@ -175,6 +194,7 @@ impl ApiClient {
         path: &str,
         body: Option<&Value>,
     ) -> Result<Response<Incoming>, ClientError> {
+        self.choose().await?;
         let body = Full::from(body.map(Value::to_string).unwrap_or_default());
         let request = self.request(method, path, "application/json").body(body);
         let request = request.map_err(|error| self.setup(&error))?;
@@ -184,13 +204,13 @@ impl ApiClient {
     fn request(&self, method: Method, path: &str, kind: &str) -> hyper::http::request::Builder {
         Request::builder()
             .method(method)
-            .uri(format!("{}{path}", self.node))
+            .uri(format!("{}{path}", self.node()))
             .header(AUTHORIZATION, format!("Bearer {}", self.token))
             .header(CONTENT_TYPE, kind)
     }
 
     fn setup(&self, why: &dyn std::fmt::Display) -> ClientError {
-        ClientError::Setup(format!("{}: {why}", self.node))
+        ClientError::Setup(format!("{}: {why}", self.node()))
     }
 
     async fn in_time<T>(
@@ -202,7 +222,10 @@ impl ApiClient {
     }
 
     fn failed(&self, why: String) -> ClientError {
-        ClientError::Unreachable { node: self.node.clone(), why }
+        let node = self.node();
+        // A request that is repeated may find a better node.
+        self.nodes.forget();
+        ClientError::Unreachable { node, why }
     }
 }
 
@@ -251,7 +274,7 @@ mod tests {
                           content-length: 0\r\n\r\n";
             stream.write_all(answer.as_bytes()).await.unwrap();
         });
-        let client = ApiClient::new(&node, "token").unwrap();
+        let client = ApiClient::new(&[node], "token").unwrap();
         match client.call(Method::GET, "/", None).await {
             Err(ClientError::Refused { retry_after, .. }) => {
                 assert_eq!(retry_after, Some(Duration::from_secs(2)));

@@ -36,7 +36,7 @@ pub struct AttentionList {
 pub struct AttentionGroup {
     /// `no_majority`, `oversold`, `shop_down`, `credentials`, `not_updated`, `not_booked`, `refused`, `difference`,
     /// `feed_held`, `feed_failing`, `unfinished_change`, `open_order`, `erp_delivery`, `unlinked`, `uncounted`,
-    /// `second_writer`, `watching`, `unsold_location`, `shop_warning`, `server`, `backup` or `notification`.
+    /// `second_writer`, `watching`, `unsold_location`, `shop_warning`, `server`, `setup`, `table`, `backup` or `notification`.
     pub kind: String,
     pub title: String,
     /// True if customers may buy units that are not there, or have done so.

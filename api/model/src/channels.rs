@@ -126,7 +126,6 @@ pub struct Windows {
 
 /// The definition of a channel.
 #[derive(Deserialize, Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a question of its own")]
 pub struct Defined {
     pub kind: String,

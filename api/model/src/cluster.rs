@@ -38,6 +38,22 @@ pub struct ClusterStatus {
     /// The reasons why this node is not ready, as `/readyz?leader` gives them.
     #[serde(default)]
     pub not_ready: Vec<String>,
+    /// This node's certificates.
+    #[serde(default)]
+    pub certificates: Vec<CertificateDetails>,
+}
+
+/// One certificate of a node.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct CertificateDetails {
+    /// `peer`, `admin`, `public` or `authority`. A listener that shows the peer certificate is not listed.
+    pub purpose: String,
+    /// Null while the first one is ordered.
+    pub ends_at: Option<String>,
+    /// True if the node renews it.
+    pub renews: bool,
+    /// Why it is refused, or soon will be.
+    pub fault: Option<String>,
 }
 
 impl ClusterStatus {
@@ -58,6 +74,8 @@ pub struct MemberView {
     /// Log entries that the member is behind. Only the leader knows it.
     pub lag: Option<u64>,
     pub reachable: bool,
+    /// Why this node does not reach the member, such as a certificate that one of them refuses.
+    pub failure: Option<String>,
     /// Latest version of commands that its release knows, as it last reported.
     pub command_version: u32,
     /// The release that `command_version` stands for, such as `0.3`; null if it is later than this node's.
@@ -107,6 +125,47 @@ pub struct NodeRemoval {
     /// member.
     #[serde(default)]
     pub destroyed: bool,
+}
+
+/// Confirms that the other members are gone for good.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Recovery {
+    /// Must be true. If one of them runs with its data again, the same units are sold twice.
+    pub others_destroyed: bool,
+}
+
+/// The result of a recovery.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct Recovered {
+    /// The ids of the former other members. Their quotas are available to all again.
+    pub removed: Vec<u64>,
+}
+
+/// The health of a node, and of the cluster as it sees it.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct NodeHealth {
+    pub id: u64,
+    pub region: String,
+    /// True if no finding is a fault.
+    pub healthy: bool,
+    /// The faults first.
+    pub findings: Vec<HealthFinding>,
+    /// True if this node has a schedule for backups.
+    pub makes_backups: bool,
+    pub members: Vec<MemberSpec>,
+}
+
+/// One thing that is wrong, or may become so.
+#[derive(Clone, Deserialize, Serialize, ToSchema)]
+pub struct HealthFinding {
+    /// The same on each node that finds it.
+    pub id: String,
+    /// False for a warning.
+    pub is_fault: bool,
+    pub text: String,
+    /// The next step.
+    pub cure: String,
 }
 
 /// The new leader.

@@ -7,7 +7,7 @@
 //! | `channels`, `catalogue`, `mapping`, `explain` | channels and what they show |
 //! | `attention` | everything that waits for a person |
 //! | `queue` | topics, messages and dead letters |
-//! | `cluster`, `access` | members and their check; tokens |
+//! | `cluster`, `joining`, `access` | members, their health and their check; invitations; tokens |
 //! | `page` | shared: lists |
 //!
 //! The names of the types and their doc comments are part of the `OpenAPI` document.
@@ -33,6 +33,7 @@ pub mod connect;
 pub mod explain;
 pub mod export;
 pub mod feeds;
+pub mod joining;
 pub mod manage;
 pub mod mapping;
 pub mod movements;

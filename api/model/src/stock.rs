@@ -38,6 +38,7 @@ pub struct StockDetails {
     pub locations: BTreeMap<String, UnitsByKind>,
     /// The parts of `escrowed` that each node may still reserve alone, by location and node.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = BTreeMap<String, BTreeMap<String, i64>>)]
     pub quotas: BTreeMap<String, BTreeMap<u64, i64>>,
     /// The allocation, the pushes and the shown quantity of each channel.
     pub channels: BTreeMap<String, ListingDetails>,

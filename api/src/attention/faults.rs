@@ -42,7 +42,8 @@ const LATE_WITHIN_MS: Millis = 10 * MINUTE_MS;
 type FaultKey = (FaultSubject, String);
 
 fn key(subject: &FaultSubject, why: &str) -> FaultKey {
-    let has_several = matches!(subject, FaultSubject::Channel(_) | FaultSubject::Node);
+    let has_several =
+        matches!(subject, FaultSubject::Channel(_) | FaultSubject::Node | FaultSubject::Setup);
     let head = why.split(':').next().filter(|_| has_several).unwrap_or_default();
     (subject.clone(), head.split(' ').take(3).collect::<Vec<_>>().join("-"))
 }
@@ -66,8 +67,19 @@ fn add(found: &mut Findings, data: &Data, member: &Member, fault: &NodeFault) {
             if paused.and_then(|paused| paused.until).is_some_and(|until| found.now < until) {
                 return;
             }
-            let text = format!("{shop} cannot be reached, and may sell units that are gone.");
-            let cure = "Check that the shop is up. It is tried again by itself.";
+            let (fails, cure) = match fault.why.as_str() {
+                why if why.starts_with("its queue") => {
+                    ("sends notifications that cannot be read", "Check the keys of its queue.")
+                }
+                why if why.contains("limits the rate") => (
+                    "refuses calls because of its limit",
+                    "Lower its rate, or stop other apps that use its calls.",
+                ),
+                _ => {
+                    ("cannot be reached", "Check that the shop is up. It is tried again by itself.")
+                }
+            };
+            let text = format!("{shop} {fails}, and may sell units that are gone.");
             (ItemKind::ShopDown, shop.clone(), Some(shop), text, cure)
         }
         FaultSubject::Channel(shop) => {
@@ -90,6 +102,17 @@ fn add(found: &mut Findings, data: &Data, member: &Member, fault: &NodeFault) {
             let cure =
                 "Check the section [backup] of its config file. It tries again every 10 minutes.";
             (ItemKind::Backup, node.to_string(), None, text, cure)
+        }
+        FaultSubject::Setup => {
+            let text =
+                format!("{} has a fault in a certificate or in its config file.", server(member));
+            (
+                ItemKind::Setup,
+                format!("{node}/{aspect}"),
+                None,
+                text,
+                "Tell the person who runs the servers.",
+            )
         }
         FaultSubject::Node => {
             let text = format!("{} does not keep up with its work.", server(member));
@@ -178,12 +201,19 @@ impl FaultWatch<'_> {
     fn see(&mut self, subject: FaultSubject, why: &str) {
         let key = key(&subject, why);
         let since = self.watched.get(&key).map_or(self.now, |known| known.fault.since);
-        let fault = NodeFault { subject, why: shortened(why), since };
+        let fault = NodeFault { subject, why: shortened(&config::without_secrets(why)), since };
         self.watched.insert(key, WatchedFault { fault, until: self.now + SETTLE_MS });
     }
 
     fn look_at_node(&mut self) {
-        let AdminApi { config, measures, inbox, raft, .. } = self.admin;
+        let AdminApi { config, measures, inbox, raft, tls, .. } = self.admin;
+        let reload = measures
+            .fitness
+            .reload_failure()
+            .map(|why| format!("its config file was refused: {why}"));
+        for why in tls.faults().into_iter().map(|fault| fault.text).chain(reload) {
+            self.see(FaultSubject::Setup, &why);
+        }
         if let Some(why) = measures.backup.fault().filter(|_| config.backup.is_some()) {
             self.see(FaultSubject::Backup, &why);
         }
@@ -194,7 +224,7 @@ impl FaultWatch<'_> {
         if backlog > BACKLOG_MAX {
             self.see(FaultSubject::Node, &format!("webhooks wait to be booked: {backlog}"));
         }
-        let behind = status.committed.unwrap_or(0).saturating_sub(status.applied.unwrap_or(0));
+        let behind = status.behind();
         if behind > LAG_MAX {
             self.see(FaultSubject::Node, &format!("log entries wait to be applied: {behind}"));
         }
@@ -212,7 +242,11 @@ impl FaultWatch<'_> {
         // A node keeps its notes when another one takes the channel over.
         if is_pushed_here || measures.poll_pace_of(name).is_some() {
             // No listing has this name, so the second is the note about all pushes.
-            let of_api = [measures.notes.of_api(name), measures.notes.of_calls(name, " ")];
+            let of_api = [
+                measures.notes.of_api(name),
+                measures.notes.of_calls(name, " "),
+                measures.notes.of_queue(name),
+            ];
             let is_of_api = |note: &String| of_api.iter().flatten().any(|why| why == note);
             notes.extend(measures.notes.of(name).into_iter().filter(|note| !is_of_api(note)));
             if let Some(why) = of_api.iter().flatten().next() {
@@ -220,6 +254,9 @@ impl FaultWatch<'_> {
             }
         } else {
             notes.extend(measures.notes.of_sender(name));
+            if let Some(why) = measures.notes.of_queue(name) {
+                self.see(FaultSubject::Calls(name.into()), &why);
+            }
         }
         notes.retain(|note| !HARMLESS.iter().any(|harmless| note.starts_with(harmless)));
         for note in notes.iter().take(NOTES_MAX) {

@@ -34,6 +34,8 @@ pub(super) enum ItemKind {
     UnsoldLocation,
     ShopWarning,
     Server,
+    Setup,
+    Table,
     Backup,
     Notification,
 }
@@ -63,6 +65,8 @@ impl ItemKind {
             Self::UnsoldLocation => ("unsold_location", "Stock that no shop sells", "stock get SKU"),
             Self::ShopWarning => ("shop_warning", "Other news of shops", "channel status CHANNEL"),
             Self::Server => ("server", "Servers", "cluster status"),
+            Self::Setup => ("setup", "Certificates and settings", "doctor"),
+            Self::Table => ("table", "Tables that are nearly full", "doctor"),
             Self::Backup => ("backup", "Backups", "check --config FILE"),
             Self::Notification => ("notification", "Messages that cannot be sent", "attention test"),
         };

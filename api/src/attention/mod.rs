@@ -34,7 +34,7 @@ use findings::Findings;
 use model::attention::{AttentionList, AttentionQuery, TestMessage};
 
 /// Items of each kind, if a request names no number, and at most.
-const ITEMS_USUAL: usize = 20;
+pub(crate) const ITEMS_USUAL: usize = 20;
 const ITEMS_MAX: usize = 500;
 /// A list is shared for this many times as long as it took to make, so open pages take a bounded part of a processor.
 const SHARED_FACTOR: u32 = 20;
@@ -70,7 +70,7 @@ pub async fn run(admin: AdminApi, stop: CancellationToken) {
 }
 
 /// Makes the list, with up to `limit` items of each kind.
-async fn make(admin: &AdminApi, limit: usize) -> Result<AttentionList, Problem> {
+pub(crate) async fn make(admin: &AdminApi, limit: usize) -> Result<AttentionList, Problem> {
     let (status, cache) = (admin.raft.status(), Arc::clone(&admin.attention.0));
     let mut found = Findings::new(limit, now_ms());
     // The derived lists are no part of a frozen state, so they are read under the lock.
@@ -80,6 +80,7 @@ async fn make(admin: &AdminApi, limit: usize) -> Result<AttentionList, Problem> 
         let recipients = notify::details(&admin.config.notify, &data.attention);
         let alarm = servers::alarm(&mut found, &status, data);
         servers::members(&mut found, &status);
+        servers::tables(&mut found, data);
         servers::recipients(&mut found, &recipients, data);
         faults::list(&mut found, &status, data, &lock(&cache.own_faults));
         shops::list(&mut found, &status, state);
@@ -112,17 +113,25 @@ pub(super) async fn list(
     Query(query): Query<AttentionQuery>,
 ) -> Result<Json<AttentionList>, Problem> {
     let limit = query.limit.unwrap_or(ITEMS_USUAL).clamp(1, ITEMS_MAX);
+    shared(&admin, limit, query.recent).await.map(Json)
+}
+
+/// Makes the list, or takes one that was made for another request if a `recent` one will do.
+pub(crate) async fn shared(
+    admin: &AdminApi,
+    limit: usize,
+    recent: bool,
+) -> Result<AttentionList, Problem> {
     let mut shared = admin.attention.0.shared.lock().await;
     let began = Instant::now();
-    let serves =
-        |shared: &&SharedList| query.recent && shared.limit == limit && began < shared.until;
+    let serves = |shared: &&SharedList| recent && shared.limit == limit && began < shared.until;
     if let Some(shared) = shared.as_ref().filter(serves) {
-        return Ok(Json(shared.list.clone()));
+        return Ok(shared.list.clone());
     }
-    let list = make(&admin, limit).await?;
+    let list = make(admin, limit).await?;
     let until = Instant::now() + (began.elapsed() * SHARED_FACTOR).min(SHARED_MAX);
     *shared = Some(SharedList { list: list.clone(), limit, until });
-    Ok(Json(list))
+    Ok(list)
 }
 
 /// Sends a test message to the mail addresses and the chats in this node's config.

@@ -47,13 +47,37 @@ pub(super) fn members(found: &mut Findings, status: &NodeStatus) {
                 _ => "",
             };
             let text = format!("{server} does not answer.{rest}");
-            let cure = "Start it again, or remove it from the cluster.";
-            found.add(ItemKind::Server, item(&id.to_string(), None, text, cure));
+            let cure = match &known.failure {
+                Some(failure) if failure.is_certificate => {
+                    "Run `stockraft check` on both servers, and replace the certificate that it names."
+                }
+                _ => "Start it again, or remove it from the cluster.",
+            };
+            let reason = known.failure.as_ref().map(|failure| failure.why.clone());
+            found.add(
+                ItemKind::Server,
+                AttentionItem { reason, ..item(&id.to_string(), None, text, cure) },
+            );
         } else if known.lag.is_some_and(|lag| lag > LAG_MAX) {
             let text = format!("{server} is far behind the others.");
             let cure = "If this lasts, check its disk and its network.";
             found.add(ItemKind::Server, item(&format!("{id}/behind"), None, text, cure));
         }
+    }
+}
+
+/// Lists the tables that forget their oldest entries, or soon will.
+pub(super) fn tables(found: &mut Findings, data: &Data) {
+    for table in data.tables().iter().filter(|table| table.is_nearly_full()) {
+        let (name, most) = (table.name, table.entries_max);
+        let text = format!(
+            "The table {name} is nearly full. At {most} entries it forgets the oldest. {}",
+            table.effect
+        );
+        found.add(
+            ItemKind::Table,
+            item(name, None, text, "The runbook \"A table is full\" says what fills it."),
+        );
     }
 }
 

@@ -119,7 +119,7 @@ pub(super) async fn fetch(url: &str) -> Result<FeedFile, Problem> {
 }
 
 async fn follow(mut url: String) -> Result<FeedFile, String> {
-    let client = https().map_err(|error| error.to_string())?;
+    let client = https();
     for _ in 0..=REDIRECTS_MAX {
         let response = client.request(request(&url)?).await.map_err(|error| root(&error))?;
         let (head, body) = response.into_parts();

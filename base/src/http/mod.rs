@@ -1,32 +1,45 @@
 //! Connections, errors and `Retry-After` for all HTTP clients of this process.
+//!
+//! | module | decides |
+//! | --- | --- |
+//! | `route` | whether a request goes through a proxy |
+//! | `trust` | which authorities are trusted |
 
 mod retry_after;
+mod route;
+mod trust;
 
 use bytes::Bytes;
 use http_body_util::Full;
+use hyper::Request;
 use hyper::body::Body;
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client as HttpClient;
-use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::{Client, ResponseFuture};
 use hyper_util::rt::TokioExecutor;
 
 pub use retry_after::{millis, retry_after_ms, retry_after_within_ms};
+pub use route::is_loopback;
+pub use trust::{Authorities, trusted};
 
-/// The HTTP client for all requests of this process: HTTPS, or HTTP if the URL says so.
-pub type Https<B = Full<Bytes>> = HttpClient<HttpsConnector<HttpConnector>, B>;
+/// The HTTP client for all requests of this process: HTTPS, or HTTP if the URL says so. Clones share connections.
+#[derive(Clone, Debug)]
+pub struct Https<B = Full<Bytes>>(Client<route::Connector, B>);
 
-/// Creates a client that trusts the same authorities as browsers.
-pub fn https<B>() -> Result<Https<B>, rustls::Error>
+/// Creates a client.
+#[must_use]
+pub fn https<B: Body<Data: Send> + Send>() -> Https<B> {
+    Https(Client::builder(TokioExecutor::new()).build(route::Connector))
+}
+
+impl<B> Https<B>
 where
-    B: Body + Send,
-    B::Data: Send,
+    B: Body<Data: Send> + Send + Unpin + 'static,
+    B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
 {
-    let connector = HttpsConnectorBuilder::new()
-        .with_provider_and_webpki_roots(rustls::crypto::ring::default_provider())?
-        .https_or_http()
-        .enable_http1()
-        .build();
-    Ok(HttpClient::builder(TokioExecutor::new()).build(connector))
+    /// Sends a request. No redirect is followed.
+    pub fn request(&self, mut request: Request<B>) -> ResponseFuture {
+        route::authorise(&mut request);
+        self.0.request(request)
+    }
 }
 
 /// The innermost error, which says what the system reported.

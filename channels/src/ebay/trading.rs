@@ -175,7 +175,7 @@ impl TradingAnswer {
             let message = texts.into_iter().find(|text| !text.is_empty()).unwrap_or_default();
             TradingFault {
                 code: error.text("ErrorCode").trim().parse().unwrap_or(0),
-                message: message.chars().take(200).collect(),
+                message: message.into(),
                 is_system: error.text("ErrorClassification") == "SystemError",
             }
         };

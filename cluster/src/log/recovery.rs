@@ -57,6 +57,12 @@ impl Recovery {
         })
     }
 
+    /// The last entry of this node's log.
+    pub(crate) fn last(&self) -> Option<LogId> {
+        let log = self.0.upgrade()?;
+        lock(&log.state).last.map(LogId::from)
+    }
+
     /// Records the commit index that a leader reports. A leader that has committed nothing in its own term may not
     /// know the latest one, so its report is ignored.
     pub(crate) fn heard(&self, leader: Vote, agreed: Option<LogId>) {

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Halt;
 use crate::codec;
-use crate::durable::{create_dir, sync_dir};
+use crate::durable::{create_dir, free_bytes, sync_dir};
 use crate::error::NodeStartError;
 use crate::form;
 use crate::types::SnapshotMeta;
@@ -127,12 +127,14 @@ impl Files {
         self.newest.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Returns true if the disk has room for another snapshot that is a quarter larger than the newest.
+    /// The bytes that the next snapshot is taken to need: a quarter more than the newest.
+    pub(crate) fn next_bytes(&self) -> u64 {
+        self.newest().map_or(0, |newest| newest.body.1 + newest.body.1 / 4)
+    }
+
+    /// Returns true if the disk has room for another snapshot.
     pub(crate) fn has_room(&self) -> bool {
-        let Some(newest) = self.newest() else { return true };
-        let (_, bytes) = newest.body;
-        let disk = rustix::fs::statvfs(&self.dir);
-        disk.map_or(true, |disk| disk.f_bavail.saturating_mul(disk.f_frsize) > bytes + bytes / 4)
+        free_bytes(&self.dir) >= self.next_bytes()
     }
 
     /// Writes a snapshot and returns once it is durable. It becomes the newest, unless a newer one exists. Older ones

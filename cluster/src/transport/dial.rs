@@ -33,9 +33,9 @@ impl Dialer {
     /// Opens a connection to node `to` for one purpose, and verifies that it is that node.
     pub(crate) async fn dial(&self, to: u64, address: &str, purpose: Purpose) -> io::Result<Wire> {
         let address = self.routes.get(&to).map_or(address, String::as_str);
-        tokio::time::timeout(DIAL_TIMEOUT, self.try_dial(to, address, purpose))
-            .await
-            .map_err(|_| io::Error::new(io::ErrorKind::TimedOut, format!("dialling {address}")))?
+        tokio::time::timeout(DIAL_TIMEOUT, self.try_dial(to, address, purpose)).await.map_err(
+            |_| io::Error::new(io::ErrorKind::TimedOut, format!("{address} does not answer")),
+        )?
     }
 
     async fn try_dial(&self, to: u64, address: &str, purpose: Purpose) -> io::Result<Wire> {

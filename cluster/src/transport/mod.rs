@@ -26,6 +26,7 @@ pub(crate) mod tls;
 pub(crate) mod wire;
 
 /// The name that a peer's certificate must carry.
-fn dns_name(id: u64) -> String {
+#[must_use]
+pub fn dns_name(id: u64) -> String {
     format!("node-{id}.stockraft")
 }

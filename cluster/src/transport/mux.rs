@@ -13,7 +13,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::dial::Dialer;
 use super::message::{CallAnswer, PeerCall, PeerReply, PeerRequest, Purpose};
+use super::tls;
 use super::wire::{self, Wire};
+use crate::status::PeerFailure;
 
 /// The most calls that wait for the connection. Further callers block.
 const WAITING_MAX: usize = 1024;
@@ -78,6 +80,7 @@ pub(crate) struct Setup {
     pub(crate) purpose: Purpose,
     pub(crate) heartbeat: Duration,
     pub(crate) health: watch::Sender<PeerHealth>,
+    pub(crate) failure: watch::Sender<Option<PeerFailure>>,
     pub(crate) stop: CancellationToken,
 }
 
@@ -114,6 +117,7 @@ async fn run(setup: Setup, mut waiting: mpsc::Receiver<WaitingCall>) {
         let error = match dialled {
             Ok(wire) => {
                 backoff = BACKOFF_MIN;
+                setup.failure.send_replace(None);
                 let mut connection = PeerConnection::new(&setup, wire);
                 let lost = connection.run(first, &mut waiting).await;
                 connection.fail(&lost.to_string());
@@ -125,7 +129,8 @@ async fn run(setup: Setup, mut waiting: mpsc::Receiver<WaitingCall>) {
             }
         };
         if always {
-            setup.health.send_if_modified(|health| std::mem::take(&mut health.reachable));
+            let is_new = setup.failure.send_if_modified(|known| note(known, &error));
+            setup.health.send_if_modified(|health| std::mem::take(&mut health.reachable) || is_new);
         }
         if waiting.is_closed() {
             return;
@@ -144,6 +149,20 @@ async fn run(setup: Setup, mut waiting: mpsc::Receiver<WaitingCall>) {
             }
         }
     }
+}
+
+/// Keeps the reason of a failed connection. Returns true if it is another than before.
+fn note(known: &mut Option<PeerFailure>, error: &io::Error) -> bool {
+    let refusal = tls::refusal(error);
+    // A peer that refuses a certificate closes the connection, and now and then that arrives before its reason.
+    let is_gone =
+        matches!(error.kind(), io::ErrorKind::ConnectionRefused | io::ErrorKind::TimedOut);
+    if refusal.is_none() && !is_gone && known.as_ref().is_some_and(|known| known.is_certificate) {
+        return false;
+    }
+    let is_certificate = refusal.is_some();
+    let failure = PeerFailure { why: refusal.unwrap_or_else(|| error.to_string()), is_certificate };
+    known.replace(failure.clone()) != Some(failure)
 }
 
 fn refuse(call: Option<WaitingCall>, error: &io::Error) {
@@ -209,7 +228,7 @@ impl<'a> PeerConnection<'a> {
                     Some(call) => self.send(call, waiting).await?,
                 },
                 frame = self.wire.next() => {
-                    let frame = frame.ok_or(io::ErrorKind::UnexpectedEof)??;
+                    let frame = frame.ok_or_else(|| io::Error::new(io::ErrorKind::UnexpectedEof, "it has closed the connection"))??;
                     self.heard(wire::read(&frame)?);
                 }
                 _ = tick.tick() => self.tick().await?,

@@ -10,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 use super::dial::Dialer;
 use super::message::Purpose;
 use super::mux::{Mux, PeerHealth, Setup};
+use crate::status::PeerFailure;
 use crate::types::Member;
 
 /// One peer. Its connections end when this value is dropped.
@@ -20,6 +21,7 @@ pub(crate) struct Peer {
     pub(crate) control: Mux,
     pub(crate) forward: Mux,
     health: watch::Receiver<PeerHealth>,
+    failure: watch::Sender<Option<PeerFailure>>,
     stop: CancellationToken,
 }
 
@@ -77,6 +79,11 @@ impl Peers {
         known.get(&id).map(|peer| peer.health()).unwrap_or_default()
     }
 
+    /// Returns the reason why the last connection to a peer failed.
+    pub(crate) fn failure(&self, id: u64) -> Option<PeerFailure> {
+        self.known(id)?.failure.borrow().clone()
+    }
+
     /// Keeps connections to these members, and closes all others.
     pub(crate) fn keep(&self, members: &BTreeMap<u64, Member>) {
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
@@ -94,6 +101,7 @@ impl Peers {
     fn connect(&self, member: &Member) -> Peer {
         let stop = self.stop.child_token();
         let (sender, health) = watch::channel(PeerHealth::default());
+        let failure = watch::Sender::new(None);
         let mux = |purpose| {
             Mux::spawn(Setup {
                 dialer: Arc::clone(&self.dialer),
@@ -102,6 +110,7 @@ impl Peers {
                 purpose,
                 heartbeat: self.heartbeat,
                 health: sender.clone(),
+                failure: failure.clone(),
                 stop: stop.clone(),
             })
         };
@@ -112,6 +121,14 @@ impl Peers {
                 changes.send_modify(|count| *count += 1);
             }
         }));
-        Peer { id: member.id, address: member.peer.clone(), control, forward, health, stop }
+        Peer {
+            id: member.id,
+            address: member.peer.clone(),
+            control,
+            forward,
+            health,
+            failure,
+            stop,
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 use std::io;
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -33,6 +34,8 @@ const SERVED_MAX: usize = 256;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// At most one warning about faulty peers is logged in this time.
 const WARN_EVERY: Duration = Duration::from_secs(1);
+/// The same for refused certificates. Such a peer tries again each second, for days.
+const REFUSED_EVERY: Duration = Duration::from_secs(60);
 
 pub(crate) struct Server {
     id: u64,
@@ -44,7 +47,9 @@ pub(crate) struct Server {
     /// The connections of known peers, one for each peer and purpose. A new connection replaces the old one, so that
     /// a peer that lost its side cannot pile up connections.
     served: ConnectionSet<(u64, Purpose)>,
+    /// When a faulty peer, and when a refused certificate, was last logged.
     warned: Mutex<Option<Instant>>,
+    refused: Mutex<Option<Instant>>,
 }
 
 /// A connection that has not said yet which node it comes from. All tasks that serve it share its place.
@@ -60,8 +65,8 @@ impl Server {
     ) -> Arc<Self> {
         let (strangers, served) =
             (ConnectionSet::new(stop.clone()), ConnectionSet::new(stop.clone()));
-        let warned = Mutex::default();
-        Arc::new(Self { id, tls, services, stop, tasks, strangers, served, warned })
+        let (warned, refused) = Default::default();
+        Arc::new(Self { id, tls, services, stop, tasks, strangers, served, warned, refused })
     }
 
     /// Accepts connections until `stop` is cancelled.
@@ -82,8 +87,8 @@ impl Server {
                     let stranger = Arc::new(self.strangers.enter((), STRANGERS_MAX));
                     let (server, gone) = (Arc::clone(self), stranger.gone());
                     self.tasks.spawn(gone.run_until_cancelled_owned(async move {
-                        if let Err(error) = server.connection(tcp, stranger).await {
-                            tracing::debug!(%address, %error, "connection ended");
+                        if let Err(error) = Arc::clone(&server).connection(tcp, stranger).await {
+                            server.ended(address, &error);
                         }
                     }));
                 }
@@ -183,15 +188,22 @@ impl Server {
         }
     }
 
+    /// Logs a connection that failed before its greeting.
+    fn ended(&self, address: SocketAddr, error: &io::Error) {
+        if let Some(why) = tls::refusal(error).filter(|_| is_due(&self.refused, REFUSED_EVERY)) {
+            tracing::warn!(%address, why, "a peer's connection was refused");
+        } else {
+            tracing::debug!(%address, %error, "connection ended");
+        }
+    }
+
     /// Logs one warning if a peer sent something wrong. Connections that merely ended are logged at debug level.
     fn tell(&self, what: &str, error: &io::Error) {
         if !matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::PermissionDenied) {
             tracing::debug!(%error, "peer connection ended");
             return;
         }
-        let mut warned = self.warned.lock().unwrap_or_else(PoisonError::into_inner);
-        if warned.is_none_or(|warned| warned.elapsed() > WARN_EVERY) {
-            *warned = Some(Instant::now());
+        if is_due(&self.warned, WARN_EVERY) {
             tracing::warn!(%error, "{what}");
         }
     }
@@ -216,6 +228,16 @@ impl Server {
         }
         Ok(())
     }
+}
+
+/// Returns true if a warning may be logged again, and records that it was.
+fn is_due(warned: &Mutex<Option<Instant>>, every: Duration) -> bool {
+    let mut warned = warned.lock().unwrap_or_else(PoisonError::into_inner);
+    let is_due = warned.is_none_or(|warned| warned.elapsed() > every);
+    if is_due {
+        *warned = Some(Instant::now());
+    }
+    is_due
 }
 
 fn answer(status: StatusCode, body: &'static str) -> Response<Full<Bytes>> {

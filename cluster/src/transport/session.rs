@@ -20,6 +20,7 @@ use crate::form::LogId;
 use crate::leader::Leader;
 use crate::log::Recovery;
 use crate::removal::{self, Heard};
+use crate::survivor::Outcasts;
 use crate::types::{Blob, Core, TypeConfig};
 
 /// The most calls of one connection that are processed at once. Further calls wait in the connection, and so at the
@@ -29,6 +30,7 @@ const CALLS_MAX: usize = 8192;
 const CALL_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// The most requests that are read from an append connection before Raft takes them.
 const APPENDS_MAX: usize = 16;
+const OUTCAST: &str = "the cluster was recovered without this node: stop it, and empty its disk";
 
 /// Everything that is needed to serve peers.
 #[derive(Clone)]
@@ -39,6 +41,7 @@ pub(crate) struct Services {
     pub(crate) clock: Clock,
     pub(crate) heard: Heard,
     pub(crate) recovery: Recovery,
+    pub(crate) outcasts: Outcasts,
     pub(crate) on_keys: Option<KeyExchange>,
 }
 
@@ -47,9 +50,21 @@ impl Services {
     pub(crate) async fn run(&self, wire: Wire, purpose: Purpose, from: u64) -> io::Result<()> {
         match purpose {
             Purpose::Control | Purpose::Forward => self.calls(wire, purpose, from).await,
+            _ if self.is_outcast(from) => {
+                Err(io::Error::new(io::ErrorKind::PermissionDenied, OUTCAST))
+            }
             Purpose::Append => self.append(wire, from).await,
             Purpose::Snapshot => self.snapshot(wire, from).await,
         }
+    }
+
+    /// Returns true for a node that this one has gone on without, unless it was added again.
+    fn is_outcast(&self, id: u64) -> bool {
+        self.outcasts.contains(id) && !self.is_member(id)
+    }
+
+    fn is_member(&self, id: u64) -> bool {
+        self.core.metrics().borrow_watched().membership_config.get_node(&id).is_some()
     }
 
     async fn calls(&self, wire: Wire, purpose: Purpose, from: u64) -> io::Result<()> {
@@ -101,6 +116,7 @@ impl Services {
             PeerRequest::Lead(lead) if purpose == Purpose::Forward => {
                 PeerReply::Led(self.leader.lead(lead).await)
             }
+            _ if self.is_outcast(from) => failed(&OUTCAST),
             PeerRequest::Vote(ballot) | PeerRequest::PreVote(ballot)
                 if ballot.is_of(from) && !self.recovery.supports(ballot.last) =>
             {
@@ -129,7 +145,7 @@ impl Services {
                         let result = answer
                             .into_stream_result(previous.map(Into::into), last.map(Into::into));
                         if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
-                            self.heard.now();
+                            self.heard.now(agreed);
                             self.recovery.heard(leader, agreed);
                         }
                         PeerReply::Appended(result.into())
@@ -153,9 +169,7 @@ impl Services {
 
     /// Exchanges keys with a member. A removed node still has its certificate, so that is not enough.
     async fn keys(&self, theirs: Blob, from: u64) -> io::Result<Blob> {
-        let is_member =
-            self.core.metrics().borrow_watched().membership_config.get_node(&from).is_some();
-        let exchange = self.on_keys.clone().filter(|_| is_member);
+        let exchange = self.on_keys.clone().filter(|_| self.is_member(from));
         let exchange = exchange.ok_or_else(|| io::Error::other("only members get keys"))?;
         Ok(tokio::task::spawn_blocking(move || exchange(&theirs.0)).await??.into())
     }

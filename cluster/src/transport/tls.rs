@@ -1,11 +1,13 @@
 //! Mutual TLS 1.3 with the cluster's own authority.
 
+use std::error::Error;
+use std::io;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use rustls::{AlertDescription, CertificateError, ClientConfig, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::dns_name;
@@ -86,6 +88,49 @@ impl TlsEnds {
             .with_client_auth_cert(chain, key)
             .map_err(|e| wrong(&e))?;
         Ok(Self { acceptor: Arc::new(server).into(), connector: Arc::new(client).into() })
+    }
+}
+
+/// The reason why one side of a connection refused the other's certificate, if an error says so. "It" is the peer.
+pub(crate) fn refusal(error: &(dyn Error + 'static)) -> Option<String> {
+    let Some(tls) = error.downcast_ref::<rustls::Error>() else {
+        // The source of an `io::Error` skips the error that it wraps.
+        return match error.downcast_ref::<io::Error>() {
+            Some(wrapper) => refusal(wrapper.get_ref()?),
+            None => refusal(error.source()?),
+        };
+    };
+    let other_authority = "is not of this cluster's authority";
+    match tls {
+        rustls::Error::InvalidCertificate(fault) => Some(match fault {
+            CertificateError::Expired | CertificateError::ExpiredContext { .. } => {
+                "its certificate has ended".into()
+            }
+            CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {
+                "its certificate is not valid yet: compare the clocks".into()
+            }
+            CertificateError::UnknownIssuer | CertificateError::BadSignature => {
+                format!("its certificate {other_authority}")
+            }
+            CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
+                "its certificate is that of another node".into()
+            }
+            other => format!("its certificate is refused: {other}"),
+        }),
+        rustls::Error::AlertReceived(alert) => {
+            let why = match alert {
+                AlertDescription::CertificateExpired => "has ended, or is not valid yet",
+                AlertDescription::UnknownCA | AlertDescription::DecryptError => {
+                    "is not of its authority"
+                }
+                AlertDescription::BadCertificate | AlertDescription::UnsupportedCertificate => {
+                    "is not the one that it expects"
+                }
+                _ => return None,
+            };
+            Some(format!("it refuses this node's certificate, which {why}"))
+        }
+        _ => None,
     }
 }
 

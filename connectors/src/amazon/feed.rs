@@ -73,7 +73,7 @@ struct Issue {
     code: String,
     #[serde(default, deserialize_with = "channels::json::or_default")]
     severity: String,
-    #[serde(default, deserialize_with = "channels::json::or_default")]
+    #[serde(default, deserialize_with = "crate::api::foreign_text")]
     message: String,
 }
 
@@ -250,7 +250,7 @@ impl AmazonClient {
 
     fn storage(&self, url: &str) -> Result<(ChannelApi, String), PushError> {
         let (origin, target) = place_of(url, &self.base_url).map_err(PushError::Refused)?;
-        let api = ChannelApi::without_credentials(&origin).map_err(PushError::Refused)?;
+        let api = ChannelApi::unchecked(&origin);
         Ok((api.lasting(TRANSFER), target))
     }
 

@@ -89,7 +89,7 @@ struct Submission {
 struct Issue {
     #[serde(default, deserialize_with = "channels::json::or_default")]
     code: String,
-    #[serde(default, deserialize_with = "channels::json::or_default")]
+    #[serde(default, deserialize_with = "crate::api::foreign_text")]
     message: String,
     #[serde(default, deserialize_with = "channels::json::or_default")]
     severity: String,
@@ -462,7 +462,7 @@ pub(super) fn complaint(answer: &ApiAnswer) -> Option<String> {
     let body: Value = serde_json::from_slice(&answer.body).ok()?;
     let error = body.pointer("/errors/0")?;
     let part = |name| error.get(name).and_then(Value::as_str).unwrap_or_default();
-    Some(format!("{}: {}", part("code"), part("message")).chars().take(200).collect())
+    Some(crate::api::quoted(&format!("{}: {}", part("code"), part("message"))))
 }
 
 /// The pause between calls of one operation, once its burst is used up.

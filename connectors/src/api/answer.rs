@@ -3,16 +3,20 @@
 use bytes::Bytes;
 use hyper::header::RETRY_AFTER;
 use hyper::{HeaderMap, StatusCode};
+use serde::Deserializer;
 use serde_json::Value;
 
 use super::ApiError;
 use base::clock;
 use base::http::retry_after_ms;
+use config::without_secrets;
 
 /// The wait after a rate limit without a time.
 const WAIT_MS: u64 = 2_000;
 /// Most characters of a channel's own error text that are shown.
 const QUOTED_MAX: usize = 200;
+/// The start of a body that is looked at to describe it.
+const DESCRIBED_BYTES_MAX: usize = 256 << 10;
 
 /// An answer with any status.
 #[derive(Clone, Debug)]
@@ -89,9 +93,21 @@ impl ApiAnswer {
     }
 }
 
-/// A channel's own text on one line, shortened.
+/// Reads an error text of a service as [`quoted`] does. Null is an empty text.
+pub(crate) fn foreign_text<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    channels::json::or_default::<String, D>(from).map(|text| quoted(&text))
+}
+
+/// Says what a body is that should be JSON, without any secret of this process.
+pub(crate) fn described(body: &[u8]) -> String {
+    let start = String::from_utf8_lossy(body.get(..DESCRIBED_BYTES_MAX).unwrap_or(body));
+    channels::json::describe(without_secrets(&start).as_bytes())
+}
+
+/// A service's own text on one line, shortened, and without any secret of this process.
 #[must_use]
 pub fn quoted(text: &str) -> String {
+    let text = without_secrets(text);
     let words: Vec<&str> = text.split_whitespace().take(QUOTED_MAX).collect();
     words.join(" ").chars().take(QUOTED_MAX).collect()
 }

@@ -19,7 +19,6 @@ mod change;
 pub mod gate;
 mod timeout;
 
-use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -30,10 +29,12 @@ use tokio::time::Instant;
 
 use base::http::{Https, https, root};
 use channels::json;
-use config::{Secret, check_base_url};
+use config::check_base_url;
 
 pub use answer::{ApiAnswer, quoted};
+pub(crate) use answer::{described, foreign_text};
 pub use call::ApiCall;
+pub use config::Credential;
 use timeout::GrowingTimeout;
 
 /// The default limit of an answer in bytes: a page of two hundred orders, with room for shops whose extensions add much
@@ -120,43 +121,6 @@ pub struct ChangesPage {
     pub next: Option<String>,
 }
 
-/// A text that nobody may see: a key, a token or a password.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Credential(String);
-
-impl Credential {
-    /// The text. Never log it.
-    #[must_use]
-    pub fn expose(&self) -> &str {
-        &self.0
-    }
-}
-
-/// Hides the text.
-impl fmt::Debug for Credential {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Credential")
-    }
-}
-
-impl From<&Secret> for Credential {
-    fn from(secret: &Secret) -> Self {
-        Self(secret.expose().into())
-    }
-}
-
-impl From<String> for Credential {
-    fn from(text: String) -> Self {
-        Self(text)
-    }
-}
-
-impl From<&str> for Credential {
-    fn from(text: &str) -> Self {
-        Self(text.into())
-    }
-}
-
 /// An API at one address.
 pub struct ChannelApi {
     http: Https,
@@ -170,11 +134,11 @@ pub struct ChannelApi {
 }
 
 impl ChannelApi {
-    /// Creates a client for a base URL: https, or http on loopback, with or without a path, without a query. The error
+    /// Creates a client for a base URL: as [`check_base_url`] allows it, with or without a path, without a query. The error
     /// does not repeat the URL.
     pub fn new(base_url: &str) -> Result<Self, String> {
         check_base_url(base_url)?;
-        Self::without_credentials(base_url)
+        Ok(Self::unchecked(base_url))
     }
 
     /// Like [`new`](Self::new), for an API that answers JSON. The body of each answer is then safe to parse.
@@ -182,18 +146,19 @@ impl ChannelApi {
         Ok(Self { is_json: true, ..Self::new(base_url)? })
     }
 
-    /// Like [`new`](Self::new), but http is allowed for any host. Only for content that is verified otherwise, and
-    /// never with a credential.
-    pub fn without_credentials(base_url: &str) -> Result<Self, String> {
-        Ok(Self {
-            http: https().map_err(|error| error.to_string())?,
+    /// Like [`new`](Self::new), but http is allowed for any host. Only for content that is verified otherwise, or
+    /// that does not leave the machine's link.
+    #[must_use]
+    pub fn unchecked(base_url: &str) -> Self {
+        Self {
+            http: https(),
             base: base_url.trim_end_matches('/').into(),
             answer_bytes_max: ANSWER_BYTES_MAX,
             timeout: None,
             get_timeout: GrowingTimeout::default(),
             other_timeout: GrowingTimeout::default(),
             is_json: false,
-        })
+        }
     }
 
     /// Sets another limit for the bytes of an answer.
@@ -289,7 +254,7 @@ fn only_json(mut answer: ApiAnswer) -> Result<ApiAnswer, NoAnswer> {
     match json::find(&answer.body) {
         Some(found) => answer.body = answer.body.slice(found),
         None if answer.status.is_success() && answer.status != StatusCode::NO_CONTENT => {
-            return Err(NoAnswer::NoJson(json::describe(&answer.body)));
+            return Err(NoAnswer::NoJson(described(&answer.body)));
         }
         None => {}
     }

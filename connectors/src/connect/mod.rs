@@ -172,8 +172,7 @@ impl Examination {
 
     /// Removes a `webhook_url` on this machine, with a warning, unless the service is on this machine too.
     pub(crate) fn check_webhook_url(&mut self, channel: &ChannelConfig) {
-        // A config allows http on loopback only.
-        let is_local = |url: &str| url.starts_with("http://");
+        let is_local = |url: &str| url.starts_with("http://") && config::is_on_loopback(url);
         let is_simulated = channel.api.as_ref().is_some_and(|api| is_local(&api.base_url));
         if channel.webhook_url.as_deref().is_some_and(is_local) && !is_simulated {
             self.warn(

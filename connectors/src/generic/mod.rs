@@ -108,7 +108,7 @@ fn clock_fault(answer: &ApiAnswer) -> Option<String> {
 /// Parses an answer, or says what it is instead.
 fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
     let decoded: Value = channels::json::read(body)
-        .map_err(|_| format!("no JSON: {}", channels::json::describe(body)))?;
+        .map_err(|_| format!("no JSON: {}", crate::api::described(body)))?;
     let error = decoded.get("error").filter(|error| !error.is_null());
     if let Some(error) = error {
         let words = error.as_str().map_or_else(|| error.to_string(), Into::into);

@@ -140,7 +140,7 @@ pub(crate) async fn download(
     layout: &'static ReportLayout,
 ) -> Result<ListingReport, ApiError> {
     let (origin, target) = place_of(url, base_url, domain).map_err(ApiError::Refused)?;
-    let storage = ChannelApi::without_credentials(&origin).map_err(ApiError::Refused)?;
+    let storage = ChannelApi::unchecked(&origin);
     let storage = storage.bounded(DOWNLOAD_BYTES_MAX).lasting(DOWNLOAD_TIMEOUT);
     let ApiAnswer { status, headers, body } = storage.send(ApiCall::get(&target)).await?;
     // A 403 is about the URL and not about the channel's credentials. The next try gets a new URL.
@@ -191,7 +191,7 @@ pub(crate) fn place_of(
     let is_storage = scheme == Some("https")
         && authority.port().is_none()
         && authority.host().to_ascii_lowercase().ends_with(domain);
-    // The config allows http on loopback only.
+    // An API without TLS is simulated, or on an inner network. Only its own host may serve its files so.
     let is_own = base.scheme_str() == Some("http")
         && scheme == Some("http")
         && base.host() == Some(authority.host());

@@ -51,8 +51,7 @@ impl Download {
             request = request.header(RANGE, format!("bytes={offset}-"));
         }
         let request = request.body(Full::<Bytes>::default()).map_err(|_| refused())?;
-        let http = https().map_err(|error| ApiError::Unusable(error.to_string()))?;
-        let answer = timely(http.request(request)).await?;
+        let answer = timely(https().request(request)).await?;
         let (head, body) =
             answer.map_err(|error| ApiError::Unreachable(root(&error)))?.into_parts();
         let (status, part) = (head.status, Vec::new());

@@ -66,7 +66,7 @@ struct Errors {
 struct Fault {
     #[serde(default, deserialize_with = "channels::json::or_default")]
     code: String,
-    #[serde(default, deserialize_with = "channels::json::or_default")]
+    #[serde(default, deserialize_with = "crate::api::foreign_text")]
     description: String,
 }
 

@@ -339,7 +339,7 @@ pub(super) fn complaint(answer: &ApiAnswer) -> Option<String> {
     let part = |name| error.get(name).and_then(Value::as_str);
     let detail = part("description").or_else(|| part("message")).or_else(|| part("info"));
     let code = part("code").unwrap_or_default();
-    Some(format!("{code}: {}", detail.unwrap_or_default()).chars().take(200).collect())
+    Some(crate::api::quoted(&format!("{code}: {}", detail.unwrap_or_default())))
 }
 
 #[cfg(test)]

@@ -62,8 +62,8 @@ impl Ended {
 }
 
 /// Creates the client.
-pub const fn https() -> Result<Https, Ended> {
-    Ok(Https)
+pub const fn https() -> Https {
+    Https
 }
 
 /// The text of an error.

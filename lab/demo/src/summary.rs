@@ -1,13 +1,14 @@
 //! The screen of the demo with `--details`: once a second, the state of each node and each channel.
 #![expect(clippy::indexing_slicing, reason = "JSON indexed by name is null where nothing is")]
 
+use std::io::Write as _;
 use std::time::Duration;
 
 use serde_json::Value;
 
 use super::nodes::Nodes;
 use super::shops::{DemoShops, ShopTally};
-use base::terminal::say;
+use base::terminal::{harmless, say};
 
 /// Without a terminal: seconds between two lines.
 const PLAIN_EVERY: u64 = 5;
@@ -40,8 +41,9 @@ impl Screen {
             lines.extend(story.iter().cloned());
             lines.push("Ctrl-C ends it with a verdict".into());
             // Moves the cursor home, clears each line to its end, and then the rest of the screen.
-            let cleared: Vec<String> = lines.iter().map(|line| format!("{line}\x1b[K")).collect();
-            say(&format!("\x1b[H{}\x1b[J", cleared.join("\n")));
+            let cleared: Vec<String> =
+                lines.iter().map(|line| format!("{}\x1b[K", harmless(line))).collect();
+            let _ = writeln!(std::io::stdout(), "\x1b[H{}\x1b[J", cleared.join("\n"));
         } else {
             say(&lines.join("\n"));
         }

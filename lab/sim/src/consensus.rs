@@ -461,6 +461,7 @@ fn status(world: &mut World, own: usize) -> NodeStatus {
         matched: None,
         lag: None,
         reachable: n == own || (connected.contains(&n) && connected.contains(&own)),
+        failure: None,
     });
     let applied = world.nodes().get(own).map(|node| node.replica.index);
     NodeStatus {
@@ -471,6 +472,7 @@ fn status(world: &mut World, own: usize) -> NodeStatus {
         term: world.log.term,
         last_log: applied,
         committed: applied,
+        leader_committed: applied,
         applied,
         snapshot: None,
         purged: None,

@@ -4,8 +4,7 @@
 //! is a set with one key a line, and sealed bytes name theirs.
 
 use std::collections::BTreeMap;
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -92,14 +91,7 @@ impl ClusterKeys {
                 format!("at most {KEYS_MAX} keys"),
             ));
         } else if all.len() > keys.len() {
-            // A kill must not leave half a file behind.
-            let (new, mut options) = (self.path.with_extension("new"), std::fs::OpenOptions::new());
-            let mut file =
-                options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;
-            file.write_all(text_of(&all).as_bytes())?;
-            file.sync_all()?;
-            std::fs::rename(&new, &self.path)?;
-            cluster::durable::sync_dir(self.path.parent().unwrap_or(Path::new(".")))?;
+            cluster::durable::write_private(&self.path, text_of(&all).as_bytes())?;
             *keys = all;
         }
         Ok(())

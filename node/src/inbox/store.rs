@@ -42,8 +42,7 @@ impl RecordStore for Db {
     }
 
     fn free_bytes(&self) -> u64 {
-        let free = rustix::fs::statvfs(self.dir());
-        free.map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+        cluster::durable::free_bytes(self.dir())
     }
 
     fn corrupt(&self, what: String) -> DbError {

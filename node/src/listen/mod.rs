@@ -24,6 +24,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::listen::room::{Guest, SharedCapacity};
+use crate::tls::ListenerTls;
 
 /// Most bytes of request line and headers together. Beyond it, hyper answers 431.
 const HEAD_BYTES_MAX: usize = 32 * 1024;
@@ -36,13 +37,20 @@ const WAITING: u32 = 1024;
 /// How long answers in progress may take when the node stops. Then their connections are closed.
 pub const DRAIN: Duration = Duration::from_secs(8);
 
+/// A socket that listens, with its TLS.
+pub struct Listener {
+    /// The socket.
+    pub socket: TcpListener,
+    tls: ListenerTls,
+}
+
 /// Listens on an address.
-pub fn on(address: SocketAddr) -> std::io::Result<TcpListener> {
+pub fn on(address: SocketAddr, tls: ListenerTls) -> std::io::Result<Listener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     // Without this, a restarted node would wait until the system has forgotten its old connections.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
-    socket.listen(WAITING)
+    Ok(Listener { socket: socket.listen(WAITING)?, tls })
 }
 
 /// How many connections `what` accepts: as many as wanted, but at most one `part`-th of the files that the process may
@@ -152,7 +160,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for TimedStream<S> {
 /// Serves HTTP until `stop`, then finishes what is in progress. `what` names the listener in the log.
 pub async fn serve<S, B>(
     what: &'static str,
-    listener: TcpListener,
+    listener: Listener,
     connections_max: usize,
     service: S,
     stop: CancellationToken,
@@ -169,7 +177,7 @@ pub async fn serve<S, B>(
     loop {
         let accepted = tokio::select! {
             () = stop.cancelled() => break,
-            accepted = accept(what, &listener, &room) => accepted,
+            accepted = accept(what, &listener.socket, &room) => accepted,
         };
         let Some((stream, address, place)) = accepted else { continue };
         let (gone, leaves) = (cut.child_token(), stop.child_token());
@@ -180,19 +188,26 @@ pub async fn serve<S, B>(
             request.extensions_mut().insert(caller.clone());
             service.clone().call(request)
         });
-        let connection = hyper::server::conn::http1::Builder::new()
-            .timer(TokioTimer::new())
-            .header_read_timeout(IDLE)
-            .max_headers(HEADERS_MAX)
-            .max_buf_size(HEAD_BYTES_MAX)
-            .serve_connection(TokioIo::new(TimedStream { stream, stalls: None }), service);
+        let tls = listener.tls.clone();
         let connection = async move {
+            let Some(stream) = leaves.run_until_cancelled(tls.accept(stream)).await else {
+                return Ok(());
+            };
+            let connection = hyper::server::conn::http1::Builder::new()
+                .timer(TokioTimer::new())
+                .header_read_timeout(IDLE)
+                .max_headers(HEADERS_MAX)
+                .max_buf_size(HEAD_BYTES_MAX)
+                .serve_connection(
+                    TokioIo::new(TimedStream { stream: stream?, stalls: None }),
+                    service,
+                );
             let mut connection = std::pin::pin!(connection);
             tokio::select! {
-                ended = connection.as_mut() => return ended,
+                ended = connection.as_mut() => return ended.map_err(io::Error::other),
                 () = leaves.cancelled() => connection.as_mut().graceful_shutdown(),
             }
-            connection.await
+            connection.await.map_err(io::Error::other)
         };
         connections.spawn(async move {
             match gone.run_until_cancelled(connection).await {
@@ -249,8 +264,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn an_answer_that_nobody_reads_is_not_kept() {
         const LARGE: usize = 64 << 20;
-        let listener = on(([127, 0, 0, 1], 0).into()).unwrap();
-        let address = listener.local_addr().unwrap();
+        let listener = on(([127, 0, 0, 1], 0).into(), ListenerTls::default()).unwrap();
+        let address = listener.socket.local_addr().unwrap();
         let service = service_fn(|_: Request<Incoming>| async {
             Ok::<_, Infallible>(Response::new(Full::new(Bytes::from(vec![b'x'; LARGE]))))
         });

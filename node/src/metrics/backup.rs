@@ -11,6 +11,8 @@ use prometheus_client::registry::Registry;
 #[derive(Default)]
 pub struct Backups {
     made_at: Gauge<u64, AtomicU64>,
+    expected_at: Gauge<u64, AtomicU64>,
+    failing: Gauge,
     /// Backups that failed.
     pub failures: Counter,
     progress: Mutex<BackupProgress>,
@@ -32,13 +34,27 @@ impl Backups {
     pub fn made_at(&self, time: Option<u64>) {
         self.made_at.set(time.unwrap_or(0) / 1000);
         self.progress().made_at = time;
+        self.failing.set(0);
+    }
+
+    /// Sets the time for which the schedule has the backup after the newest one; `None` without a schedule.
+    pub fn expected_at(&self, time: Option<u64>) {
+        self.expected_at.set(time.unwrap_or(0) / 1000);
+        self.progress().due_at = time;
+    }
+
+    /// Records a failure.
+    pub fn failed(&self, now: u64, why: String) {
+        self.failures.inc();
+        self.failing.set(1);
+        self.progress().failure = Some((now, why));
     }
 
     /// The reason why the last backup failed, unless one was made since.
     #[must_use]
     pub fn fault(&self) -> Option<String> {
         let BackupProgress { made_at, failure, .. } = self.progress().clone();
-        failure.filter(|(at, _)| made_at.is_none_or(|made| made < *at)).map(|(_, why)| why)
+        failure.filter(|(at, _)| made_at.is_none_or(|made| made <= *at)).map(|(_, why)| why)
     }
 
     /// Locks the state of the schedule.
@@ -49,6 +65,9 @@ impl Backups {
     pub(super) fn register(&self, to: &mut Registry) {
         let help = "When this node made its newest backup; 0 if there is none";
         to.register("backup_timestamp_seconds", help, self.made_at.clone());
+        let help = "When the backup after the newest one is or was due; 0 without a schedule";
+        to.register("backup_due_timestamp_seconds", help, self.expected_at.clone());
+        to.register("backup_failing", "Whether the last backup failed", self.failing.clone());
         to.register("backup_failures", "Backups that failed", self.failures.clone());
     }
 }

@@ -21,21 +21,34 @@ struct OfWait {
     reason: &'static str,
 }
 
+/// A table as a label.
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct OfTable {
+    table: &'static str,
+}
+
 /// Gauges of the ledger for operators. Counted when somebody asks.
 #[derive(Default)]
-pub struct LedgerMetrics {
+pub(super) struct LedgerMetrics {
     /// SKUs of which more was sold than is there, at some location.
-    pub skus_short: Gauge<i64, AtomicI64>,
+    skus_short: Gauge<i64, AtomicI64>,
     /// The missing units of those SKUs.
-    pub units_short: Gauge<i64, AtomicI64>,
+    units_short: Gauge<i64, AtomicI64>,
     /// Reservations that hold units.
-    pub reservations: Gauge<i64, AtomicI64>,
+    reservations: Gauge<i64, AtomicI64>,
     /// SKUs of which the channels together may now sell more than is there.
-    pub skus_overlapping: Gauge<i64, AtomicI64>,
+    skus_overlapping: Gauge<i64, AtomicI64>,
     /// The units beyond the stock of those SKUs.
-    pub units_overlapping: Gauge<i64, AtomicI64>,
+    units_overlapping: Gauge<i64, AtomicI64>,
     /// Idempotency keys forgotten early. A repetition of their requests would be carried out again.
     keys_evicted: Gauge<i64, AtomicI64>,
+    /// Deliveries that could not be applied, and that nobody has looked at.
+    dead_letters: Gauge<i64, AtomicI64>,
+    table_entries: Family<OfTable, Gauge>,
+    table_limit: Family<OfTable, Gauge>,
+    table_forgotten: Family<OfTable, Gauge>,
+    /// 1 for each channel that has refused the credentials and not accepted them since, else 0.
+    unauthorised: Family<OfChannel, Gauge>,
     /// 1 for each paused channel, else 0.
     paused: Family<OfChannel, Gauge>,
     /// Listings of each channel that wait for a push.
@@ -59,7 +72,7 @@ pub struct LedgerMetrics {
 
 impl LedgerMetrics {
     /// Counts the contents of a state.
-    pub fn count(&self, state: &State) {
+    pub(super) fn count(&self, state: &State) {
         let length = |n: usize| i64::try_from(n).unwrap_or(i64::MAX);
         let stock = state.short().iter().filter_map(|sku| state.data().stock.get(sku));
         self.skus_short.set(length(state.short().len()));
@@ -71,7 +84,18 @@ impl LedgerMetrics {
         self.keys_evicted.set(i64::try_from(state.data().answers.evicted()).unwrap_or(i64::MAX));
         self.topics.count(state);
         let now = state.data().now;
+        self.dead_letters.set(length(state.data().dead.entries().len()));
+        for table in state.data().tables() {
+            let label = OfTable { table: table.name };
+            self.table_entries.get_or_create(&label).set(length(table.entries));
+            self.table_limit.get_or_create(&label).set(length(table.entries_max));
+            self.table_forgotten
+                .get_or_create(&label)
+                .set(i64::try_from(table.forgotten).unwrap_or(i64::MAX));
+        }
+        // The gauges of a removed channel go, and its alerts with them.
         self.waits.clear();
+        self.of_channels().iter().for_each(|(_, _, family)| family.clear());
         for (name, channel) in &state.data().channels {
             for (reason, since) in waits(state, name, channel) {
                 let seconds = i64::try_from(since / SECOND_MS).unwrap_or(i64::MAX);
@@ -81,6 +105,10 @@ impl LedgerMetrics {
                 family.get_or_create(&of(name)).set(length(n));
             };
             set(&self.paused, usize::from(channel.is_paused(now)));
+            set(
+                &self.unauthorised,
+                usize::from(channel.paused.as_ref().is_some_and(|paused| paused.until.is_some())),
+            );
             set(&self.due, state.due().count(name));
             set(&self.failing, state.failures().count(name));
             let counts = state.counts(name);
@@ -102,6 +130,11 @@ impl LedgerMetrics {
         for (name, help, gauge) in [
             ("skus_short", "SKUs of which more was sold than is there", &self.skus_short),
             ("units_short", "Units that were sold and are not there", &self.units_short),
+            (
+                "dead_letters_waiting",
+                "Deliveries that could not be applied and wait for a person",
+                &self.dead_letters,
+            ),
             ("reservations_held", "Reservations that hold something", &self.reservations),
             (
                 "skus_overlapping",
@@ -122,6 +155,33 @@ impl LedgerMetrics {
             to.register(name, help, gauge.clone());
         }
         for (name, help, family) in [
+            (
+                "table_entries",
+                "Entries in a table that forgets its oldest when it is full",
+                &self.table_entries,
+            ),
+            ("table_entries_limit", "Entries at which a table begins to forget", &self.table_limit),
+            (
+                "table_entries_forgotten",
+                "Entries that a table has forgotten early",
+                &self.table_forgotten,
+            ),
+        ] {
+            to.register(name, help, family.clone());
+        }
+        for (name, help, family) in self.of_channels() {
+            to.register(name, help, family.clone());
+        }
+    }
+
+    /// The gauges by channel, each with its name and its help.
+    const fn of_channels(&self) -> [(&'static str, &'static str, &Family<OfChannel, Gauge>); 9] {
+        [
+            (
+                "channel_unauthorised",
+                "Whether a channel refuses the credentials",
+                &self.unauthorised,
+            ),
             ("channel_paused", "Whether nothing is pushed to a channel", &self.paused),
             ("listings_due", "Listings that wait to be pushed", &self.due),
             ("listings_failing", "Listings for which a channel takes no push", &self.failing),
@@ -134,9 +194,7 @@ impl LedgerMetrics {
                 &self.overwritten,
             ),
             ("channel_calls_today", "Calls to a channel with a daily bound", &self.spent),
-        ] {
-            to.register(name, help, family.clone());
-        }
+        ]
     }
 }
 

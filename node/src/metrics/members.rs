@@ -26,6 +26,7 @@ pub struct MemberMetrics {
     last: (AtomicU64, AtomicU64),
     log_entries: Gauge<u64, AtomicU64>,
     reachable: Family<OfMember, Gauge>,
+    refused: Family<OfMember, Gauge>,
     lag: Family<OfMember, Gauge<i64, AtomicI64>>,
 }
 
@@ -44,12 +45,18 @@ impl MemberMetrics {
                 self.elections.inc();
             }
         }
-        // Drop the series of members that were removed.
+    }
+
+    /// Sets the gauges of each member. Those of former members go.
+    pub(super) fn count(&self, status: &NodeStatus) {
         self.reachable.clear();
+        self.refused.clear();
         self.lag.clear();
         for known in &status.members {
             let label = OfMember { node: known.member.id };
             self.reachable.get_or_create(&label).set(i64::from(known.reachable));
+            let is_refused = known.failure.as_ref().is_some_and(|failure| failure.is_certificate);
+            self.refused.get_or_create(&label).set(i64::from(is_refused));
             if let Some(lag) = known.lag {
                 let lag = i64::try_from(lag).unwrap_or(i64::MAX);
                 self.lag.get_or_create(&label).set(lag);
@@ -69,6 +76,8 @@ impl MemberMetrics {
         to.register("leader_changes", help, self.elections.clone());
         let help = "Whether this node reaches a member";
         to.register("member_reachable", help, self.reachable.clone());
+        let help = "Whether a certificate keeps this node from reaching a member";
+        to.register("member_certificate_refused", help, self.refused.clone());
         let help = "Log entries that a member lacks: the leader alone knows";
         to.register("member_lag", help, self.lag.clone());
     }

@@ -3,7 +3,7 @@
 //! | modules | measure |
 //! | --- | --- |
 //! | `held`, `topics` | the committed state: the ledger and channels; the queue |
-//! | `members`, `process`, `backup` | the cluster's members, this process, its backups |
+//! | `members`, `process`, `backup`, `fitness` | the cluster's members, this process, its backups, its readiness and certificates |
 //! | `notes` | reasons why a channel does not work, for operators |
 
 use std::collections::BTreeMap;
@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use cluster::NodeStatus;
 use cluster::durable::SyncObserver;
 use hdrhistogram::Histogram;
 use prometheus_client::encoding::{EncodeLabelSet, text};
@@ -19,13 +20,15 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram as Buckets, exponential_buckets};
 use prometheus_client::registry::{Registry, Unit};
-use state::Effects;
 use state::listing::Class;
 use state::reply::{BodyToKeep, StoredContent};
+use state::{Effects, State};
 
 use crate::sqs;
+use crate::tls::NodeTls;
 
 mod backup;
+mod fitness;
 mod held;
 mod members;
 mod notes;
@@ -34,7 +37,8 @@ mod topics;
 mod webhook_delays;
 
 use backup::Backups;
-pub use held::LedgerMetrics;
+use fitness::Fitness;
+use held::LedgerMetrics;
 use members::MemberMetrics;
 use process::ProcessMetrics;
 pub use webhook_delays::{Punctuality, WebhookReport};
@@ -72,6 +76,18 @@ pub struct AnswerLabels {
     status: u16,
 }
 
+/// The facts that gauges are counted from when somebody asks.
+pub struct Scrape<'a> {
+    /// The cluster as this node sees it.
+    pub status: NodeStatus,
+    /// This node's certificates.
+    pub tls: &'a NodeTls,
+    /// True if `/readyz` answers 200.
+    pub is_ready: bool,
+    /// The number of things that wait for a person, by kind; `None` keeps the former numbers.
+    pub attention: Option<BTreeMap<String, usize>>,
+}
+
 /// Counters and histograms of one node since it started.
 pub struct NodeMetrics {
     registry: Mutex<Registry>,
@@ -93,6 +109,10 @@ pub struct NodeMetrics {
     pub push_failures: Family<OfChannel, Counter>,
     /// State of each channel's circuit breaker: 0 closed, 1 half-open, 2 open.
     breakers: Family<OfChannel, Gauge>,
+    /// 1 for each channel whose polls fail at this node, else 0.
+    polls_failing: Family<OfChannel, Gauge>,
+    /// The same for its queue.
+    queue_failing: Family<OfChannel, Gauge>,
     /// Time from the receipt of a change to its confirmation, by channel and class.
     push_seconds: Family<OfClass, Buckets>,
     /// How many of those were confirmed by their deadline.
@@ -122,13 +142,15 @@ pub struct NodeMetrics {
     /// Log index of the last command in this replica.
     pub applied_index: Gauge<u64, AtomicU64>,
     /// Gauges of the ledger, counted at the newest scrape.
-    pub held: LedgerMetrics,
+    held: LedgerMetrics,
     /// Reservations granted from this node's quotas.
     pub escrow: EscrowMetrics,
     /// Scheduled backups of this node.
     pub backup: Backups,
     /// The leader, and the reachable members.
     pub members: MemberMetrics,
+    /// Readiness, config and certificates.
+    pub fitness: Fitness,
     /// Memory, files and processor time of this process.
     pub process: ProcessMetrics,
     windows: Mutex<BTreeMap<(String, Class), WrongQuantityTimes>>,
@@ -256,6 +278,9 @@ impl NodeMetrics {
             pushed: Family::default(),
             push_failures: Family::default(),
             breakers: Family::default(),
+            polls_failing: Family::default(),
+            queue_failing: Family::default(),
+            fitness: Fitness::default(),
             push_seconds: Family::new_with_constructor(|| {
                 Buckets::new(exponential_buckets(0.01, 2.0, 18))
             }),
@@ -320,6 +345,17 @@ impl NodeMetrics {
         self.escrow.register(to);
         self.backup.register(to);
         self.members.register(to);
+        self.fitness.register(to);
+        to.register(
+            "polls_failing",
+            "Whether this node's polls of a channel fail",
+            self.polls_failing.clone(),
+        );
+        to.register(
+            "queue_failing",
+            "Whether this node cannot read a channel's queue",
+            self.queue_failing.clone(),
+        );
         let ack = "From the receipt of a webhook to its 200";
         to.register_with_unit("webhook_ack", ack, Unit::Seconds, self.ack_seconds.clone());
         let commit = "From a proposal of this node to its commit";
@@ -336,13 +372,45 @@ impl NodeMetrics {
         to.register("applied_index", applied, self.applied_index.clone());
     }
 
-    /// Everything in Prometheus' text format.
-    pub fn render(&self) -> Result<String, std::fmt::Error> {
+    /// Everything in the `OpenMetrics` format. `count_state` passes the committed state to the function that it gets.
+    pub fn render(
+        &self,
+        scrape: &Scrape<'_>,
+        count_state: impl FnOnce(&dyn Fn(&State)),
+    ) -> Result<String, std::fmt::Error> {
+        // Gauges are emptied and filled again under this lock, so that no other scrape finds them missing.
         let registry = self.registry.lock().unwrap_or_else(PoisonError::into_inner);
+        count_state(&|state| {
+            self.held.count(state);
+            self.count_channels(state);
+        });
+        self.members.count(&scrape.status);
+        self.fitness.count(scrape);
         let mut written = String::new();
         text::encode_registry(&mut written, &self.process.registry())?;
         text::encode(&mut written, &registry)?;
         Ok(written)
+    }
+
+    /// Sets the gauges of this node's own work for each channel. Those of removed channels go.
+    fn count_channels(&self, state: &State) {
+        for family in [&self.breakers, &self.polls_failing, &self.queue_failing] {
+            family.clear();
+        }
+        for name in state.data().channels.keys() {
+            let breaker = match self.breaker_of(name) {
+                None | Some(BreakerState::Closed) => 0,
+                Some(BreakerState::HalfOpen) => 1,
+                Some(BreakerState::Open) => 2,
+            };
+            // A node keeps its notes when another one takes the channel over.
+            let polls_fail = self.poll_pace_of(name).is_some() && self.notes.polls_fail(name);
+            self.breakers.get_or_create(&of(name)).set(breaker);
+            self.polls_failing.get_or_create(&of(name)).set(polls_fail.into());
+            self.queue_failing
+                .get_or_create(&of(name))
+                .set(self.notes.of_queue(name).is_some().into());
+        }
     }
 
     /// Counts the effects of a command.
@@ -375,12 +443,6 @@ impl NodeMetrics {
     /// Sets the state of a channel's circuit breaker; `None` if this node no longer calls the channel.
     pub fn breaker(&self, channel: &str, breaker: Option<BreakerState>) {
         let mut calls = self.calls.lock().unwrap_or_else(PoisonError::into_inner);
-        let number = match breaker {
-            None | Some(BreakerState::Closed) => 0,
-            Some(BreakerState::HalfOpen) => 1,
-            Some(BreakerState::Open) => 2,
-        };
-        self.breakers.get_or_create(&of(channel)).set(number);
         match breaker {
             Some(breaker) => calls.insert(channel.into(), breaker),
             None => calls.remove(channel),
@@ -444,7 +506,8 @@ impl NodeMetrics {
 
     /// The counters for the consumer of a channel's queue.
     #[must_use]
-    pub fn queue(&self, channel: &str) -> sqs::ConsumerCounts {
+    pub fn queue(self: &Arc<Self>, channel: &str) -> sqs::ConsumerCounts {
+        let (metrics, name) = (Arc::clone(self), channel.to_owned());
         let of = |family: &Family<OfChannel, Counter>| family.get_or_create_owned(&of(channel));
         sqs::ConsumerCounts {
             received: of(&self.queues.received),
@@ -453,6 +516,7 @@ impl NodeMetrics {
             extended: of(&self.queues.extended),
             undeleted: of(&self.queues.undeleted),
             failures: of(&self.queues.failures),
+            note: Some(Arc::new(move |why| metrics.notes.queue(&name, why))),
         }
     }
 

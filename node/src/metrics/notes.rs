@@ -16,6 +16,9 @@ const CALLS: &str = " calls";
 /// Key of the note about webhooks from another site.
 const SENDER: &str = " sender";
 
+/// Key of the note about the channel's queue.
+const QUEUE: &str = " queue";
+
 /// Notes by channel, and by the SKU that each is about.
 #[derive(Default)]
 pub struct Notes(Mutex<BTreeMap<String, BTreeMap<String, String>>>);
@@ -36,6 +39,11 @@ impl Notes {
         self.put(channel, SENDER, why);
     }
 
+    /// Sets the reason why this node cannot read a channel's queue; `None` once it can.
+    pub fn queue(&self, channel: &str, why: Option<String>) {
+        self.put(channel, QUEUE, why);
+    }
+
     /// Sets the reason why a quantity is not pushed for now; `None` once there is none.
     pub fn listing(&self, channel: &str, sku: &str, why: Option<&str>) {
         self.put(channel, sku, why.map(|why| format!("{}: {why}", sku_of(sku))));
@@ -45,7 +53,7 @@ impl Notes {
     pub fn forget_listings(&self, channel: &str) {
         let mut notes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(notes) = notes.get_mut(channel) {
-            notes.retain(|about, _| about == CHANNEL || about == SENDER);
+            notes.retain(|about, _| [CHANNEL, SENDER, QUEUE].contains(&about.as_str()));
         }
     }
 
@@ -73,8 +81,22 @@ impl Notes {
     /// The reason why a site's webhooks are not believed.
     #[must_use]
     pub fn of_sender(&self, channel: &str) -> Option<String> {
-        let notes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        notes.get(channel)?.get(SENDER).cloned()
+        self.get(channel, SENDER)
+    }
+
+    /// The reason why this node cannot read a channel's queue.
+    #[must_use]
+    pub fn of_queue(&self, channel: &str) -> Option<String> {
+        self.get(channel, QUEUE)
+    }
+
+    /// Returns true if a channel's polls fail, or do not come to an end.
+    pub(super) fn polls_fail(&self, channel: &str) -> bool {
+        self.get(channel, CHANNEL).or_else(|| self.get(channel, "pages")).is_some()
+    }
+
+    fn get(&self, channel: &str, about: &str) -> Option<String> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(channel)?.get(about).cloned()
     }
 
     fn put(&self, channel: &str, about: &str, why: Option<String>) {
@@ -82,7 +104,7 @@ impl Notes {
         let notes = notes.entry(channel.into()).or_default();
         match why {
             Some(why) if notes.len() < NOTES_MAX || notes.contains_key(about) => {
-                notes.insert(about.into(), why);
+                notes.insert(about.into(), config::without_secrets(&why).into());
             }
             Some(_) => {}
             None => {

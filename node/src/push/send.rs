@@ -18,6 +18,7 @@ use super::{Lost, Pusher, Rows};
 use crate::metrics;
 use crate::planted::{self, Bug};
 use crate::replica::agreed::ClusterView;
+use config::without_secrets;
 use connectors::{OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome};
 
 /// The reason shown for a listing without a location.
@@ -78,7 +79,7 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
                     Some(asked) if part.is_empty() => {
                         self.count_failure();
                         self.answered(Duration::ZERO).await;
-                        outcomes.push(asked.became(Settled::Failed(why)));
+                        outcomes.push(asked.became(failed(&why)));
                     }
                     last => {
                         self.answered(Duration::ZERO).await;
@@ -333,6 +334,7 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
                 self.pace.refused(Duration::from_millis(UNAUTHORISED_MS));
                 self.rests.store(true, Ordering::Relaxed);
                 let channel = self.channel.name.clone();
+                let why = without_secrets(why);
                 let why = format!(
                     "the channel does not accept our credentials: {why}. They are tried again every 5 \
                      minutes. New ones are read when the node reloads its config (SIGHUP); those in the \
@@ -387,7 +389,7 @@ impl ListingTask {
             RowOutcome::Confirmed => Settled::Confirmed,
             RowOutcome::Followed { read, quantity } => Settled::Followed { read, quantity },
             RowOutcome::Refused | RowOutcome::Held(_) | RowOutcome::Untouched => Settled::Refused,
-            RowOutcome::Failed(why) => Settled::Failed(why),
+            RowOutcome::Failed(why) => failed(&why),
             RowOutcome::Stale => {
                 // This push is over, so the reading counts as one without a push.
                 unread.push(Self { revision: 0, ..self.clone() });
@@ -416,4 +418,9 @@ impl ListingTask {
 fn idempotency_key(channel: &str, rows: &[(QuantityRow, u64)]) -> String {
     let text = format!("{channel}/{rows:?}");
     uuid::Builder::from_custom_bytes(connectors::key(text.as_bytes())).into_uuid().to_string()
+}
+
+/// The outcome for a listing that the channel refuses. Its reason goes into the log of Raft, and into backups.
+fn failed(why: &str) -> Settled {
+    Settled::Failed(without_secrets(why).into())
 }

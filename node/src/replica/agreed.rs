@@ -107,6 +107,7 @@ pub fn status_at_once(
         matched: None,
         lag: None,
         reachable: true,
+        failure: None,
     };
     NodeStatus {
         id,
@@ -116,6 +117,7 @@ pub fn status_at_once(
         term: 1,
         last_log: None,
         committed: None,
+        leader_committed: None,
         applied: None,
         snapshot: None,
         purged: None,

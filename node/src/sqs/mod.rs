@@ -8,7 +8,7 @@
 
 mod queue;
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -38,7 +38,7 @@ const SAID_EVERY: Duration = Duration::from_secs(60);
 pub struct SqsSettings {
     /// The channel, for the log.
     pub channel: String,
-    /// `https://sqs.{region}.amazonaws.com/{account}/{name}`; http on loopback only.
+    /// `https://sqs.{region}.amazonaws.com/{account}/{name}`.
     pub queue_url: String,
     /// The region that requests are signed for.
     pub region: String,
@@ -93,7 +93,7 @@ pub trait MessageHandler: Send + Sync {
 }
 
 /// The counters of a consumer. Clones count together.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct ConsumerCounts {
     /// Messages received, repetitions included.
     pub received: Counter,
@@ -107,6 +107,8 @@ pub struct ConsumerCounts {
     pub undeleted: Counter,
     /// Failed calls.
     pub failures: Counter,
+    /// Gets the reason why nothing is received, and `None` once that has ended.
+    pub note: Option<Arc<dyn Fn(Option<String>) + Send + Sync>>,
 }
 
 /// Reads one queue.
@@ -140,6 +142,15 @@ impl<T: MessageHandler> Consumer<T> {
     pub async fn run(&self, stop: &CancellationToken) {
         let receivers = self.settings.receivers.max(1);
         join_all((0..receivers).map(|_| self.receive(stop))).await;
+        self.note(None);
+    }
+
+    fn note(&self, error: Option<&ApiError>) {
+        if let Some(note) = &self.counts.note {
+            note(error.map(|error| {
+                format!("its queue cannot be read: {error}. Check the keys of `sqs`")
+            }));
+        }
     }
 
     async fn receive(&self, stop: &CancellationToken) {
@@ -151,6 +162,7 @@ impl<T: MessageHandler> Consumer<T> {
                 () = stop.cancelled() => return,
                 received = self.queue.receive() => received,
             };
+            self.note(received.as_ref().err());
             let wait = match received {
                 Ok(messages) if messages.is_empty() => {
                     failures = 0;

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use super::SqsSettings;
 use crate::sigv4::{self, Signer};
 use base::clock;
-use connectors::api::{ApiAnswer, ApiCall, ApiError, ChannelApi};
+use connectors::api::{ApiAnswer, ApiCall, ApiError, ChannelApi, quoted};
 
 /// Most messages of one receive or one batch, as SQS allows.
 const BATCH_MAX: usize = 10;
@@ -203,7 +203,7 @@ fn judged(answer: ApiAnswer) -> Result<Bytes, ApiError> {
     let details: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
     let words = details.get("message").or_else(|| details.get("Message")).and_then(Value::as_str);
     let reason = match words {
-        Some(words) => format!("{name}: {}", words.chars().take(200).collect::<String>()),
+        Some(words) => format!("{name}: {}", quoted(words)),
         None => name.clone(),
     };
     let denied = is(&["AccessDenied", "Token", "Signature", "UnrecognizedClient", "OptInRequired"]);

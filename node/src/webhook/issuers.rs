@@ -95,7 +95,7 @@ impl Fetch<Key> for SnsHosts {
             let above = certificates.issuer_url().ok_or("the certificate names no issuer")?;
             // Authorities serve theirs by plain HTTP, and a root vouches for it. An attacker in between can only
             // withhold it.
-            let above = file(ChannelApi::without_credentials(above)?, ApiCall::get("")).await?;
+            let above = file(ChannelApi::unchecked(above), ApiCall::get("")).await?;
             let above = above.ok_or("the issuer's certificate is gone")?;
             certificates.check(&[above.to_vec().into()], roots, now)?;
         }

@@ -15,7 +15,6 @@ use hyper::http::request::Parts;
 use hyper::service::service_fn;
 use hyper::{HeaderMap, Method, Request, Response, StatusCode, Uri};
 use serde_json::{Value, json};
-use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -63,7 +62,7 @@ pub const CONSENTS: &str = "/webhooks/~consent/";
 
 /// Serves webhooks until `stop`, then finishes what is in progress. Each is answered by the newest `server`.
 pub async fn serve(
-    listener: TcpListener,
+    listener: listen::Listener,
     server: watch::Receiver<Arc<WebhookServer>>,
     feeds: FeedUploads,
     stop: CancellationToken,

@@ -237,7 +237,7 @@ pub struct Changes {
     bytes: u64,
     /// Changes whose undo is not finished.
     undoing: BTreeSet<u64>,
-    receipts: Expiring<Id, Packed<Receipt>>,
+    pub(crate) receipts: Expiring<Id, Packed<Receipt>>,
     /// The units that requests have received, by reference, SKU and location.
     singles: Expiring<Id, SingleReceipts>,
     feeds: Arc<BTreeMap<String, StockFeed>>,

@@ -293,6 +293,9 @@ pub enum Command {
     /// The faults of a node, or news of mail or a chat: see [`attention`](crate::attention).
     #[serde(rename = "since 3: Attention")]
     Attention(AttentionEvent),
+    /// Notes that a node has or had this id.
+    #[serde(rename = "since 3: NodeIdUsed")]
+    NodeIdUsed(NodeId),
 }
 
 /// A dead letter by its log index and number, and the facts to apply now; `None` forgets the letter.

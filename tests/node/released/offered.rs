@@ -182,7 +182,10 @@ impl BusyNode {
 
     /// The names of all metrics with their types, of their series, and of each label of a series.
     pub(super) async fn metrics(&self) -> BTreeSet<String> {
-        let answer = self.cluster.nodes[0].send("GET", "/metrics", None).await.unwrap();
+        // Prometheus asks for this format. The comments of the other one name a counter with its suffix.
+        let token = format!("Bearer {}", testkit::TOKEN);
+        let headers = [("authorization", &*token), ("accept", "application/openmetrics-text")];
+        let answer = self.cluster.nodes[0].api("GET", "/metrics", &headers, "").await.unwrap();
         let mut names = BTreeSet::new();
         for line in answer.text().lines() {
             if line.starts_with('#') {

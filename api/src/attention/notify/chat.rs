@@ -19,8 +19,7 @@ pub(super) async fn send(config: &ChatConfig, message: &Message<'_>) -> Result<(
     let request = Request::post(config.url.expose());
     let request = request.header(CONTENT_TYPE, "application/json").header(USER_AGENT, "stockraft");
     let request = request.body(body).map_err(|_| "its url is no URL")?;
-    let client = https().map_err(|error| error.to_string())?;
-    match client.request(request).await.map_err(|error| root(&error))?.status() {
+    match https().request(request).await.map_err(|error| root(&error))?.status() {
         status if status.is_success() => Ok(()),
         status => Err(format!("its webhook answers {status}")),
     }

@@ -7,22 +7,25 @@ use lettre::transport::smtp::client::{Certificate, Tls, TlsParameters};
 use lettre::{Address, AsyncSmtpTransport, AsyncTransport as _, Tokio1Executor};
 
 use super::message::Message;
-use config::{MailConfig, MailSecurity};
+use config::{MailConfig, MailSecurity, without_secrets};
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 pub(super) async fn send(config: &MailConfig, message: &Message<'_>) -> Result<(), String> {
     let sent = async { Ok::<_, Failure>(transport(config)?.send(mail(config, message)?).await?) };
-    sent.await.map(drop).map_err(|error| {
-        let why = format!("{}: {error}", config.server);
-        // A server may repeat the password in its refusal.
-        config.password.iter().fold(why, |why, password| why.replace(password.expose(), "…"))
-    })
+    // A server may repeat the password in its refusal.
+    sent.await
+        .map(drop)
+        .map_err(|error| format!("{}: {}", config.server, without_secrets(&error.to_string())))
 }
 
 fn transport(config: &MailConfig) -> Result<AsyncSmtpTransport<Tokio1Executor>, Failure> {
     let parameters = || -> Result<TlsParameters, Failure> {
         let mut parameters = TlsParameters::builder(config.host().into());
+        for authority in base::http::trusted() {
+            parameters =
+                parameters.add_root_certificate(Certificate::from_der(authority.to_vec())?);
+        }
         if let Some(ca) = &config.ca {
             parameters =
                 parameters.add_root_certificate(Certificate::from_pem(&std::fs::read(ca)?)?);

@@ -301,8 +301,7 @@ impl Response {
             25_759 => ": fewer than an auction is promised; lower the auction's allocation",
             _ => "",
         };
-        let message: String = error.message.chars().take(200).collect();
-        format!("{}: {message}{cure}", error.error_id)
+        format!("{}: {}{cure}", error.error_id, crate::api::quoted(&error.message))
     }
 }
 

@@ -80,7 +80,7 @@ pub(super) struct GraphQl {
 
 #[derive(Deserialize)]
 struct TopError {
-    #[serde(default, deserialize_with = "channels::json::or_default")]
+    #[serde(default, deserialize_with = "crate::api::foreign_text")]
     message: String,
     extensions: Option<ErrorCode>,
 }
@@ -114,7 +114,7 @@ struct UserError {
     code: Option<String>,
     #[serde(default)]
     field: Option<Vec<String>>,
-    #[serde(default, deserialize_with = "channels::json::or_default")]
+    #[serde(default, deserialize_with = "crate::api::foreign_text")]
     message: String,
 }
 

@@ -298,8 +298,7 @@ impl Fault {
             code if code.contains("cannot") => ": the REST key's user may not edit this product",
             _ => "",
         };
-        let message: String = self.message.chars().take(200).collect();
-        format!("{}: {message}{cure}", self.code)
+        format!("{}: {}{cure}", self.code, crate::api::quoted(&self.message))
     }
 }
 

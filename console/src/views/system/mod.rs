@@ -6,18 +6,21 @@ use askama::Template;
 
 use super::Route;
 use crate::filters::{self, grouped, isolated};
-use crate::reply::{self, Outcome};
+use crate::reply::{self, Done, Outcome};
 use crate::visit::Visit;
 use base::clock::{now_ms, parse_rfc3339, rfc3339};
 use client::ApiCall;
 use model::channels::ChannelDetails;
-use model::cluster::{BackupStatus, ClusterStatus};
+use model::cluster::{BackupStatus, ClusterStatus, NodeHealth};
+use model::joining::NewInvitation;
 use model::page::{ListPage, Paging};
 use model::queue::TopicDetails;
 
 pub(super) const ROUTES: &[Route] = routes![
     page "system" => overview,
     page "system/backup" => backup,
+    page "system/health" => health,
+    action "system/invite" => invite,
     page "system/topic" => topic::show,
     action "system/retry" => topic::retry,
     action "system/delete" => topic::delete,
@@ -39,7 +42,13 @@ struct SystemPage {
     shops: ListPage<ChannelDetails>,
     topics: ListPage<TopicDetails>,
     backups: BackupStatus,
-    may_back_up: bool,
+    is_admin: bool,
+}
+
+#[derive(Template)]
+#[template(path = "system/health.html")]
+struct HealthPage {
+    health: NodeHealth,
 }
 
 /// A state in words, with the class of its colour.
@@ -102,6 +111,11 @@ impl SystemPage {
                     grouped(backlog)
                 ),
             );
+        }
+        for fault in
+            self.status.certificates.iter().filter_map(|certificate| certificate.fault.as_ref())
+        {
+            add("bad", format!("On this node, {}.", isolated(fault)));
         }
         if self.backups_fail() {
             add("bad", "This node's last backup failed. The reason is under Backups.".into());
@@ -174,9 +188,24 @@ async fn overview(visit: &Visit) -> Outcome {
         shops: visit.fetch(ApiCall::get(&["v1", "channels"]).query(&paging)).await?,
         topics: visit.fetch(ApiCall::get(&["v1", "topics"]).query(&paging)).await?,
         backups: visit.fetch(ApiCall::get(&["cluster", "backup-status"])).await?,
-        may_back_up: visit.may("admin"),
+        is_admin: visit.may("admin"),
     };
     reply::page("System", &page)
+}
+
+async fn health(visit: &Visit) -> Outcome {
+    reply::page(
+        "Health",
+        &HealthPage { health: visit.fetch(ApiCall::get(&["cluster", "health"])).await? },
+    )
+}
+
+async fn invite(visit: &Visit) -> Outcome {
+    let NewInvitation { token, .. } =
+        visit.fetch(ApiCall::post(&["cluster", "invitations"])).await?;
+    let command = format!("stockraft join {token} --region REGION --host HOST");
+    Ok(Done::new(format!("Run this on the new machine within an hour. It works once: {command}"))
+        .into())
 }
 
 async fn backup(visit: &Visit) -> Outcome {

@@ -1,54 +1,79 @@
 //! An S3 bucket, of Amazon or any compatible service.
 //!
 //! Source: docs.aws.amazon.com, Amazon S3 API Reference (`PutObject`, `CreateMultipartUpload`, `UploadPart`,
-//! `CompleteMultipartUpload`, `GetObject`) and "Signature Calculations for the Authorization Header".
+//! `CompleteMultipartUpload`, `AbortMultipartUpload`, `GetObject`, `ListObjectsV2`, `DeleteObject`) and "Signature
+//! Calculations for the Authorization Header".
+
+mod credentials;
 
 use std::fs::File;
-use std::io;
+use std::io::{self, Write as _};
 use std::os::unix::fs::FileExt as _;
 use std::time::Duration;
 
-use aws_credential_types::Credentials;
 use aws_sigv4::http_request::{
     PayloadChecksumKind, PercentEncodingMode, SigningSettings, UriPathNormalizationMode,
 };
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use md5::{Digest as _, Md5};
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
+use super::BackupName;
 use crate::sigv4::{self, Signer};
 use base::clock;
 use config::S3;
 use connectors::api::{ApiAnswer, ApiCall, ApiError, ChannelApi, quoted};
+use credentials::CredentialSource;
 
 /// Bytes of one request. S3 accepts 10,000 parts, and each except the last has at least 5 MiB.
 const PART_BYTES: u64 = 16 << 20;
 const PARTS_MAX: u64 = 10_000;
 const PART_TIMEOUT: Duration = Duration::from_secs(5 * 60);
+/// The most pages of a listing. Each has a thousand names.
+const PAGES_MAX: usize = 1_000;
 /// How often a request is made before the backup fails, and the first pause. Each failure doubles it.
 const TRIES: u32 = 5;
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// A bucket and a prefix in it.
-pub(super) struct S3Bucket {
+pub struct S3Bucket {
     api: ChannelApi,
-    url: String,
-    signer: Signer,
+    /// The scheme and the host.
+    origin: String,
+    /// The path of the URL, without a slash at its end.
+    path: String,
+    region: String,
+    credentials: CredentialSource,
+}
+
+/// A request before it is signed.
+struct S3Request<'a> {
+    method: &'static str,
+    /// The path and the query.
+    target: String,
+    body: Bytes,
+    range: Option<&'a str>,
+}
+
+fn encoded(text: &str) -> String {
+    utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }
 
 impl S3Bucket {
-    pub(super) fn new(url: &str, s3: &S3) -> Result<Self, String> {
+    /// The bucket at a URL. Its name is the first part of the host or of the path.
+    pub fn new(url: &str, s3: &S3) -> Result<Self, String> {
+        config::check_base_url(url)?;
         let url = url.trim_end_matches('/');
-        let answer_bytes_max = usize::try_from(2 * PART_BYTES).unwrap_or(usize::MAX);
-        let secret = s3.secret_access_key.expose();
+        let (origin, path) =
+            url.split_at(url.match_indices('/').nth(2).map_or(url.len(), |(at, _)| at));
         Ok(Self {
-            api: ChannelApi::new(url)?.bounded(answer_bytes_max).lasting(PART_TIMEOUT),
-            url: url.into(),
-            signer: Signer {
-                credentials: Credentials::new(&s3.access_key_id, secret, None, None, "config"),
-                region: s3.region.clone(),
-                service: "s3",
-                settings: signing,
-            },
+            api: ChannelApi::new(origin)?.bounded(2 * part_len()).lasting(PART_TIMEOUT),
+            origin: origin.into(),
+            path: path.into(),
+            region: s3.region.clone(),
+            credentials: CredentialSource::of(s3),
         })
     }
 
@@ -61,90 +86,164 @@ impl S3Bucket {
         if length <= PART_BYTES {
             self.send("PUT", name, "", part(file, 0, length)?).await?;
         } else {
-            self.upload(name, file, length).await?;
+            let begun = self.send("POST", name, "?uploads=", Bytes::new()).await?;
+            let id =
+                encoded(&element(&begun.body, "UploadId").ok_or("the bucket names no UploadId")?);
+            if let Err(why) = self.upload(name, &id, file, length).await {
+                // Parts that stay are billed.
+                let _ = self.send("DELETE", name, &format!("?uploadId={id}"), Bytes::new()).await;
+                return Err(why);
+            }
         }
-        self.compare(name, file, length).await
-    }
-
-    async fn upload(&self, name: &str, file: &File, length: u64) -> Result<(), String> {
-        let begun = self.send("POST", name, "uploads=", Bytes::new()).await?;
-        let id = element(&begun.body, "UploadId").ok_or("the bucket names no UploadId")?;
-        let id = utf8_percent_encode(&id, NON_ALPHANUMERIC).to_string();
-        let mut parts = Vec::new();
-        for (number, from) in (1_u32..).zip((0..length).step_by(part_len())) {
-            let body = part(file, from, length)?;
-            let query = format!("partNumber={number}&uploadId={id}");
-            let answer = self.send("PUT", name, &query, body).await?;
-            let tag = answer.headers.get("etag").and_then(|tag| tag.to_str().ok());
-            let tag = tag.ok_or("the bucket names no ETag of a part")?.replace('"', "&quot;");
-            parts.push(format!("<Part><PartNumber>{number}</PartNumber><ETag>{tag}</ETag></Part>"));
-        }
-        let parts = parts.concat();
-        let whole = format!("<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>");
-        let ended = self.send("POST", name, &format!("uploadId={id}"), whole.into()).await?;
-        // The upload may fail after the status 200 was sent.
-        element(&ended.body, "Code").map_or(Ok(()), |code| Err(format!("the bucket says {code}")))
-    }
-
-    async fn compare(&self, name: &str, file: &File, length: u64) -> Result<(), String> {
         for from in (0..length).step_by(part_len()) {
-            let expected = part(file, from, length)?;
-            let found = self.read(name, from, (from + PART_BYTES).min(length) - 1).await?;
-            if found != expected {
+            if self.read(name, from).await?.body != part(file, from, length)? {
                 return Err(format!("the bucket's copy differs after byte {from}"));
             }
         }
         Ok(())
     }
 
-    async fn read(&self, name: &str, from: u64, to: u64) -> Result<Bytes, String> {
-        let range = format!("bytes={from}-{to}");
-        let ask = || {
-            let call = self.signed("GET", name, "", &Bytes::new())?;
-            Ok(call.header("range", &range))
+    async fn upload(&self, name: &str, id: &str, file: &File, length: u64) -> Result<(), String> {
+        let mut parts = Vec::new();
+        for (number, from) in (1_u32..).zip((0..length).step_by(part_len())) {
+            let query = format!("?partNumber={number}&uploadId={id}");
+            let answer = self.send("PUT", name, &query, part(file, from, length)?).await?;
+            let tag = answer.headers.get("etag").and_then(|tag| tag.to_str().ok());
+            let tag = quick_xml::escape::escape(tag.ok_or("the bucket names no ETag of a part")?);
+            parts.push(format!("<Part><PartNumber>{number}</PartNumber><ETag>{tag}</ETag></Part>"));
+        }
+        let whole =
+            format!("<CompleteMultipartUpload>{}</CompleteMultipartUpload>", parts.concat());
+        self.send("POST", name, &format!("?uploadId={id}"), whole.into()).await.map(drop)
+    }
+
+    /// Downloads an object. `progress` gets the bytes so far, and those of the whole.
+    pub async fn get(
+        &self,
+        name: &str,
+        mut to: &File,
+        progress: impl Fn(u64, u64),
+    ) -> Result<(), String> {
+        let mut from = 0;
+        loop {
+            let answer = self.read(name, from).await?;
+            to.write_all(&answer.body)
+                .map_err(|error| format!("the download cannot be written: {error}"))?;
+            from += u64::try_from(answer.body.len()).unwrap_or(0);
+            let range = answer.headers.get("content-range").and_then(|range| range.to_str().ok());
+            let length =
+                range.and_then(|range| range.rsplit('/').next()?.parse().ok()).unwrap_or(from);
+            progress(from, length);
+            if from >= length || answer.body.is_empty() {
+                return Ok(());
+            }
+        }
+    }
+
+    pub(super) async fn delete(&self, name: &str) -> Result<(), String> {
+        self.send("DELETE", name, "", Bytes::new()).await.map(drop)
+    }
+
+    /// The scheduled backups under the prefix, the oldest first.
+    pub async fn backups(&self) -> Result<Vec<BackupName>, String> {
+        let path = self.path.trim_start_matches('/');
+        let (first, rest) = path.split_once('/').unwrap_or((path, ""));
+        // A URL does not say whether its host or its path names the bucket. The wrong guess finds no listing.
+        let by_path =
+            if first.is_empty() { Err(String::new()) } else { self.list(first, rest).await };
+        let listed = match by_path {
+            Ok(listed) => listed,
+            Err(why) => self.list("", path).await.map_err(|by_host| {
+                if why.is_empty() || why.contains("NoSuchKey") { by_host } else { why }
+            })?,
         };
-        Ok(self.patiently(ask).await?.body)
+        let mut all: Vec<_> =
+            listed.iter().filter_map(|key| BackupName::parse(key.rsplit('/').next()?)).collect();
+        all.sort();
+        Ok(all)
+    }
+
+    /// The keys in one folder of a bucket.
+    async fn list(&self, bucket: &str, folder: &str) -> Result<Vec<String>, String> {
+        let folder = percent_decode_str(folder).decode_utf8_lossy();
+        let prefix = encoded(format!("{folder}/node").trim_start_matches('/'));
+        let (mut keys, mut next) = (Vec::new(), String::new());
+        for _ in 0..PAGES_MAX {
+            let target = format!("/{bucket}?{next}delimiter=%2F&list-type=2&prefix={prefix}");
+            let page = self
+                .patiently(&S3Request { method: "GET", target, body: Bytes::new(), range: None })
+                .await?
+                .body;
+            element(&page, "IsTruncated").ok_or("the answer is no listing of a bucket")?;
+            keys.extend(elements(&page, "Key"));
+            match element(&page, "NextContinuationToken").filter(|token| !token.is_empty()) {
+                Some(token) => next = format!("continuation-token={}&", encoded(&token)),
+                None => return Ok(keys),
+            }
+        }
+        Err(format!("the listing has more than {PAGES_MAX} pages"))
+    }
+
+    /// Reads one part of an object.
+    async fn read(&self, name: &str, from: u64) -> Result<ApiAnswer, String> {
+        let (target, range) =
+            (format!("{}/{name}", self.path), format!("bytes={from}-{}", from + PART_BYTES - 1));
+        self.patiently(&S3Request {
+            method: "GET",
+            target,
+            body: Bytes::new(),
+            range: Some(&range),
+        })
+        .await
     }
 
     async fn send(
         &self,
-        method: &str,
+        method: &'static str,
         name: &str,
         query: &str,
         body: Bytes,
     ) -> Result<ApiAnswer, String> {
-        self.patiently(|| self.signed(method, name, query, &body)).await
+        self.patiently(&S3Request {
+            method,
+            target: format!("{}/{name}{query}", self.path),
+            body,
+            range: None,
+        })
+        .await
     }
 
     /// Makes a request, with further tries if the bucket does not answer. S3's requests can be repeated.
-    async fn patiently(
-        &self,
-        call: impl Fn() -> Result<ApiCall, String>,
-    ) -> Result<ApiAnswer, String> {
+    async fn patiently(&self, request: &S3Request<'_>) -> Result<ApiAnswer, String> {
         let mut pause = PAUSE;
         for _ in 1..TRIES {
-            match self.ask(call()?).await {
-                Err(ApiError::Unreachable(_)) => tokio::time::sleep(pause).await,
-                Err(ApiError::Limited { wait_ms }) => {
-                    tokio::time::sleep(pause.max(Duration::from_millis(wait_ms))).await;
+            match self.ask(request).await {
+                // A certificate does not mend itself.
+                Err(ApiError::Unreachable(why)) if !why.contains("certificate") => {
+                    tokio::time::sleep(pause).await;
                 }
                 done => return done.map_err(|error| error.to_string()),
             }
             pause *= 2;
         }
-        self.ask(call()?).await.map_err(|error| error.to_string())
+        self.ask(request).await.map_err(|error| error.to_string())
     }
 
-    async fn ask(&self, call: ApiCall) -> Result<ApiAnswer, ApiError> {
-        let answer = self.api.send(call).await?;
-        if answer.status.is_success() {
+    async fn ask(&self, request: &S3Request<'_>) -> Result<ApiAnswer, ApiError> {
+        let answer = self.api.send(self.signed(request).await?).await?;
+        let (status, code) = (answer.status, || element(&answer.body, "Code"));
+        // The end of an upload may fail after its status 200 was sent.
+        if status.is_success() && (request.method != "POST" || code().is_none()) {
             return Ok(answer);
         }
-        let status = answer.status;
         let details = ["Code", "Message"].iter().filter_map(|name| element(&answer.body, name));
         let why =
             details.fold(status.to_string(), |why, details| format!("{why}: {}", quoted(&details)));
-        if status.is_server_error() || status.as_u16() == 429 {
+        let passes = matches!(
+            code().as_deref(),
+            Some("RequestTimeout" | "InternalError" | "SlowDown" | "ServiceUnavailable")
+        );
+        if passes || status.is_server_error() || status.as_u16() == 429 {
             Err(ApiError::Unreachable(why))
         } else {
             Err(ApiError::Refused(why))
@@ -152,22 +251,28 @@ impl S3Bucket {
     }
 
     /// A request with Signature Version 4, which covers the body.
-    fn signed(
-        &self,
-        method: &str,
-        name: &str,
-        query: &str,
-        body: &Bytes,
-    ) -> Result<ApiCall, String> {
-        let target = if query.is_empty() { format!("/{name}") } else { format!("/{name}?{query}") };
-        let call = match method {
-            "GET" => ApiCall::get(&target),
-            "PUT" => ApiCall::put(&target).body("application/octet-stream", body.clone()),
-            _ => ApiCall::post(&target).body("application/xml", body.clone()),
+    async fn signed(&self, request: &S3Request<'_>) -> Result<ApiCall, ApiError> {
+        let S3Request { method, target, body, range } = request;
+        let mut call = match *method {
+            "GET" => ApiCall::get(target),
+            "DELETE" => ApiCall::delete(target),
+            "PUT" => ApiCall::put(target).body("application/octet-stream", body.clone()),
+            _ => ApiCall::post(target).body("application/xml", body.clone()),
         };
-        let url = format!("{}{target}", self.url);
-        let request = sigv4::RequestToSign { method, url: &url, headers: &[], body };
-        self.signer.sign(call, &request, clock::now_ms())
+        // A bucket with Object Lock takes nothing without this digest.
+        let digest = (*method == "PUT").then(|| STANDARD.encode(Md5::digest(body)));
+        let headers = [("content-md5", digest.as_deref()), ("range", *range)];
+        let headers: Vec<_> =
+            headers.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+        for (name, value) in &headers {
+            call = call.header(name, value);
+        }
+        let credentials = self.credentials.current(&self.region).await?;
+        let signer =
+            Signer { credentials, region: self.region.clone(), service: "s3", settings: signing };
+        let url = format!("{}{target}", self.origin);
+        let request = sigv4::RequestToSign { method, url: &url, headers: &headers, body };
+        signer.sign(call, &request, clock::now_ms()).map_err(ApiError::Refused)
     }
 }
 
@@ -195,12 +300,16 @@ fn part(file: &File, from: u64, length: u64) -> Result<Bytes, String> {
     read().map_err(|error| error.to_string())
 }
 
-/// The text of the first XML element with this name. The elements that are read here have no attributes or entities.
+/// The texts of the XML elements with this name. The elements that are read here have no attributes.
+fn elements(body: &[u8], name: &str) -> Vec<String> {
+    let (body, end) = (String::from_utf8_lossy(body), format!("</{name}>"));
+    let text =
+        |rest: &str| Some(quick_xml::escape::unescape(rest.split_once(&end)?.0).ok()?.into_owned());
+    body.split(&format!("<{name}>")).skip(1).filter_map(text).collect()
+}
+
 fn element(body: &[u8], name: &str) -> Option<String> {
-    let body = str::from_utf8(body).ok()?;
-    let (_, rest) = body.split_once(&format!("<{name}>"))?;
-    let (text, _) = rest.split_once(&format!("</{name}>"))?;
-    Some(text.into())
+    elements(body, name).into_iter().next()
 }
 
 #[cfg(test)]

@@ -11,7 +11,14 @@ fn member(id: u64) -> MemberStatus {
         admin: String::new(),
     };
     // It may not answer, because its last report counts.
-    MemberStatus { member, voter: id < 3, matched: None, lag: None, reachable: false }
+    MemberStatus {
+        member,
+        voter: id < 3,
+        matched: None,
+        lag: None,
+        reachable: false,
+        failure: None,
+    }
 }
 
 fn after(commands: &[Command]) -> State {

@@ -1,23 +1,24 @@
 //! One node: it opens its stores, listens, and connects the parts with each other.
+#![forbid(unsafe_code)]
 
 mod data_dir;
+mod first_start;
 mod parts;
 
 use std::net::SocketAddr;
-use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use cluster::durable;
-use cluster::{Clock, PeerTls, Raft, Role, Timing};
+use cluster::{Clock, Raft, Role, Timing};
 use state::packed::Packed;
-use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use api::AdminApi;
 use base::clock;
+use base::http::Authorities;
 use base::task;
 use config::{ChannelConfig, Config, Millis};
 use connectors::PushTarget;
@@ -30,7 +31,7 @@ use node::inbox::accept::Intake;
 use node::inbox::delivery::{WebhookAction, deliver};
 use node::inbox::submit;
 use node::inbox::{self, Inbox};
-use node::listen;
+use node::listen::{self, Listener};
 use node::members;
 use node::metrics::NodeMetrics;
 use node::poll::{self, Poller};
@@ -44,8 +45,10 @@ use node::replica::history;
 use node::replica::versions;
 use node::replica::{Replica, Shared};
 use node::sqs::{self, Consumer, MessageHandler, MessageResult};
+use node::tls::{ListenerTls, NodeTls};
 
 use data_dir::DataDir;
+pub use first_start::FirstStart;
 pub use parts::NodeParts;
 
 /// How long requests and tasks in progress may take at a stop. Leadership is handed over in any case.
@@ -74,7 +77,7 @@ pub struct Node {
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The node cannot listen on an address.
-    #[error("cannot listen for {what} on {address}: {source}")]
+    #[error("cannot listen for {what} on {address}: {source}{}", listen_cure(source))]
     Listen {
         /// Webhooks or the API.
         what: &'static str,
@@ -91,14 +94,9 @@ pub enum StartError {
         /// The reason.
         why: String,
     },
-    /// A certificate cannot be read.
-    #[error("peer_tls: cannot read {file}: {source}")]
-    Certificate {
-        /// The file.
-        file: String,
-        /// The error of the system.
-        source: std::io::Error,
-    },
+    /// A certificate cannot be used.
+    #[error("{0}")]
+    Certificate(String),
     /// The inbox cannot be opened.
     #[error("the inbox: {0}")]
     Inbox(#[from] durable::DbError),
@@ -110,22 +108,37 @@ pub enum StartError {
     Cluster(#[from] cluster::NodeStartError),
 }
 
+/// What to do if a port cannot be had, as the end of a sentence.
+#[must_use]
+pub fn listen_cure(error: &std::io::Error) -> &'static str {
+    match error.kind() {
+        std::io::ErrorKind::AddrInUse => ". `ss -ltnp` shows the process that has the port",
+        std::io::ErrorKind::PermissionDenied => {
+            ". A port below 1024 needs CAP_NET_BIND_SERVICE, as the package's unit has it"
+        }
+        std::io::ErrorKind::AddrNotAvailable => ". This machine has no such address",
+        _ => "",
+    }
+}
+
 impl Node {
     /// Starts a node. It answers webhooks with 503 until it is part of a cluster.
     pub async fn start(config: Config) -> Result<Self, StartError> {
         let config = Arc::new(config);
         let dir = &config.node.data_dir;
         let data_dir = DataDir::claim(&config)?;
-        let public = listen("webhooks", config.listen.public)?;
-        let api = listen("the API", config.listen.admin)?;
+        follow_outgoing(&config).map_err(StartError::Certificate)?;
+        let tls = NodeTls::open(&config).map_err(StartError::Certificate)?;
+        let public = listen("webhooks", config.listen.public, &tls.public)?;
+        let api = listen("the API", config.listen.admin, &tls.admin)?;
         let measures = Arc::new(NodeMetrics::new());
         let bounds = bounds(&config.ingest);
         let inbox = Inbox::open(&dir.join("inbox"), config.node.id, bounds, Arc::clone(&measures))?;
         let replica: Shared =
             Arc::new(RwLock::new(Replica::open(&dir.join("state"), Arc::clone(&measures))?));
         let keys = data_dir.keys()?;
-        let raft = take_part(&config, &replica, &measures, Arc::clone(&keys)).await?;
-        let addresses = (public.local_addr(), api.local_addr());
+        let raft = take_part(&config, &replica, &measures, Arc::clone(&keys), &tls).await?;
+        let addresses = (public.socket.local_addr(), api.socket.local_addr());
         let (tasks, stopping) = (TaskTracker::new(), CancellationToken::new());
         let stop = || stopping.child_token();
         let (id, outstanding) = (config.node.id, config.raft.segments_outstanding);
@@ -143,6 +156,8 @@ impl Node {
         task::spawn_in(&tasks, inbox::deferred::run(inbox.clone(), member.clone(), stop()));
         task::spawn_in(&tasks, members::run(raft.clone(), Arc::clone(&measures), stop()));
         task::spawn_in(&tasks, escrow::grants::run(member.clone(), stop()));
+        let first = FirstStart::take(dir.clone(), raft.clone(), config.member());
+        task::spawn_in(&tasks, stop().run_until_cancelled_owned(first));
         let (on_time, removed) = (Arc::clone(&clock), raft.removed());
         let escrow =
             Escrow::new(member.clone(), inbox.clone(), on_time, removed, Arc::clone(&measures));
@@ -156,6 +171,7 @@ impl Node {
             measures,
             vault: Vault::new(keys, member.clone()),
             topics: TopicsClient::start(member, &tasks, stop()),
+            tls,
             turns: api::Turns::default(),
             order_directory: Arc::default(),
             attention: api::attention::AttentionCache::default(),
@@ -164,10 +180,8 @@ impl Node {
         let is_stopping = Arc::clone(&admin.is_stopping);
         let parts = NodeParts::start(admin, clock, public, api, tasks.clone(), stop()).await;
         let parts = Arc::new(parts);
-        task::spawn_in(
-            &tasks,
-            stop().run_until_cancelled_owned(Arc::clone(&parts).follow_connections()),
-        );
+        let follow = Arc::clone(&parts).follow_connections();
+        task::spawn_in(&tasks, stop().run_until_cancelled_owned(follow));
         tasks.close();
         Ok(Self {
             public: addresses.0.unwrap_or(config.listen.public),
@@ -347,12 +361,14 @@ async fn take_part(
     replica: &Shared,
     measures: &NodeMetrics,
     keys: Arc<ClusterKeys>,
+    tls: &NodeTls,
 ) -> Result<Raft, StartError> {
     let on_sync = Some(measures.syncs("log"));
     let on_keys: Option<cluster::KeyExchange> = Some(Arc::new(move |theirs| {
         keys.import(&String::from_utf8_lossy(theirs)).map(|()| keys.export().into_bytes())
     }));
-    let cluster_config = cluster::ClusterConfig { on_sync, on_keys, ..cluster_config(config)? };
+    let cluster_config =
+        cluster::ClusterConfig { on_sync, on_keys, tls: tls.peer(), ..cluster_config(config) };
     let raft = Raft::start(cluster_config, Arc::clone(replica)).await?;
     let replica = Arc::clone(replica);
     // The first reader of data of release 0.1 converts them, which takes seconds for a million SKUs.
@@ -375,19 +391,25 @@ fn router(config: &Config, replica: &Shared) -> Router {
     })
 }
 
-fn listen(what: &'static str, address: SocketAddr) -> Result<TcpListener, StartError> {
-    listen::on(address).map_err(|source| StartError::Listen { what, address, source })
+fn listen(
+    what: &'static str,
+    address: SocketAddr,
+    tls: &ListenerTls,
+) -> Result<Listener, StartError> {
+    listen::on(address, tls.clone()).map_err(|source| StartError::Listen { what, address, source })
 }
 
-/// The certificates in a config.
-fn peer_tls(config: &Config) -> Result<Option<PeerTls>, StartError> {
-    let Some(files) = &config.peer_tls else { return Ok(None) };
-    let read = |path: &Path| {
-        let file = path.display().to_string();
-        std::fs::read(path).map_err(|source| StartError::Certificate { file, source })
-    };
-    let (ca, cert, key) = (read(&files.ca)?, read(&files.cert)?, read(&files.key)?);
-    Ok(Some(PeerTls { ca, cert, key }))
+/// Reads the authorities that a config adds to the system's.
+pub fn outgoing_authorities(config: &Config) -> Result<Authorities, String> {
+    let own = config.outgoing.ca.as_deref().map(Authorities::read).transpose();
+    own.map(Option::unwrap_or_default).map_err(|why| format!("outgoing.ca: {why}"))
+}
+
+/// Has all outgoing calls of this process follow a config.
+fn follow_outgoing(config: &Config) -> Result<(), String> {
+    outgoing_authorities(config)?.trust();
+    config::allow_plain_http(&config.outgoing.plain_http);
+    Ok(())
 }
 
 /// The time after which a silent leader is replaced. Without a setting, it is about two seconds with the default
@@ -402,10 +424,9 @@ fn timing(raft: &config::RaftConfig) -> Timing {
     Timing { heartbeat_ms, election_ms_min, election_ms_max }
 }
 
-fn cluster_config(config: &Config) -> Result<cluster::ClusterConfig, StartError> {
+fn cluster_config(config: &Config) -> cluster::ClusterConfig {
     let raft = &config.raft;
-    Ok(cluster::ClusterConfig {
-        tls: peer_tls(config)?,
+    cluster::ClusterConfig {
         timing: timing(raft),
         snapshot_every: raft.snapshot_every,
         keep_log: raft.keep_log,
@@ -416,5 +437,5 @@ fn cluster_config(config: &Config) -> Result<cluster::ClusterConfig, StartError>
             config.listen.peer,
             Arc::new(clock::now_ms),
         )
-    })
+    }
 }

@@ -8,12 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::Clock;
-use tokio::net::TcpListener;
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::{STOP, Sources, peer_tls, router};
+use super::{STOP, Sources, follow_outgoing, outgoing_authorities, router};
 use api::AdminApi;
 use base::task;
 use config::{ChannelConfig, Config, SettingScope, WrittenSettings};
@@ -21,6 +20,7 @@ use node::backup;
 use node::inbox::accept::Intake;
 use node::leader::chores;
 use node::leader::velocity;
+use node::listen::Listener;
 use node::queue::endpoint::{self, Endpoint};
 use node::replica::agreed::ClusterView as _;
 use node::replica::versions;
@@ -67,6 +67,7 @@ enum PartName {
     Velocities,
     Backups,
     Attention,
+    Certificates,
 }
 
 struct RunningPart {
@@ -96,6 +97,7 @@ impl PartName {
             (Self::Velocities, settings(&["allocation"])),
             (Self::Backups, settings(&["backup"])),
             (Self::Attention, settings(&["notify", "channel", "backup"])),
+            (Self::Certificates, settings(&["peer_tls", "admin_tls", "public_tls"])),
         ];
         channels.chain(endpoints).chain(others).collect()
     }
@@ -106,8 +108,8 @@ impl NodeParts {
     pub(super) async fn start(
         admin: AdminApi,
         clock: Clock,
-        public: TcpListener,
-        api: TcpListener,
+        public: Listener,
+        api: Listener,
         tasks: TaskTracker,
         stop: CancellationToken,
     ) -> Self {
@@ -139,17 +141,32 @@ impl NodeParts {
         self.webhooks.borrow().config.ready.stop_delay.duration()
     }
 
-    /// Switches to another config, and logs which settings need a restart or the API. After an error, the old config
-    /// stays in use.
-    pub async fn reload(&self, mut config: Config) -> Result<(), String> {
+    /// Switches to a config that was read again, and logs which settings need a restart or the API. After an error, the old
+    /// config stays in use.
+    pub async fn reload(&self, read: Result<Config, String>) -> Result<(), String> {
+        let outcome = async { self.take_over(read?).await }.await;
+        self.admin
+            .measures
+            .fitness
+            .reloaded(outcome.as_ref().err().map(|why| why.replace('\n', "; ")));
+        outcome
+    }
+
+    async fn take_over(&self, mut config: Config) -> Result<(), String> {
         let mut running = self.running.lock().await;
         let before = running.file.clone();
         let has_tls = before.peer_tls.is_some();
-        if has_tls && let Some(pem) = peer_tls(&config).map_err(|error| error.to_string())? {
-            self.admin.raft.renew_certificates(&pem).map_err(|error| error.to_string())?;
+        let turns_tls = has_tls != config.peer_tls.is_some();
+        (config.node, config.listen) = (before.node.clone(), before.listen.clone());
+        config.raft = before.raft.clone();
+        if turns_tls {
+            config.peer_tls.clone_from(&before.peer_tls);
         }
+        outgoing_authorities(&config)?;
+        self.admin.tls.reload(&config, &self.admin.raft)?;
+        follow_outgoing(&config)?;
         let keys = |changed: BTreeSet<String>, scope| {
-            let keys = changed.into_iter().filter(|key| scope_of(key, has_tls, &config) == scope);
+            let keys = changed.into_iter().filter(|key| scope_of(key, turns_tls) == scope);
             keys.collect::<Vec<_>>().join(", ")
         };
         let changed = || before.written.changed(&config.written);
@@ -165,11 +182,6 @@ impl NodeParts {
         let start_keys = keys(running.started.changed(&config.written), SettingScope::Start);
         if !start_keys.is_empty() {
             tracing::warn!(keys = start_keys, "these settings need a restart of this node");
-        }
-        (config.node, config.listen) = (before.node.clone(), before.listen.clone());
-        config.raft = before.raft.clone();
-        if has_tls != config.peer_tls.is_some() {
-            config.peer_tls.clone_from(&before.peer_tls);
         }
         running.file = config;
         self.switch(&mut running).await;
@@ -303,6 +315,12 @@ impl NodeParts {
                 let admin = AdminApi { config: Arc::clone(config), ..self.admin.clone() };
                 task::spawn_in(tasks, Box::pin(api::attention::run(admin, stop())));
             }
+            PartName::Certificates => {
+                task::spawn_in(
+                    tasks,
+                    Box::pin(self.admin.tls.clone().run(Arc::clone(config), raft.clone(), stop())),
+                );
+            }
             PartName::Backups => {
                 task::spawn_in(
                     tasks,
@@ -314,8 +332,8 @@ impl NodeParts {
 }
 
 /// The time from which a changed key applies. A node decides only at its start whether it uses TLS between peers.
-fn scope_of(key: &str, has_tls: bool, config: &Config) -> SettingScope {
-    if key.starts_with("peer_tls.") && has_tls != config.peer_tls.is_some() {
+fn scope_of(key: &str, turns_tls: bool) -> SettingScope {
+    if key.starts_with("peer_tls.") && turns_tls {
         return SettingScope::Start;
     }
     SettingScope::of(key)

@@ -1,0 +1,101 @@
+//! The cluster's own certificate authority.
+
+use std::time::Duration;
+
+use rcgen::{
+    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    KeyUsagePurpose, PublicKeyData as _,
+};
+use state::Millis;
+use state::limits::{DAY_MS, HOUR_MS};
+
+use super::identity::chain;
+
+/// The life of a new authority. Its certificate is copied to people's machines, and cannot renew itself there.
+const AUTHORITY_MS: Millis = 30 * 365 * DAY_MS;
+
+/// A certificate and its key as PEM.
+pub struct PemPair {
+    /// The certificate.
+    pub cert: String,
+    /// Its private key. Never log it.
+    pub key: String,
+}
+
+/// An authority with its key.
+pub struct Authority {
+    issuer: Issuer<'static, KeyPair>,
+    /// Its certificate as DER.
+    pub der: Vec<u8>,
+}
+
+/// Makes a certificate valid from a little before `now`, for a peer whose clock is behind.
+fn last(params: &mut CertificateParams, now: Millis, life: Millis) {
+    let at = |ms| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_millis(ms);
+    params.not_before = at(now.saturating_sub((life / 10).min(HOUR_MS)));
+    params.not_after = at(now + life);
+}
+
+impl Authority {
+    /// Creates an authority.
+    pub fn create(now: Millis) -> Result<PemPair, String> {
+        let key = KeyPair::generate().map_err(|error| error.to_string())?;
+        Ok(PemPair { cert: Self::self_signed(&key, now)?, key: key.serialize_pem() })
+    }
+
+    /// A certificate that stands for the one that [`create`](Self::create) has made with a key.
+    pub fn certificate_of(key: &[u8], now: Millis) -> Result<Vec<u8>, String> {
+        let key =
+            KeyPair::from_pem(&String::from_utf8_lossy(key)).map_err(|error| error.to_string())?;
+        Self::self_signed(&key, now).map(Into::into)
+    }
+
+    fn self_signed(key: &KeyPair, now: Millis) -> Result<String, String> {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, "stockraft cluster authority");
+        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        last(&mut params, now, AUTHORITY_MS);
+        params.self_signed(key).map(|cert| cert.pem()).map_err(|error| error.to_string())
+    }
+
+    /// Finds the authority of a key among some certificates. There are two while one replaces the other.
+    pub fn open(certificates: &[u8], key: &[u8]) -> Result<Self, String> {
+        let key = KeyPair::from_pem(&String::from_utf8_lossy(key))
+            .map_err(|_| "it is no private key in PKCS#8 form")?;
+        let is_its = |der: &[u8]| {
+            let parsed = x509_parser::parse_x509_certificate(der);
+            parsed.is_ok_and(|(_, parsed)| {
+                parsed.public_key().subject_public_key.data == key.der_bytes()
+            })
+        };
+        let own = chain(certificates)?.into_iter().find(|der| is_its(der));
+        let own = own.ok_or("it is the key of another authority")?;
+        let issuer = Issuer::from_ca_cert_der(&own, key).map_err(|error| error.to_string())?;
+        Ok(Self { issuer, der: own.to_vec() })
+    }
+
+    /// Issues a node's certificate. Peers check only its id. `hosts` are for the clients of its other listeners.
+    pub fn issue(
+        &self,
+        id: u64,
+        hosts: Vec<String>,
+        now: Millis,
+        life: Millis,
+    ) -> Result<PemPair, String> {
+        let issue = || {
+            let names: Vec<String> = std::iter::once(cluster::dns_name(id)).chain(hosts).collect();
+            let (mut params, key) = (CertificateParams::new(names)?, KeyPair::generate()?);
+            params.distinguished_name.push(DnType::CommonName, format!("stockraft node {id}"));
+            params.use_authority_key_identifier_extension = true;
+            params.extended_key_usages =
+                vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+            last(&mut params, now, life);
+            Ok(PemPair {
+                cert: params.signed_by(&key, &self.issuer)?.pem(),
+                key: key.serialize_pem(),
+            })
+        };
+        issue().map_err(|error: rcgen::Error| error.to_string())
+    }
+}

@@ -1,0 +1,72 @@
+//! The step that `stockraft setup` or `stockraft join` leaves to a node's first start.
+//!
+//! It is noted in the data directory and not in the config. A node that lost its disk must not found a second cluster.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use cluster::{InitError, Member, Raft, Role, durable};
+
+const FILE: &str = "first-start";
+const RETRY: Duration = Duration::from_millis(500);
+
+/// The step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FirstStart {
+    /// The node founds a cluster of its own.
+    Found,
+    /// The node was added as a learner. It asks for its vote once it has the log.
+    Vote,
+}
+
+impl FirstStart {
+    const fn word(self) -> &'static str {
+        match self {
+            Self::Found => "found",
+            Self::Vote => "vote",
+        }
+    }
+
+    /// Notes the step in a data directory, and returns the path of the note.
+    pub fn note(self, data_dir: &Path) -> io::Result<PathBuf> {
+        let file = data_dir.join(FILE);
+        durable::write_private(&file, self.word().as_bytes()).map(|()| file)
+    }
+
+    /// Takes the step that is noted in a data directory, if there is one.
+    pub(crate) async fn take(data_dir: PathBuf, raft: Raft, member: Member) {
+        let file = data_dir.join(FILE);
+        let noted = std::fs::read_to_string(&file).unwrap_or_default();
+        let Some(step) = [Self::Found, Self::Vote].into_iter().find(|step| step.word() == noted)
+        else {
+            return;
+        };
+        let mut last = String::new();
+        while let Err(why) = step.try_once(&raft, &member).await {
+            if why != last {
+                tracing::info!(why, "this node has no vote yet");
+            }
+            last = why;
+            tokio::time::sleep(RETRY).await;
+        }
+        tracing::info!("this node is a voter of its cluster");
+        if let Err(error) = std::fs::remove_file(&file).and_then(|()| durable::sync_dir(&data_dir))
+        {
+            tracing::warn!(%error, "{FILE} cannot be removed");
+        }
+    }
+
+    async fn try_once(self, raft: &Raft, member: &Member) -> Result<(), String> {
+        match self {
+            Self::Found => match raft.init(vec![member.clone()]).await {
+                Ok(()) | Err(InitError::AlreadyInitialised) => Ok(()),
+                Err(error) => Err(error.to_string()),
+            },
+            Self::Vote if raft.status().role == Role::Uninitialised => {
+                Err(format!("the leader has not reached it at {}", member.peer))
+            }
+            Self::Vote => raft.promote(member.id).await.map_err(|error| error.to_string()),
+        }
+    }
+}
