@@ -108,7 +108,7 @@ pub enum StartError {
     Cluster(#[from] cluster::NodeStartError),
 }
 
-/// What to do if a port cannot be had, as the end of a sentence.
+/// The cure for a port that cannot be bound, to be appended to its error.
 #[must_use]
 pub fn listen_cure(error: &std::io::Error) -> &'static str {
     match error.kind() {

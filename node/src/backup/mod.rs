@@ -36,7 +36,7 @@ const SCRATCH: &str = "backup";
 const DONE: &str = "backup.done";
 /// The end of a backup's name.
 pub const SUFFIX: &str = ".stockraft";
-/// What follows it while the file is written.
+/// The further suffix of a file that is still being written.
 const UNFINISHED: &str = ".part";
 /// How often the clock is read. It may be set while a backup is awaited.
 const LOOK: Duration = Duration::from_secs(30);
