@@ -236,3 +236,53 @@ tests:
       - { series: 'stockraft_attention_items{instance="a",kind="feed_failing"}', values: 1x70 }
       - { series: 'stockraft_attention_items{instance="a",kind="unlinked"}', values: 1x70 }
     promql_expr_test: [{ expr: *firing , eval_time: 20m, exp_samples: [{ labels: '{alertname="StockraftNeedsAttention"}', value: 1 }] }]
+  - name: a disk hangs
+    interval: 1m
+    input_series:
+      - { series: 'stockraft_sync_unfinished_seconds{instance="a"}', values: 0+60x70 }
+      - { series: 'stockraft_ready{instance="a"}', values: 0x70 }
+    promql_expr_test: [{ expr: *firing , eval_time: 10m, exp_samples: [{ labels: '{alertname="StockraftDiskHangs"}', value: 1 }] }]
+  - name: a full disk stops a backup
+    interval: 1m
+    input_series:
+      - { series: 'stockraft_disk_free_bytes{instance="a"}', values: 1000x70 }
+      - { series: 'stockraft_backup_failing{instance="a"}', values: 1x70 }
+    promql_expr_test: [{ expr: *firing , eval_time: 10m, exp_samples: [{ labels: '{alertname="StockraftDiskLow"}', value: 1 }] }]
+  - name: backups have failed for hours
+    interval: 1m
+    input_series:
+      - { series: 'stockraft_backup_failing{instance="a"}', values: 1x400 }
+      - { series: 'stockraft_backup_due_timestamp_seconds{instance="a"}', values: 1x400 }
+    promql_expr_test: [{ expr: *firing , eval_time: 390m, exp_samples: [{ labels: '{alertname="StockraftBackupOld"}', value: 1 }] }]
+  - name: a node with a foreign certificate is alone
+    interval: 1m
+    input_series:
+      - { series: 'stockraft_has_majority{instance="a"}', values: 0x70 }
+      - { series: 'stockraft_member_certificate_refused{instance="a",node="2"}', values: 1x70 }
+    promql_expr_test: [{ expr: *firing , eval_time: 10m, exp_samples: [{ labels: '{alertname="StockraftCertificateRefused"}', value: 1 }] }]
+  - name: the public certificate has ended
+    interval: 1m
+    input_series:
+      - { series: 'stockraft_ready{instance="a"}', values: 0x70 }
+      - { series: 'stockraft_certificate_start_timestamp_seconds{instance="a"}', values: -3600x70 }
+      - { series: 'stockraft_certificate_end_timestamp_seconds{instance="a"}', values: 0x70 }
+    promql_expr_test: [{ expr: *firing , eval_time: 20m, exp_samples: [{ labels: '{alertname="StockraftNotReady"}', value: 1 }] }]
+  - name: a shop answers 429 to polls too
+    interval: 1m
+    input_series:
+      - { series: 'stockraft_polls_failing{instance="a",channel="shop"}', values: 1x70 }
+      - { series: 'stockraft_listings_waiting_timestamp_seconds{instance="a",channel="shop",reason="due"}', values: 1x70 }
+    promql_expr_test: [{ expr: *firing , eval_time: 30m, exp_samples: [{ labels: '{alertname="StockraftPushesStuck"}', value: 1 }] }]
+  - name: the owner of a shop that is down dies
+    interval: 1m
+    input_series:
+      - { series: 'stockraft_channel_breaker{instance="a",channel="shop"}', values: 2x9 stale }
+      - { series: 'stockraft_channel_breaker{instance="b",channel="shop"}', values: _x11 2x20 }
+    promql_expr_test: [{ expr: *firing , eval_time: 12m, exp_samples: [{ labels: '{alertname="StockraftChannelDown"}', value: 1 }] }]
+  - name: a full table forgets
+    interval: 1m
+    input_series:
+      - { series: 'stockraft_table_entries{instance="a",table="orders"}', values: 100x70 }
+      - { series: 'stockraft_table_entries_limit{instance="a",table="orders"}', values: 100x70 }
+      - { series: 'stockraft_table_entries_forgotten{instance="a",table="orders"}', values: 0+1x70 }
+    promql_expr_test: [{ expr: *firing , eval_time: 10m, exp_samples: [{ labels: '{alertname="StockraftTableForgets"}', value: 1 }] }]

@@ -9,7 +9,7 @@ groups:
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.instance }} does not answer" }
       - alert: StockraftNoMajority
-        expr: stockraft_has_majority == 0
+        expr: stockraft_has_majority == 0 unless on (instance) stockraft_member_certificate_refused == 1
         for: 30s
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.instance }} reaches no majority: stock cannot change" }
@@ -24,6 +24,7 @@ groups:
           unless stockraft_has_majority == 0
           unless stockraft_disk_free_bytes < 1073741824
           unless stockraft_tls_failing == 1
+          unless stockraft_sync_unfinished_seconds >= 30
         for: 5m
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.instance }} takes no webhooks: /readyz says why" }
@@ -52,6 +53,10 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} needs {{ $value | humanizeDuration }} to sync its log" }
+      - alert: StockraftDiskHangs
+        expr: stockraft_sync_unfinished_seconds >= 30
+        labels: { severity: critical }
+        annotations: { summary: "{{ $labels.instance }} has waited {{ $value | humanizeDuration }} for its disk" }
       - alert: StockraftConfigRefused
         expr: stockraft_config_reload_failed == 1
         for: 1m
@@ -62,6 +67,7 @@ groups:
         expr: >-
           stockraft_certificate_end_timestamp_seconds - time()
           < clamp_max((stockraft_certificate_end_timestamp_seconds - stockraft_certificate_start_timestamp_seconds) / 4, 30 * 86400)
+          unless on (instance) ALERTS{alertname="StockraftNotReady"}
         for: 1m
         labels: { severity: warning }
         annotations: { summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} ends soon, or has ended" }
@@ -77,7 +83,7 @@ groups:
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} cannot read or order a certificate" }
       - alert: StockraftBackupFailed
-        expr: stockraft_backup_failing == 1
+        expr: stockraft_backup_failing == 1 unless on (instance) ALERTS{alertname=~"StockraftDiskLow|StockraftBackupOld"}
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} could not make a backup" }
       - alert: StockraftBackupOld
@@ -88,6 +94,8 @@ groups:
       - alert: StockraftChannelDown
         expr: max by (channel) (max_over_time(stockraft_channel_breaker[2m])) == 2 and on (channel) stockraft_channel_breaker > 0
         for: 5m
+        # Another node takes over from a dead owner, and finds the outage again.
+        keep_firing_for: 2m
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.channel }} does not answer: it shows old quantities" }
       - alert: StockraftCredentialsRefused
@@ -113,6 +121,7 @@ groups:
         expr: >-
           max by (channel) (stockraft_polls_failing) == 1
           unless max by (channel) (stockraft_channel_breaker + stockraft_channel_unauthorised) > 0
+          unless on (channel) ALERTS{alertname="StockraftPushesStuck"}
         for: 15m
         labels: { severity: warning }
         annotations: { summary: "Polls of {{ $labels.channel }} fail: a lost webhook is not made up for" }
@@ -144,7 +153,7 @@ groups:
         labels: { severity: warning }
         annotations: { summary: "{{ $value }} SKUs were sold that are not there" }
       - alert: StockraftTableFilling
-        expr: max by (table) (stockraft_table_entries / stockraft_table_entries_limit) >= 0.9
+        expr: max by (table) (stockraft_table_entries / stockraft_table_entries_limit) >= 0.9 unless on (table) ALERTS{alertname="StockraftTableForgets"}
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "The table {{ $labels.table }} is {{ $value | humanizePercentage }} full" }

@@ -16,8 +16,8 @@ use super::{AdminApi, Problem, propose};
 use base::clock::{now_ms, rfc3339};
 use model::page::{ListPage, Paging};
 use model::queue::{
-    Concerned, DELIVERIES_TOPIC, DeadLetterDetails, DeadLetterFilters, DeadLetterOrder,
-    KeptMessage, MessageFilters, Redrive,
+    Concerned, DELIVERIES_TOPIC, DeadDelivery, DeadLetterDetails, DeadLetterFilters,
+    DeadLetterOrder, KeptMessage, MessageFilters, Redrive,
 };
 use node::queue::client::{message_id, parse_message_id};
 use node::replica::history::History;
@@ -105,7 +105,7 @@ pub(super) fn takes(which: &DeadLetterFilters, reason: &str, time: u64) -> bool 
 /// and `delivery`; other filters match none of them. A page may be short or empty although more follow.
 #[utoipa::path(get, path = "/v1/topics/{topic}/dead", operation_id = "list_dead",
     tag = "queue", params(("topic" = String, Path), Paging, DeadLetterFilters, MessageFilters, DeadLetterOrder),
-    responses((status = 200, body = ListPage<DeadLetterDetails>), (status = 404, body = Problem)))]
+    responses((status = 200, body = ListPage<DeadItem>), (status = 404, body = Problem)))]
 pub(super) async fn dead(
     State(admin): State<AdminApi>,
     Path(topic): Path<String>,
@@ -113,10 +113,14 @@ pub(super) async fn dead(
     Query(which): Query<DeadLetterFilters>,
     Query(filter): Query<MessageFilters>,
     Query(order): Query<DeadLetterOrder>,
-) -> Result<axum::response::Response, Problem> {
-    use axum::response::IntoResponse as _;
+) -> Result<Json<ListPage<DeadItem>>, Problem> {
     if topic == DELIVERIES_TOPIC {
-        return Ok(deliveries::dead(&admin, paging, which, filter, order).await?.into_response());
+        let Json(ListPage { items, next }) =
+            deliveries::dead(&admin, paging, which, filter, order).await?;
+        return Ok(Json(ListPage {
+            items: items.into_iter().map(DeadItem::Delivery).collect(),
+            next,
+        }));
     }
     if order.newest_first {
         return Err(Problem::bad_request("newest_first: only the topic `deliveries` takes it"));
@@ -135,10 +139,18 @@ pub(super) async fn dead(
                 key,
                 body,
             };
-            (item, message.bytes)
+            (DeadItem::Message(item), message.bytes)
         })
     });
-    Ok(page.await.map(Json)?.into_response())
+    page.await.map(Json)
+}
+
+/// A message that a group has given up, or in the topic `deliveries` a webhook that could not be applied.
+#[derive(serde::Serialize, utoipa::ToSchema)]
+#[serde(untagged)]
+pub(super) enum DeadItem {
+    Message(DeadLetterDetails),
+    Delivery(DeadDelivery),
 }
 
 /// A dead letter with its body.

@@ -13,7 +13,9 @@ use model::cluster::{HealthFinding, MemberSpec, NodeHealth};
 
 /// Items of each kind that are named.
 const ITEMS_MAX: usize = 3;
-/// The free disk, and the age of an unfinished message, that give a warning. `monitoring/alerts.yml` has the same.
+/// The free disk, the time of a sync, and the age of an unfinished message that give a warning. `monitoring/alerts.yml` has
+/// the same.
+const SYNC_SLOW_MS: u128 = 250;
 const DISK_LOW_BYTES: u64 = 1 << 30;
 const STUCK_MS: u64 = 15 * MINUTE_MS;
 
@@ -29,7 +31,7 @@ pub(super) async fn health(State(admin): State<AdminApi>) -> Result<Json<NodeHea
     // This node's own findings have these, and without a delay.
     let others =
         groups.iter().filter(|group| !matches!(group.kind.as_str(), "no_majority" | "setup"));
-    findings.extend(others.flat_map(of_group));
+    findings.extend(others.flat_map(|group| of_group(group, admin.config.node.id)));
     findings.sort_by_key(|finding| !finding.is_fault);
     let status = admin.raft.status();
     let members = status.members.into_iter().map(|known| known.member);
@@ -76,6 +78,20 @@ fn of_node(admin: &AdminApi) -> Vec<HealthFinding> {
     if free < DISK_LOW_BYTES {
         add(false, &format!("its disk has {} MiB left", free >> 20), "Make the disk larger.");
     }
+    let usual = admin.measures.fitness.usual_sync().as_millis();
+    if usual > SYNC_SLOW_MS {
+        add(
+            false,
+            &format!("its disk needs {usual} ms for a sync"),
+            "Stop what else writes to it, or use a faster one.",
+        );
+    }
+    for channel in admin.measures.fitness.wrongly_signed() {
+        let why = format!(
+            "it has refused a webhook for {channel} with a wrong signature in the last 10 minutes"
+        );
+        add(false, &why, "If the shop sent it, give both the same secret.");
+    }
     let versions = admin.read().state().data().versions.clone();
     if versions.of(node.id) > versions.in_use() {
         add(
@@ -120,15 +136,17 @@ fn of_topics(state: &state::State) -> Vec<HealthFinding> {
     all
 }
 
-fn of_group(group: &AttentionGroup) -> Vec<HealthFinding> {
+fn of_group(group: &AttentionGroup, node: u64) -> Vec<HealthFinding> {
     let is_fault = group.urgent || matches!(group.kind.as_str(), "server" | "backup");
+    // A node that is cut off sees all others fail.
+    let seen =
+        if group.kind == "server" { format!(" Node {node} reports this.") } else { String::new() };
     let named = group.items.iter().map(|item| HealthFinding {
         id: item.id.clone(),
         is_fault,
-        text: item
-            .reason
-            .iter()
-            .fold(item.text.clone(), |text, reason| format!("{text} Reason: {reason}")),
+        text: item.reason.iter().fold(format!("{}{seen}", item.text), |text, reason| {
+            format!("{text} Reason: {reason}")
+        }),
         cure: format!("{} See `{}`.", item.cure, group.command),
     });
     let more =

@@ -14,13 +14,15 @@ use utoipa::ToSchema;
 use super::{AdminApi, Problem, attention};
 use config::Ack;
 use node::metrics::Scrape;
-use node::tls::Purpose;
 
 /// The cure for a config file that was refused at a reload.
 pub(super) const RELOAD_CURE: &str =
     "Correct the file, and have the node reload it. It would not start with this one.";
 /// How long a scrape waits for the list of things that wait for a person.
 const LIST_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The time after which a sync counts as hanging. `monitoring/alerts.yml` has the same.
+const SYNC_HANGS: Duration = Duration::from_secs(30);
 
 /// The state of the process.
 #[derive(Serialize, ToSchema)]
@@ -120,14 +122,16 @@ pub(super) fn obstacles(admin: &AdminApi, needs_leader: bool) -> Vec<Obstacle> {
             Some(_) => {}
         }
     }
-    for status in admin
-        .tls
-        .statuses()
-        .into_iter()
-        .filter(|status| status.purpose == Purpose::Public && status.is_refused)
-    {
+    if let Some(status) = admin.tls.public_status().filter(|status| status.is_refused) {
         let cure = status.cure();
         add(status.fault.unwrap_or_default(), cure);
+    }
+    let unfinished = admin.measures.fitness.unfinished_sync();
+    if unfinished >= SYNC_HANGS {
+        add(
+            format!("its disk has not finished a sync for {} s", unfinished.as_secs()),
+            "Check its disk.",
+        );
     }
     if admin.is_stopping.load(Relaxed) {
         add("this node is about to stop".into(), "Start it again when it has stopped.");

@@ -1,7 +1,6 @@
 //! Mail and chat messages about the things that wait for a person.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
@@ -172,7 +171,7 @@ impl MailConfig {
     }
 
     fn is_loopback(&self) -> bool {
-        self.host() == "localhost" || self.host().parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+        crate::url::is_loopback(self.host())
     }
 
     fn check(&mut self, path: &Path, private: bool, fault: &mut impl FnMut(String)) {

@@ -54,7 +54,11 @@ pub fn is_domain(text: &str) -> bool {
 #[must_use]
 pub fn is_on_loopback(url: &str) -> bool {
     let uri: hyper::Uri = url.parse().unwrap_or_default();
-    let host = uri.host().unwrap_or_default();
+    is_loopback(uri.host().unwrap_or_default())
+}
+
+/// Returns true if a host is this machine.
+pub(crate) fn is_loopback(host: &str) -> bool {
     host == "localhost" || bare(host).parse().is_ok_and(|address: IpAddr| address.is_loopback())
 }
 

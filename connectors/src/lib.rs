@@ -75,6 +75,8 @@ pub fn parse_again(channel: &config::ChannelConfig, topic: &str, body: &[u8]) ->
     headers.insert("x-wc-webhook-topic", topic);
     let facts = |parsed: Parsed| match parsed.understood {
         Understood::Facts(facts) => Some(facts),
+        // The config may name its type by now. Other kinds need their headers to tell.
+        Understood::Ignored(_) if channel.kind == ChannelKind::Generic => Some(Vec::new()),
         Understood::Ignored(_) | Understood::Dead(_) | Understood::Confirm(_) => None,
     };
     let read = facts(parse(channel, &headers, Verified::before(body)));

@@ -8,11 +8,14 @@ use serde::{Deserialize, Serialize};
 use crate::closing::Closure;
 use crate::erp::ErpChannel;
 use crate::limits::{self, DAY_MS};
-use crate::listing::Listing;
+use crate::listing::{Class, Listing};
 use crate::origin::Lane;
 use crate::velocity::Lag;
 use crate::writers::SecondWriter;
 use crate::{Millis, NodeId};
+
+/// One in this many of a day's calls is kept for sales.
+const CALLS_KEPT_FOR_SALES: u64 = 5;
 
 /// The definition of a channel. Seeded from a node's config file at `init`, and changed through the API after that.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,6 +71,14 @@ impl Definition {
     #[must_use]
     pub const fn is_told(&self) -> bool {
         self.pushes && !self.shadow
+    }
+
+    /// Returns true if a push of this class is allowed after so many calls of a day.
+    #[must_use]
+    pub const fn allows(&self, class: Class, spent: u64) -> bool {
+        let kept =
+            if matches!(class, Class::Sale) { 0 } else { self.per_day / CALLS_KEPT_FOR_SALES };
+        self.per_day == 0 || self.per_day.saturating_sub(spent) > kept
     }
 
     /// Returns true if it shows the stock on hand at its location, sold or not. Nobody buys by that number, so it takes
@@ -316,6 +327,12 @@ impl Channel {
     #[must_use]
     pub const fn spent(&self, now: Millis) -> u64 {
         if self.spent.day == now / DAY_MS { self.spent.calls } else { 0 }
+    }
+
+    /// Returns true if today's calls allow a push of this class. The last ones are kept for sales.
+    #[must_use]
+    pub const fn has_calls_for(&self, class: Class, now: Millis) -> bool {
+        self.definition.allows(class, self.spent(now))
     }
 
     /// When pushes can go on, if they only wait for time: after a pause, or on the next day.

@@ -40,8 +40,6 @@ for (const file of readdirSync(dir).filter((name) => name.endsWith(".log"))) {
     const path = paths.find(({ pattern }) => pattern.test(asked))?.path;
     // The document has no operation for these, and their answers say so.
     if (!document.paths[path]?.[method]) continue;
-    // A known gap: these are dead deliveries, and the document describes the dead messages of other topics.
-    if (asked === "/v1/topics/deliveries/dead" && verb === "GET" && status === "200") continue;
     const operation = `${verb} ${path}`;
     answers += 1;
     if (status < 400) succeeded.add(operation);

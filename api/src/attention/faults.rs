@@ -99,8 +99,7 @@ fn add(found: &mut Findings, data: &Data, member: &Member, fault: &NodeFault) {
         }
         FaultSubject::Backup => {
             let text = format!("{} could not make its backup.", server(member));
-            let cure =
-                "Check the section [backup] of its config file. It tries again every 10 minutes.";
+            let cure = "Check the room on its disk, and the section [backup] of its config file. It tries again every 10 minutes.";
             (ItemKind::Backup, node.to_string(), None, text, cure)
         }
         FaultSubject::Setup => {

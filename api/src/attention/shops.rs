@@ -4,7 +4,7 @@ use cluster::NodeStatus;
 use state::channel::Channel;
 use state::connections::Stage;
 use state::limits::{DAY_MS, MINUTE_MS};
-use state::listing::sku_of;
+use state::listing::{Class, sku_of};
 use state::{Millis, State};
 
 use super::findings::{Findings, ItemKind, item, named, product};
@@ -83,7 +83,12 @@ impl ShopCheck<'_> {
         let owner = self.channel.owner.map(|owner| owner.node);
         let is_served = status.members.iter().any(|of| of.reachable && Some(of.member.id) == owner);
         if self.channel.pushed.is_none_or(|pushed| pushed + STUCK_MS < now) {
-            let (fault, cure) = if is_served {
+            let (fault, cure) = if !self.channel.has_calls_for(Class::Return, now) {
+                (
+                    "has used up its calls of today",
+                    "Raise its calls a day if the shop allows more, or wait for midnight UTC.",
+                )
+            } else if is_served {
                 ("takes no quantities", "Check that the shop is up. It is tried again by itself.")
             } else {
                 (

@@ -138,10 +138,10 @@ impl IntoIterator for WriteBatch {
     }
 }
 
-/// Receives the duration of each sync of a database, for metrics. It is called on the thread that writes, so it must not
-/// wait.
+/// Receives `None` when a sync of a database begins, and its duration when it ends, for metrics. It is called on the thread
+/// that writes, so it must not wait.
 #[derive(Clone)]
-pub struct SyncObserver(pub Arc<dyn Fn(Duration) + Send + Sync>);
+pub struct SyncObserver(pub Arc<dyn Fn(Option<Duration>) + Send + Sync>);
 
 impl fmt::Debug for SyncObserver {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -249,12 +249,12 @@ impl Db {
     /// After an error, do not call it again and hope for success: the kernel may have dropped the pages that it could
     /// not write. See [`halt`].
     pub fn make_durable(&self) -> Result<(), DbError> {
+        let observe = |took| self.0.on_sync.get().map(|SyncObserver(observer)| observer(took));
         let began = Instant::now();
-        self.sync()?;
-        if let Some(SyncObserver(observer)) = self.0.on_sync.get() {
-            observer(began.elapsed());
-        }
-        Ok(())
+        observe(None);
+        let synced = self.sync();
+        observe(Some(began.elapsed()));
+        synced
     }
 
     fn sync(&self) -> Result<(), DbError> {

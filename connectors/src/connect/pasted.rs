@@ -1,7 +1,5 @@
 //! Addresses of a merchant's own server, as people paste them.
 
-use std::net::IpAddr;
-
 use hyper::Uri;
 use hyper::header::LOCATION;
 
@@ -11,9 +9,7 @@ use crate::api::{ApiAnswer, quoted};
 /// Returns true if an address names this machine.
 pub(crate) fn is_loopback(address: &str) -> bool {
     let uri: Option<Uri> = address.parse().ok();
-    let host = uri.as_ref().and_then(Uri::host).unwrap_or_default();
-    host == "localhost"
-        || host.trim_matches(['[', ']']).parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+    base::http::is_loopback(uri.as_ref().and_then(Uri::host).unwrap_or_default())
 }
 
 /// The base URL of a site, from the address of one of its pages. `pages` are the parts of a path with which the site's own

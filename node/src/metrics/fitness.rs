@@ -1,7 +1,9 @@
-//! Gauges that say whether this node can do its work: its readiness, its config, and its certificates.
+//! Gauges that say whether this node can do its work: its readiness, its config, its certificates and its disk.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
@@ -23,6 +25,39 @@ struct OfKind {
 
 type Count = Gauge<u64, AtomicU64>;
 
+/// How long a slow sync, and a webhook with a wrong signature, count as recent.
+const RECENT: Duration = Duration::from_secs(600);
+/// The newest sync has one in so many parts of the average.
+const SYNC_WEIGHT: u32 = 16;
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The recent syncs of one store.
+#[derive(Default)]
+pub(super) struct StoreSyncs(Mutex<SyncTimes>);
+
+#[derive(Clone, Copy, Default)]
+struct SyncTimes {
+    /// When the newest one began.
+    began: Option<Instant>,
+    is_running: bool,
+    average: Duration,
+}
+
+impl StoreSyncs {
+    /// Notes the beginning of a sync, or its duration.
+    pub(super) fn note(&self, took: Option<Duration>) {
+        let mut times = lock(&self.0);
+        times.is_running = took.is_none();
+        match took {
+            None => times.began = Some(Instant::now()),
+            Some(took) => times.average = (times.average * (SYNC_WEIGHT - 1) + took) / SYNC_WEIGHT,
+        }
+    }
+}
+
 /// The gauges, and the reason why the config file was not taken over.
 #[derive(Default)]
 pub struct Fitness {
@@ -33,24 +68,66 @@ pub struct Fitness {
     certificate_start: Family<OfCertificate, Count>,
     certificate_end: Family<OfCertificate, Count>,
     attention: Family<OfKind, Count>,
+    sync_unfinished: Count,
+    stores: Mutex<Vec<Arc<StoreSyncs>>>,
+    /// When each channel's last webhook with a wrong signature came.
+    wrong_signatures: Mutex<BTreeMap<String, Instant>>,
 }
 
 impl Fitness {
+    pub(super) fn watch_syncs(&self) -> Arc<StoreSyncs> {
+        let syncs = Arc::default();
+        lock(&self.stores).push(Arc::clone(&syncs));
+        syncs
+    }
+
+    /// The longest of some time over all stores. It gets the syncs of a store, and the time since the newest began.
+    fn longest(&self, time: fn(SyncTimes, Duration) -> Option<Duration>) -> Duration {
+        let stores = lock(&self.stores);
+        let all = stores.iter().map(|store| *lock(&store.0));
+        all.filter_map(|times| time(times, times.began?.elapsed())).max().unwrap_or_default()
+    }
+
+    /// How long the oldest sync that has not ended has taken so far.
+    #[must_use]
+    pub fn unfinished_sync(&self) -> Duration {
+        self.longest(|times, since| times.is_running.then_some(since))
+    }
+
+    /// The average time of the recent syncs of the slowest store.
+    #[must_use]
+    pub fn usual_sync(&self) -> Duration {
+        self.longest(|times, since| (since < RECENT).then_some(times.average))
+    }
+
+    pub(super) fn note_wrong_signature(&self, channel: &str) {
+        lock(&self.wrong_signatures).insert(channel.into(), Instant::now());
+    }
+
+    /// The channels that got a webhook with a wrong signature recently.
+    #[must_use]
+    pub fn wrongly_signed(&self) -> Vec<String> {
+        let mut all = lock(&self.wrong_signatures);
+        all.retain(|_, at| at.elapsed() < RECENT);
+        all.keys().cloned().collect()
+    }
+
     /// Records the outcome of a reload: its fault, or `None`.
     pub fn reloaded(&self, failure: Option<String>) {
         self.reload_failed.set(i64::from(failure.is_some()));
-        *self.reload_failure.lock().unwrap_or_else(PoisonError::into_inner) = failure;
+        *lock(&self.reload_failure) = failure;
     }
 
     /// The fault of the last reload.
     #[must_use]
     pub fn reload_failure(&self) -> Option<String> {
-        self.reload_failure.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.reload_failure).clone()
     }
 
     pub(super) fn count(&self, scrape: &Scrape<'_>) {
         self.ready.set(i64::from(scrape.is_ready));
         self.tls_failing.set(i64::from(scrape.tls.is_failing()));
+        self.sync_unfinished.set(self.unfinished_sync().as_secs());
         self.certificate_start.clear();
         self.certificate_end.clear();
         for status in scrape.tls.statuses() {
@@ -84,6 +161,8 @@ impl Fitness {
         ] {
             to.register(name, help, gauge.clone());
         }
+        let help = "How long the oldest sync to the disk that has not ended has taken so far";
+        to.register("sync_unfinished_seconds", help, self.sync_unfinished.clone());
         let help = "When a certificate of this node became valid";
         to.register("certificate_start_timestamp_seconds", help, self.certificate_start.clone());
         let help = "When a certificate of this node ends";
@@ -93,5 +172,26 @@ impl Fitness {
             "Things that wait for a person, by kind",
             self.attention.clone(),
         );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // A histogram counts only syncs that end, so a disk that hangs would look idle.
+    #[test]
+    fn a_sync_counts_while_it_hangs() {
+        let fitness = Fitness::default();
+        let (log, inbox) = (fitness.watch_syncs(), fitness.watch_syncs());
+        for _ in 0..50 {
+            inbox.note(None);
+            inbox.note(Some(Duration::from_millis(400)));
+        }
+        assert_eq!(fitness.unfinished_sync(), Duration::ZERO);
+        assert!((380..=400).contains(&fitness.usual_sync().as_millis()));
+        log.note(None);
+        std::thread::sleep(Duration::from_millis(2));
+        assert!(fitness.unfinished_sync() > Duration::ZERO);
     }
 }

@@ -490,12 +490,19 @@ impl NodeMetrics {
     #[must_use]
     pub fn syncs(&self, store: &'static str) -> SyncObserver {
         let seconds = self.sync_seconds.get_or_create_owned(&OfStore { store });
-        SyncObserver(Arc::new(move |took| seconds.observe(took.as_secs_f64())))
+        let syncs = self.fitness.watch_syncs();
+        SyncObserver(Arc::new(move |took| {
+            syncs.note(took);
+            took.into_iter().for_each(|took| seconds.observe(took.as_secs_f64()));
+        }))
     }
 
     /// Counts a webhook's answer.
     pub fn answered(&self, channel: &str, status: u16) {
         self.webhooks.get_or_create(&AnswerLabels { channel: channel.into(), status }).inc();
+        if status == hyper::StatusCode::UNAUTHORIZED {
+            self.fitness.note_wrong_signature(channel);
+        }
     }
 
     /// Counts a message that was posted to an endpoint.

@@ -168,7 +168,7 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
     pub(super) fn accept(&self, row: QuantityRow, revision: u64, follows: bool) {
         let since = Instant::now();
         let makes_room = row.quantity < row.from
-            && self.cluster.look(|state| state.takes_split_stock(sku_of(&row.place.sku)));
+            && self.cluster.look(|state| state.data().takes_split_stock(sku_of(&row.place.sku)));
         self.accepted().push(AcceptedPush {
             without: row.from,
             row,

@@ -18,8 +18,6 @@ use super::{LOOK, Pusher};
 use crate::replica::agreed::ClusterView;
 use connectors::QuantityApi;
 
-/// One in this many of a day's calls is reserved for sales.
-const RESERVE: u64 = 5;
 /// After this many rounds for sales, other changes go first once. Sales may never end, and one of them may be stuck.
 const SALES_IN_A_ROW: usize = 4;
 /// Most other changes in a batch of sales. A large batch takes a shop longer.
@@ -158,14 +156,12 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
         if known.is_paused(state.data().now) {
             return None;
         }
-        let per_day = known.definition.per_day;
         let spent = known.spent(state.data().now).saturating_add(self.pace.unreported_calls());
-        match per_day.saturating_sub(spent) {
-            _ if per_day == 0 => Some(Urgency::Slow),
-            0 => None,
-            left if left > per_day / RESERVE => Some(Urgency::Slow),
-            _ => Some(Urgency::Quick),
-        }
+        let allowed = [(Class::Return, Urgency::Slow), (Class::Sale, Urgency::Quick)].into_iter();
+        allowed
+            .filter(|(class, _)| known.definition.allows(*class, spent))
+            .map(|(_, urgency)| urgency)
+            .next()
     }
 
     /// The SKUs that the urgent lane takes next.

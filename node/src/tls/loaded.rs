@@ -281,6 +281,12 @@ impl Certificates {
         let own = self.slots.iter().filter(|(_, slot)| slot.origin != Origin::Shared);
         authority.into_iter().chain(own.map(|(purpose, slot)| slot.status(*purpose, now))).collect()
     }
+
+    /// The purpose of the certificate that a listener shows; `None` if it has no TLS.
+    pub(super) fn serving(&self, listener: Purpose) -> Option<Purpose> {
+        let slot = self.slots.get(&listener)?;
+        Some(if slot.origin == Origin::Shared { Purpose::Peer } else { listener })
+    }
 }
 
 impl Slot {

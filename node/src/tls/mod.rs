@@ -154,6 +154,13 @@ impl NodeTls {
         all
     }
 
+    /// The state of the certificate that the public listener shows, which may be the one for peers.
+    #[must_use]
+    pub fn public_status(&self) -> Option<CertificateStatus> {
+        let purpose = self.state().in_use.serving(Purpose::Public)?;
+        self.statuses().into_iter().find(|status| status.purpose == purpose)
+    }
+
     /// Everything that is wrong with the certificates, or will be soon.
     #[must_use]
     pub fn faults(&self) -> Vec<TlsFault> {
