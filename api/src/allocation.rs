@@ -131,6 +131,7 @@ fn warnings(data: &Data) -> Vec<String> {
         format!("policies[{n}] ({sku:?})")
     };
     let mut taken = vec![0_u64; data.policies.len()];
+    let mut has_stocked = vec![false; data.policies.len()];
     let mut too_large = vec![(0_u64, None); data.policies.len()];
     let mut looked_at = 0;
     for (sku, stock) in data.stock.iter() {
@@ -140,6 +141,9 @@ fn warnings(data: &Data) -> Vec<String> {
         };
         if let Some(taken) = taken.get_mut(n) {
             *taken += 1;
+        }
+        if let Some(has_stocked) = has_stocked.get_mut(n) {
+            *has_stocked |= data.kits.components(sku).is_none();
         }
         let Some(policy) = data.policies.get(n).filter(|policy| policy.mode == Mode::Split) else {
             continue;
@@ -177,6 +181,15 @@ fn warnings(data: &Data) -> Vec<String> {
         }
     }
     for (n, policy) in data.policies.iter().enumerate() {
+        if policy.preorders.entries().next().is_some()
+            && has_stocked.get(n) == Some(&false)
+            && taken.get(n) > Some(&0)
+        {
+            warnings.push(format!(
+                "{}: it matches only kits, which follow the preorders of their components",
+                name(n)
+            ));
+        }
         if let Some(channel) = never_shown(data, policy) {
             warnings.push(format!("{}: end_at is not below max, so {channel} shows 0", name(n)));
         }
@@ -213,7 +226,7 @@ fn closed(data: &Data) -> BTreeMap<(usize, &str), Closed> {
             continue;
         };
         let listing = listing.get();
-        let available = data.available(sku, channel.location_of(&listing));
+        let available = data.available_in(sku, channel.sources_of(&listing));
         let share = if policy.mode == Mode::Split { listing.allocated } else { available };
         if available > 0 {
             let count = counts.entry((n, key.channel())).or_default();

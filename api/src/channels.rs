@@ -9,7 +9,7 @@ use state::limits::{DAY_MS, DEDUP_WINDOW_MAX_MS, MINUTE_MS, NAME_LEN_MAX};
 use state::{Command, Data};
 
 use super::extract::{Json, Path, Query, RequestBody};
-use super::{AdminApi, Problem, erp, places};
+use super::{AdminApi, Problem, erp, locations, places};
 use base::clock::rfc3339;
 use config::{CHANNEL_NAME_RULE, ChannelKind, is_channel_name};
 use model::channels::{CallRate, ChannelDetails, Defined, PauseReason, Polls, Windows};
@@ -109,8 +109,10 @@ fn to_api(d: Definition) -> Defined {
         compares,
         shadow,
         settings,
+        sells_from,
     } = d;
     Defined {
+        sells_from: Some(sells_from),
         kind,
         location,
         home,
@@ -141,8 +143,10 @@ fn to_state(d: Defined) -> Definition {
         compares: _,
         shadow,
         settings,
+        sells_from,
     } = d;
     Definition {
+        sells_from: sells_from.unwrap_or_default(),
         kind,
         location,
         home,
@@ -170,6 +174,7 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
         name: name.into(),
         definition: to_api(channel.definition.clone()),
         places: places::of(&channel.places.known),
+        places_sell_from: channel.places.sums.clone(),
         owner: channel.owner.map(|owner| owner.node),
         backlog: state.due().count(name),
         in_flight: state.flights().count(name),
@@ -211,6 +216,7 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
             .into_iter()
             .chain(channel.places.unknown.iter().map(|place| unplaced(name, place)))
             .chain(warnings(state.data(), name, channel))
+            .chain(locations::left_orders(state, name, channel))
             .chain(closure_notes(state, name, channel))
             .chain(erp::waiting(state, channel))
             .chain(super::connect::notes(admin, state.data(), name))
@@ -362,7 +368,13 @@ pub(super) async fn put(
     if !is_channel_name(&name) {
         return Err(Problem::unprocessable("name", CHANNEL_NAME_RULE));
     }
-    let defined = read_definition(&body)?;
+    let mut defined = read_definition(&body)?;
+    let known =
+        admin.read().state().data().channels.get(&name).map(|of| of.definition.sells_from.clone());
+    match &defined.sells_from {
+        None => defined.sells_from = known,
+        Some(sum) => locations::check_sum(&admin, sum).await?,
+    }
     let has_adapter = admin.config.channel(&name).is_some_and(|channel| channel.api.is_some());
     check(&defined, has_adapter).map_err(|why| Problem::unprocessable("definition", why))?;
     let definition = to_state(defined);

@@ -1,5 +1,6 @@
 //! Results of deliveries: orders as the ledger knows them, and dead letters.
 
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -12,6 +13,7 @@ use state::data::DeadLetter;
 use state::order::Removal;
 use state::queue::ask::QueueAnswer;
 use state::reply::{AnsweredRequest, StoredContent};
+use state::sums::is_sum;
 
 use super::bodies;
 use super::dead_letters::{self, PAGE_BYTES_MAX};
@@ -50,10 +52,21 @@ pub(super) async fn order(
         let implied = line.decided(known.whole);
         let not_restocked = line.removals.values().filter(|(kind, _)| *kind == Removal::NoRestock);
         let sku = line.sku.as_deref().map(|sku| data.names.renames.since(sku, known.renamed));
+        let units = known.places.get(id).cloned().unwrap_or_default().by_location(line).into_iter();
+        let locations: BTreeMap<_, _> =
+            units.map(|(at, of)| (at, of.sold())).filter(|(_, units)| *units > 0).collect();
+        let location = if is_sum(&line.location) {
+            let most = locations.iter().max_by_key(|(_, units)| **units).map(|(at, _)| at);
+            let first = || data.channels.get(&channel)?.sources_of_site(&line.location).first();
+            most.or_else(first).cloned().unwrap_or_default()
+        } else {
+            line.location.clone()
+        };
         let line = OrderLineDetails {
             sku: sku.map(Into::into),
             name: sku.and_then(|sku| data.description(sku).name),
-            location: line.location.clone(),
+            location,
+            locations,
             listing: line.listing.clone(),
             ordered: implied.sold,
             cancelled: implied.cancelled,

@@ -2,7 +2,7 @@
 //!
 //! | modules | hold |
 //! | --- | --- |
-//! | `stock`, `stock_at`, `movements`, `skus`, `lifecycle`, `locations`, `reservations`, `shortfalls` | stock |
+//! | `stock`, `stock_at`, `movements`, `skus`, `lifecycle`, `locations`, `reservations`, `shortfalls`, `preorders` | stock |
 //! | `stock_search`, `stock_days`, `reorder` | sorted lists of SKUs, a SKU by day, and the SKUs that run out next |
 //! | `channels`, `manage`, `places`, `listings`, `allocation`, `pushes`, `drifts`, `explain` | channels and what they show |
 //! | `attention` | everything that waits for a person; mail and chat |
@@ -57,6 +57,7 @@ mod orders;
 mod pages;
 mod parameters;
 mod places;
+mod preorders;
 mod problem;
 mod propose;
 mod pushes;
@@ -277,6 +278,7 @@ fn reading() -> OpenApiRouter<AdminApi> {
         .routes(routes!(reorder::list))
         .routes(routes!(export::reorder::export))
         .routes(routes!(shortfalls::list))
+        .routes(routes!(preorders::list))
         .routes(routes!(notices::list))
         .routes(routes!(attention::list))
         .routes(routes!(locations::get))

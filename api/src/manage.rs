@@ -7,7 +7,7 @@ use state::Command;
 
 use super::extract::{Json, Path, RequestBody};
 use super::pushes::{redefine, shown};
-use super::{AdminApi, Problem, channels};
+use super::{AdminApi, Problem, channels, locations};
 use config::CallLimits;
 use model::channels::ChannelDetails;
 use model::manage::{ChannelEdit, CloseRequest, MissingChannels};
@@ -87,7 +87,11 @@ pub(super) async fn edit(
     {
         return Err(wrong("fetches: the config file of this node names no api for it".into()));
     }
+    locations::check_sum(&admin, edit.sells_from.as_deref().unwrap_or_default()).await?;
     redefine(&admin, &name, |known| {
+        if let Some(sum) = &edit.sells_from {
+            known.sells_from.clone_from(sum);
+        }
         known.rate_milli = rate.unwrap_or(known.rate_milli);
         known.burst = edit.burst.unwrap_or(known.burst);
         known.per_day = edit.per_day.unwrap_or(known.per_day);

@@ -15,7 +15,7 @@ use state::{Data, Millis};
 
 use super::delivery_status::{concerned, shown_since};
 use super::extract::{Json, Path};
-use super::{AdminApi, Problem, orders, view};
+use super::{AdminApi, Problem, orders, preorders, view};
 use base::clock::rfc3339;
 use model::movements::MovementDetails;
 use model::orders::{OrderEvent, OrderWay, ToldChannel};
@@ -46,7 +46,9 @@ pub(super) async fn get(
         let search = BookingSearch { frozen, history, place: &place, order: &order };
         search.way().map_err(|error| Problem::internal(error.to_string()))
     });
-    way.await.map(Json)
+    let mut way = way.await?;
+    preorders::mark(&admin, std::slice::from_mut(&mut way.summary)).await?;
+    Ok(Json(way))
 }
 
 /// The order that a text names.

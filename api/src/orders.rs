@@ -13,7 +13,7 @@ use state::{Data, Millis, Packed};
 
 use super::extract::{Json, Path, Query};
 use super::order_directory::{Candidate, OrderDirectory, Sought};
-use super::{AdminApi, Problem, view};
+use super::{AdminApi, Problem, preorders, view};
 use base::clock::{now_ms, rfc3339};
 use model::orders::{
     CountedOrder, CountedOrders, OrderClosing, OrderFilters, OrderName, OrderSummary,
@@ -250,7 +250,7 @@ fn is_found(data: &Data, place: &OrderPlace, order: &Order, text: &str) -> bool 
 }
 
 /// The units of a SKU that one unit of a line takes.
-fn each(line: &OrderLine, sku: &str) -> i64 {
+pub(super) fn each(line: &OrderLine, sku: &str) -> i64 {
     if line.parts.is_empty() {
         return i64::from(line.sku.as_deref() == Some(sku));
     }
@@ -308,6 +308,7 @@ pub(super) fn summary(data: &Data, place: &OrderPlace, order: &Order) -> OrderSu
         status: status.name().into(),
         placed: rfc3339(order.placed_at()),
         open: order.open(),
+        waits_for_goods: 0,
         products: products.collect(),
         skus: skus.into_keys().map(Into::into).collect(),
         same_sale: order.same_sale.iter().map(name).collect(),
@@ -339,7 +340,7 @@ pub(super) async fn list(
     if let Some(sort) = search.filters.sort.clone() {
         let directory = Arc::clone(&admin.order_directory);
         let page = admin.look(move |frozen, _| search.sorted(frozen, &directory, &sort, &paging));
-        return page.await.map(Json);
+        return with_waits(&admin, page.await?).await;
     }
     let after = paging.cursor.as_deref().map(str::parse::<u64>).transpose();
     let (after, limit) = (after.map_err(|_| view::no_cursor())?, paging.limit());
@@ -354,7 +355,15 @@ pub(super) async fn list(
             search.page(&frozen.data, all, SCANNED_MAX, limit)
         })
     });
-    page.await.map(Json)
+    with_waits(&admin, page.await?).await
+}
+
+async fn with_waits(
+    admin: &AdminApi,
+    mut page: ListPage<OrderSummary>,
+) -> Result<Json<ListPage<OrderSummary>>, Problem> {
+    preorders::mark(admin, &mut page.items).await?;
+    Ok(Json(page))
 }
 
 /// Closes an order: its open units are shipped or freed. The other orders of the same sale are closed with it.

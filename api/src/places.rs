@@ -8,7 +8,7 @@ use state::limits::{NAME_LEN_MAX, PLACES_MAX};
 
 use super::extract::{Json, Path, Query};
 use super::skus::gid;
-use super::{AdminApi, Problem};
+use super::{AdminApi, Problem, locations};
 use connectors::places::ListedPlace;
 use connectors::source::ChannelSource;
 use model::channels::{ChannelPlaces, PlaceListed, PlacesQuery};
@@ -29,7 +29,7 @@ pub(super) async fn get(
         known.ok_or_else(|| admin.no_channel(&channel))?
     };
     let listed = if listed { Some(ask(&admin, &channel, &known).await?) } else { None };
-    Ok(Json(ChannelPlaces { places: of(&known.places.known), listed }))
+    Ok(Json(ChannelPlaces { listed, ..details(&known) }))
 }
 
 /// Asks the channel for its places, and adds the ledger's locations.
@@ -51,7 +51,7 @@ async fn ask(
     let location = |id: &String| {
         let named = id.parse().ok().and_then(|id: u64| in_config?.get(&id).cloned());
         let own = known.definition.settings.get("location_id") == Some(id);
-        let own = own.then(|| known.definition.location.clone());
+        let own = known.sources_at(None).first().filter(|_| own).cloned();
         let mapped = known.places.known.get(id).cloned();
         mapped.or(named).or(own).filter(|location| !location.is_empty())
     };
@@ -65,15 +65,19 @@ async fn ask(
 /// Sets the ledger's locations of a channel's places.
 ///
 /// An order that names a place takes units from its location. A listing whose `location_id` is a place shows the
-/// quantity at its location. A closed place shows nothing.
+/// quantity at its location, or the sum of its `sells_from`. A closed place shows nothing.
 #[utoipa::path(put, path = "/v1/channels/{channel}/places", operation_id = "put_places",
     tag = "channels", params(("channel" = String, Path)), request_body = ChannelPlaces,
     responses((status = 200, body = ChannelPlaces), (status = 422, body = Problem)))]
 pub(super) async fn put(
     State(admin): State<AdminApi>,
     Path(channel): Path<String>,
-    Json(ChannelPlaces { places, .. }): Json<ChannelPlaces>,
+    Json(ChannelPlaces { mut places, sells_from, .. }): Json<ChannelPlaces>,
 ) -> Result<Json<ChannelPlaces>, Problem> {
+    for (place, sum) in &sells_from {
+        locations::check_sum(&admin, sum).await?;
+        places.extend(sum.first().map(|first| (place.clone(), Some(first.clone()))));
+    }
     let is_name = |text: &String| (1..=NAME_LEN_MAX).contains(&text.len());
     let is_good = |(place, location): (&String, &Option<String>)| {
         is_name(place) && location.as_ref().is_none_or(is_name)
@@ -82,19 +86,36 @@ pub(super) async fn put(
         let why = format!("places: at most {PLACES_MAX}, each name with 1 to {NAME_LEN_MAX} bytes");
         return Err(Problem::unprocessable("too_long", why));
     }
-    let kind = {
-        let replica = admin.read();
-        let known = replica.state().data().channels.get(&channel);
-        let known = known.map(|known| known.definition.kind.clone());
-        known.ok_or_else(|| admin.no_channel(&channel))?
+    let known = || {
+        admin
+            .read()
+            .state()
+            .data()
+            .channels
+            .get(&channel)
+            .cloned()
+            .ok_or_else(|| admin.no_channel(&channel))
     };
-    let places = places.into_iter().map(|(place, at)| (gid(&kind, "Location", &place), at));
-    let places = places.collect();
-    admin.change(&Command::PutPlaces { channel: channel.clone(), places }).await?;
-    let replica = admin.read();
-    let known = replica.state().data().channels.get(&channel);
-    let places = known.map(|known| of(&known.places.known)).unwrap_or_default();
-    Ok(Json(ChannelPlaces { places, listed: None }))
+    let before = known()?;
+    let (mut named, mut sums) = (BTreeMap::new(), BTreeMap::new());
+    for (place, location) in places {
+        let id = gid(&before.definition.kind, "Location", &place);
+        // A client that knows no sums sends back the first location.
+        let kept = before.places.sums.get(&id).filter(|sum| sum.first() == location.as_ref());
+        let sum = sells_from.get(&place).or(kept).filter(|sum| sum.len() > 1);
+        sums.extend(sum.map(|sum| (id.clone(), sum.clone())));
+        named.insert(id, location);
+    }
+    admin.change(&Command::PutPlaces { channel: channel.clone(), places: named, sums }).await?;
+    Ok(Json(details(&known()?)))
+}
+
+fn details(channel: &state::channel::Channel) -> ChannelPlaces {
+    ChannelPlaces {
+        places: of(&channel.places.known),
+        sells_from: channel.places.sums.clone(),
+        listed: None,
+    }
 }
 
 /// Places with their locations; null for a closed one.

@@ -119,12 +119,15 @@ impl Forecast {
         let left_ms = days_left.map(|days| days.unsigned_abs().saturating_mul(DAY_MS / 1000));
         let runs_out =
             left_ms.and_then(|left_ms| self.calendar.day(self.now.saturating_add(left_ms)));
-        let texts = stock.texts();
+        let (texts, levels) =
+            (stock.texts(), stock.levels.iter().filter(|_| stock.levels.len() > 1));
         ReorderLine {
             sku: sku.to_string(),
             name: texts.name.known(),
             picture: texts.picture.known(),
             available: stock.available(),
+            locations: levels.map(|(at, level)| (at.to_string(), level.available())).collect(),
+            preordered: data.preordered(sku, stock).into_values().sum(),
             incoming,
             sales_per_day: view::rounded(sales, 1e6),
             is_new,

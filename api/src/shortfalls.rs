@@ -1,5 +1,6 @@
 //! `/v1/shortfalls`: units that were sold and are not there, and the orders that wait for them.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
@@ -7,8 +8,7 @@ use axum::extract::State;
 use state::Data;
 use state::kits::Parts;
 use state::ledger::{Movement, MovementKind};
-use state::notices::shortfalls;
-use state::order::OrderLine;
+use state::order::{LinePlaces, OrderLine};
 use state::skus::is_of_merge;
 
 use super::extract::{Json, Query};
@@ -26,7 +26,7 @@ const PAGE_LINES_MAX: usize = 50_000;
 
 /// SKUs and locations with more sold units than stock, with the orders that caused it.
 ///
-/// An entry disappears when stock arrives or the orders are cancelled.
+/// Pre-orders count only if no goods are expected for them. An entry disappears when stock arrives or the orders are cancelled.
 #[utoipa::path(get, path = "/v1/shortfalls", operation_id = "list_shortfalls",
     tag = "stock", params(Paging),
     responses((status = 200, body = ListPage<Shortfall>)))]
@@ -92,10 +92,13 @@ struct OwedSearch<'a> {
 
 impl<'a> OwedSearch<'a> {
     fn new(data: &'a Data, sku: &'a str) -> Self {
-        let short = data.stock.get(sku).map(|stock| shortfalls(stock)).unwrap_or_default();
+        let stock = data.stock.get(sku);
+        let short = stock.map(|stock| data.shortfalls(sku, stock)).unwrap_or_default();
+        let preordered = stock.map(|stock| data.preordered(sku, stock)).unwrap_or_default();
         let found = short.into_iter().map(|(location, units)| {
             let (sku, location, orders) = (sku.to_string(), location.to_string(), Vec::new());
-            (location.clone(), Shortfall { sku, location, units, orders, untraced: units })
+            let untraced = units + preordered.get(location.as_str()).copied().unwrap_or(0);
+            (location.clone(), Shortfall { sku, location, units, orders, untraced })
         });
         let (met, settled) = (BTreeSet::new(), BTreeMap::new());
         Self { data, sku, found: found.collect(), met, settled }
@@ -122,6 +125,9 @@ impl<'a> OwedSearch<'a> {
                 }
             }
         }
+        if self.data.preorders(self.sku).is_some() {
+            self.found.values_mut().for_each(|found| keep_newest(self.data, found));
+        }
         Ok(read)
     }
 
@@ -144,10 +150,11 @@ impl<'a> OwedSearch<'a> {
         match (movement.kind, order) {
             // The sales under a former name say who waits.
             _ if is_of_merge(movement) => {}
-            (MovementKind::Sale, Some((order, id, line))) => {
+            (MovementKind::Sale, Some(BookedLine { order, id, line, places })) => {
                 let met = (location.clone(), channel.clone(), reference.clone()?);
                 (waiting.order, waiting.line) = (Some(order.into()), Some(id.into()));
-                let units = line.moved.net().0 * self.each(line.sku.as_deref(), &line.parts);
+                let here = line.committed_at(places.as_ref()).get(location).copied().unwrap_or(0);
+                let units = here * self.each(line.sku.as_deref(), &line.parts);
                 waiting.quantity = if self.met.insert(met) { units } else { 0 };
             }
             (MovementKind::Sale, None) => {
@@ -182,17 +189,44 @@ impl<'a> OwedSearch<'a> {
     }
 }
 
+/// Leaves out the pre-orders that goods are expected for. Receipts serve the oldest orders, so the newest ones are short.
+fn keep_newest(data: &Data, found: &mut Shortfall) {
+    let placed = |owed: &OwedUnits| {
+        let (channel, order) = owed.channel.as_deref().zip(owed.order.as_deref())?;
+        Some(rfc3339(data.orders.get(&(channel.into(), order.into()))?.get().placed_at()))
+    };
+    found
+        .orders
+        .sort_by_cached_key(|owed| Reverse(placed(owed).unwrap_or_else(|| owed.time.clone())));
+    found.untraced = found.units;
+    found.orders.retain_mut(|owed| {
+        owed.missing = owed.quantity.min(found.untraced);
+        found.untraced -= owed.missing;
+        owed.missing > 0
+    });
+}
+
+/// A line of an order, with the ids of both.
+pub(super) struct BookedLine<'a> {
+    pub(super) order: &'a str,
+    id: &'a str,
+    line: OrderLine,
+    places: Option<LinePlaces>,
+}
+
 /// The order line that a movement belongs to: its reference consists of the ids of the order and the line.
-pub(super) fn order_line<'a>(
-    data: &Data,
-    movement: &'a Movement,
-) -> Option<(&'a str, &'a str, OrderLine)> {
+pub(super) fn order_line<'a>(data: &Data, movement: &'a Movement) -> Option<BookedLine<'a>> {
     let (channel, reference) = (movement.channel.as_ref()?, movement.reference.as_deref()?);
     // Either id may contain a slash.
     reference.match_indices('/').find_map(|(at, slash)| {
         let (order, id) = reference.split_at(at);
         let id = id.strip_prefix(slash)?;
         let mut known = data.orders.get(&(channel.into(), order.into()))?.get();
-        Some((order, id, known.lines.remove(id)?))
+        Some(BookedLine {
+            order,
+            id,
+            line: known.lines.remove(id)?,
+            places: known.places.remove(id),
+        })
     })
 }

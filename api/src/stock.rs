@@ -72,10 +72,13 @@ fn takes(wanted: &SkuFilters, data: &Data, sku: &str) -> bool {
         Some(location) => found.get(location).into_iter().collect(),
         None => found.values().collect(),
     };
+    let is_short = |at: &String| {
+        wanted.location.as_ref().is_none_or(|of| of == at) && view::shortfall(data, sku, at) > 0
+    };
     let available: i64 = here.iter().map(|quantities| quantities.available).sum();
     (wanted.location.is_none() || !here.is_empty())
         && wanted.below.is_none_or(|below| available < below)
-        && (!wanted.shortfall || here.iter().any(|quantities| quantities.shortfall() > 0))
+        && (!wanted.shortfall || found.keys().any(is_short))
 }
 
 /// All SKUs, or those that match the filters, by name or as `sort` says.

@@ -50,8 +50,8 @@ impl Condition {
                 is_low && available() > 0
             }
             Self::Oversold => of_kit().map_or_else(
-                || stock.levels.values().any(|level| level.available() < 0),
-                |all| all.values().any(|at| at.available < 0),
+                || !data.shortfalls(sku, stock).is_empty(),
+                |all| all.keys().any(|at| view::shortfall(data, sku, at) > 0),
             ),
             Self::Unlinked => stock.listings.is_empty() && data.kits.containing(sku).is_empty(),
         }

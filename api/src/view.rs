@@ -131,7 +131,8 @@ pub(super) fn stock(data: &Data, index: u64, sku: &str) -> Option<StockDetails> 
             Entry::Occupied(_) => more_listings.entry(channel).or_default().push(shown),
         }
     }
-    let shortfall = locations.values().map(UnitsByKind::shortfall).sum();
+    let shortfall = locations.keys().map(|at| shortfall(data, sku, at)).sum::<i64>();
+    let preordered = locations.values().map(|at| (-at.available).max(0)).sum::<i64>() - shortfall;
     let as_of = as_of(index, data.now);
     let quotas = quotas(data, sku);
     let overlap = data.overlap(sku);
@@ -155,9 +156,16 @@ pub(super) fn stock(data: &Data, index: u64, sku: &str) -> Option<StockDetails> 
         channels,
         more_listings,
         shortfall,
+        preordered,
         overlap,
         as_of,
     })
+}
+
+/// The units of a SKU or a kit that were sold at a location and are not there, without pre-orders.
+pub(super) fn shortfall(data: &Data, sku: &str, location: &str) -> i64 {
+    let parts = data.stocked_parts(sku).into_iter();
+    parts.map(|(part, each)| -data.covered_at(&part, location).div_euclid(each)).fold(0, i64::max)
 }
 
 /// A number that is counted in parts of a whole, to a hundredth.

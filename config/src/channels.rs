@@ -42,6 +42,9 @@ pub struct ChannelConfig {
     /// The ledger's location whose stock its orders use: the first of `ledger.locations` by default.
     #[serde(default)]
     pub location: String,
+    /// Several locations instead: it shows their sum, and an order takes the first one that can ship all of it.
+    #[serde(default)]
+    pub sells_from: Vec<String>,
     /// The address and credentials of its API. Without them nothing is pushed, fetched or polled.
     pub api: Option<ApiConfig>,
     /// True if quantities are pushed to the channel. With false, it only sends orders. By default all new channels get
@@ -174,6 +177,7 @@ impl ChannelConfig {
             compares: self.kind.compares(self.pushes()),
             shadow: self.shadow,
             settings,
+            sells_from: self.sells_from.clone(),
         }
     }
 
@@ -363,6 +367,7 @@ pub(super) fn check(
         if channel.location.len() > NAME_LEN_MAX {
             at_channel(format!("location: at most {NAME_LEN_MAX} bytes"));
         }
+        channel.definition(0).check_sum().err().into_iter().for_each(&mut at_channel);
         if channel.rate.burst == 0 {
             at_channel("rate.burst must be at least 1".into());
         }

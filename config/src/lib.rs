@@ -58,7 +58,7 @@ pub use log::LOG_FILTER;
 pub use log::{LogConfig, LogFormat};
 pub use notify::{ChatConfig, ChatKind, MailConfig, MailSecurity, NotifyConfig};
 pub use policies::PolicyConfig;
-pub use policies::{Fraction, in_percent};
+pub use policies::{Fraction, PreordersConfig, in_percent};
 pub use queue::{Builtin, EndpointConfig, QueueConfig, Route, TopicConfig};
 pub use secret::{
     Secret, answers_dir, aws_variable, log_filter, log_format, named_secret, named_text,
@@ -440,8 +440,9 @@ impl Config {
         self.notify.check(path, private, fault);
         let main = self.ledger.check(fault);
         for channel in self.channels.iter_mut().filter(|channel| channel.location.is_empty()) {
-            channel.location.clone_from(&main);
+            channel.location.clone_from(channel.sells_from.first().unwrap_or(&main));
         }
+        self.check_sums(&main, fault);
         channels::check(&mut self.channels, path, private, fault);
         queue::check(self, path, private, fault);
         let known: Vec<&str> = self.channels.iter().map(|c| c.name.as_str()).collect();
@@ -449,6 +450,31 @@ impl Config {
             fault(&at, message);
         }
         self.check_node(path, fault);
+    }
+
+    /// Refuses a location in `sells_from` that the file does not name otherwise. A misspelt one would show nothing.
+    fn check_sums(&self, main: &String, fault: &mut impl FnMut(&str, String)) {
+        let plain = self.channels.iter().filter(|channel| channel.sells_from.is_empty());
+        let of_erps =
+            self.channels.iter().flat_map(|of| &of.odoo).flat_map(|odoo| odoo.locations.values());
+        let known =
+            plain.map(|channel| &channel.location).chain(of_erps).chain(&self.ledger.locations);
+        let known: Vec<&str> = known.chain([main]).map(String::as_str).collect();
+        for ChannelConfig { name, sells_from, .. } in &self.channels {
+            for location in sells_from.iter().filter(|location| !known.contains(&location.as_str()))
+            {
+                let near = faults::nearest(location, known.iter().copied());
+                let cure = near.map_or("add it to ledger.locations".into(), |near| {
+                    format!("did you mean {near:?}?")
+                });
+                fault(
+                    "sells_from",
+                    format!(
+                        "channel {name:?}: sells_from: there is no location {location:?}; {cure}"
+                    ),
+                );
+            }
+        }
     }
 
     fn check_node(&mut self, path: &Path, fault: &mut impl FnMut(&str, String)) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-use state::policy::{self, Buffer, Ppm};
+use state::policy::{self, Buffer, Ppm, Preorders};
 use utoipa::ToSchema;
 
 use super::values::Millis;
@@ -57,6 +57,11 @@ pub struct PolicyConfig {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, example = "25%")]
     pub low_share: Option<Fraction>,
+    /// The units that are sold ahead of stock: `incoming`, a part of the incoming ones (`50%`), or a fixed number. For all
+    /// channels, or in `shared` also by channel.
+    #[serde(default, skip_serializing_if = "PreordersConfig::is_nothing")]
+    #[schema(value_type = Value, example = json!({"shopify-eu": "incoming"}))]
+    pub preorders: PreordersConfig,
 }
 
 /// `shared`: every channel shows all available units. `split`: each shows its share.
@@ -88,6 +93,26 @@ pub struct UnitsByChannel(pub policy::Each<i64>);
 impl UnitsByChannel {
     fn is_nothing(&self) -> bool {
         self.0.entries().next().is_none()
+    }
+}
+
+/// The units that are sold ahead of stock, by channel or for all.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct PreordersConfig(pub policy::Each<Preorders>);
+
+impl PreordersConfig {
+    fn is_nothing(&self) -> bool {
+        self.0.entries().next().is_none()
+    }
+
+    /// One value as people write it.
+    #[must_use]
+    pub fn in_words(rule: Preorders) -> String {
+        match rule {
+            Preorders::Incoming(policy::WHOLE_PPM) => INCOMING.into(),
+            Preorders::Incoming(part) => in_percent(part),
+            Preorders::Units(units) => units.to_string(),
+        }
     }
 }
 
@@ -125,6 +150,9 @@ fn read_value<'de, D: Deserializer<'de>, T>(
 const PART: &str = "a part of the whole is a text like \"0.1%\", or a fraction like 0.001";
 const WEIGHTS: &str = "weights are \"velocity\", or whole numbers from 0 up by channel";
 const BUFFER: &str = "a buffer is units (2), a part of the share (\"5%\") or \"auto\"";
+const PREORDERS: &str =
+    "preorders are \"incoming\", a part of the incoming units (\"50%\") or units (20)";
+const INCOMING: &str = "incoming";
 const UNITS: &str = "this is units from 0 up, for all channels or by channel";
 
 /// Parses percent with up to four decimal places, exactly.
@@ -264,6 +292,29 @@ impl Serialize for Buffers {
     }
 }
 
+impl<'de> Deserialize<'de> for PreordersConfig {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let rule = |written: &WrittenValue| match written {
+            WrittenValue::Text(text) if text == INCOMING => {
+                Some(Preorders::Incoming(policy::WHOLE_PPM))
+            }
+            WrittenValue::Text(text) => percent(text).map(Preorders::Incoming),
+            written => units(written).map(Preorders::Units),
+        };
+        read_value(from, PREORDERS, |written| each(written, rule).map(Self))
+    }
+}
+
+impl Serialize for PreordersConfig {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let rule = |rule| match rule {
+            Preorders::Units(units) => WrittenValue::Number(units),
+            Preorders::Incoming(_) => WrittenValue::Text(Self::in_words(rule)),
+        };
+        shown(&self.0, rule).serialize(to)
+    }
+}
+
 impl<'de> Deserialize<'de> for UnitsByChannel {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         read_value(from, UNITS, |written| each(written, units).map(Self))
@@ -295,6 +346,7 @@ impl From<&PolicyConfig> for policy::Policy {
             max: config.max.0.clone(),
             end_at: config.end_at.0.clone(),
             low_share: part(config.low_share),
+            preorders: config.preorders.0.clone(),
         }
     }
 }
@@ -317,6 +369,7 @@ impl From<&policy::Policy> for PolicyConfig {
             max: UnitsByChannel(known.max.clone()),
             end_at: UnitsByChannel(known.end_at.clone()),
             low_share: known.low_share.map(Fraction),
+            preorders: PreordersConfig(known.preorders.clone()),
         }
     }
 }
@@ -362,8 +415,11 @@ mod tests {
             "sku": "TEE-*", "mode": "split", "weights": "velocity", "half_life": "7d", "floor": "5%", "cap": "62.5%",
             "buffers": {"amazon-us": 2, "ebay": "auto", "shopify-eu": "0.0001%"}, "risk": "0.1%", "min": 1,
             "max": {"ebay": 20}, "end_at": {"amazon-us": 1, "ebay": 2}, "low_share": "100%",
+            "preorders": "incoming",
         });
-        let few = json!({"sku": "*", "mode": "shared", "weights": {"ebay": 40}, "buffers": "auto"});
+        let few = json!({
+            "sku": "*", "mode": "shared", "weights": {"ebay": 40}, "buffers": "auto", "preorders": {"ebay": 5, "woo": "50%"},
+        });
         let least = json!({"sku": "*", "mode": "shared", "weights": {}, "buffers": {}});
         for written in [all, few, least] {
             let read: PolicyConfig = serde_json::from_value(written.clone()).unwrap();
@@ -396,6 +452,8 @@ mod tests {
             ("risk", json!(1), "0.001"),
             ("floor", json!("0.00001%"), "\"0.00001%\""),
             ("max", json!({"ebay": -1}), "-1 of ebay"),
+            ("preorders", json!("all"), "\"all\""),
+            ("preorders", json!(-5), "-5"),
             ("half_life", json!("a while"), "no duration"),
         ] {
             let why = with(name, value.clone()).unwrap_err().to_string();

@@ -35,7 +35,7 @@ const CREDENTIALS: [&str; 9] = [
 ];
 /// Keys that say where credentials are sent.
 const ADDRESSES: [&str; 3] = ["api.base_url", "api.token_url", "sqs.queue_url"];
-const LISTS: [&str; 9] = [
+const LISTS: [&str; 10] = [
     "api.marketplaces",
     "ignore",
     "odoo.customers",
@@ -43,6 +43,7 @@ const LISTS: [&str; 9] = [
     "orders.cancelled",
     "orders.original_keys",
     "orders.shipped",
+    "sells_from",
     "sites",
     "sns.topics",
 ];
@@ -92,6 +93,11 @@ impl ChannelSettings {
     #[must_use]
     pub fn is_credential(key: &str) -> bool {
         CREDENTIALS.contains(&key)
+    }
+
+    /// The items of a list.
+    pub fn items(text: &str) -> impl Iterator<Item = &str> {
+        text.split(',').map(str::trim).filter(|item| !item.is_empty())
     }
 
     /// The value of a key.
@@ -206,8 +212,7 @@ fn value_of(key: &str, text: &str) -> Result<Value, String> {
     if !LISTS.contains(&key) {
         return one(text);
     }
-    let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
-    items.map(one).collect::<Result<_, _>>().map(Value::Array)
+    ChannelSettings::items(text).map(one).collect::<Result<_, _>>().map(Value::Array)
 }
 
 #[cfg(test)]

@@ -40,7 +40,8 @@ impl SettingScope {
             | ("ingest", "dedup_window")
             | (
                 "channel",
-                "kind" | "location" | "home" | "rate" | "shadow" | "push" | "dedup_window",
+                "kind" | "location" | "sells_from" | "home" | "rate" | "shadow" | "push"
+                | "dedup_window",
             ) => Self::Cluster,
             ("node" | "listen" | "raft", _)
             | ("ingest", "max_connections" | "inbox_max" | "inbox_keep" | "min_free_disk") => {

@@ -1,5 +1,7 @@
 //! `stockraft channel …`
 
+use std::collections::BTreeMap;
+
 use clap::Subcommand;
 use serde::Serialize;
 
@@ -159,15 +161,16 @@ pub(super) enum ChannelCommand {
     /// Sets the location of a channel's place, such as the shop beside the warehouse. Orders of the place take stock
     /// from it.
     #[command(after_help = "Example:\n  stockraft channel place shopify-eu 70002 counter\n  \
+        stockraft channel place shopify-eu 70003 north main\n  \
         stockraft channel place shopify-eu 70002 --close")]
     Place {
         /// The channel.
         channel: String,
         /// The channel's own id of the place.
         place: String,
-        /// The location in the ledger.
+        /// The location in the ledger, or several for their sum.
         #[arg(required_unless_present = "close", conflicts_with = "close")]
-        location: Option<String>,
+        location: Vec<String>,
         /// Close the place: its listings show 0.
         #[arg(long)]
         close: bool,
@@ -264,9 +267,8 @@ pub(super) async fn run(command: ChannelCommand) -> Result<(), CommandError> {
         ChannelCommand::Compare { channel, target } => erp::compare(&target, &channel).await?,
         ChannelCommand::Count { channel, target } => erp::count(&target, &channel).await?,
         ChannelCommand::Place { channel, place, location, close: _, target } => {
-            let request = ChannelPlaces { places: [(place, location)].into(), listed: None };
-            let call = ApiCall::put(&["v1", "channels", &channel, "places"]).body(&request);
-            show(&target, &ask::<ChannelPlaces>(&target, call).await?, |answer| mapped(answer));
+            let places = [(place, location)].into();
+            show(&target, &put_places(&target, &channel, places).await?, |answer| mapped(answer));
         }
         ChannelCommand::Places { channel, from_channel, target } => {
             let query = PlacesQuery { listed: from_channel };
@@ -295,10 +297,44 @@ pub(super) async fn run(command: ChannelCommand) -> Result<(), CommandError> {
     Ok(())
 }
 
+/// The locations in an argument, which commas divide.
+pub(super) fn locations(text: &str) -> Vec<String> {
+    config::ChannelSettings::items(text).map(Into::into).collect()
+}
+
+/// Sets the locations of some places. A place without any is closed.
+pub(super) async fn put_places(
+    target: &NodeAddress,
+    channel: &str,
+    places: BTreeMap<String, Vec<String>>,
+) -> Result<Answer<ChannelPlaces>, CommandError> {
+    let path = ["v1", "channels", channel, "places"];
+    let (known, mut request) =
+        (ask::<ChannelPlaces>(target, ApiCall::get(&path)).await?, ChannelPlaces::default());
+    for (place, locations) in places {
+        request.places.insert(place.clone(), locations.first().cloned());
+        // A node of release 0.2 refuses this field.
+        if locations.len() > 1 || !known.sells_from.is_empty() {
+            request.sells_from.insert(place, locations);
+        }
+    }
+    ask(target, ApiCall::put(&path).body(&request)).await
+}
+
+/// The locations of a place, if it has any.
+fn sources(answer: &ChannelPlaces, place: &str, first: Option<&String>) -> Option<String> {
+    answer.sells_from.get(place).map(|sum| sum.join(",")).or_else(|| first.cloned())
+}
+
 /// The places of a channel that the ledger knows.
 fn mapped(answer: &ChannelPlaces) -> Rows {
-    let location = |at: &Option<String>| at.clone().unwrap_or_else(|| "(closed)".into());
-    answer.places.iter().map(|(place, at)| vec![place.clone(), location(at)]).collect()
+    let row = |(place, at): (&String, &Option<String>)| {
+        vec![
+            place.clone(),
+            sources(answer, place, at.as_ref()).unwrap_or_else(|| "(closed)".into()),
+        ]
+    };
+    answer.places.iter().map(row).collect()
 }
 
 /// The same, with the places that the channel lists.
@@ -309,8 +345,8 @@ fn places(answer: &ChannelPlaces, channel: &str) -> Rows {
     for place in listed {
         let is_off = place.active == Some(false);
         let is_closed = answer.places.get(&place.id).is_some_and(Option::is_none);
-        let location = match (&place.location, is_closed) {
-            (Some(location), _) => location.clone(),
+        let location = match (sources(answer, &place.id, place.location.as_ref()), is_closed) {
+            (Some(location), _) => location,
             (None, true) => "(closed)".into(),
             (None, false) => {
                 missing = missing.or_else(|| (!is_off).then(|| cell(&place.id)));

@@ -7,7 +7,7 @@ use hyper::StatusCode;
 
 use super::ask::{ask, ask_all, client};
 use super::change::{Consent, confirm};
-use super::output::{cell, progress, show, table};
+use super::output::{cell, line, progress, show, table};
 use super::{CommandError, NodeAddress, channel};
 use base::terminal::say_error;
 use client::{Answer, ApiCall, ClientError};
@@ -46,6 +46,9 @@ pub(super) struct SetArgs {
     /// Whether its orders are fetched and polled.
     #[arg(long, group = "settings", value_parser = ["on", "off"])]
     fetches: Option<String>,
+    /// The locations whose sum it shows, such as main,north. An order takes the first one that can ship all of it.
+    #[arg(long, group = "settings", value_name = "LOCATIONS")]
+    sells_from: Option<String>,
     #[command(flatten)]
     target: NodeAddress,
 }
@@ -113,16 +116,36 @@ pub(super) async fn list(target: &NodeAddress) -> Result<(), CommandError> {
 }
 
 pub(super) async fn set(args: SetArgs) -> Result<(), CommandError> {
-    let SetArgs { channel, rate, burst, per_day, home, no_home, dedup_window, fetches, target } =
-        args;
+    let SetArgs {
+        channel,
+        rate,
+        burst,
+        per_day,
+        home,
+        no_home,
+        dedup_window,
+        fetches,
+        sells_from,
+        target,
+    } = args;
+    let sells_from = sells_from.as_deref().map(channel::locations);
     let dedup_window_ms =
         dedup_window.map(|window| u64::try_from(window.as_millis()).unwrap_or(u64::MAX));
     let fetches = fetches.map(|switch| switch == "on");
-    let edit =
-        ChannelEdit { per_second: rate, burst, per_day, home, no_home, dedup_window_ms, fetches };
+    let edit = ChannelEdit {
+        per_second: rate,
+        burst,
+        per_day,
+        home,
+        no_home,
+        dedup_window_ms,
+        fetches,
+        sells_from,
+    };
     let call = ApiCall::post(&["v1", "channels", &channel, "settings"]).body(&edit);
-    show(&target, &ask::<ChannelDetails>(&target, call).await?, |of| {
-        table!(
+    let changed = ask::<ChannelDetails>(&target, call).await?;
+    show(&target, &changed, |of| {
+        let mut rows = table!(
             [of],
             [
                 name,
@@ -133,8 +156,16 @@ pub(super) async fn set(args: SetArgs) -> Result<(), CommandError> {
                 definition.dedup_window_ms,
                 definition.fetches
             ]
-        )
+        );
+        let sources = ["sells_from".into(), cell(&of.definition.sources().join(","))];
+        rows.iter_mut().zip(sources).for_each(|(row, sources)| row.push(sources));
+        rows
     });
+    changed
+        .notes
+        .iter()
+        .filter(|_| edit.sells_from.is_some())
+        .for_each(|note| say_error(&line(note)));
     Ok(())
 }
 

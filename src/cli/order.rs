@@ -162,7 +162,7 @@ async fn close(
 }
 
 fn orders(orders: &[Answer<OrderSummary>]) -> Rows {
-    let row = |order: &Answer<OrderSummary>| {
+    let row = |summary: &Answer<OrderSummary>| {
         let OrderSummary {
             channel,
             order,
@@ -174,7 +174,7 @@ fn orders(orders: &[Answer<OrderSummary>]) -> Rows {
             note,
             number,
             ..
-        } = &**order;
+        } = &**summary;
         let same_sale: Vec<String> = same_sale.iter().map(ToString::to_string).collect();
         let (skus, same_sale) = (some_of(skus), some_of(&same_sale));
         vec![
@@ -186,7 +186,7 @@ fn orders(orders: &[Answer<OrderSummary>]) -> Rows {
             cell(open),
             skus,
             same_sale,
-            cell(note),
+            cell(&note.clone().or_else(|| waits(summary))),
         ]
     };
     let header = headings(&[
@@ -203,8 +203,14 @@ fn orders(orders: &[Answer<OrderSummary>]) -> Rows {
     std::iter::once(header).chain(orders.iter().map(row)).collect()
 }
 
+/// The note of an order that was sold ahead of stock.
+fn waits(order: &OrderSummary) -> Option<String> {
+    (order.waits_for_goods > 0).then(|| format!("waits for goods: {}", order.waits_for_goods))
+}
+
 fn way_rows(way: &OrderWay) -> Rows {
-    let order = table!([&way.summary], [channel, order, number, status, placed, open, note]);
+    let mut order = table!([&way.summary], [channel, order, number, status, placed, open, note]);
+    order.extend(waits(&way.summary).map(|note| vec![note]));
     let mut events = table!(&way.events, [kind, received, time, units, delivery, reason]);
     if !way.complete {
         events.extend([

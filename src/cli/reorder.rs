@@ -51,5 +51,16 @@ pub(super) async fn run(args: ReorderArgs) -> Result<(), CommandError> {
 }
 
 fn lines(lines: &[Answer<ReorderLine>]) -> Rows {
-    table!(lines, [sku, available, incoming, sales_per_day, is_new, runs_out, to_order, name])
+    let mut rows =
+        table!(lines, [sku, available, incoming, sales_per_day, is_new, runs_out, to_order]);
+    // Most ledgers have no pre-orders and one location. The name comes last, because it has spaces.
+    let columns = [
+        lines.iter().any(|line| line.preordered > 0).then(|| table!(lines, [preordered])),
+        lines.iter().any(|line| !line.locations.is_empty()).then(|| table!(lines, [locations])),
+        Some(table!(lines, [name])),
+    ];
+    for column in columns.into_iter().flatten() {
+        rows.iter_mut().zip(column).for_each(|(row, cells)| row.extend(cells));
+    }
+    rows
 }

@@ -15,8 +15,8 @@ use model::movements::{
     MovementDetails, MovementInput, MovementResult, MovementResults, MovementsRequest,
 };
 use model::stock::{
-    Consistency, DaysQuery, Locations, Shortfall, SkuFilters, StockDays, StockDetails, StockQuery,
-    UnitsByKind,
+    Consistency, DaysQuery, Locations, PreorderQueue, Shortfall, SkuFilters, StockDays,
+    StockDetails, StockQuery, UnitsByKind,
 };
 use state::ledger::MovementKind;
 
@@ -113,6 +113,12 @@ pub(super) enum StockCommand {
     /// Lists units that were sold and are not there, and the orders that wait for them.
     #[command(after_help = "Example:\n  stockraft stock shortfalls")]
     Shortfalls {
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Lists the orders that were sold ahead of stock, in the sequence in which receipts serve them.
+    #[command(after_help = "Example:\n  stockraft stock preorders")]
+    Preorders {
         #[command(flatten)]
         target: NodeAddress,
     },
@@ -342,6 +348,10 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
             let all = ask_all(&target, ApiCall::get(&["v1", "shortfalls"])).await?;
             show(&target, &all, |all| shortfalls(&all.items));
         }
+        StockCommand::Preorders { target } => {
+            let all = ask_all(&target, ApiCall::get(&["v1", "preorders"])).await?;
+            show(&target, &all, |all| preorders(&all.items));
+        }
         StockCommand::Export(export) => export::run(export).await?,
         StockCommand::Import(import) => Box::pin(import::stock(*import)).await?,
     }
@@ -465,6 +475,27 @@ fn shortfalls(shortfalls: &[Answer<Shortfall>]) -> Rows {
             let untraced = ["-".into(), "-".into(), cell(&short.untraced), "-".into()];
             rows.push([&place[..], &untraced].concat());
         }
+    }
+    rows
+}
+
+/// One row for each order that waits.
+fn preorders(queues: &[Answer<PreorderQueue>]) -> Rows {
+    let mut rows = vec![headings(&[
+        "sku", "location", "incoming", "channel", "order", "waiting", "lacking", "placed",
+    ])];
+    for queue in queues {
+        let place = [cell(&queue.sku), cell(&queue.location), cell(&queue.incoming)];
+        rows.extend(queue.orders.iter().map(|of| {
+            let order = [
+                cell(&of.channel),
+                cell(&of.order),
+                cell(&of.waiting),
+                cell(&of.lacking),
+                cell(&of.placed),
+            ];
+            [&place[..], &order].concat()
+        }));
     }
     rows
 }

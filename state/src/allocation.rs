@@ -1,6 +1,7 @@
 //! Allocation: how much of the available stock each channel may show.
 
 use alloc::collections::BTreeMap;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::channel::Channel;
@@ -9,6 +10,7 @@ use crate::ledger::Level;
 use crate::listing::{Listing, ListingKey};
 pub use crate::policy::{Mode, Policy, policy_of};
 use crate::shares::portion;
+use crate::sums::{Placements, narrow, spread};
 use crate::{Id, Packed};
 
 /// The allocation of one listing.
@@ -62,7 +64,8 @@ pub struct Other {
     pub each: i64,
     /// Units that the listing may still sell; `None` while that is unknown.
     pub exposure: Option<i64>,
-    /// Units that are missing there and count as sold, although their order has not arrived.
+    /// Units that are missing there and count as sold, although their order has not arrived. Of a listing that shows a
+    /// sum, only those count here and in `held` that would be drawn from the location.
     pub missing: i64,
     /// Units that its channel holds.
     pub held: i64,
@@ -76,6 +79,7 @@ pub struct Exposures {
     sums: BTreeMap<(Id, Id), Sum>,
     /// The units that each listing of a kit gives up, by component and location.
     given: BTreeMap<(Id, Id), BTreeMap<(Id, ListingKey), i64>>,
+    placements: Placements,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -106,9 +110,9 @@ impl Sum {
 
 /// The stock that a listing ties up once it shows no more than its share.
 #[derive(Clone, Copy, Debug, Default)]
-struct TiedUpUnits {
+pub(crate) struct TiedUpUnits {
     /// Shown and missing units.
-    units: i64,
+    pub(crate) units: i64,
     /// Shown units, if they are of a kit and may be lowered; otherwise 0.
     of_kit: i64,
 }
@@ -118,29 +122,54 @@ impl Data {
     /// a shortfall.
     #[must_use]
     pub fn available(&self, sku: &str, location: &str) -> i64 {
-        self.scarcest(sku, |part| self.level(part, location).map_or(0, Level::available))
+        self.scarcest(sku, |part| self.available_part(part, location))
     }
 
-    /// Available units, less those that channels [hold](Listing::held).
+    fn available_part(&self, part: &str, location: &str) -> i64 {
+        self.level(part, location).map_or(0, Level::available)
+    }
+
+    /// The units of a SKU that a channel may sell from some locations: the available ones, and pre-orders.
     #[must_use]
-    pub fn free(&self, sku: &str, location: &str) -> i64 {
-        self.free_by(sku, location, &mut Exposures::default())
+    pub fn saleable(&self, sku: &str, channel: &str, sources: &[String]) -> i64 {
+        self.saleable_less(sku, channel, sources, |_, _| 0)
     }
 
-    fn free_by(&self, sku: &str, location: &str, exposures: &mut Exposures) -> i64 {
+    /// The same, less some units of each stocked SKU at each location.
+    fn saleable_less(
+        &self,
+        sku: &str,
+        channel: &str,
+        sources: &[String],
+        mut less: impl FnMut(&str, &str) -> i64,
+    ) -> i64 {
+        let at = |(n, location): (usize, &String)| {
+            self.scarcest(sku, |part| {
+                self.saleable_at(part, Some(channel), location, n == 0)
+                    .saturating_sub(less(part, location))
+            })
+        };
+        sources.iter().enumerate().map(at).fold(0, i64::saturating_add)
+    }
+
+    /// The units that all channels may sell at a location, less those that they [hold](Listing::held).
+    pub(crate) fn free(&self, sku: &str, location: &str, is_first: bool) -> i64 {
+        let mut exposures = Exposures::default();
         self.scarcest(sku, |part| {
-            let held = self.exposed(part, location, exposures).held;
-            self.level(part, location).map_or(0, Level::available).saturating_sub(held)
+            let held = self.held_at(part, location, &mut exposures);
+            self.saleable_at(part, None, location, is_first).saturating_sub(held)
         })
     }
 
-    /// Free units, less those that are missing on a channel: they are sold, and their orders are on their way.
-    fn unsold(&self, sku: &str, location: &str, exposures: &mut Exposures) -> i64 {
-        self.scarcest(sku, |part| {
-            let Sum { missing, held, .. } = self.exposed(part, location, exposures);
-            let missing = missing.saturating_add(held);
-            self.level(part, location).map_or(0, Level::available).saturating_sub(missing)
-        })
+    /// The units of a stocked SKU that channels hold at a location.
+    pub(crate) fn held_at(&self, part: &str, location: &str, exposures: &mut Exposures) -> i64 {
+        self.exposed(part, location, exposures).held
+    }
+
+    /// The held units, and those that are missing on a channel: they are sold, and their orders are on their way.
+    fn gone_at(&self, part: &str, location: &str, exposures: &mut Exposures) -> i64 {
+        let Sum { missing, held, .. } = self.exposed(part, location, exposures);
+        missing.saturating_add(held)
     }
 
     /// Units of a SKU. For a kit, `units_of` its components decide.
@@ -205,7 +234,7 @@ impl Data {
         exposures: &mut Exposures,
     ) -> Option<Allocation> {
         let known = self.channels.get(key.channel())?;
-        let location = known.location_of(listing);
+        let (location, sources) = (known.location_of(listing), known.sources_of(listing));
         let (mut allocation, is_split) = if known.definition.shows_on_hand() {
             (self.as_on_hand(sku, location, listing), false)
         } else {
@@ -216,29 +245,29 @@ impl Data {
             known.definition.is_told() && self.is_disputed(key.channel(), sku, location);
         if listing.uncounted || is_disputed {
             let shown =
-                if known.closed.is_some() { 0 } else { self.own_quantity(sku, location, listing) };
+                if known.closed.is_some() { 0 } else { self.own_quantity(sku, sources, listing) };
             let room = if listing.uncounted { RaiseLimit::Uncounted } else { RaiseLimit::Disputed };
             return Some(Allocation { desired: shown, wanted: shown, room, ..allocation });
         }
         // Units of open orders may be off sale already. To show them again is a raise.
         let least = listing.least().unwrap_or(0).max(0);
-        let less = if is_split { self.gives_way((sku, key), location, exposures) } else { 0 };
+        let less = if is_split { self.gives_way((sku, key), sources, exposures) } else { 0 };
         if less > 0 {
             let shows = listing.in_flight.map_or(least, |push| push.quantity);
             let left = (shows.clamp(0, wanted) - less).max(0);
             (allocation.desired, allocation.room) = (left, RaiseLimit::Left(left));
         } else if is_split && wanted > least {
-            (allocation.desired, allocation.room) = match self.room(sku, known, listing, exposures)
-            {
-                None => (least, RaiseLimit::Unknown),
-                Some(room) => {
-                    let room = room.saturating_sub(listing.missing() + listing.doubtful());
-                    // A lost push may still set more than is left. Then the listing is not raised at all.
-                    let may_land = listing.unanswered.map_or(0, |push| push.most);
-                    let most = if may_land > room { least } else { room };
-                    (most.clamp(least, wanted), RaiseLimit::To(room))
-                }
-            };
+            (allocation.desired, allocation.room) =
+                match self.room((sku, key), known, listing, exposures) {
+                    None => (least, RaiseLimit::Unknown),
+                    Some(room) => {
+                        let room = room.saturating_sub(listing.missing() + listing.doubtful());
+                        // A lost push may still set more than is left. Then the listing is not raised at all.
+                        let may_land = listing.unanswered.map_or(0, |push| push.most);
+                        let most = if may_land > room { least } else { room };
+                        (most.clamp(least, wanted), RaiseLimit::To(room))
+                    }
+                };
         }
         let shows = if known.definition.shows_on_hand() { listing.shown } else { Some(least) };
         let shows = shows.unwrap_or(0).max(0);
@@ -252,9 +281,15 @@ impl Data {
     /// would make up stock there.
     #[must_use]
     pub fn owes(&self, sku: &str, channel: &Channel, listing: &Listing) -> bool {
+        let mut exposures = Exposures::default();
+        let unsold = |at: &String| {
+            self.scarcest(sku, |part| {
+                self.available_part(part, at).saturating_sub(self.gone_at(part, at, &mut exposures))
+            })
+        };
         listing.expected().is_some_and(|shown| shown < 0)
             && !channel.definition.shows_on_hand()
-            && self.unsold(sku, channel.location_of(listing), &mut Exposures::default()) < 0
+            && channel.sources_of(listing).iter().map(unsold).fold(0, i64::saturating_add) < 0
     }
 
     /// The allocation on a channel that shows the stock on hand, such as an ERP. If it shows another quantity, somebody
@@ -284,15 +319,16 @@ impl Data {
         let known = self.channels.get(channel)?;
         let policy = policy_of(&self.policies, sku);
         let is_split = policy.is_some_and(|policy| policy.mode == Mode::Split);
-        let location = known.location_of(listing);
+        let sources = known.sources_of(listing);
         // Missing units of a split SKU come off the share of the listing that sold them, otherwise off what all may
         // show.
         let (allocated, unsold) = if is_split {
             (listing.allocated, listing.allocated - listing.missing())
         } else {
-            let unsold = self.unsold(sku, location, exposures);
+            let unsold = self
+                .saleable_less(sku, channel, sources, |part, at| self.gone_at(part, at, exposures));
             let overwritten = listing.unexplained.overwritten();
-            (self.available(sku, location).max(0), unsold.saturating_sub(overwritten))
+            (self.saleable(sku, channel, sources).max(0), unsold.saturating_sub(overwritten))
         };
         let leaves = listing.leaves
             || known.leaving.is_some()
@@ -308,7 +344,9 @@ impl Data {
             if unsold == allocated { available_to_sell } else { may_show(unsold.max(0)).1 };
         if listing.held() > 0 && !leaves {
             // The channel subtracts its held units itself. So they come on top, as far as they are there.
-            let lacking = unsold.min(self.free_by(sku, location, exposures)).min(0);
+            let free = self
+                .saleable_less(sku, channel, sources, |part, at| self.held_at(part, at, exposures));
+            let lacking = unsold.min(free).min(0);
             wanted += listing.held().saturating_add(lacking).max(0);
         }
         let room = RaiseLimit::Open;
@@ -320,13 +358,21 @@ impl Data {
     /// The units that a listing of a kit must give up. When stock falls, each listing falls to its own share. Shares of
     /// kits overlap with those of their components, so together they may still show more than there is. Then the kits
     /// give way.
-    fn gives_way(&self, of: (&str, &ListingKey), location: &str, exposures: &mut Exposures) -> i64 {
-        let over = |part: &str| {
-            let policy = policy_of(&self.policies, part);
-            self.stock.get(part).is_some_and(|stock| stock.overlap > 0)
-                && policy.is_some_and(|policy| policy.mode == Mode::Split)
-        };
-        let parts = self.kits.recipe(of.0).into_iter().filter(|(part, _)| over(part));
+    fn gives_way(
+        &self,
+        of: (&str, &ListingKey),
+        sources: &[String],
+        exposures: &mut Exposures,
+    ) -> i64 {
+        let mut parts = self.kits.recipe(of.0);
+        parts.retain(|(part, _)| self.is_split(part));
+        let Some(location) = sources.first().filter(|_| !parts.is_empty()) else { return 0 };
+        if self.is_summed(sources) {
+            let shows = self.tied_up(of.1, of.0).unwrap_or_default().of_kit;
+            return exposures.placements.unplaced(self, of).min(shows);
+        }
+        let over = |part: &str| self.stock.get(part).is_some_and(|stock| stock.overlap > 0);
+        let parts = parts.into_iter().filter(|(part, _)| over(part));
         let of: (Id, ListingKey) = (of.0.into(), of.1.clone());
         let gives = parts.map(|(part, _)| {
             let place = (part.as_str().into(), location.into());
@@ -343,12 +389,12 @@ impl Data {
         let others = self.others(part, location, None);
         let held: Vec<TiedUpUnits> = others
             .iter()
-            .map(|other| self.held(&other.key, &other.sku).unwrap_or_default())
+            .map(|other| self.tied_up(&other.key, &other.sku).unwrap_or_default())
             .collect();
         let with = || others.iter().zip(&held);
         let all = |(other, held): (&Other, &TiedUpUnits)| held.units.saturating_mul(other.each);
         let over = with().map(all).fold(0, i64::saturating_add);
-        let over = over.saturating_sub(self.available(part, location).max(0));
+        let over = over.saturating_sub(self.saleable_at(part, None, location, true).max(0));
         let kits = |(other, held): (&Other, &TiedUpUnits)| {
             i128::from(held.of_kit) * i128::from(other.each)
         };
@@ -367,7 +413,7 @@ impl Data {
         given
     }
 
-    fn held(&self, key: &ListingKey, sku: &Id) -> Option<TiedUpUnits> {
+    pub(crate) fn tied_up(&self, key: &ListingKey, sku: &str) -> Option<TiedUpUnits> {
         let listing = self.stock.get(sku)?.listings.get(key)?.get();
         let (share, is_split) = self.share_of((key, sku), &listing, &mut Exposures::default())?;
         let shows = listing.expected().unwrap_or(0).clamp(0, share.wanted);
@@ -385,26 +431,32 @@ impl Data {
     /// available units of each SKU that it takes out of stock. `None` while that exposure is unknown.
     fn room(
         &self,
-        sku: &str,
+        (sku, key): (&str, &ListingKey),
         channel: &Channel,
         listing: &Listing,
         exposures: &mut Exposures,
     ) -> Option<i64> {
-        let location = channel.location_of(listing);
+        let sources = channel.sources_of(listing);
         let is_counted = channel.leaving.is_none_or(|leaving| !leaving.is_abandoned);
         let own = if is_counted { Self::exposure_of(channel, listing) } else { Some(0) };
         let mut room = i64::MAX;
         for (part, units) in self.stocked_parts(sku) {
-            let all = self.exposed(&part, location, exposures);
-            let own = Sum::of(own, units);
-            if all.unknown > own.unknown {
-                return None;
+            for location in sources {
+                let all = self.exposed(&part, location, exposures);
+                let own = Sum::of(own, units);
+                if all.unknown > own.unknown {
+                    return None;
+                }
+                let left = i128::from(self.saleable_at(&part, None, location, true))
+                    - (all.units - own.units);
+                room = room.min(narrow(left).div_euclid(units));
             }
-            let left = i128::from(self.available(&part, location)) - (all.units - own.units);
-            let left = left.clamp(i128::from(i64::MIN), i128::from(i64::MAX));
-            room = room.min(i64::try_from(left).unwrap_or(0).div_euclid(units));
         }
-        Some(room)
+        Some(if self.is_summed(sources) {
+            exposures.placements.room(self, (sku, key), sources)
+        } else {
+            room
+        })
     }
 
     /// The units of a SKU that all listings at a location may still sell, those of kits included.
@@ -423,7 +475,7 @@ impl Data {
 
     /// The most units that a listing may still sell. Nobody controls what a channel without pushes shows, so its share
     /// is held back.
-    fn exposure_of(channel: &Channel, listing: &Listing) -> Option<i64> {
+    pub(crate) fn exposure_of(channel: &Channel, listing: &Listing) -> Option<i64> {
         let exposure = listing.exposure();
         if channel.definition.pushes {
             exposure
@@ -451,25 +503,37 @@ impl Data {
         for holder in core::iter::once(part.into()).chain(self.kits.containing(part)) {
             let each = self.kits.units_of(&holder, part);
             let listings = self.stock.get(holder.as_str()).map(|stock| &stock.listings);
+            // The units that earlier listings of sums take from each location.
+            let mut taken: BTreeMap<&str, i64> = BTreeMap::new();
             for (key, listing) in listings.into_iter().flatten() {
-                let Some(known) = self.channels.get(key.channel()) else { continue };
-                let is_meant = Some((holder.as_str(), key)) != except;
-                let is_abandoned = known.leaving.is_some_and(|leaving| leaving.is_abandoned);
-                if !is_meant || is_abandoned || known.definition.shows_on_hand() {
+                let Some(known) = self.channels.get(key.channel()).filter(|of| of.sells()) else {
                     continue;
-                }
+                };
                 let listing = listing.get();
-                if known.location_of(&listing) != location {
-                    continue;
+                let sources = known.sources_of(&listing);
+                let mut gone =
+                    [listing.held(), listing.missing() - listing.unexplained.overwritten()];
+                for units in gone.iter_mut().filter(|units| sources.len() > 1 && **units > 0) {
+                    let left = |at: &str| {
+                        self.available(&holder, at) - taken.get(at).copied().unwrap_or(0)
+                    };
+                    for (at, part) in spread(sources, core::mem::take(units), left) {
+                        *taken.entry(at).or_default() += part;
+                        *units += if at == location { part } else { 0 };
+                    }
                 }
-                others.push(Other {
-                    sku: holder.as_str().into(),
-                    key: key.clone(),
-                    each,
-                    exposure: Self::exposure_of(known, &listing),
-                    missing: listing.missing() - listing.unexplained.overwritten(),
-                    held: listing.held(),
-                });
+                if Some((holder.as_str(), key)) != except && sources.iter().any(|at| at == location)
+                {
+                    let ([held, missing], exposure) = (gone, Self::exposure_of(known, &listing));
+                    others.push(Other {
+                        sku: holder.as_str().into(),
+                        key: key.clone(),
+                        each,
+                        exposure,
+                        missing,
+                        held,
+                    });
+                }
             }
         }
         others
@@ -488,32 +552,41 @@ impl Data {
             return 0;
         }
         let listings = core::iter::once(sku.into()).chain(self.kits.containing(sku));
-        let mut places: Vec<&str> = Vec::new();
+        let mut places: Vec<&[String]> = Vec::new();
         for holder in listings {
             let stock = self.stock.get(holder.as_str());
             let listings = stock.into_iter().flat_map(|stock| stock.listings.iter());
-            places.extend(listings.filter_map(|(key, listing)| self.location_of(key, listing)));
+            places.extend(listings.map(|(key, listing)| self.sources_of(key, listing)));
         }
         places.sort_unstable();
         places.dedup();
-        let over = |location: &str| {
+        let count = places.len();
+        places.retain(|sources| !self.is_summed(sources));
+        let in_sums = if places.len() < count { self.overlap_in_sums(sku) } else { 0 };
+        let over = |location: &String| {
             let exposed = self.exposed(sku, location, exposures).units;
-            let over = exposed - i128::from(self.available(sku, location).max(0));
-            i64::try_from(over.max(0)).unwrap_or(i64::MAX)
+            let there = self.scarcest(sku, |part| self.covered_at(part, location));
+            narrow((exposed - i128::from(there.max(0))).max(0))
         };
-        places.into_iter().map(over).fold(0, i64::saturating_add)
+        places.into_iter().flatten().map(over).fold(in_sums, i64::saturating_add)
     }
 
-    /// The location that a listing sells from.
-    pub(crate) fn location_of(&self, key: &ListingKey, listing: &Packed<Listing>) -> Option<&str> {
-        let known = self.channels.get(key.channel())?;
-        // Unpack the listing only if the channel has several places.
-        let has_places = !known.places.known.is_empty();
-        Some(if has_places {
-            known.location_of(&listing.get())
-        } else {
-            &known.definition.location
-        })
+    /// The locations that a listing sells from.
+    #[must_use]
+    pub fn sources_of(&self, key: &ListingKey, listing: &Packed<Listing>) -> &[String] {
+        let known = self.channels.get(key.channel());
+        known.map(|known| known.sources_of(&known.placed(listing))).unwrap_or_default()
+    }
+
+    /// Returns true if the policy of a SKU is `split`.
+    pub(crate) fn is_split(&self, sku: &str) -> bool {
+        policy_of(&self.policies, sku).is_some_and(|policy| policy.mode == Mode::Split)
+    }
+
+    /// Returns true if a SKU or one of its components is split, so that a raise may wait for a lowering of its listings.
+    #[must_use]
+    pub fn takes_split_stock(&self, sku: &str) -> bool {
+        self.is_split(sku) || self.kits.parts(sku).iter().any(|(part, _)| self.is_split(part))
     }
 }
 

@@ -7,7 +7,6 @@ use alloc::vec::Vec;
 use crate::ledger::{Booker, BookingRefusal, Movement, MovementKind, Stock};
 use crate::listing::{Listing, ListingKey, Place, Stale};
 use crate::machine::{Stamp, State, Work};
-use crate::notices::shortfalls;
 use crate::versions::Feature;
 use crate::{Millis, Packed};
 
@@ -117,6 +116,9 @@ impl State {
         booking: &Booking<'_>,
     ) -> Result<(), BookingRefusal> {
         self.write_lines(work, booking)?;
+        if booking.kind == MovementKind::Receipt {
+            self.arrive_elsewhere(work, booking);
+        }
         self.take_back_counted(work, booking);
         Ok(())
     }
@@ -204,12 +206,12 @@ impl State {
 
     /// Replaces a SKU's levels.
     pub(crate) fn put_stock(&mut self, work: &mut Work, sku: &str, stock: Arc<Stock>) {
-        let short = !shortfalls(&stock).is_empty();
+        let short = stock.owes();
         let before = self.data.stock.insert(sku.into(), stock).unwrap_or_else(|| {
             self.catalogue.add_sku(sku);
             Arc::default()
         });
-        work.note(sku, &before);
+        work.note(&self.data, sku, &before);
         if short {
             self.short.insert(sku.into());
         } else {
@@ -298,28 +300,41 @@ impl State {
         let parts = booking.moves().filter(|(part, _)| *part != booking.sku);
         let all = parts.chain(core::iter::once((booking.sku, booking.quantity)));
         let places = all.flat_map(|(sku, units)| {
-            self.meant(channel, sku, booking).into_iter().map(move |place| (place, units))
+            self.meant(channel, sku, booking.location, booking.listing)
+                .into_iter()
+                .map(move |place| (place, units))
         });
         places.collect()
     }
 
-    /// The listings that a movement on a channel is about, among those of the SKU that sell from its location: the one
-    /// that it names. If it names none of them, it may be any, and only readings can tell.
-    pub(crate) fn meant(&self, channel: &str, sku: &str, booking: &Booking<'_>) -> Vec<Place> {
-        let is_here = |(key, listing): &(&ListingKey, &Packed<Listing>)| {
-            self.data.location_of(key, listing) == Some(booking.location)
-        };
-        let mut found: Vec<_> = self.data.listed_on(channel, sku).filter(is_here).collect();
+    /// The listings that a movement on a channel is about, among those of the SKU that sell from its site: the one with
+    /// this id. If it names none of them, it may be any, and only readings can tell.
+    pub(crate) fn meant(
+        &self,
+        channel: &str,
+        sku: &str,
+        site: &str,
+        id: Option<&str>,
+    ) -> Vec<Place> {
+        let Some(known) = self.data.channels.get(channel) else { return Vec::new() };
+        let distance = |listing| known.distance(&known.placed(listing), site);
+        let mut found: Vec<_> = self
+            .data
+            .listed_on(channel, sku)
+            .filter_map(|(key, of)| Some((key, of, distance(of)?)))
+            .collect();
+        let nearest = found.iter().map(|(.., distance)| *distance).min();
+        found.retain(|(.., distance)| Some(*distance) == nearest);
         if found.len() > 1
-            && let Some(id) = booking.listing
+            && let Some(id) = id
         {
-            let is_named = |(_, listing): &(&ListingKey, &Packed<Listing>)| {
+            let is_named = |(_, listing, _): &(&ListingKey, &Packed<Listing>, u8)| {
                 listing.get().spec.ids().any(|known| known == id)
             };
             if found.iter().any(is_named) {
                 found.retain(is_named);
             }
         }
-        found.into_iter().map(|(key, _)| (key.clone(), sku.into())).collect()
+        found.into_iter().map(|(key, ..)| (key.clone(), sku.into())).collect()
     }
 }

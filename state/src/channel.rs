@@ -2,6 +2,7 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
+use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
@@ -23,7 +24,7 @@ const CALLS_KEPT_FOR_SALES: u64 = 5;
 pub struct Definition {
     /// The kind of marketplace. It decides how deliveries are signed and parsed.
     pub kind: String,
-    /// The location that its orders draw from.
+    /// The location that its orders draw from, unless it has `sells_from`.
     pub location: String,
     /// The node that pushes to it while that node lives; `None` for the voter with the lowest id.
     pub home: Option<NodeId>,
@@ -45,6 +46,9 @@ pub struct Definition {
     pub shadow: bool,
     /// Settings of its kind that are no secrets, `base_url` among them.
     pub settings: BTreeMap<String, String>,
+    /// The locations whose [sum](crate::sums) it shows, the first choice for an order first.
+    #[serde(with = "formats::since_3")]
+    pub sells_from: Vec<String>,
 }
 
 impl Definition {
@@ -64,6 +68,7 @@ impl Definition {
             compares: true,
             shadow: false,
             settings: BTreeMap::new(),
+            sells_from: Vec::new(),
         }
     }
 
@@ -214,6 +219,12 @@ pub struct Places {
     pub known: BTreeMap<String, String>,
     /// Places in orders that are closed, or have no location. Their sales are booked at the channel's own location.
     pub unknown: BTreeSet<String>,
+    /// The locations of the places that show a [sum](crate::sums). `known` has the first of each.
+    #[serde(with = "formats::since_3")]
+    pub sums: BTreeMap<String, Vec<String>>,
+    /// Locations that were in one of the channel's sums before a change. Open orders may have units there.
+    #[serde(with = "formats::since_3")]
+    pub former: BTreeSet<String>,
 }
 
 impl Places {
@@ -271,17 +282,20 @@ impl Channel {
             reading: None,
             reconciled: since,
             pushed: None,
-            places: Places { known: BTreeMap::new(), unknown: BTreeSet::new() },
+            places: Places::default(),
             second_writer: SecondWriter::default(),
             erp: ErpChannel::default(),
             closed: None,
         }
     }
 
-    /// The location that a listing sells from: that of its place, if it has one. A closed place has no location, so its
-    /// listings show nothing.
-    #[must_use]
-    pub fn location_of(&self, listing: &Listing) -> &str {
+    /// Returns true if customers may buy there by its quantities.
+    pub(crate) fn sells(&self) -> bool {
+        !self.definition.shows_on_hand() && self.leaving.is_none_or(|leaving| !leaving.is_abandoned)
+    }
+
+    /// The location of a listing's place, or else of the channel. A [sum](Self::sources_of) goes before it.
+    pub(crate) fn location_of(&self, listing: &Listing) -> &str {
         let place = listing.spec.settings.get("location_id");
         let location = place.and_then(|place| self.places.known.get(place));
         location.unwrap_or(&self.definition.location)

@@ -5,6 +5,7 @@
 //! keeps its own, and shows it again when the channel opens.
 
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
@@ -26,8 +27,8 @@ pub struct Closure {
 
 impl Data {
     /// The quantity of an uncounted listing of an open channel: the one that it shows, or had before a closure.
-    pub(crate) fn own_quantity(&self, sku: &str, location: &str, listing: &Listing) -> i64 {
-        let before = |units: i64| self.available(sku, location).saturating_add(units);
+    pub(crate) fn own_quantity(&self, sku: &str, sources: &[String], listing: &Listing) -> i64 {
+        let before = |units: i64| self.available_in(sku, sources).saturating_add(units);
         listing.uncounted_units.map(before).or(listing.shown).unwrap_or(0).max(0)
     }
 }
@@ -106,13 +107,14 @@ impl State {
             let Some(channel) = self.data.channels.get(key.channel()) else { continue };
             let listing = listing.get();
             let Some(shown) = listing.least().filter(|_| listing.uncounted) else { continue };
-            let location = channel.location_of(&listing);
+            let sources = channel.sources_of(&listing);
             let units = if channel.closed.is_some() {
-                listing.uncounted_units.or_else(|| Some(shown - self.data.available(sku, location)))
+                listing
+                    .uncounted_units
+                    .or_else(|| Some(shown - self.data.available_in(sku, sources)))
             } else {
                 let is_certain = listing.in_flight.is_none() && listing.unanswered.is_none();
-                let is_back =
-                    is_certain && shown == self.data.own_quantity(sku, location, &listing);
+                let is_back = is_certain && shown == self.data.own_quantity(sku, sources, &listing);
                 listing.uncounted_units.filter(|_| !is_back)
             };
             changes.extend((units != listing.uncounted_units).then(|| (key.clone(), units)));

@@ -118,6 +118,9 @@ pub struct Data {
     /// The highest id of a node that has joined or was removed, so that no invited node gets a former one's.
     #[serde(with = "formats::since_3")]
     pub highest_node: NodeId,
+    /// SKUs of which more orders must move to another location than one command could move.
+    #[serde(with = "formats::since_3")]
+    pub moving: BTreeSet<Id>,
 }
 
 /// An order that must be fetched.
@@ -260,6 +263,9 @@ impl Data {
         }
         if self.highest_node > 0 {
             visitor.part("highest_node", &self.highest_node);
+        }
+        if !self.moving.is_empty() {
+            visitor.part("moving", &self.moving);
         }
         if !self.names.spaced().is_empty() {
             visitor.part("spaced", self.names.spaced());

@@ -14,6 +14,7 @@ use crate::limits::{CLOCKS_APART_MS, DRIFT_KEEP_MS, DRIFT_MIN, DRIFTS_MAX};
 use crate::listing::{Listing, ListingKey, Place};
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
+use crate::sums::spread;
 use crate::versions::Feature;
 use crate::{Id, Millis, Packed, Reply};
 
@@ -136,7 +137,8 @@ impl State {
                 let listing = self.data.listing_at(place)?;
                 let known = self.data.channels.get(place.0.channel())?;
                 let sells = !known.definition.shows_on_hand() && !listing.leaves;
-                sells.then(|| String::from(known.location_of(&listing)))
+                let [location] = known.sources_of(&listing) else { return None };
+                sells.then(|| location.clone())
             };
             let source = at(&(key.clone(), sku.clone()));
             let target = found.iter().enumerate().find_map(|(to, (place, more))| {
@@ -241,7 +243,7 @@ impl State {
     pub(crate) fn listed_at(&self, sku: &str, location: &str) -> Vec<Place> {
         let Some(stock) = self.data.stock.get(sku) else { return Vec::new() };
         let is_there = |(key, listing): &(&ListingKey, &Packed<Listing>)| {
-            self.data.location_of(key, listing) == Some(location)
+            self.data.sources_of(key, listing).iter().any(|source| source == location)
         };
         let listings = stock.listings.iter().filter(is_there);
         listings.map(|(key, _)| (key.clone(), sku.into())).collect()
@@ -277,7 +279,14 @@ impl State {
             return Err(alloc::format!("there is no channel {channel:?} any more"));
         };
         let listing = self.data.listing_at(place).unwrap_or_default();
-        let location = String::from(known.location_of(&listing));
+        // Units that are gone come off the locations as those of an order would. Others are at the first location.
+        let has = |location: &str| {
+            if drift.units < 0 { self.data.available(sku, location) } else { i64::MAX }
+        };
+        let parts =
+            spread(known.sources_of(&listing), drift.units.saturating_abs(), has).into_iter();
+        let parts: Vec<(String, i64)> =
+            parts.map(|(at, units)| (at.clone(), units * drift.units.signum())).collect();
         let again = if self.uses(Feature::Offers) { listing.unexplained.drifting() } else { 0 };
         if again != 0 && again != drift.units {
             let shown = listing.shown.unwrap_or(0);
@@ -286,33 +295,30 @@ impl State {
                  order explains that or it is listed as a drift, or count the stock"
             ));
         }
-        let booking = Booking {
-            kind: MovementKind::Adjustment,
-            sku,
-            parts: &self.data.kits.recipe(sku),
-            quantity: drift.units,
-            location: &location,
-            to_location: None,
+        let (recipe, cause) =
+            (self.data.kits.recipe(sku), alloc::format!("drift:{}", drift.number));
+        let bookings = parts.iter().map(|(location, units)| Booking {
+            parts: &recipe,
             channel: Some(channel),
-            is_reported: false,
-            listing: None,
-            cause: &alloc::format!("drift:{}", drift.number),
-            reference: None,
             reason: Some("a person found that the channel was right"),
-            occurred: None,
-            since: work.stamp.now,
-        };
-        self.book(work, &booking).map_err(BookingRefusal::reason)?;
+            ..Booking::new(work, MovementKind::Adjustment, sku, *units, location, &cause)
+        });
+        let bookings: Vec<Booking<'_>> = bookings.collect();
+        for booking in &bookings {
+            self.book(work, booking).map_err(BookingRefusal::reason)?;
+        }
         // The channel shows the accepted number again, so that is no difference any more.
         if again != 0 && !self.data.shows_on_hand(channel) {
             self.change_listing(place, |listing| listing.unexplained.explain(again));
         }
-        self.note_on_hand(&booking);
-        if self.data.listing_at(place).is_some_and(|listing| listing.uncounted) {
-            // The first count of a SKU explains the differences of all its channels.
-            self.explain_moved(&booking);
+        for booking in &bookings {
+            self.note_on_hand(booking);
+            if self.data.listing_at(place).is_some_and(|listing| listing.uncounted) {
+                // The first count of a SKU explains the differences of all its channels.
+                self.explain_moved(booking);
+            }
+            self.count_in(work, sku, booking.location);
         }
-        self.count_in(work, sku, &location);
         Ok(())
     }
 }

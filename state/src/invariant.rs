@@ -9,8 +9,10 @@ use crate::catalogue::{LinkState, Presence};
 use crate::data::Data;
 use crate::ledger::{Level, Movement, MovementKind};
 use crate::machine::State;
-use crate::order::Order;
+use crate::order::{LineUnits, Order};
 use crate::queue::MessageId;
+use crate::shares::{have_same_locations, targets_in};
+use crate::sums::{fitted, is_sum};
 
 /// Sums of movements, by SKU and location: on hand, committed, reserved, escrowed.
 #[derive(Clone, Debug, Default)]
@@ -100,6 +102,16 @@ pub fn orders_are_settled(data: &Data) -> Result<(), String> {
                     places.booked
                 ));
             }
+            let mut sites = places.by_site(line).into_iter().filter(|(site, _)| is_sum(site));
+            let differs = |(site, units): &(String, LineUnits)| {
+                places.drawn_for(site).movements().net() != units.movements().net()
+            };
+            if let Some((_, units)) = sites.find(differs) {
+                return Err(alloc::format!(
+                    "{channel}/{order}/{id} has drawn {:?} instead of {units:?}",
+                    places.drawn
+                ));
+            }
         }
     }
     Ok(())
@@ -110,16 +122,15 @@ pub fn committed_is_orders(data: &Data) -> Result<(), String> {
     let orders: Vec<Order> = data.orders.entries().iter().map(|(_, order)| order.get()).collect();
     let lines = orders.iter().flat_map(|order| {
         order.lines.iter().flat_map(|(id, line)| {
-            let elsewhere = order.places.get(id).into_iter().flat_map(|places| &places.booked);
-            let elsewhere = elsewhere.map(|(at, units)| (at.as_str(), units.committed));
-            let own = line.moved.net().0 - elsewhere.clone().map(|(_, units)| units).sum::<i64>();
-            let sku = line.sku.as_deref().into_iter();
-            let all = core::iter::once((line.location.as_str(), own)).chain(elsewhere);
-            sku.flat_map(move |sku| {
-                all.clone().map(move |(at, units)| ((sku, at), line.parts.as_slice(), units))
-            })
+            let all = order.places.get(id).cloned().unwrap_or_default().by_location(line);
+            let of = move |(at, units): (String, LineUnits)| {
+                Some((line.sku.as_deref()?, at, &*line.parts, units.committed))
+            };
+            all.into_iter().filter_map(of)
         })
     });
+    let lines: Vec<_> = lines.collect();
+    let lines = lines.iter().map(|(sku, at, parts, units)| ((*sku, at.as_str()), *parts, *units));
     adds_up(data, "orders", lines, |level| level.committed)
 }
 
@@ -201,13 +212,13 @@ pub fn exposure_is_covered(data: &Data, sku: &str) -> Result<(), String> {
             let listings = data.stock.get(holder.as_str()).into_iter();
             let listings = listings.flat_map(|stock| &stock.listings);
             let here = listings
-                .filter(|(key, listing)| data.location_of(key, listing) == Some(location.as_str()));
+                .filter(|(key, listing)| data.sources_of(key, listing) == [location.as_str()]);
             let exposures =
                 here.filter_map(|(key, listing)| data.exposure(key.channel(), &listing.get()));
             let sum: i64 = exposures.sum();
             exposed += sum * each;
         }
-        if exposed > level.available() {
+        if exposed > data.covered_at(sku, location) {
             return Err(alloc::format!(
                 "{sku} at {location}: {exposed} exposed, {} available",
                 level.available()
@@ -217,7 +228,7 @@ pub fn exposure_is_covered(data: &Data, sku: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// The shares of a split SKU add up to its free units at each location, and none is below zero. Not checked during
+/// The shares of a split SKU can be shipped together, have all its free units, and none is below zero. Not checked during
 /// a walk over all SKUs, which may not have reached some of them.
 pub fn shares_add_up(data: &Data) -> Result<(), String> {
     if data.walk.is_some() {
@@ -226,13 +237,18 @@ pub fn shares_add_up(data: &Data) -> Result<(), String> {
     for (sku, _) in data.stock.iter() {
         let policy = allocation::policy_of(&data.policies, sku);
         let split = policy.filter(|policy| policy.mode == Mode::Split);
-        for (location, parts) in data.sharing(sku, split) {
-            let anybody = parts.iter().any(|part| part.weight > 0);
-            let available = if anybody { data.free(sku, location).max(0) } else { 0 };
+        for parts in data.sharing(sku, split) {
+            let supplies = data.supplies_of(sku, &parts);
             let shares: Vec<i64> = parts.iter().map(|part| part.allocated).collect();
-            if shares.iter().any(|share| *share < 0) || shares.iter().sum::<i64>() != available {
+            let wanted: Vec<_> =
+                parts.iter().map(|part| (part.sources, [part.allocated])).collect();
+            let (all, least) =
+                (shares.iter().sum::<i64>(), targets_in(&supplies, &parts).iter().sum());
+            // Without a weight, a listing may keep units at a location that no other sells from.
+            let is_right = all == least || all > least && !have_same_locations(&parts);
+            if fitted(&supplies, &wanted) != shares || !is_right {
                 return Err(alloc::format!(
-                    "{sku} at {location}: {available} to share, the shares are {shares:?}"
+                    "{sku}: {supplies:?} to share, the shares are {shares:?}"
                 ));
             }
         }

@@ -46,6 +46,12 @@ impl Stock {
         self.levels.values().map(Level::available).fold(0, i64::saturating_add)
     }
 
+    /// Returns true if its available units are below zero at some location.
+    #[must_use]
+    pub fn owes(&self) -> bool {
+        self.levels.values().any(|level| level.available() < 0)
+    }
+
     /// Returns true if all its levels are zero.
     #[must_use]
     pub fn is_empty(&self) -> bool {

@@ -34,6 +34,7 @@
 //! | `changes` | imports, receipts, mappings and policies with their undo; feeds |
 //! | `erp` | the stock, the orders and the deliveries of an ERP |
 //! | `allocation`, `policy`, `shares`, `velocity` | how much each channel may show |
+//! | `sums`, `preorders` | selling from several locations; selling ahead of stock |
 //! | `channel`, `setup`, `leaving` | channels: their definition, changes and removal |
 //! | `queue`, `notices`, `attention` | topics for external workers; notices for people; faults of nodes, and what was mailed |
 //! | `data`, `buckets`, `bytes`, `dedup`, `dues`, `few`, `packed` | the replicated data, its containers and derived lists |
@@ -80,6 +81,7 @@ pub mod origin;
 mod owners;
 pub mod packed;
 pub mod policy;
+mod preorders;
 mod pushes;
 pub mod queue;
 pub mod reply;
@@ -89,6 +91,7 @@ pub mod restore;
 mod setup;
 pub mod shares;
 pub mod skus;
+pub mod sums;
 pub mod tables;
 pub mod velocity;
 pub mod versions;

@@ -80,6 +80,10 @@ pub const BOOKS_MAX: usize = 256;
 pub const DEMAND_HALF_LIFE_MS: Millis = HOUR_MS;
 /// Locations in the order in which reservations draw from them.
 pub const LOCATIONS_MAX: usize = 1_000;
+/// Locations that one channel or place sells from.
+pub const SUM_LOCATIONS_MAX: usize = 32;
+/// Order lines that one command moves to another location. The rest follows with the next ticks.
+pub const MOVED_PER_COMMAND_MAX: usize = 1_000;
 /// Checkpoints whose reports are kept.
 pub const CHECKPOINTS_MAX: usize = 4;
 /// Nodes that may report on one checkpoint.

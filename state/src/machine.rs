@@ -16,8 +16,8 @@ use crate::escrow::Holder;
 use crate::ledger::Stock;
 use crate::limits;
 use crate::listing::{Class, Difference, DueListings, Listing, Place, Stale, Suspect, place_of};
-use crate::notices::{NoticeEvent, SkuBefore, shortfalls};
-use crate::order::{CloseAs, OrderIndex};
+use crate::notices::{NoticeEvent, SkuBefore};
+use crate::order::{CloseAs, OrderIndex, OrderPlace};
 use crate::pushes::PushReport;
 use crate::queue::lists::QueueLists;
 use crate::reservation::ReservationStatus;
@@ -41,7 +41,7 @@ pub struct State {
     pub(crate) data: Data,
     /// Lists of listings that wait for something.
     pub(crate) dues: Dues,
-    /// SKUs with a shortfall at some location.
+    /// SKUs whose available units are below zero at some location.
     pub(crate) short: BTreeSet<Id>,
     /// Reservations by the time at which they expire.
     pub(crate) holds: BTreeSet<(Millis, String)>,
@@ -87,6 +87,12 @@ pub(crate) struct Work {
     pub(crate) closing: Option<CloseAs>,
     /// True while the orders of a sale are booked of which an ERP has one.
     pub(crate) is_sale_in_erp: bool,
+    /// True while the facts of a line at a [sum](crate::sums) are merged by site. The ledger follows after that.
+    pub(crate) is_by_site: bool,
+    /// Orders whose delivery in an ERP must follow the locations that their units were drawn from.
+    pub(crate) drawn_deliveries: Vec<OrderPlace>,
+    /// The site of the units that are being booked at a location.
+    pub(crate) site: Option<String>,
 }
 
 impl Work {
@@ -100,6 +106,12 @@ impl Work {
         let result = request(self);
         self.token = outer;
         result
+    }
+
+    /// The reason for a movement of an order line, if it is no usual one.
+    pub(crate) fn reason(&self, is_written_off: bool) -> Option<&'static str> {
+        let written_off = is_written_off.then_some("taken out of the order without a restock");
+        self.closing.map(|_| "a person closed the order").or(written_off)
     }
 
     /// Marks a SKU as changed, so that its shares and listings are updated at the end of the command. `cause` is the
@@ -137,7 +149,7 @@ impl State {
         let held = state.data.held.iter();
         state.held_ends = held.map(|(order, hold)| (hold.until, order.clone())).collect();
         for (sku, stock) in state.data.stock.iter() {
-            if !shortfalls(stock).is_empty() {
+            if stock.owes() {
                 state.short.insert(sku.clone());
             }
             state.overlaps.change(0, stock.overlap);
@@ -254,6 +266,7 @@ impl State {
             || data.walk.is_some()
             || data.escrow.is_coming_back()
             || data.changes.is_undoing()
+            || !data.moving.is_empty()
             || self.goes_on_reading().is_some();
         let named = more.then_some(data.now);
         let woken = self.dues.wakes.first().map(|(time, ..)| time);
@@ -274,7 +287,7 @@ impl State {
         named.into_iter().chain(of_channels).chain(let_go).chain(self.lists.wakes_at()).min()
     }
 
-    /// SKUs with a shortfall at some location.
+    /// SKUs whose available units are below zero at some location: by a shortfall, or by pre-orders.
     #[must_use]
     pub const fn short(&self) -> &BTreeSet<Id> {
         &self.short
@@ -330,6 +343,9 @@ impl State {
             former_order: None,
             closing: None,
             is_sale_in_erp: false,
+            is_by_site: false,
+            drawn_deliveries: Vec::new(),
+            site: None,
         };
         self.expire(&mut work);
         let reply = self.carry_out(&mut work, command);
@@ -391,7 +407,9 @@ impl State {
             Command::Decide { drift, accept } => self.decide(work, drift, accept),
             Command::ReportVersion { node, version } => self.report_version(node, version),
             Command::UseVersion(version) => self.use_version(work, version),
-            Command::PutPlaces { channel, places } => self.put_places(work, &channel, places),
+            Command::PutPlaces { channel, places, sums } => {
+                self.put_places(work, &channel, places, sums)
+            }
             Command::Read { channel, listing } => self.read_now(work, &channel, &listing),
             Command::TakeOpening { channel } => {
                 self.change_erp(now, &channel, |erp| erp.opening = Some(now))
@@ -412,6 +430,7 @@ impl State {
     /// Continues work that was too much for one command: one piece of it with each tick.
     fn go_on(&mut self, work: &mut Work) {
         let _ = self.return_quotas(work)
+            || self.continue_moving(work)
             || self.continue_undo(work)
             || self.continue_sku_walk(work)
             || self.continue_sweep(work)
@@ -423,8 +442,13 @@ impl State {
         let changed: Vec<_> = work.touched.keys().cloned().collect();
         self.follow_catalogues(work, &changed);
         self.work_off_named(work);
-        for sku in work.touched.keys().cloned().collect::<Vec<_>>() {
-            self.cover_committed(work, &sku);
+        let changed: Vec<_> = work.touched.keys().cloned().collect();
+        for sku in &changed {
+            self.cover_committed(work, sku);
+        }
+        self.move_short_orders(work, &changed);
+        for order in core::mem::take(&mut work.drawn_deliveries) {
+            self.plan_delivery_again(&order, |_| {});
         }
         self.touch_related(work);
         let touched = core::mem::take(&mut work.touched);

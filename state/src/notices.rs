@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use crate::data::Data;
 use crate::ledger::Stock;
 use crate::limits::{NOTICE_KEEP_MS, NOTICES_MAX};
 use crate::machine::{State, Work};
@@ -102,26 +103,22 @@ pub enum NoticeEvent {
 pub(crate) struct SkuBefore {
     /// Available units of all locations together.
     available: i64,
-    /// See [`shortfalls`].
+    /// See [`Data::shortfalls`].
     short: BTreeMap<Id, i64>,
     /// True if it was never counted, and had nothing on hand.
     is_blank: bool,
 }
 
-/// Shortfalls by location: how far the available units are below zero.
-#[must_use]
-pub fn shortfalls(stock: &Stock) -> BTreeMap<Id, i64> {
-    let short = stock.levels.iter().filter(|(_, level)| level.available() < 0);
-    short.map(|(location, level)| (location.clone(), -level.available())).collect()
-}
-
 impl Work {
     /// Notes how a SKU was before the command, unless that was noted already.
-    pub(crate) fn note(&mut self, sku: &str, stock: &Stock) {
+    pub(crate) fn note(&mut self, data: &Data, sku: &str, stock: &Stock) {
         if !self.before.contains_key(sku) {
             let is_blank = stock.levels.iter().all(|(_, of)| !of.is_counted && of.on_hand <= 0);
-            let before =
-                SkuBefore { available: stock.available(), short: shortfalls(stock), is_blank };
+            let before = SkuBefore {
+                available: stock.available(),
+                short: data.shortfalls(sku, stock),
+                is_blank,
+            };
             self.before.insert(sku.to_string(), before);
         }
     }
@@ -160,7 +157,7 @@ impl State {
             if before.is_blank && self.data.connections.may_count(stock) {
                 continue;
             }
-            let (available, after) = (stock.available(), shortfalls(stock));
+            let (available, after) = (stock.available(), self.data.shortfalls(&sku, stock));
             let low = stock.low_at.filter(|low| available <= *low && before.available > *low);
             let low = low.map(|low_at| NoticeEvent::Low { available, low_at });
             let begun = after.iter().filter(|(location, _)| !before.short.contains_key(*location));

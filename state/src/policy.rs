@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Millis;
 use crate::allocation::matches;
-use crate::limits::{DAY_MS, NAME_LEN_MAX};
+use crate::limits::{DAY_MS, NAME_LEN_MAX, QUANTITY_MAX};
 
 /// Parts per million.
 pub type Ppm = u32;
@@ -49,6 +49,18 @@ pub struct Policy {
     pub end_at: Each<i64>,
     /// A share below this part of its target is low: it gets units from shares that have too many.
     pub low_share: Option<Ppm>,
+    /// The units that may be sold ahead of stock. In `split`, all channels have the same.
+    #[serde(with = "formats::since_3")]
+    pub preorders: Each<Preorders>,
+}
+
+/// The units that a channel may sell beyond the available ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Preorders {
+    /// A part of the incoming units, rounded down.
+    Incoming(Ppm),
+    /// A fixed number.
+    Units(i64),
 }
 
 /// The modes of allocation.
@@ -138,7 +150,8 @@ impl Policy {
             named.filter_map(|(channel, _)| channel)
         });
         let buffers = self.buffers.entries().filter_map(|(channel, _)| channel);
-        weighed.into_iter().flatten().chain(buffers).chain(units)
+        let ahead = self.preorders.entries().filter_map(|(channel, _)| channel);
+        weighed.into_iter().flatten().chain(buffers).chain(units).chain(ahead)
     }
 
     /// Returns what is wrong with its values, if anything. The channels that it names may still be unknown: see
@@ -177,6 +190,19 @@ impl Policy {
         };
         if self.buffers.entries().any(|(_, buffer)| wrong(buffer)) {
             return Err("buffers: units of 0 or more, a part up to 100 %, or auto");
+        }
+        for (channel, rule) in self.preorders.entries() {
+            if !matches!(
+                rule,
+                Preorders::Incoming(0..=WHOLE_PPM) | Preorders::Units(0..=QUANTITY_MAX)
+            ) {
+                return Err(
+                    "preorders: a part of the incoming units up to 100 %, or 0 to 1000000000 units",
+                );
+            } else if channel.is_some() && self.mode == Mode::Split {
+                // Receipts serve the oldest orders. So a pre-order would take the units of a channel that sells none.
+                return Err("preorders: in split, one value counts for all channels");
+            }
         }
         Ok(())
     }

@@ -4,7 +4,6 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use crate::Reply;
-use crate::allocation::{Mode, policy_of};
 use crate::channel::Channel;
 use crate::command::{Outcome, Settled};
 use crate::limits;
@@ -110,17 +109,7 @@ impl State {
     /// Returns true if a listing of a split SKU was neither read nor set for long. A feed must not set it then.
     fn is_read_too_long_ago(&self, sku: &str, listing: &Listing) -> bool {
         let now = self.data.now;
-        listing.known_at() + limits::READING_KEEP_MS <= now && self.is_split(sku)
-    }
-
-    fn is_split(&self, sku: &str) -> bool {
-        policy_of(&self.data.policies, sku).is_some_and(|policy| policy.mode == Mode::Split)
-    }
-
-    /// Returns true if a SKU or one of its components is split, so that a raise may wait for a lowering of its listings.
-    #[must_use]
-    pub fn takes_split_stock(&self, sku: &str) -> bool {
-        self.is_split(sku) || self.data.kits.parts(sku).iter().any(|(part, _)| self.is_split(part))
+        listing.known_at() + limits::READING_KEEP_MS <= now && self.data.is_split(sku)
     }
 
     /// Applies the outcomes of an intent's pushes and readings, once.
@@ -164,7 +153,7 @@ impl State {
         let all_leave = known.leaving.is_some();
         // An unpaid order may hold the units that a push takes off sale. Only a poll tells if others may have them.
         let may_hold = known.definition.holds_unpaid() && known.definition.fetches;
-        let doubts_lowering = is_new && may_hold && self.is_split(&place.1);
+        let doubts_lowering = is_new && may_hold && self.data.is_split(&place.1);
         let confirm = |listing: &mut Listing, push: InFlight| {
             if doubts_lowering {
                 listing.unexplained.doubt_lowering(push.from - push.quantity, stamp.now);
@@ -253,13 +242,13 @@ impl State {
     fn uncounted(&self, place: &Place) -> Option<i64> {
         let (key, sku) = place;
         let listing = self.data.listing_at(place)?;
-        let location = self.data.channels.get(key.channel())?.location_of(&listing);
+        let sources = self.data.channels.get(key.channel())?.sources_of(&listing);
         let is_new = listing.shown.is_none() && !listing.leaves;
-        let is_uncounted = is_new && !self.data.is_counted(sku, location);
+        let is_uncounted = is_new && !self.data.is_counted_in(sku, sources);
         let known = if self.data.shows_on_hand(key.channel()) {
-            self.data.on_hand(sku, location)
+            self.data.on_hand(sku, sources.first()?)
         } else {
-            self.data.available(sku, location)
+            self.data.available_in(sku, sources)
         };
         is_uncounted.then_some(known)
     }

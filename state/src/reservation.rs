@@ -240,7 +240,7 @@ impl State {
         Err(most)
     }
 
-    /// The locations where a line may be reserved, the first choice first: the one that it names, or that of its
+    /// The locations where a line may be reserved, the first choice first: the one that it names, or those of its
     /// channel. Otherwise the configured order counts, and then all locations of its parts, by name.
     pub(crate) fn locations(
         &self,
@@ -248,9 +248,10 @@ impl State {
         channel: Option<&str>,
         parts: &Parts,
     ) -> Vec<String> {
-        let of_channel = || Some(self.data.channels.get(channel?)?.definition.location.clone());
-        if let Some(location) = line.location.clone().or_else(of_channel) {
-            return alloc::vec![location];
+        let of_channel = || Some(self.data.channels.get(channel?)?.sources_at(None).to_vec());
+        if let Some(locations) = line.location.clone().map(|at| alloc::vec![at]).or_else(of_channel)
+        {
+            return locations;
         }
         let mut locations = self.data.locations.clone();
         for (part, _) in parts {

@@ -36,6 +36,9 @@ impl State {
         if too_many {
             return Reply::Rejected("too many channels, policies or locations".into());
         }
+        if let Err(why) = channels.values().try_for_each(Definition::check_sum) {
+            return Reply::Rejected(why);
+        }
         for (name, definition) in channels {
             let channel = Channel::new(definition, work.stamp.now);
             self.data.channels.entry(name).or_insert(channel);
@@ -62,6 +65,9 @@ impl State {
             let why = "pushes would take each shipment off a second time: set odoo.deliveries to false first";
             return Reply::Rejected(why.into());
         }
+        if let Err(why) = definition.check_sum() {
+            return Reply::Rejected(why);
+        }
         if let Some(why) = self.stay(work, name) {
             return Reply::Rejected(why.into());
         }
@@ -69,7 +75,9 @@ impl State {
             let how = |known: &Definition| {
                 (known.pushes, known.shadow, known.compares, known.shows_on_hand())
             };
-            let differs = how(&channel.definition) != how(&definition);
+            let differs = how(&channel.definition) != how(&definition)
+                || channel.definition.sells_from != definition.sells_from;
+            channel.note_sums();
             channel.definition = definition;
             if differs {
                 self.walk(work);
@@ -91,7 +99,11 @@ impl State {
         work: &mut Work,
         channel: &str,
         places: BTreeMap<String, Option<String>>,
+        mut sums: BTreeMap<String, Vec<String>>,
     ) -> Reply {
+        if let Err(why) = sums.values().try_for_each(|sum| crate::sums::check(sum)) {
+            return Reply::Rejected(why);
+        }
         let Some(known) = self.data.channels.get_mut(channel) else {
             return Reply::Rejected(alloc::format!("there is no channel {channel:?}"));
         };
@@ -109,9 +121,14 @@ impl State {
         if known.places.known.len() + new > limits::PLACES_MAX {
             return Reply::Rejected(alloc::format!("places: at most {}", limits::PLACES_MAX));
         }
+        known.note_sums();
         for (place, location) in places {
             known.places.unknown.remove(&place);
-            known.places.known.insert(place, location.unwrap_or_default());
+            known.places.sums.remove(&place);
+            let sum = sums.remove(&place).filter(|sum| !sum.is_empty());
+            let first = sum.as_ref().and_then(|sum| sum.first()).cloned();
+            known.places.known.insert(place.clone(), first.or(location).unwrap_or_default());
+            known.places.sums.extend(sum.map(|sum| (place, sum)));
         }
         self.walk(work);
         Reply::Done

@@ -1,7 +1,7 @@
 //! Shares: the units of a split SKU that each listing was allotted and has not sold.
 //!
 //! Shares are replicated, as [`Listing::allocated`](crate::listing::Listing::allocated). After every command, the
-//! shares of a SKU at one location add up to what is [free](Data::free) there. A channel's own changes (a sale, a cancellation,
+//! shares of a SKU at one location, or at those that sums join, add up to what is free there. A channel's own changes (a sale, a cancellation,
 //! a reservation for it) come off its own share, so a sale costs no push elsewhere. Any other change is divided so that
 //! shares come nearer to their targets, without needless moves. A receipt, a low share while others have too much, a
 //! request, and a periodic rebalance bring shares to their targets.
@@ -22,15 +22,18 @@ use crate::ledger::MovementKind;
 use crate::listing::{ListingKey, sku_of};
 use crate::machine::{State, Work};
 use crate::policy::{LOW_DEFAULT_PPM, Ppm, WHOLE_PPM, Weights};
+use crate::sums::{Supplies, fair_parts, fitted, narrow, supplies};
 use crate::{Id, Millis, Reply, limits};
 
 /// The whole for weights that have bounds: they are billionths.
 const SCALE: i128 = 1_000_000_000;
 
-/// A listing that shares a SKU at a location.
+/// A listing that shares a SKU.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct SharingListing {
+pub(crate) struct SharingListing<'a> {
     pub(crate) key: ListingKey,
+    /// The locations that it sells from.
+    pub(crate) sources: &'a [String],
     /// Its target is proportional to this.
     pub(crate) weight: i128,
     /// Its share.
@@ -72,13 +75,14 @@ pub struct SkuWalk {
 }
 
 impl Data {
-    /// The listings that share a SKU, by location. The policy sets their weights; without one, they are 0.
+    /// The listings that share a SKU, in groups that have no location in common. The policy sets their weights; without
+    /// one, they are 0.
     pub(crate) fn sharing(
         &self,
         sku: &str,
         policy: Option<&Policy>,
-    ) -> BTreeMap<&str, Vec<SharingListing>> {
-        let mut places: BTreeMap<&str, Vec<SharingListing>> = BTreeMap::new();
+    ) -> Vec<Vec<SharingListing<'_>>> {
+        let mut all = Vec::new();
         let listings = self.stock.get(sku).map(|stock| &stock.listings);
         for (key, listing) in listings.into_iter().flatten() {
             let Some(channel) = self.channels.get(key.channel()) else { continue };
@@ -87,8 +91,9 @@ impl Data {
             let is_abandoned = leaving.is_some_and(|leaving| leaving.is_abandoned);
             let sells_nothing = channel.definition.shows_on_hand();
             let is_kept = !is_abandoned && !sells_nothing;
-            places.entry(channel.location_of(&listing)).or_default().push(SharingListing {
+            all.push(SharingListing {
                 key: key.clone(),
+                sources: channel.sources_of(&listing),
                 weight: 0,
                 allocated: listing.allocated,
                 kept: if is_kept { listing.missing() + listing.doubtful() } else { 0 },
@@ -100,12 +105,18 @@ impl Data {
                 is_told: channel.definition.pushes,
             });
         }
+        let mut groups = grouped(all);
         if let Some(policy) = policy {
-            for parts in places.values_mut() {
+            for parts in &mut groups {
                 weigh(policy, parts);
             }
         }
-        places
+        groups
+    }
+
+    /// The free units at the locations of a group.
+    pub(crate) fn supplies_of(&self, sku: &str, parts: &[SharingListing<'_>]) -> Supplies {
+        supplies(parts.iter().map(|part| part.sources), |at, is_first| self.free(sku, at, is_first))
     }
 
     /// The current target of a listing's share, by the listing's [name](ListingKey::name) on its channel.
@@ -113,12 +124,10 @@ impl Data {
     pub fn target(&self, channel: &str, name: &str) -> Option<i64> {
         let (key, sku) = ListingKey::parse(channel, name);
         let policy = policy_of(&self.policies, sku)?;
-        let listing = self.listing(channel, name)?;
-        let location = self.channels.get(channel)?.location_of(&listing);
-        let places = self.sharing(sku, Some(policy));
-        let parts = places.get(location)?;
-        let at = parts.iter().position(|part| part.key == key)?;
-        targets(self.free(sku, location), parts).get(at).copied()
+        self.sharing(sku, Some(policy)).into_iter().find_map(|parts| {
+            let at = parts.iter().position(|part| part.key == key)?;
+            targets_in(&self.supplies_of(sku, &parts), &parts).get(at).copied()
+        })
     }
 }
 
@@ -148,7 +157,10 @@ impl State {
         let kit = (!booking.parts.is_empty()).then_some((booking.sku, booking.quantity));
         for (sku, units) in booking.moves().chain(kit) {
             // If several listings may have sold it, the first one is charged. The next rebalance evens that out.
-            let Some((key, sku)) = self.meant(channel, sku, booking).into_iter().next() else {
+            let site = work.site.as_deref().unwrap_or(booking.location);
+            let Some((key, sku)) =
+                self.meant(channel, sku, site, booking.listing).into_iter().next()
+            else {
                 continue;
             };
             work.shares.charge(&sku, &key, sign * units);
@@ -165,19 +177,24 @@ impl State {
         let low = policy.map_or(0, |policy| policy.low_share.unwrap_or(LOW_DEFAULT_PPM));
         let full = work.shares.full.contains(sku);
         let mut changes = Vec::new();
-        for (location, mut parts) in self.data.sharing(sku, policy) {
+        for mut parts in self.data.sharing(sku, policy) {
             let before: Vec<i64> = parts.iter().map(|part| part.allocated).collect();
             for part in &mut parts {
                 let own = work.shares.own.remove(&(sku.into(), part.key.clone()));
                 part.allocated = part.allocated.saturating_add(own.unwrap_or(0)).max(0);
             }
-            settle(self.data.free(sku, location), &mut parts, full, low);
-            let both = parts.into_iter().zip(before);
-            changes.extend(both.filter(|(part, before)| part.allocated != *before));
+            let supplies = self.data.supplies_of(sku, &parts);
+            if have_same_locations(&parts) {
+                settle(narrow(supplies.values().sum()), &mut parts, full, low);
+            } else {
+                settle_overlapping(&supplies, &mut parts, full, low);
+            }
+            let changed =
+                parts.into_iter().zip(before).filter(|(part, before)| part.allocated != *before);
+            changes.extend(changed.map(|(part, _)| (part.key, part.allocated)));
         }
-        for (part, _) in changes {
-            let place = (part.key, sku.into());
-            self.change_listing(&place, |listing| listing.allocated = part.allocated);
+        for (key, allocated) in changes {
+            self.change_listing(&(key, sku.into()), |listing| listing.allocated = allocated);
         }
     }
 
@@ -271,6 +288,35 @@ impl Overlaps {
     }
 }
 
+/// Groups listings by location. A sum joins the groups of its locations.
+fn grouped(all: Vec<SharingListing<'_>>) -> Vec<Vec<SharingListing<'_>>> {
+    // The location that stands for the group of each location of a sum.
+    let mut leaders: BTreeMap<&String, &String> = BTreeMap::new();
+    for part in &all {
+        let [first, _, ..] = part.sources else { continue };
+        let joined: Vec<&String> =
+            part.sources.iter().map(|at| *leaders.entry(at).or_insert(at)).collect();
+        leaders
+            .values_mut()
+            .filter(|leader| joined.contains(leader))
+            .for_each(|leader| *leader = first);
+    }
+    let mut groups: BTreeMap<Option<&String>, Vec<SharingListing<'_>>> = BTreeMap::new();
+    for part in all {
+        let leader = part.sources.first().map(|first| leaders.get(first).copied().unwrap_or(first));
+        groups.entry(leader).or_default().push(part);
+    }
+    groups.into_values().collect()
+}
+
+pub(crate) fn have_same_locations(parts: &[SharingListing<'_>]) -> bool {
+    let first = parts.first().map(|part| part.sources).unwrap_or_default();
+    let is_same = |sources: &[String]| {
+        sources.len() == first.len() && sources.iter().all(|at| first.contains(at))
+    };
+    parts.iter().all(|part| is_same(part.sources))
+}
+
 /// Sets the weights of the parts.
 fn weigh(policy: &Policy, parts: &mut [SharingListing]) {
     match &policy.weights {
@@ -349,6 +395,36 @@ fn targets(available: i64, parts: &[SharingListing]) -> Vec<i64> {
     portion(available.max(0), &weights)
 }
 
+/// The targets of a group, whose listings may sell from different locations.
+pub(crate) fn targets_in(supplies: &Supplies, parts: &[SharingListing<'_>]) -> Vec<i64> {
+    fair_parts(supplies, &parts.iter().map(|part| (part.sources, part.weight)).collect::<Vec<_>>())
+}
+
+/// Returns true if a share is low while another has units to spare.
+fn is_uneven(parts: &[SharingListing<'_>], targets: &[i64], low: Ppm) -> bool {
+    let with = || parts.iter().zip(targets.iter().copied());
+    let is_low = |(part, target): (&SharingListing<'_>, i64)| {
+        i128::from(part.allocated) * i128::from(WHOLE_PPM) < i128::from(target) * i128::from(low)
+    };
+    with().any(|(part, target)| part.allocated > target.max(part.kept)) && with().any(is_low)
+}
+
+/// Like [`settle`], for listings whose locations overlap in part. A share keeps the units up to its target first, then
+/// those that may be sold already, and then the rest. Shares below their targets get what is left.
+fn settle_overlapping(supplies: &Supplies, parts: &mut [SharingListing<'_>], full: bool, low: Ppm) {
+    let targets = targets_in(supplies, parts);
+    let full = full || is_uneven(parts, &targets, low);
+    let rounds = parts.iter().zip(targets).map(|(part, target)| {
+        let SharingListing { allocated, kept, .. } = *part;
+        (
+            part.sources,
+            [allocated.min(target), allocated.min(kept), if full { 0 } else { allocated }, target],
+        )
+    });
+    let shares = fitted(supplies, &rounds.collect::<Vec<_>>());
+    parts.iter_mut().zip(shares).for_each(|(part, share)| part.allocated = share);
+}
+
 /// Divides units in proportion to weights. The largest remainders get the units that are left, so that the parts add
 /// up; among equal remainders, the first wins. No part exceeds its weight if the weights add up to at least `units`.
 pub(crate) fn portion(units: i64, weights: &[i128]) -> Vec<i64> {
@@ -382,10 +458,7 @@ fn settle(available: i64, parts: &mut [SharingListing], full: bool, low: Ppm) {
     let with = || parts.iter().zip(targets.iter().copied());
     let movable: Vec<i64> = with().map(|(part, target)| spare(part, target)).collect();
     let all_movable: i64 = movable.iter().sum();
-    let is_low = |(part, target): (&SharingListing, i64)| {
-        i128::from(part.allocated) * i128::from(WHOLE_PPM) < i128::from(target) * i128::from(low)
-    };
-    let full = full || all_movable > 0 && with().any(is_low);
+    let full = full || is_uneven(parts, &targets, low);
     let more = total - held;
     // Units taken from parts that have too much, first those that were surely not sold there.
     let taken = if full { all_movable.max(-more) } else { (-more).max(0) };
@@ -451,7 +524,7 @@ mod tests {
         assert!(by_velocity(&[], (0, WHOLE_PPM)).is_empty());
     }
 
-    fn part() -> impl Strategy<Value = SharingListing> {
+    fn part() -> impl Strategy<Value = SharingListing<'static>> {
         let parts = (0..5i128, 0..40i64, 0..10i64);
         parts.prop_map(|(weight, allocated, kept)| SharingListing {
             weight,

@@ -19,6 +19,8 @@
 //! * `places CHANNEL 2=counter 3=` says where places of a channel are, and closes the third; in a delivery, `places L1=2`
 //!   says at which place a line was sold or shipped, `assigned 1 v2 L1=2*1 L1=3*2` from which places it will be shipped, and
 //!   `unplaced 1` that only fetching the order tells;
+//! * `channel shop main from=main+north` and `places shop 2=north+main` sell from a sum. A policy with `ahead:100%` or
+//!   `ahead:5` has pre-orders;
 //! * in a delivery, `unpaid 1 v1 L1=MUG*2` holds units for an hour; `aside CHANNEL SKU UNITS` reports units that are set
 //!   aside; `restore CHANNEL...` continues from a backup of the state, and waits for the orders of these channels;
 //! * `each 10 COMMAND` does a command for the numbers 1 to 10 in place of `#`, and tells the last outcome;
@@ -83,10 +85,10 @@ macro_rules! scripts {
 scripts! {
     a_copy_in_an_erp a_copy_of_an_order a_count_at_the_channel a_kit_and_its_parts a_lost_webhook a_reading_that_lags a_refused_number a_restock_that_hides_a_sale a_restore a_sale_between_reading_and_setting a_second_writer
     a_sku_is_renamed
-    a_sku_without_stock
+    a_sku_without_stock a_sum_and_its_places a_sum_in_an_erp a_sum_is_split a_sum_of_locations
     an_answer_that_is_lost an_edit_by_hand an_erp_is_compared an_erp_of_release_0_2 an_opening_count an_order_older_than_its_stock an_order_that_is_not_paid_yet an_order_that_moves_and_hides_a_sale cancellations closed_channels counts dead_letters deliveries drifts escrow escrow_and_shares feeds fulfilment going_live held_units kits
     links_follow_the_shop links_in_doubt links_make_themselves links_of_a_person
-    listings_taken_out mapping movements_told notices observations orders_closed_by_hand orders_in_any_order orders_move_with_a_mapping origins owners paused places pre_orders pushing raises readings_told_again receipt_transfer_incoming reloads removed_channels requests reservations several_listings shares shipped_from_another_place six_sales_after_a_receipt
+    listings_taken_out mapping movements_told notices observations orders_closed_by_hand orders_in_any_order orders_move_with_a_mapping origins owners paused places pre_orders pre_orders_by_policy pushing raises readings_told_again receipt_transfer_incoming reloads removed_channels requests reservations several_listings shares shipped_from_another_place six_sales_after_a_receipt
     skus_are_found
     skus_are_merged
     sold_before_it_was_connected two_channels_sell_the_last_unit two_orders_at_two_places
@@ -185,9 +187,13 @@ fn of_listings(words: &[&str]) -> Command {
         }
         ["places", channel, ref places @ ..] => {
             let places = places.iter().filter_map(|word| word.split_once('='));
+            let sums = places.clone().filter(|(_, at)| at.contains('+'));
+            let sums = sums
+                .map(|(place, at)| (place.into(), at.split('+').map(Into::into).collect()))
+                .collect();
             let location = |at: &str| (!at.is_empty()).then(|| at.into());
             let places = places.map(|(place, at)| (place.into(), location(at)));
-            Command::PutPlaces { channel: channel.into(), places: places.collect() }
+            Command::PutPlaces { channel: channel.into(), places: places.collect(), sums }
         }
         ["several", sku, channel, ref ids @ ..] => {
             let rows = ids.iter().map(|id| match id.split_once('@') {

@@ -67,3 +67,4 @@ mod topics_fed;
 mod two_shops;
 mod upgrades;
 mod verify;
+mod warehouses;

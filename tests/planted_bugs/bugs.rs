@@ -171,7 +171,7 @@ pub(crate) static BUGS: &[Bug] = &[
     Bug {
         breaks: "a kit and its components together show no more than is there",
         file: "state/src/allocation.rs",
-        right: "over.saturating_sub(self.available(part, location).max(0))",
+        right: "over.saturating_sub(self.saleable_at(part, None, location, true).max(0))",
         wrong: "over.min(0)",
         caught_by: Test("state/tests", "scripts", "script::kits"),
     },
@@ -206,9 +206,16 @@ pub(crate) static BUGS: &[Bug] = &[
     Bug {
         breaks: "units missing on one channel are on sale on no other",
         file: "state/src/allocation.rs",
-        right: "self.level(part, location).map_or(0, Level::available).saturating_sub(missing)",
-        wrong: "missing.min(0) + self.level(part, location).map_or(0, Level::available)",
+        right: "missing.saturating_add(held)",
+        wrong: "missing.min(0) + held",
         caught_by: Test("state/tests", "scripts", "script::a_lost_webhook"),
+    },
+    Bug {
+        breaks: "a raise of a sum waits for what others may sell from its locations",
+        file: "state/src/allocation.rs",
+        right: "exposures.placements.room(self, (sku, key), sources)",
+        wrong: "exposures.placements.room(self, (sku, key), sources).max(i64::MAX / 2)",
+        caught_by: Test("state/tests", "warehouses", "shops_never_show_more_than_can_be_shipped"),
     },
     Bug {
         breaks: "missing units that no order explains are on sale again",

@@ -13,6 +13,9 @@ pub struct ChannelDetails {
     pub definition: Defined,
     /// The ledger's locations of its places; null for a closed one.
     pub places: BTreeMap<String, Option<String>>,
+    /// The locations of those of its places that show a sum.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub places_sell_from: BTreeMap<String, Vec<String>>,
     /// The node that pushes to it.
     pub owner: Option<u64>,
     /// Listings that wait for a push.
@@ -129,7 +132,11 @@ pub struct Windows {
 #[expect(clippy::struct_excessive_bools, reason = "each is a question of its own")]
 pub struct Defined {
     pub kind: String,
+    /// The location that it sells from, unless it has `sells_from`. It cannot be changed.
     pub location: String,
+    /// The locations whose sum it shows, the first choice for an order first. A `PUT` without this field keeps them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sells_from: Option<Vec<String>>,
     pub home: Option<u64>,
     /// True if quantities are pushed to it.
     pub pushes: bool,
@@ -152,6 +159,17 @@ pub struct Defined {
     /// Settings of its kind, without secrets.
     #[serde(default)]
     pub settings: BTreeMap<String, String>,
+}
+
+impl Defined {
+    /// The locations that it sells from.
+    #[must_use]
+    pub fn sources(&self) -> &[String] {
+        self.sells_from
+            .as_deref()
+            .filter(|sum| !sum.is_empty())
+            .unwrap_or(std::slice::from_ref(&self.location))
+    }
 }
 
 /// Why a channel is paused.
@@ -183,12 +201,17 @@ pub struct RefusedListing {
 }
 
 /// Places of a channel, such as a warehouse and a shop.
-#[derive(Deserialize, Serialize, ToSchema)]
+#[derive(Default, Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ChannelPlaces {
     /// The ledger's location by the channel's own id of a place (for Shopify, `gid://shopify/Location/…` or its
     /// number); null closes a place. Places that a request does not name stay as they are.
+    #[serde(default)]
     pub places: BTreeMap<String, Option<String>>,
+    /// The locations of the places that show a sum; `places` has the first of each. A sum ends with a list of one location,
+    /// or with another location in `places`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub sells_from: BTreeMap<String, Vec<String>>,
     /// The places that the channel lists, if the request asks for them. Ignored in a `PUT`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub listed: Option<Vec<PlaceListed>>,

@@ -108,10 +108,21 @@ pub struct ConsentState {
 pub struct ShopLevel {
     pub sku: String,
     pub location: String,
+    /// All locations, if the shop shows their sum. `location` is the first one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sells_from: Vec<String>,
     /// The lowest quantity of the SKU's listings.
     pub shop: i64,
     /// Null if the ledger never counted it.
     pub ledger: Option<i64>,
+}
+
+impl ShopLevel {
+    /// Its location, or those of its sum, for people.
+    #[must_use]
+    pub fn locations(&self) -> String {
+        if self.sells_from.is_empty() { self.location.clone() } else { self.sells_from.join(" + ") }
+    }
 }
 
 /// The differences between a channel and the ledger.

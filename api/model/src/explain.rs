@@ -25,8 +25,11 @@ pub struct Explained {
     pub listing: String,
     /// Other listings of the SKU on the channel.
     pub other_listings: Vec<String>,
-    /// The location that the channel sells from.
+    /// The location that the channel sells from; of a sum, the first one.
     pub location: String,
+    /// All locations that it sells from.
+    #[serde(default)]
+    pub sells_from: Vec<String>,
     /// The computation step by step, from the stock to the target.
     pub steps: Vec<ComputationStep>,
     /// The reason why the channel is not raised to its target, if there is one.
@@ -34,7 +37,7 @@ pub struct Explained {
     /// The reason why the channel shows more than its target, if it does.
     #[serde(default)]
     pub not_lowered: Option<String>,
-    /// The stock of each SKU that one unit consists of.
+    /// The stock of each SKU that one unit consists of, at these locations together.
     pub parts: Vec<KitPart>,
     pub policy: Option<Matched>,
     /// Other listings that sell the same stock.

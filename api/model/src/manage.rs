@@ -13,7 +13,7 @@ pub struct MissingChannels {
 }
 
 /// Settings of a channel to change. The others stay as they are.
-#[derive(Deserialize, Serialize, ToSchema)]
+#[derive(Default, Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ChannelEdit {
     /// Calls a second in the long run, from 0.001 up.
@@ -31,6 +31,9 @@ pub struct ChannelEdit {
     pub dedup_window_ms: Option<u64>,
     /// True if its orders are fetched and polled.
     pub fetches: Option<bool>,
+    /// The locations whose sum it shows, the first choice for an order first. Without any, it sells from its `location`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sells_from: Option<Vec<String>>,
 }
 
 /// How long a channel is closed.

@@ -48,6 +48,9 @@ pub struct OrderSummary {
     pub placed: String,
     /// The units that it holds.
     pub open: i64,
+    /// Units of its SKUs that were sold ahead of stock, and wait for their goods.
+    #[serde(default)]
+    pub waits_for_goods: i64,
     /// The SKUs of its lines.
     pub skus: Vec<String>,
     /// The products of its first three SKUs.
@@ -87,7 +90,11 @@ pub struct OrderLineDetails {
     /// The name of the product.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
+    /// The location that ships most of it.
     pub location: String,
+    /// Its committed and shipped units by location.
+    #[serde(default)]
+    pub locations: BTreeMap<String, i64>,
     /// The channel's own id of the ordered listing, if it named one.
     pub listing: Option<String>,
     pub ordered: i64,

@@ -1,5 +1,7 @@
 //! The SKUs that run out next, and the units to order.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -43,7 +45,13 @@ pub struct ReorderLine {
     /// The address of its picture.
     pub picture: Option<String>,
     pub available: i64,
+    /// The available units by location, if it has several.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub locations: BTreeMap<String, i64>,
     pub incoming: i64,
+    /// Units that were sold ahead of stock. `available` is lower by them, so they count as gone.
+    #[serde(default)]
+    pub preordered: i64,
     /// Units that its listings, and those of its kits, sell a day, as last measured.
     pub sales_per_day: f64,
     /// True if that pace is uncertain, because a listing that sells was linked less than 7 days ago.

@@ -45,8 +45,11 @@ pub struct StockDetails {
     /// Further listings, if the SKU has several on a channel.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub more_listings: BTreeMap<String, Vec<ListingDetails>>,
-    /// Units that were sold and are not there: `available` below zero, added up over all locations.
+    /// Units that were sold and are not there: `available` below zero, added up over all locations, less `preordered`.
     pub shortfall: i64,
+    /// Units that were sold ahead of stock as a policy allows, and wait for their goods.
+    #[serde(default)]
+    pub preordered: i64,
     /// Units that could be sold now and are not there: the difference between what all channels may still sell and what
     /// is available. This is the risk of shared stock.
     pub overlap: i64,
@@ -66,12 +69,6 @@ pub struct UnitsByKind {
 }
 
 impl UnitsByKind {
-    /// The units that were sold and are not there.
-    #[must_use]
-    pub fn shortfall(&self) -> i64 {
-        (-self.available).max(0)
-    }
-
     /// Adds the quantities of another location.
     pub const fn add(&mut self, other: &Self) {
         self.on_hand += other.on_hand;
@@ -237,6 +234,35 @@ pub struct Shortfall {
     /// Missing units without a known sale: after a correction below zero, for example, or if the sale is older than the
     /// movements that were read.
     pub untraced: i64,
+}
+
+/// The orders of a SKU at a location that were sold ahead of stock.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct PreorderQueue {
+    pub sku: String,
+    pub location: String,
+    /// Units that wait for their goods.
+    pub waiting: i64,
+    /// Further units for which no goods are expected, as after a cancelled or short delivery. They are a shortfall.
+    pub lacking: i64,
+    pub incoming: i64,
+    /// The orders in the sequence in which receipts serve them: the oldest first. Their units add up to fewer if there are
+    /// reservations or sales without an order.
+    pub orders: Vec<Preorder>,
+}
+
+/// An order that waits for goods.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct Preorder {
+    pub channel: String,
+    pub order: String,
+    /// The number that the channel shows to customers, if that is not `order`.
+    pub number: Option<String>,
+    pub placed: String,
+    /// Its units that wait for their goods.
+    pub waiting: i64,
+    /// Its units for which no goods are expected.
+    pub lacking: i64,
 }
 
 /// An order, a sale through the API or a reservation that waits for units.

@@ -148,7 +148,7 @@ struct UnsoldStock<'a> {
 /// Lists the locations that no shop sells from, except those that a person has entered besides the first.
 fn unsold_locations(found: &mut Findings, data: &Data) {
     let shops = data.channels.values().filter(|channel| !channel.definition.shows_on_hand());
-    let sold = shops.flat_map(|shop| shop.places.known.values().chain([&shop.definition.location]));
+    let sold = shops.flat_map(state::channel::Channel::locations);
     let mut known: BTreeSet<&str> = sold.map(String::as_str).collect();
     if known.is_empty() {
         return;

@@ -1,6 +1,7 @@
 //! Orders that stay open, and those whose delivery waits in an ERP.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use state::limits::DAY_MS;
 use state::order::{Order, OrderPlace, OrderSet};
@@ -8,6 +9,7 @@ use state::{Data, Millis, State};
 
 use super::findings::{Findings, ItemKind, item, named};
 use crate::changes::preview::counted;
+use crate::preorders::open_orders;
 use model::attention::AttentionItem;
 
 /// The days after which an open order waits for a person.
@@ -17,9 +19,11 @@ const OPEN_DAYS_MAX: u64 = 14;
 #[derive(Default)]
 pub(super) struct OpenOrders(Vec<(u64, Millis)>);
 
-/// The ranks of all open orders, in ascending order.
+/// The ranks of all open orders in ascending order, except those of SKUs with pre-orders that wait for their goods.
 pub(super) fn open_ranks(state: &State) -> Vec<u64> {
-    state.order_index().ranks(OrderSet::Open, None).collect()
+    let skus = state.short().iter().map(state::Id::as_str);
+    let waiting: BTreeSet<u64> = open_orders(state, skus).into_values().flatten().collect();
+    state.order_index().ranks(OrderSet::Open, None).filter(|rank| !waiting.contains(rank)).collect()
 }
 
 /// An order as people know it, with its shop.

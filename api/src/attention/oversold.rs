@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use state::connections::Stage;
 use state::ledger::{MovementKind, Stock};
-use state::notices::{NoticeEvent, shortfalls};
+use state::notices::NoticeEvent;
 use state::{Data, Id, Millis};
 
 use super::findings::{Findings, ItemKind, item, named, product};
@@ -21,8 +21,8 @@ const ORDERS_MAX: usize = 3;
 const COVERED_MAX: usize = 20;
 const COVERED_LINES_MAX: usize = 100;
 
-/// The items of oversold SKUs, each with the log index of the SKU's newest movement. The search for the orders reads
-/// the history, so it is repeated only after a movement.
+/// The items of oversold SKUs, each with the log index of the SKU's newest movement or of newer policies. The search
+/// for the orders reads the history, so it is repeated only after one of these.
 #[derive(Default)]
 pub(super) struct TracedSkus(BTreeMap<Id, (u64, AttentionItem)>);
 
@@ -41,12 +41,13 @@ impl TracedSkus {
         self.0.retain(|sku, _| short.binary_search(sku).is_ok());
         let is_connecting = data.connections.known.values().any(|known| known.stage < Stage::Done);
         let stocks = short.iter().filter_map(|sku| Some((sku, data.stock.get(sku)?)));
-        let oversold = stocks.filter(|(_, stock)| is_oversold(stock, is_connecting));
+        let oversold = stocks.filter(|(sku, stock)| is_oversold(data, sku, stock, is_connecting));
         let mut oversold: Vec<_> = oversold.map(|(sku, stock)| (stock.newest, sku)).collect();
         oversold.sort_unstable_by_key(|(newest, sku)| (Reverse(*newest), *sku));
         for (newest, sku) in oversold.iter().take(found.limit) {
-            if self.0.get(*sku).is_none_or(|(known, _)| known != newest) {
-                self.0.insert(Id::clone(sku), (*newest, oversold_item(data, history, sku)?));
+            let changed = data.policies_version.max(*newest);
+            if self.0.get(*sku).is_none_or(|(known, _)| *known != changed) {
+                self.0.insert(Id::clone(sku), (changed, oversold_item(data, history, sku)?));
             }
         }
         let items = oversold.iter().filter_map(|(_, sku)| Some(self.0.get(*sku)?.1.clone()));
@@ -56,9 +57,10 @@ impl TracedSkus {
 }
 
 /// Returns false for allowed backorders, and for the open orders of a new shop, which come before its opening count.
-fn is_oversold(stock: &Stock, is_connecting: bool) -> bool {
+fn is_oversold(data: &Data, sku: &str, stock: &Stock, is_connecting: bool) -> bool {
     let is_blank = stock.levels.values().all(|level| !level.is_counted && level.on_hand <= 0);
-    !(is_blank && is_connecting) && shortfalls(stock).values().any(|units| *units > stock.backorder)
+    !(is_blank && is_connecting)
+        && data.shortfalls(sku, stock).values().any(|units| *units > stock.backorder)
 }
 
 fn oversold_item(data: &Data, history: &History, sku: &str) -> Result<AttentionItem, HistoryError> {
@@ -70,7 +72,11 @@ fn oversold_item(data: &Data, history: &History, sku: &str) -> Result<AttentionI
     let locations: Vec<_> = short.iter().map(|at| named(&at.location)).collect();
     let at = if has_locations { format!(" at {}", locations.join(" and ")) } else { String::new() };
     let text = format!("{} is short by {}{at}", product(data, sku), counted(units, "unit"));
-    let cure = "Receive more, or cancel an order in its shop. If the units are on the shelf, correct the quantity.";
+    let cure = if data.preorders(sku).is_some() {
+        "No goods are expected for these units. Order more, or cancel an order in its shop."
+    } else {
+        "Receive more, or cancel an order in its shop. If the units are on the shelf, correct the quantity."
+    };
     Ok(AttentionItem {
         since: owed().map(|owed| owed.time.clone()).min(),
         sku: Some(sku.into()),
@@ -145,9 +151,12 @@ impl Episode<'_> {
             if movement.location != self.location || movement.available >= 0 {
                 continue;
             }
-            units = units.max(-movement.available);
+            // Pre-orders took it below zero before the shortfall began.
+            if data.preorders(self.sku).is_none() {
+                units = units.max(-movement.available);
+            }
             if movement.kind == MovementKind::Sale {
-                let order = order_line(data, &movement).map(|(order, ..)| order.to_string());
+                let order = order_line(data, &movement).map(|line| line.order.to_string());
                 orders.extend(movement.channel.clone().zip(order));
             }
         }

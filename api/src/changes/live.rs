@@ -46,7 +46,9 @@ impl Comparison {
                 all.add(data, channel, (key, sku), &listing);
                 let in_catalogue =
                     || rehearsal.state().entry_named(name, &listing.spec.id)?.item.quantity;
-                let meaning = if data.kits.components(sku).is_some() || data.takes_no_stock(sku) {
+                let sources = channel.sources_of(&listing);
+                let is_level = sources.len() == 1 && data.kits.components(sku).is_none();
+                let meaning = if !is_level || data.takes_no_stock(sku) {
                     QuantityMeaning::Nothing
                 } else if channel.definition.shows_on_hand() {
                     QuantityMeaning::OnHand
@@ -55,7 +57,7 @@ impl Comparison {
                 };
                 all.quantities.push(FormerQuantity {
                     sku: sku.to_string(),
-                    location: channel.location_of(&listing).into(),
+                    location: sources.join(" + "),
                     shown: listing.least().or_else(in_catalogue),
                     listing: listing.spec.id,
                     meaning,

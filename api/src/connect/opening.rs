@@ -11,6 +11,7 @@ use model::connect::{OpeningChoice, OpeningDetails, ShopLevel};
 use state::channel::Channel;
 use state::connections::{ConnectionEvent, Stage};
 use state::ledger::Stock;
+use state::sums::spread;
 use state::{Command, Data, Id};
 
 use crate::extract::{Json, Path, Query};
@@ -32,34 +33,72 @@ pub(crate) fn shop_levels<'a>(
         let is_erp = channel.is_some_and(|of| of.definition.shows_on_hand());
         let shown =
             channel.map(|channel| shown(data, name, channel, sku, stock)).unwrap_or_default();
-        shown.into_iter().map(move |(location, shop)| {
-            let level = data.level(sku, &location).filter(|_| data.is_counted(sku, &location));
-            // A shop shows no less than 0, unless it takes orders ahead of stock.
-            let ledger =
-                level.map(|of| if is_erp { of.on_hand } else { of.available().max(shop.min(0)) });
-            ShopLevel { sku: sku.to_string(), location, shop, ledger }
+        shown.into_iter().map(move |(sources, shop)| {
+            let location = sources.first().cloned().unwrap_or_default();
+            let ledger = if is_erp {
+                data.level(sku, &location).map_or(0, |level| level.on_hand)
+            } else {
+                // A shop shows no less than 0, unless it takes orders ahead of stock.
+                data.available_in(sku, &sources).max(shop.min(0))
+            };
+            let ledger = data.is_counted_in(sku, &sources).then_some(ledger);
+            let sells_from = if sources.len() > 1 { sources } else { Vec::new() };
+            ShopLevel { sku: sku.to_string(), location, sells_from, shop, ledger }
         })
     })
 }
 
-/// The units that a channel has of a SKU by location, once it has counted all orders that the ledger knows and no others.
+/// Turns the quantities of sums into those of locations. A shop does not say where its units lie. So more units are at the
+/// first location, and fewer come off the locations as an order would. A quantity that another place gives stays.
+pub(crate) fn by_location(data: &Data, levels: Vec<ShopLevel>) -> Vec<ShopLevel> {
+    let (sums, mut rows): (Vec<_>, Vec<_>) =
+        levels.into_iter().partition(|of| !of.sells_from.is_empty());
+    let mut given: BTreeMap<_, _> =
+        rows.iter().map(|of| ((of.sku.clone(), of.location.clone()), of.shop)).collect();
+    for ShopLevel { sku, sells_from, shop, .. } in sums {
+        let given_at = |at: &String| given.get(&(sku.clone(), at.clone())).copied();
+        let rest = shop - sells_from.iter().filter_map(given_at).sum::<i64>();
+        let open: Vec<String> =
+            sells_from.iter().filter(|at| given_at(at).is_none()).cloned().collect();
+        let fewer = data.available_in(&sku, &open) - rest;
+        let has = |at: &str| if fewer > 0 { data.available(&sku, at) } else { i64::MAX };
+        for (location, units) in spread(&open, fewer, has) {
+            let shop = data.available(&sku, location) - units;
+            given.insert((sku.clone(), location.clone()), shop);
+            rows.push(ShopLevel {
+                sku: sku.clone(),
+                location: location.clone(),
+                sells_from: Vec::new(),
+                shop,
+                ledger: None,
+            });
+        }
+    }
+    rows
+}
+
+/// The units that a channel has of a SKU by its locations, once it has counted all orders that the ledger knows and no others.
 fn shown(
     data: &Data,
     name: &str,
     channel: &Channel,
     sku: &str,
     stock: &Stock,
-) -> BTreeMap<String, i64> {
+) -> BTreeMap<Vec<String>, i64> {
     if channel.definition.shows_on_hand() {
         let levels = stock.levels.iter();
         return levels
-            .filter_map(|(at, level)| Some((at.to_string(), level.compared_with(name)?.on_hand)))
+            .filter_map(|(at, level)| {
+                Some((vec![at.to_string()], level.compared_with(name)?.on_hand))
+            })
             .collect();
     }
     let mut lowest = BTreeMap::new();
     for listing in data.listed_on(name, sku).map(|(_, listing)| listing.get()) {
-        let location = channel.location_of(&listing);
-        if let Some(least) = listing.least().filter(|_| !listing.leaves && !location.is_empty()) {
+        let sources = channel.sources_of(&listing);
+        if let Some(least) =
+            listing.least().filter(|_| !listing.leaves && !sources.iter().all(String::is_empty))
+        {
             // Some kinds read a quantity below zero as 0. Their catalogues have the units that were sold ahead of stock.
             let entry =
                 data.catalogues.entries.get(&(name.into(), listing.spec.id.as_str().into()));
@@ -69,7 +108,7 @@ fn shown(
                 .filter(|units| *units < 0 && listing.shown == Some(0));
             let units = owed.unwrap_or(least + listing.open.restocked + listing.missing());
             lowest
-                .entry(location.into())
+                .entry(sources.to_vec())
                 .and_modify(|of: &mut i64| *of = units.min(*of))
                 .or_insert(units);
         }

@@ -12,8 +12,8 @@ use state::versions::Feature;
 use crate::{AdminApi, Problem};
 
 /// Keys that belong to the channel's definition, which `channel set` changes too.
-const DEFINED: [&str; 5] =
-    ["dedup_window", "home", "rate.burst", "rate.per_day", "rate.per_second"];
+const DEFINED: [&str; 6] =
+    ["dedup_window", "home", "rate.burst", "rate.per_day", "rate.per_second", "sells_from"];
 
 /// The settings of a channel that is being connected.
 pub(super) struct Wanted {
@@ -25,6 +25,7 @@ pub(super) struct Wanted {
     /// The definition that the cluster has.
     former: Option<Definition>,
     is_push_given: bool,
+    is_sum_given: bool,
     /// Why the credentials that the cluster has do not count.
     dropped: Option<String>,
 }
@@ -83,6 +84,14 @@ impl Wanted {
         admin.vault.prepare().await.map_err(Problem::not_begun)?;
         let given: ChannelSettings =
             request.settings.iter().map(|(key, value)| (key, value.trim())).collect();
+        if let Some(sum) = given.get("sells_from") {
+            crate::locations::check_sum(
+                admin,
+                &ChannelSettings::items(sum).map(Into::into).collect::<Vec<_>>(),
+            )
+            .await?;
+        }
+        let is_sum_given = given.get("sells_from").is_some();
         let is_push_given = given.get("push").is_some();
         let was_secret_given = connection.as_ref().is_some_and(|of| of.is_secret_given);
         let is_secret_given = was_secret_given || given.get("secret").is_some();
@@ -94,6 +103,7 @@ impl Wanted {
             is_secret_given,
             former,
             is_push_given,
+            is_sum_given,
             dropped: None,
         };
         let draft = draft.filter(|of| of.kind == kind.name()).map(|of| of.settings);
@@ -200,7 +210,10 @@ impl Wanted {
 
     /// The definition of the channel. `channel pushes` may have switched the pushes of a known one.
     pub(super) fn definition(&self, channel: &ChannelConfig, dedup_window_ms: u64) -> Definition {
-        let new = channel.definition(dedup_window_ms);
+        let mut new = channel.definition(dedup_window_ms);
+        if let Some(former) = self.former.as_ref().filter(|_| !self.is_sum_given) {
+            new.sells_from.clone_from(&former.sells_from);
+        }
         let former = self.former.as_ref().filter(|of| of.fetches && !self.is_push_given);
         former.map_or(new.clone(), |of| Definition {
             pushes: of.pushes,

@@ -5,7 +5,7 @@ mod reasons;
 use axum::extract::State;
 use state::allocation::{Allocation, Mode, Other, RaiseLimit};
 use state::listing::{Listing, ListingKey};
-use state::policy::{Buffer, Policy, RISK_DEFAULT_PPM};
+use state::policy::{Buffer, Policy, Preorders, RISK_DEFAULT_PPM};
 use state::{Data, Id};
 
 use super::allocation::of_sku;
@@ -17,6 +17,7 @@ use base::clock::rfc3339;
 use config::in_percent;
 use model::explain::{At, ComputationStep, ExplainQuery, Explained, Exposed, KitPart, Matched};
 use model::movements::MovementDetails;
+use model::stock::UnitsByKind;
 use node::leader::poisson::float;
 use node::leader::velocity::lag_of;
 use node::replica::Frozen;
@@ -73,18 +74,17 @@ fn of(
     let (key, listing) = listings.next().filter(|(_, of)| is_asked_for(of)).ok_or_else(unlisted)?;
     let name = key.name(&sku.into());
     let allocation = data.allocation(channel, &name).ok_or_else(unlisted)?;
-    let location = known.location_of(&listing);
+    let sources = known.sources_of(&listing);
+    let location = sources.first().map_or("", String::as_str);
     let parts = data.stocked_parts(sku);
-    let mut others: Vec<Other> = Vec::new();
-    for (part, _) in &parts {
-        others.extend(data.others(part, location, Some((sku, key))));
-    }
+    let others: Vec<Other> =
+        parts.iter().flat_map(|(part, _)| others(data, part, sources, (sku, key))).collect();
     let about = ExplainPath {
         data,
         channel,
         sku,
         name: &name,
-        location,
+        sources,
         listing: &listing,
         allocation,
         call_fault,
@@ -117,12 +117,30 @@ fn of(
         movements: movements(data, history, parts.iter().map(|(part, _)| part.as_str()))?,
         as_of: view::as_of(frozen.index, data.now),
         location: location.into(),
+        sells_from: sources.to_vec(),
         channel: channel.into(),
         sku: sku.into(),
         listing: listing.spec.id.clone(),
         other_listings: listings.map(|(_, other)| other.spec.id).collect(),
         fault: listing.fault,
     })
+}
+
+/// The other listings that sell a stocked SKU from one of some locations.
+fn others(data: &Data, part: &str, sources: &[String], own: (&str, &ListingKey)) -> Vec<Other> {
+    let mut all: Vec<Other> = Vec::new();
+    for (n, location) in sources.iter().enumerate() {
+        for other in data.others(part, location, Some(own)) {
+            match all.iter_mut().find(|of| n > 0 && (&of.sku, &of.key) == (&other.sku, &other.key))
+            {
+                Some(of) => {
+                    (of.missing, of.held) = (of.missing + other.missing, of.held + other.held)
+                }
+                None => all.push(other),
+            }
+        }
+    }
+    all
 }
 
 /// The policy that applies to a SKU.
@@ -172,7 +190,7 @@ struct ExplainPath<'a> {
     sku: &'a str,
     /// The channel's own id of the listing.
     name: &'a str,
-    location: &'a str,
+    sources: &'a [String],
     listing: &'a Listing,
     allocation: Allocation,
     /// Why calls for it fail, if this node makes them.
@@ -181,17 +199,55 @@ struct ExplainPath<'a> {
 
 impl ExplainPath<'_> {
     fn part(&self, part: &str, each: i64) -> KitPart {
-        let levels = self.data.stock.get(part).map(|stock| &stock.levels);
-        let level = levels.and_then(|levels| levels.get(self.location));
-        let quantities = level.map(view::units).unwrap_or_default();
+        let mut quantities = UnitsByKind::default();
+        let levels = self.sources.iter().filter_map(|location| self.data.level(part, location));
+        levels.for_each(|level| quantities.add(&view::units(level)));
         KitPart { sku: part.into(), each, quantities }
     }
 
+    /// The steps up to the units that may be sold: the available ones, and pre-orders if a policy allows some.
+    fn stock_steps(&self) -> Vec<ComputationStep> {
+        let Self { data, channel, sku, sources, .. } = *self;
+        let is_kit = data.kits.components(sku).is_some();
+        let why = if is_kit {
+            "as often as the scarcest component allows"
+        } else {
+            "less what is sold, held"
+        };
+        let at = |location: &String| match sources {
+            [_] => format!("at {location}"),
+            _ => format!("{} at {location}", data.available(sku, location)),
+        };
+        let places = sources.iter().map(at).collect::<Vec<_>>().join(" + ");
+        let available = data.available_in(sku, sources);
+        let mut steps = vec![ComputationStep {
+            what: "available".into(),
+            units: Some(available),
+            why: format!("{places}, {why}"),
+        }];
+        let parts = data.stocked_parts(sku);
+        if let Some(rules) = parts.iter().find_map(|(part, _)| data.preorders(part)) {
+            let why = match rules.of(channel) {
+                _ if is_kit => {
+                    "sold ahead of stock, as the policies of its components allow".into()
+                }
+                Some(Preorders::Incoming(part)) => {
+                    format!("sold ahead of stock: {} of the incoming units", in_percent(part))
+                }
+                Some(Preorders::Units(_)) => "sold ahead of stock: fixed by the policy".into(),
+                None => "it sells none; those of other channels wait for their own goods".into(),
+            };
+            let units = Some(data.saleable(sku, channel, sources) - available);
+            steps.push(ComputationStep { what: "preorders".into(), units, why });
+        }
+        steps
+    }
+
     fn steps(&self, others: &[Other]) -> Vec<ComputationStep> {
-        let Self { data, channel, sku, name, location, listing, allocation, .. } = self;
+        let Self { data, channel, sku, name, sources, listing, allocation, .. } = self;
         let policy = of_sku(data, sku).map(|(_, policy)| policy);
-        let kit = data.kits.components(sku).is_some();
-        let mut steps = Vec::new();
+        let sells = !data.takes_no_stock(sku) && !self.shows_on_hand();
+        let mut steps = if sells { self.stock_steps() } else { Vec::new() };
         let mut step = |what: &str, units, why: String| {
             steps.push(ComputationStep { what: what.into(), units, why });
         };
@@ -200,7 +256,7 @@ impl ExplainPath<'_> {
             return steps;
         }
         if self.shows_on_hand() {
-            let why = format!("what lies at {location}, sold or not");
+            let why = format!("what lies at {}, sold or not", sources.concat());
             step("on_hand", Some(allocation.allocated), why);
             let found = allocation.wanted - allocation.allocated;
             let why = "found there, and the movement is awaited: left as it is";
@@ -208,13 +264,6 @@ impl ExplainPath<'_> {
             step("desired", Some(allocation.desired), "what it should show now".into());
             return steps;
         }
-        let why = if kit {
-            "as often as the scarcest component allows"
-        } else {
-            "less what is sold, held"
-        };
-        let available = data.available(sku, location);
-        step("available", Some(available), format!("at {location}, {why}"));
         match policy.filter(|policy| policy.mode == Mode::Split) {
             Some(_) => {
                 let target = data.target(channel, name);

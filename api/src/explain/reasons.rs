@@ -1,6 +1,7 @@
 //! Why a channel shows less or more than its target, in words.
 
 use state::allocation::{Other, RaiseLimit};
+use state::listing::Class;
 
 use super::{ExplainPath, id_of};
 use crate::channels::awaited;
@@ -128,9 +129,16 @@ impl ExplainPath<'_> {
         if let Some(paused) = known.paused.as_ref().filter(|_| known.is_paused(data.now)) {
             return Some(format!("the channel is paused: {}", paused.why));
         }
-        let (bound, spent) = (known.definition.per_day, known.spent(data.now));
-        if bound > 0 && spent >= bound {
-            return Some(format!("the {bound} calls of today are used up"));
+        if !known.has_calls_for(listing.stale.map_or(Class::Sale, |stale| stale.class), data.now) {
+            let rest = if known.has_calls_for(Class::Sale, data.now) {
+                ", except those that are kept for sales"
+            } else {
+                ""
+            };
+            return Some(format!(
+                "the {} calls of today are used up{rest}",
+                known.definition.per_day
+            ));
         }
         if known.owner.is_none() {
             return Some("no node pushes to it yet".into());

@@ -26,7 +26,7 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use state::policy::Policy;
 
-use super::connect::opening::shop_levels;
+use super::connect::opening::{by_location, shop_levels};
 use super::extract::{Json, Path, Query};
 use super::{AdminApi, Problem, changes, view};
 use model::catalogue::Links;
@@ -250,7 +250,7 @@ pub(super) async fn opening(
         let is_wanted = |of: &ShopLevel| {
             of.ledger.map_or(is_available, |ledger| !only_new && ledger != of.shop)
         };
-        let levels: Vec<ShopLevel> = shop_levels(data, &channel).filter(is_wanted).collect();
+        let levels = by_location(data, shop_levels(data, &channel).filter(is_wanted).collect());
         let digest = connectors::key(&serde_json::to_vec(&levels).unwrap_or_default());
         let row = |(line, ShopLevel { sku, location, shop, .. })| Lined {
             line,

@@ -85,21 +85,8 @@ impl Locations {
         query: &LocationQuery,
         reading: &mut Reading,
     ) -> Result<Self, Problem> {
-        let usual = data.locations.first().cloned().unwrap_or_else(|| "main".into());
-        let of_channels = data.channels.values().flat_map(|channel| {
-            channel.places.known.values().chain([&channel.definition.location])
-        });
-        let mut known: BTreeSet<&str> =
-            of_channels.chain(&data.locations).map(String::as_str).collect();
-        known.extend(
-            data.stock.iter().flat_map(|(_, stock)| stock.levels.iter().map(|(at, _)| at.as_str())),
-        );
-        let known = known
-            .into_iter()
-            .filter(|name| !name.is_empty())
-            .map(Into::into)
-            .chain([usual.clone()])
-            .collect();
+        let usual = crate::locations::usual(data).to_string();
+        let known = crate::locations::known(data).into_iter().map(Into::into).collect();
         let mut locations = Self { usual, known, named: BTreeMap::new(), new: Vec::new() };
         let wrong = |why: String| Problem::unprocessable("invalid", why);
         if let Some(location) = &query.location {

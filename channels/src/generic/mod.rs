@@ -80,11 +80,13 @@ impl Envelope {
             "order.created" | "order.updated" => return self.image(true),
             "order.cancelled" => return self.image(false),
             "order.fulfilled" if self.is_image() => return self.image(true),
-            "order.fulfilled" => self.removals(|line| match line.restock {
-                None => Ok(Removal::Fulfilled),
-                Some(_) => Err("restock: what is shipped is not put back".into()),
-            }),
-            "order.refunded" => self.removals(Removed::restocked),
+            "order.fulfilled" => {
+                return self.removals(|line| match line.restock {
+                    None => Ok(Removal::Fulfilled),
+                    Some(_) => Err("restock: what is shipped is not put back".into()),
+                });
+            }
+            "order.refunded" => return self.removals(Removed::restocked),
             other => Err(format!("the type {:?} is unknown", shortened(other))),
         };
         Ok(vec![fact?])
@@ -250,21 +252,32 @@ impl Envelope {
     fn removals(
         &self,
         removal: impl Fn(&Removed) -> Result<Removal, String>,
-    ) -> Result<Fact, String> {
+    ) -> Result<Vec<Fact>, String> {
         #[derive(Deserialize)]
         struct Data {
             order: Scalar,
             version: Option<Scalar>,
+            #[serde(default)]
+            location: Value,
             lines: Vec<Removed>,
         }
         let data: Data = json::shaped(&self.data)?;
         json::check_lines(data.lines.len())?;
         let lines = data.lines.iter().map(|line| line.read(removal(line)?));
-        Ok(Fact::Removals {
-            order: data.order.id("order")?,
-            version: self.version(data.version.as_ref())?,
-            lines: lines.collect::<Result<_, _>>()?,
-        })
+        let lines: Vec<RemovalLine> = lines.collect::<Result<_, _>>()?;
+        let places =
+            lines.iter().zip(&data.lines).filter_map(|(line, Removed { location, .. })| {
+                // Senders may have other things under this name, which were always ignored.
+                let named = |place: &Value| json::shaped::<Scalar>(place).ok()?.id("location").ok();
+                Some((line.id.clone(), named(location).or_else(|| named(&data.location))?))
+            });
+        let places = Some(places.collect::<Vec<_>>()).filter(|places| !places.is_empty());
+        let (order, version) = (data.order.id("order")?, self.version(data.version.as_ref())?);
+        Ok(places
+            .map(Fact::Places)
+            .into_iter()
+            .chain([Fact::Removals { order, version, lines }])
+            .collect())
     }
 }
 
@@ -302,6 +315,8 @@ struct Removed {
     sku: Option<String>,
     quantity: Scalar,
     restock: Option<String>,
+    #[serde(default)]
+    location: Value,
 }
 
 impl Removed {

@@ -116,8 +116,14 @@ pub(super) async fn locations(visit: &Visit) -> Result<Vec<String>, Refusal> {
     let waiting = super::attention::groups(visit).await?.into_iter();
     let unsold = waiting.flat_map(|group| group.items).filter_map(|item| item.location);
     let shops = super::channels::all(visit).await?.into_iter();
-    let sold = shops
-        .flat_map(|shop| shop.places.into_values().flatten().chain([shop.definition.location]));
+    let sold = shops.flat_map(|shop| {
+        let own = shop.definition.sources().to_vec();
+        shop.places
+            .into_values()
+            .flatten()
+            .chain(shop.places_sell_from.into_values().flatten())
+            .chain(own)
+    });
     for location in sold.chain(unsold) {
         if !all.contains(&location) {
             all.push(location);

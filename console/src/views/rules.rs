@@ -18,8 +18,9 @@ pub(super) const ROUTES: &[Route] = routes![page "rules" => page, action "rules"
 
 /// The pattern of all SKUs.
 const ALL: &str = "*";
-/// The label of the only field that takes more than a number.
+/// The label of the only field of a shop that takes more than a number.
 const KEPT_BACK: &str = "Kept back";
+const PREORDERS: &str = "preorders";
 
 /// A value of a policy, as the API writes it.
 #[derive(Clone, PartialEq, Deserialize, Serialize)]
@@ -96,6 +97,30 @@ struct Rule {
 }
 
 impl Rule {
+    /// Its pre-orders, if all shops have the same. Only the command line sets them by shop.
+    fn preorders(&self) -> Option<String> {
+        let setting = self.others.get(PREORDERS);
+        if matches!(setting, Some(Setting::ByShop(_))) {
+            None
+        } else {
+            Some(setting.map(|all| all.of("")).unwrap_or_default())
+        }
+    }
+
+    /// Takes the field of the pre-orders.
+    fn take_preorders(&mut self, field: &str) -> Result<(), Refusal> {
+        match field.to_lowercase().replace(' ', "").as_str() {
+            "" | "none" => self.others.remove(PREORDERS),
+            text if text == "incoming" || text.ends_with('%') => {
+                self.others.insert(PREORDERS.into(), Setting::Text(text.replace(',', ".")))
+            }
+            text => {
+                self.others.insert(PREORDERS.into(), Setting::Number(whole("Pre-orders", text)?))
+            }
+        };
+        Ok(())
+    }
+
     /// The parts of a shop, as its field shows them.
     fn parts(&self, shop: &str) -> String {
         match &self.weights {
@@ -212,6 +237,7 @@ impl RuleForm {
         }
         rule.buffers.take(KEPT_BACK, &shops, &visit.values("keep"))?;
         rule.max.take("At most", &shops, &visit.values("most"))?;
+        visit.values(PREORDERS).iter().try_for_each(|field| rule.take_preorders(field))?;
         if self.stock == "sales" {
             rule.weights = Setting::Text("velocity".into());
         } else if self.stock == "fixed" {

@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::{Millis, Units};
 
-/// One SKU at one location of the ledger, with its own stock.
+/// One SKU at one location of the ledger, with its own stock. That may lie in [several warehouses](crate::Judge::warehouses).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct JudgedItem {
     /// The SKU.
@@ -44,6 +44,29 @@ pub enum StockEvent {
     /// Stock was received.
     Received {
         /// The number of units.
+        units: Units,
+    },
+    /// Stock was received in one of the item's warehouses.
+    Stored {
+        /// The warehouse.
+        warehouse: String,
+        /// The number of units.
+        units: Units,
+    },
+    /// Goods are on their way to a warehouse.
+    Announced {
+        /// The warehouse.
+        warehouse: String,
+        /// The number of units. Negative if they have arrived, or will not.
+        units: Units,
+    },
+    /// The hub has told a warehouse to ship units of a channel's orders.
+    Committed {
+        /// The channel.
+        channel: String,
+        /// The warehouse.
+        warehouse: String,
+        /// The number of units. Negative if it takes them back.
         units: Units,
     },
     /// Stock was counted or corrected.
@@ -173,8 +196,12 @@ impl StockEvent {
     #[must_use]
     pub fn channel(&self) -> Option<&str> {
         match self {
-            Self::Received { .. } | Self::Adjusted { .. } => None,
+            Self::Received { .. }
+            | Self::Adjusted { .. }
+            | Self::Stored { .. }
+            | Self::Announced { .. } => None,
             Self::Sold { channel, .. }
+            | Self::Committed { channel, .. }
             | Self::Cancelled { channel, .. }
             | Self::Held { channel, .. }
             | Self::HoldEnded { channel, .. }

@@ -9,6 +9,7 @@
 //! | `event` | the input: stock, orders, cancellations, quantities |
 //! | `policy` | channels, and the target of each offer |
 //! | `stock` | one SKU at one location, with its offers |
+//! | `warehouses` | stock that lies in several warehouses, or is on its way |
 //! | `change` | changes of a target that an offer must show within a time window |
 //! | `leeway` | events that a hub cannot know yet, and the units that they excuse |
 //! | `judge` | takes events in the order of time |
@@ -25,6 +26,7 @@ mod reach;
 mod stock;
 mod table;
 mod verdict;
+mod warehouses;
 
 pub use event::{JudgedItem, StockEvent, Webhook};
 pub use judge::Judge;

@@ -52,7 +52,7 @@ impl SharingPolicy {
 }
 
 /// Divides units in proportion to weights. Units that are left over go to the largest remainders.
-fn parts(units: Units, weights: &[u32]) -> Vec<Units> {
+pub(crate) fn parts(units: Units, weights: &[u32]) -> Vec<Units> {
     let total: i128 = weights.iter().map(|weight| i128::from(*weight)).sum();
     let units = i128::from(units.max(0));
     if total == 0 {

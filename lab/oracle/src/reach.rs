@@ -60,6 +60,13 @@ fn on_the_way(verdict: &Verdict, of: Conditions) -> Vec<String> {
         let (count, examples) = (whole.raised_above_stock, examples(&verdict.faults));
         misses.push(format!("{count} pushes raised an offer above the stock: {examples}"));
     }
+    if whole.misplaced > 0 {
+        misses.push(format!(
+            "{} units were at a wrong warehouse: {}",
+            whole.misplaced,
+            examples(&verdict.faults)
+        ));
+    }
     for (cause, units) in &whole.oversold {
         let is_allowed = if of.has_faults {
             !cause.is_hubs_fault()

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use crate::change::{ADJUSTMENT_MS, PendingChange, RETURN_MS, SALE_MS};
 use crate::leeway::{Leeway, UntoldEvents};
 use crate::policy::{SellingChannel, WHOLE_PPM};
+use crate::warehouses::Warehouses;
 use crate::{Excuse, Millis, OversellCause, SharingPolicy, Units};
 
 /// The time within which polls and readings find a lost webhook or an edit by hand.
@@ -17,6 +18,8 @@ const UNANSWERED_MS: Millis = 60_000;
 pub(crate) struct TrueStock {
     /// The units that can be sold. Negative if more were sold than there were.
     pub(crate) available: Units,
+    /// Set if its stock lies in several warehouses, or may be sold before it is there. `available` is their total.
+    pub(crate) warehouses: Option<Warehouses>,
     /// The time up to which the figures are complete.
     pub(crate) counted_until: Millis,
     pub(crate) offers: BTreeMap<String, Offer>,
@@ -79,6 +82,47 @@ impl Offer {
 }
 
 impl TrueStock {
+    /// The units that are left to sell for a channel.
+    pub(crate) fn available_to(&self, channel: &str) -> Units {
+        self.warehouses.as_ref().map_or(self.available, |all| all.available(channel))
+    }
+
+    /// The target of each channel's offer.
+    pub(crate) fn targets(
+        &self,
+        policy: SharingPolicy,
+        channels: &[&SellingChannel],
+    ) -> Vec<Units> {
+        let Some(warehouses) = &self.warehouses else {
+            return policy.targets(self.available, channels);
+        };
+        let own = || channels.iter().map(|channel| warehouses.available(&channel.name)).collect();
+        let shares = if policy.is_split() { warehouses.shares(channels) } else { own() };
+        shares
+            .into_iter()
+            .zip(channels)
+            .map(|(share, channel)| (share - channel.buffer).max(0))
+            .collect()
+    }
+
+    /// How many units of a sale cannot be shipped.
+    pub(crate) fn beyond(&self, channel: &str, units: Units) -> Units {
+        let of_one = || (units - self.available.max(0)).clamp(0, units);
+        self.warehouses.as_ref().map_or_else(of_one, |all| {
+            all.unshippable(|name| if name == channel { units } else { 0 })
+        })
+    }
+
+    /// Changes the units that can be sold: by an order of a channel, or else by stock that came or went.
+    pub(crate) fn add(&mut self, channel: Option<&str>, units: Units) {
+        self.available += units;
+        let sellers = self.warehouses.as_mut().map(|all| &mut all.sellers);
+        if let Some(seller) = sellers.zip(channel).and_then(|(sellers, name)| sellers.get_mut(name))
+        {
+            seller.sold -= units;
+        }
+    }
+
     /// The total that all offers show.
     pub(crate) fn shown(&self) -> Units {
         self.offers.values().map(Offer::shown).sum()
@@ -161,9 +205,12 @@ impl TrueStock {
 
     /// How many more units are on sale than there are. In `shared`, only this channel's offer counts.
     fn above(&self, policy: SharingPolicy, channel: &str) -> Units {
-        let shown = || self.offers.get(channel).map_or(0, Offer::shown);
-        let on_sale = if policy.is_split() { self.shown() } else { shown() };
-        on_sale - self.available.max(0)
+        let shown = |name: &str| self.offers.get(name).map_or(0, Offer::shown);
+        match &self.warehouses {
+            _ if !policy.is_split() => shown(channel) - self.available_to(channel).max(0),
+            Some(warehouses) => warehouses.unshippable(shown),
+            None => self.shown() - self.available.max(0),
+        }
     }
 
     /// The reason why a push leaves more units on sale than there are; `None` if the hub cannot know of the sales that
@@ -284,19 +331,28 @@ impl TrueStock {
                 let shown = self.offers.get(&channel.name).map_or(0, Offer::shown);
                 let product = available * i128::from(channel.weight);
                 let share = i128::from(shown.max(0) + channel.buffer);
+                // Each set of warehouses rounds by itself.
+                let of_warehouses =
+                    self.warehouses.as_ref().map(|_| i128::from(target + channel.buffer));
                 Share {
                     // An offer that shows nothing may have any share up to its buffer.
                     least: if shown > 0 { share } else { 0 },
                     most: share,
                     is_below_target: shown < *target,
                     is_above_target: shown > *target,
-                    part: (product / total, (product + total - 1) / total),
+                    part: of_warehouses
+                        .map_or((product / total, (product + total - 1) / total), |part| {
+                            (part - 1, part + 1)
+                        }),
                 }
             })
             .collect();
         let least: i128 = shares.iter().map(|share| share.least).sum();
         let most: i128 = shares.iter().map(|share| share.most).sum();
         let (too_few, too_many) = (most < available, least > available);
+        let shown = |name: &str| self.offers.get(name).map_or(0, Offer::shown);
+        let too_many =
+            too_many || self.warehouses.as_ref().is_some_and(|all| all.unshippable(shown) > 0);
         let is_fresh = self.received.is_some_and(|received| at >= received + ADJUSTMENT_MS);
         let is_generous = shares.iter().any(|share| share.least > share.part.1);
         let is_wrong = |share: &Share| {

@@ -92,6 +92,8 @@ pub struct Figures {
     pub excess_unexcused: u128,
     /// The number of pushes that raised an offer above the stock without an excuse.
     pub raised_above_stock: u64,
+    /// Units of orders that were committed at a warehouse from which their channel does not sell.
+    pub misplaced: Units,
     /// The number of changes of targets.
     pub changes: u64,
     /// The number of changes that were shown too late.
@@ -164,6 +166,7 @@ impl Figures {
         self.short_unexcused += other.short_unexcused;
         self.excess_unexcused += other.excess_unexcused;
         self.raised_above_stock += other.raised_above_stock;
+        self.misplaced += other.misplaced;
         self.changes += other.changes;
         self.late += other.late;
         self.late_excused += other.late_excused;

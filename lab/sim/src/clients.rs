@@ -49,11 +49,23 @@ pub(super) fn movement(
     (sku, location): (&str, &str),
     quantity: i64,
 ) -> ApiRequest {
-    let request = MovementRequest {
+    ApiRequest::Movements(Movements {
+        atomic: false,
+        movements: vec![requested(id, kind, (sku, location), quantity)],
+    })
+}
+
+/// One movement of a request.
+pub(super) fn requested(
+    id: &str,
+    kind: MovementKind,
+    (sku, location): (&str, &str),
+    quantity: i64,
+) -> MovementRequest {
+    MovementRequest {
         body: key(format!("{kind:?} {sku} {quantity}").as_bytes()),
         ..MovementRequest::new(key(id.as_bytes()), id, kind, sku, quantity, location)
-    };
-    ApiRequest::Movements(Movements { atomic: false, movements: vec![request] })
+    }
 }
 
 /// Stock arrives, or a count finds another quantity.

@@ -235,8 +235,9 @@ impl World {
         }
         let bytes = codec::encode(&reply);
         self.note(&bytes);
-        if self.storefronts.is_none() {
-            self.account(&effects);
+        match &mut self.storefronts {
+            Some(fronts) => fronts.note_committed(self.now, &effects.movements),
+            None => self.account(&effects),
         }
         if let Some(command) = known.filter(|_| self.storefronts.is_none()) {
             let parts = names::of_parts(&command, &reply);

@@ -8,7 +8,6 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use state::channel::Channel;
 use state::limits::SECOND_MS;
-use state::notices::shortfalls;
 use state::{Millis, State};
 
 use super::topics::TopicMetrics;
@@ -34,6 +33,8 @@ pub(super) struct LedgerMetrics {
     skus_short: Gauge<i64, AtomicI64>,
     /// The missing units of those SKUs.
     units_short: Gauge<i64, AtomicI64>,
+    /// Units that were sold ahead of stock, and wait for their goods.
+    units_preordered: Gauge<i64, AtomicI64>,
     /// Reservations that hold units.
     reservations: Gauge<i64, AtomicI64>,
     /// SKUs of which the channels together may now sell more than is there.
@@ -74,9 +75,14 @@ impl LedgerMetrics {
     /// Counts the contents of a state.
     pub(super) fn count(&self, state: &State) {
         let length = |n: usize| i64::try_from(n).unwrap_or(i64::MAX);
-        let stock = state.short().iter().filter_map(|sku| state.data().stock.get(sku));
-        self.skus_short.set(length(state.short().len()));
-        self.units_short.set(stock.flat_map(|stock| shortfalls(stock).into_values()).sum());
+        let data = state.data();
+        let owing = || state.short().iter().filter_map(|sku| Some((sku, data.stock.get(sku)?)));
+        let short =
+            || owing().map(|(sku, stock)| data.shortfalls(sku, stock).into_values().sum::<i64>());
+        self.skus_short.set(length(short().filter(|units| *units > 0).count()));
+        self.units_short.set(short().sum());
+        self.units_preordered
+            .set(owing().flat_map(|(sku, stock)| data.preordered(sku, stock).into_values()).sum());
         self.reservations.set(length(state.holds().len() + state.escrowed().len()));
         let overlaps = state.overlaps();
         self.skus_overlapping.set(i64::try_from(overlaps.skus).unwrap_or(i64::MAX));
@@ -130,6 +136,11 @@ impl LedgerMetrics {
         for (name, help, gauge) in [
             ("skus_short", "SKUs of which more was sold than is there", &self.skus_short),
             ("units_short", "Units that were sold and are not there", &self.units_short),
+            (
+                "units_preordered",
+                "Units that were sold ahead of stock and wait for their goods",
+                &self.units_preordered,
+            ),
             (
                 "dead_letters_waiting",
                 "Deliveries that could not be applied and wait for a person",
@@ -204,12 +215,12 @@ fn waits(
     name: &str,
     channel: &Channel,
 ) -> impl Iterator<Item = (&'static str, Millis)> {
-    let (now, per_day) = (state.data().now, channel.definition.per_day);
+    let now = state.data().now;
     let listing = |(_, sku): (Millis, &str)| state.data().listing(name, sku);
     let due = state.due().of(name).next().and_then(listing).and_then(|listing| listing.stale);
     let not_pushed = if channel.is_paused(now) {
         "paused"
-    } else if per_day > 0 && channel.spent(now) >= per_day {
+    } else if due.is_some_and(|stale| !channel.has_calls_for(stale.class, now)) {
         "calls_used_up"
     } else if channel.owner.is_none() {
         "no_owner"

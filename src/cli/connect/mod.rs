@@ -2,21 +2,20 @@
 
 mod questions;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use clap::Args;
 use hyper::StatusCode;
 
-use super::ask::{ask, ask_patiently, client, patiently};
+use super::ask::{ask_patiently, client, patiently};
 use super::change::{self, Consent, PATIENCE};
-use super::output::{Rows, line, lines, progress, show, table};
-use super::{CommandError, NodeAddress, Output, erp, live};
+use super::output::{Rows, cell, headings, line, lines, progress, show};
+use super::{CommandError, NodeAddress, Output, channel, erp, live};
 use base::terminal::say_error;
 use client::{Answer, ApiCall, ClientError};
 use config::{ChannelKind, ChannelSettings};
 use model::changes::Imported;
-use model::channels::ChannelPlaces;
 use model::connect::{
     ConnectRequest, ConnectionDetails, ConnectionStep, OpeningChoice, OpeningDetails,
 };
@@ -48,9 +47,12 @@ pub(super) struct ConnectArgs {
     /// The public address of the nodes. Without one, polls find the sales.
     #[arg(long, value_name = "URL")]
     webhook_url: Option<String>,
-    /// The location of another place of the channel, such as a shop beside the warehouse.
+    /// The location of another place of the channel, such as a shop beside the warehouse. Name a place again for a sum.
     #[arg(long, value_name = "ID=LOCATION")]
     place: Vec<String>,
+    /// The locations whose sum it shows, such as main,north. An order takes the first one that can ship all of it.
+    #[arg(long, value_name = "LOCATIONS")]
+    sells_from: Option<String>,
     /// How far its listings link themselves. By default they create their SKUs.
     #[arg(long, value_parser = ["manual", "match", "create"])]
     linking: Option<String>,
@@ -118,6 +120,7 @@ impl ConnectArgs {
             request.settings.insert(key, value);
         }
         request.settings.extend(self.webhook_url.clone().map(|url| ("webhook_url".into(), url)));
+        request.settings.extend(self.sells_from.clone().map(|sum| ("sells_from".into(), sum)));
         Ok(request)
     }
 
@@ -145,17 +148,16 @@ impl ConnectArgs {
 }
 
 pub(super) async fn run(args: ConnectArgs) -> Result<(), CommandError> {
-    let (mut request, places) =
-        (args.request()?, args.place.iter().map(|text| pair("place", text)));
-    let places = places
-        .map(|pair| pair.map(|(id, at)| (id.into(), Some(at.into()))))
-        .collect::<Result<_, _>>()?;
+    let (mut request, mut places) = (args.request()?, BTreeMap::<String, Vec<String>>::new());
+    for text in &args.place {
+        let (id, location) = pair("place", text)?;
+        places.entry(id.into()).or_default().push(location.into());
+    }
     let known = args.connection().await?;
     questions::complete(&args, known.as_deref(), &mut request).await?;
     check(&args, &request).await?;
     if !args.place.is_empty() {
-        let call = ApiCall::put(&args.path("places")).body(&ChannelPlaces { places, listed: None });
-        ask::<ChannelPlaces>(&args.target, call).await?;
+        channel::put_places(&args.target, &args.channel, places).await?;
     }
     let details = follow(&args).await?;
     let is_done = |name: &str| details.steps.iter().any(|step| step.step == name && step.done);
@@ -264,7 +266,10 @@ fn differences(name: &str, found: &OpeningDetails) -> Rows {
     )]];
     if *different > 0 {
         rows.push(Vec::new());
-        rows.extend(table!(differences.iter().take(SHOWN_MAX), [sku, location, shop, ledger]));
+        rows.push(headings(&["sku", "location", "shop", "ledger"]));
+        rows.extend(differences.iter().take(SHOWN_MAX).map(|of| {
+            vec![cell(&of.sku), cell(&of.locations()), cell(&of.shop), cell(&of.ledger)]
+        }));
     }
     rows
 }

@@ -17,6 +17,7 @@ use model::connect::{
     ConnectRequest, ConnectionDetails, ConsentPage, ConsentState, KindDetails, KindKey,
     PastedConsent,
 };
+use model::stock::Locations;
 
 /// The byte of Ctrl-C.
 const INTERRUPT: u8 = 3;
@@ -88,6 +89,23 @@ fn ask_key(key: &KindKey, note: &str, request: &mut ConnectRequest) -> Result<()
     }
 }
 
+/// Asks which locations a new shop sells from, if the ledger lists several.
+async fn ask_locations(
+    args: &ConnectArgs,
+    request: &mut ConnectRequest,
+) -> Result<(), CommandError> {
+    let all = &ask::<Locations>(&args.target, ApiCall::get(&["v1", "locations"])).await?.locations;
+    let is_given = ["location", "sells_from"].iter().any(|key| request.settings.contains_key(*key));
+    if let ([first, _, ..], false) = (all.as_slice(), is_given) {
+        let given = answer(
+            &format!("Locations that it sells from, with commas ({}) [{first}]", all.join(", ")),
+            false,
+        )?;
+        request.settings.extend((!given.is_empty()).then(|| ("sells_from".into(), given)));
+    }
+    Ok(())
+}
+
 /// Asks for the settings that the command line lacks, and gets the seller's consent.
 pub(super) async fn complete(
     args: &ConnectArgs,
@@ -117,6 +135,9 @@ pub(super) async fn complete(
         let url =
             answer("Public address of the nodes, for webhooks (Enter if there is none)", false)?;
         request.settings.extend((!url.is_empty()).then(|| ("webhook_url".into(), url)));
+    }
+    if asks && known.is_none() && guide.kind != ChannelKind::Odoo.name() {
+        ask_locations(args, request).await?;
     }
     let can_consent =
         guide.consent.as_deref().is_some_and(|way| way == "pasted" || has(request, "webhook_url"));

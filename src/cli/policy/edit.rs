@@ -18,7 +18,7 @@ pub(in crate::cli) struct PolicyEdit {
     /// The SKUs: * stands for any characters, ? for one. All if not given.
     #[arg(long, value_name = "PATTERN")]
     sku: Option<String>,
-    /// The channel whose buffer, min, max, end-at or weight is meant. All if not given.
+    /// The channel whose buffer, min, max, end-at, preorders or weight is meant. All if not given.
     #[arg(long)]
     channel: Option<String>,
     /// Units that are kept back: a number, a part of the share (5%), auto, or none.
@@ -33,6 +33,9 @@ pub(in crate::cli) struct PolicyEdit {
     /// With so many units or fewer, 0 is shown; or none.
     #[arg(long)]
     end_at: Option<String>,
+    /// Units that are sold ahead of stock: incoming, a part of the incoming ones (50%), a fixed number, or none.
+    #[arg(long)]
+    preorders: Option<String>,
     /// Whether each channel shows all available units, or its share.
     #[arg(long, value_parser = ["shared", "split"])]
     mode: Option<String>,
@@ -64,6 +67,7 @@ impl PolicyEdit {
             ("min", &self.min),
             ("max", &self.max),
             ("end_at", &self.end_at),
+            ("preorders", &self.preorders),
             ("mode", &self.mode),
             ("weights", &self.weight),
             ("half_life", &self.half_life),
@@ -107,6 +111,9 @@ impl PolicyEdit {
         take(self.low_share.as_ref(), &mut policy.low_share, values.low_share);
         if self.buffer.is_some() {
             self.change_each(&mut policy.buffers, &values.buffers, channels);
+        }
+        if self.preorders.is_some() {
+            self.change_each(&mut policy.preorders, &values.preorders, channels);
         }
         let bounds = [
             (&self.min, &mut policy.min, &values.min),

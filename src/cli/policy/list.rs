@@ -3,7 +3,7 @@
 use state::policy::{Buffer, Each, Mode, Policy, Weights};
 
 use crate::cli::output::{Rows, headings, line};
-use config::in_percent;
+use config::{PreordersConfig, in_percent};
 
 /// The policies in their order.
 pub(super) fn table(policies: &[Policy]) -> Rows {
@@ -42,6 +42,13 @@ pub(super) fn row(policy: &Policy) -> Vec<String> {
     });
     let bounds =
         [&policy.min, &policy.max, &policy.end_at].map(|each| by_channel(each, |n| n.to_string()));
+    let ahead = policy
+        .preorders
+        .entries()
+        .next()
+        .map(|_| by_channel(&policy.preorders, PreordersConfig::in_words));
+    let stock =
+        ahead.map_or_else(|| stock.clone(), |ahead| format!("{stock}; pre-orders: {ahead}"));
     [line(&policy.sku), stock, buffers].into_iter().chain(bounds).collect()
 }
 

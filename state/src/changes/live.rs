@@ -36,7 +36,7 @@ pub enum QuantityMeaning {
     Available,
     /// The units on hand, as in an ERP.
     OnHand,
-    /// None, because the SKU has no stock of its own.
+    /// None, because the SKU has no stock of its own, or because it is a sum of locations.
     Nothing,
 }
 

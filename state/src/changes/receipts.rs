@@ -200,6 +200,22 @@ impl Data {
         self.standing_count(sku, location).is_some_and(|count| count.at >= arrival.at)
     }
 
+    /// The units of a line's SKU that other locations have received [for it](Self::arrives_for), beyond their own.
+    fn unexpected_elsewhere(&self, reference: &str, receipt: &Receipt, told: &ReceivedLine) -> i64 {
+        let ReceivedLine { sku, location, .. } = told;
+        let levels = self.stock.get(sku.as_str()).into_iter().flat_map(|stock| stock.levels.keys());
+        let surplus = levels.filter(|other| self.arrives_for(sku, other, location)).map(|other| {
+            let mut line = receipt
+                .lines
+                .get(&(sku.clone(), other.as_str().into()))
+                .cloned()
+                .unwrap_or_default();
+            self.changes.add_singles([reference, sku, other], &mut line);
+            (line.total() - line.expected.unwrap_or(0)).max(0)
+        });
+        surplus.fold(0, i64::saturating_add)
+    }
+
     /// The units that are on their way under a reference.
     #[must_use]
     pub fn incoming(&self, sku: &str, location: &str, reference: &str) -> i64 {
@@ -228,7 +244,8 @@ impl State {
             self.data.changes.add_singles([reference, &told.sku, &told.location], &mut known);
             let mut line = known.clone();
             let booked = if receipt.lines.len() < RECEIPT_LINES_MAX {
-                self.receive_line(work, &cause, (reference, delivery), told, &mut line)
+                let elsewhere = self.data.unexpected_elsewhere(reference, &receipt, told);
+                self.receive_line(work, &cause, (reference, delivery), (told, elsewhere), &mut line)
                     .map_err(BookingRefusal::reason)
             } else {
                 Err("the reference has too many lines")
@@ -259,7 +276,7 @@ impl State {
         work: &mut Work,
         cause: &str,
         (reference, delivery): (&str, &str),
-        told: &ReceivedLine,
+        (told, elsewhere): (&ReceivedLine, i64),
         line: &mut ReceiptLine,
     ) -> Result<(), BookingRefusal> {
         let ReceivedLine { sku, location, expected, arrived } = told;
@@ -309,8 +326,11 @@ impl State {
         }
         if let Some(expected) = expected {
             let open = expected.saturating_sub(line.total()).max(0);
-            let more = open - self.data.incoming(sku, location, reference);
-            book(self, MovementKind::Incoming, more, None)?;
+            let incoming = self.data.incoming(sku, location, reference);
+            // Units that have arrived elsewhere are off the incoming ones already, and must not come on top again.
+            let left = incoming - (line.expected.unwrap_or(0) - expected).max(0);
+            let open = left.clamp((open - elsewhere).max(0), open);
+            book(self, MovementKind::Incoming, open - incoming, None)?;
         }
         line.expected = expected.filter(|units| *units > 0);
         Ok(())

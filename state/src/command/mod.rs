@@ -231,6 +231,9 @@ pub enum Command {
         channel: String,
         /// Locations of the ledger by the channel's own ids of its places; `None` closes a place.
         places: BTreeMap<String, Option<String>>,
+        /// The locations of those of these places that show a [sum](crate::sums).
+        #[serde(with = "formats::since_3")]
+        sums: BTreeMap<String, Vec<String>>,
     },
     /// Reads one listing at once.
     #[serde(rename = "since 3: Read")]

@@ -6,14 +6,16 @@
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
 
 use super::ErpOrigin;
 use crate::data::Data;
 use crate::machine::State;
-use crate::order::{Order, OrderLine, OrderPlace, OrderSet};
+use crate::order::{LinePlaces, LineUnits, Order, OrderLine, OrderPlace, OrderSet};
 use crate::owners::shortened;
+use crate::sums::is_sum;
 
 /// The delivery of an order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -102,27 +104,55 @@ impl DeliveryLine {
     }
 }
 
-/// Adds up lines by SKU and location. `units` returns the wanted and the shipped units of a line.
+/// Divides the wanted and the shipped units of a line among locations. A line at a sum has none before they are drawn.
+fn located(
+    line: &OrderLine,
+    places: Option<&LinePlaces>,
+    mut rest: [i64; 2],
+) -> Vec<(String, [i64; 2])> {
+    if !is_sum(&line.location) {
+        return alloc::vec![(line.location.clone(), rest)];
+    }
+    let Some(places) = places else { return Vec::new() };
+    let is_own = places.handed_over.is_empty();
+    let known = if is_own { places.by_location(line) } else { places.handed_over.clone() };
+    let mut known: Vec<_> = known.into_iter().filter(|(_, units)| units.sold() > 0).collect();
+    known.sort_by_key(|(_, units)| Reverse(units.shipped));
+    let last = known.len();
+    let part = |(n, (location, units)): (usize, (String, LineUnits))| {
+        let [wanted, shipped] = rest;
+        let own = if n == last { wanted } else { units.sold().min(wanted) };
+        rest = [wanted - own, shipped - shipped.min(own)];
+        (location, [own, shipped.min(own)])
+    };
+    (1..).zip(known).map(part).collect()
+}
+
+/// Adds up the lines of orders by SKU and location. `units` returns the wanted and the shipped units of a line.
 fn sum<'a>(
     data: &Data,
-    lines: impl Iterator<Item = &'a OrderLine>,
+    orders: impl Iterator<Item = &'a Order>,
     units: impl Fn(&OrderLine) -> [i64; 2],
 ) -> Vec<DeliveryLine> {
-    let mut sums: BTreeMap<(String, &String), [i64; 2]> = BTreeMap::new();
-    for line in lines {
+    let mut sums: BTreeMap<(String, String), [i64; 2]> = BTreeMap::new();
+    for (line, places) in
+        orders.flat_map(|of| of.lines.iter().map(|(id, line)| (line, of.places.get(id))))
+    {
         let Some(sku) = &line.sku else { continue };
         let parts = if line.parts.is_empty() { data.kits.parts(sku) } else { line.parts.clone() };
-        for (part, each) in parts {
-            let sum = sums.entry((part, &line.location)).or_default();
-            for (sum, units) in sum.iter_mut().zip(units(line)) {
-                *sum = sum.saturating_add(units.saturating_mul(each));
+        for (location, units) in located(line, places, units(line)) {
+            for (part, each) in &parts {
+                let sum = sums.entry((part.clone(), location.clone())).or_default();
+                for (sum, units) in sum.iter_mut().zip(units) {
+                    *sum = sum.saturating_add(units.saturating_mul(*each));
+                }
             }
         }
     }
     let lines = sums.into_iter().filter(|(_, [wanted, _])| *wanted > 0);
-    let line = |((sku, location), [wanted, shipped]): ((String, &String), [i64; 2])| DeliveryLine {
+    let line = |((sku, location), [wanted, shipped]): ((String, String), [i64; 2])| DeliveryLine {
         sku,
-        location: location.clone(),
+        location,
         wanted,
         shipped,
     };
@@ -131,7 +161,7 @@ fn sum<'a>(
 
 /// The units that an order asks for. Units that its channel wrote off reach no customer.
 fn asked_by(data: &Data, order: &Order) -> Vec<DeliveryLine> {
-    sum(data, order.lines.values(), |line| {
+    sum(data, core::iter::once(order), |line| {
         let units = line.decided(order.whole);
         let written_off = line.written_off(order.whole).min(units.fulfilled);
         [units.sold - units.cancelled - written_off, units.fulfilled - written_off]
@@ -160,7 +190,7 @@ impl State {
         if in_erp.any(|erp| erp.origin != ErpOrigin::Delivery) {
             asked.clear();
         }
-        let booked = orders.iter().flat_map(|(_, order)| order.lines.values());
+        let booked = orders.iter().map(|(_, order)| order);
         let shipped = sum(data, booked, |line| [line.moved.fulfilled; 2]);
         let mut shops: Vec<_> = orders.iter_mut().filter(|of| of_shop(&&**of)).collect();
         shops.sort_by_key(|(_, order)| order.delivery.as_ref().is_none_or(|of| of.due.is_empty()));
@@ -192,17 +222,28 @@ impl State {
     /// Records the outcome of the work on a delivery. An order from before the deliveries gets one now.
     pub(crate) fn note_delivered(&mut self, report: &DeliveryReport) {
         let place: OrderPlace = (report.channel.as_str().into(), report.order.as_str().into());
-        let Some(order) = self.order(&place) else { return };
+        self.plan_delivery_again(&place, |delivery| {
+            delivery.sent.clone_from(&report.sent);
+            let waits = report.waits.clone().filter(|_| delivery.due == report.due);
+            delivery.waits = waits.map(shortened);
+        });
+    }
+
+    /// Sets what the delivery of a stored order's sale must be. Then changes the delivery of that order.
+    pub(crate) fn plan_delivery_again(
+        &mut self,
+        place: &OrderPlace,
+        change: impl Fn(&mut OrderDelivery),
+    ) {
+        let Some(order) = self.order(place) else { return };
         let others = order.same_sale.iter().filter_map(|of| Some((of.clone(), self.order(of)?)));
         let mut sale: Vec<(OrderPlace, Order)> = others.collect();
         sale.push((place.clone(), order));
         sale.sort_by(|(one, _), (other, _)| one.cmp(other));
         self.plan_delivery(&mut sale);
         for (of, mut order) in sale {
-            if let Some(delivery) = order.delivery.as_mut().filter(|_| of == place) {
-                delivery.sent.clone_from(&report.sent);
-                let waits = report.waits.clone().filter(|_| delivery.due == report.due);
-                delivery.waits = waits.map(shortened);
+            if let Some(delivery) = order.delivery.as_mut().filter(|_| of == *place) {
+                change(delivery);
             }
             self.put_order(of, &order);
         }

@@ -7,9 +7,11 @@
 //! | `numbers`, `copies` | numbers that are given out again, and copies of orders |
 //! | `endings` | units that will never be shipped, and orders that a person closes |
 //! | `places`, `renaming` | units of orders that move to another location, or to another SKU |
+//! | `drawing` | orders at a sum of locations |
 //! | `moved` | stock that moved outside of any order |
 
 mod copies;
+mod drawing;
 mod endings;
 mod moved;
 mod numbers;

@@ -78,7 +78,10 @@ impl State {
             return self.book_moved(work, cause, &shipped);
         }
         let channel = self.data.channels.get(cause.channel);
-        let own = channel.map(|channel| channel.definition.location.clone()).unwrap_or_default();
+        let own = channel
+            .and_then(|channel| channel.sources_at(None).first())
+            .cloned()
+            .unwrap_or_default();
         let parts = self.data.kits.recipe(&sku);
         let booking = Booking {
             kind: moved.kind,

@@ -148,7 +148,7 @@ impl State {
             return Err("no channel".into());
         };
         let since = channel.since.max(now.saturating_sub(limits::ORDER_KEEP_MS));
-        let own = channel.definition.location.clone();
+        let own = channel.own_site();
         let mut known = known.unwrap_or_else(|| Order { since, ..Order::default() });
         self.data.names.renames.follow_order(&mut known);
         known.touched = now;

@@ -2,6 +2,7 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
+use alloc::vec::Vec;
 
 use super::{Cause, NotApplied};
 use crate::booking::Booking;
@@ -16,13 +17,20 @@ use crate::{Millis, Packed};
 pub(super) type LineId<'a> = (&'a str, &'a str);
 
 impl State {
-    /// The ledger's location of a place; `None` if it has none.
+    /// The site of a place: its location, or its sum. `None` if it has none.
     fn location_of_place(&mut self, channel: &str, place: &str) -> Option<String> {
         let known = self.data.channels.get_mut(channel)?;
+        if !known.places.known.contains_key(place)
+            && known.sums().any(|(_, sum)| sum.iter().any(|at| at == place))
+        {
+            // A sender that knows the ledger's names needs no places.
+            return Some(place.into());
+        }
         let own = known.own_place().map(String::from);
         let found = known.places.find(place, own.as_deref()).map(String::from);
         let is_own = own.as_deref() == Some(place);
-        found.or_else(|| is_own.then(|| known.definition.location.clone()))
+        let found = found.map(|location| known.sum_site(Some(place)).unwrap_or(location));
+        found.or_else(|| is_own.then(|| known.own_site()))
     }
 
     /// Notes the places that the next facts of a delivery are about.
@@ -32,11 +40,13 @@ impl State {
         channel: &str,
         places: &[(String, String)],
     ) {
-        if self.data.channels.get(channel).is_some_and(|known| !known.places.known.is_empty()) {
-            work.places.extend(places.iter().cloned());
-        } else {
-            self.note_first_places(channel, places.iter().map(|(_, place)| place));
-        }
+        let Some(known) = self.data.channels.get(channel) else { return };
+        let is_known = |(_, place): &&(String, String)| {
+            !known.places.known.is_empty() || known.definition.sells_from.contains(place)
+        };
+        let (located, first): (Vec<_>, Vec<_>) = places.iter().partition(is_known);
+        work.places.extend(located.into_iter().cloned());
+        self.note_first_places(channel, first.into_iter().map(|(_, place)| place));
     }
 
     /// Notes the places in an order of a channel of which no place was entered yet, so that a person is told of them.
@@ -46,6 +56,7 @@ impl State {
         }
         let Some(known) = self.data.channels.get_mut(channel) else { return };
         let own = known.own_place().map(String::from);
+        let places = places.filter(|place| **place != known.definition.location);
         places.for_each(|place| known.places.note_first(place, own.as_deref()));
     }
 
@@ -87,7 +98,7 @@ impl State {
             self.note_first_places(cause.channel, units.iter().map(|of| &of.place));
             return Ok(());
         }
-        let own = channel.definition.location.clone();
+        let own = channel.own_site();
         let mut lines: BTreeMap<&str, BTreeMap<String, i64>> = BTreeMap::new();
         for AssignedUnits { line, place, units } in units {
             let location = self.location_of_place(cause.channel, place);
@@ -196,11 +207,13 @@ impl State {
             let moved = (kind, units.saturating_mul(each), location);
             let booking = booking(cause, (order, id), line, (&part, moved));
             // A level at its limit stays as it is. Somebody must count it in any case.
-            if self.book(work, &booking).is_err() {
+            if !work.is_by_site && self.book(work, &booking).is_err() {
                 continue;
             }
             if kind == MovementKind::Cancellation && work.placed.contains(id) {
                 self.note_sold_elsewhere(&booking);
+            } else if work.is_by_site {
+                self.note_on_sale(&booking);
             } else {
                 self.hear(&booking);
             }

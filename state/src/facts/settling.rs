@@ -5,6 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt::Write as _;
 
+use super::drawing::ChangedLines;
 use super::{Cause, NotApplied};
 use crate::booking::Booking;
 use crate::ledger::MovementKind;
@@ -120,6 +121,7 @@ impl State {
         let whole = order.whole;
         let is_before = happened.is_some_and(|at| order.is_before(at));
         let (mut outcome, mut waits, mut still) = (Ok(()), Vec::new(), false);
+        let mut at_sums = ChangedLines::new();
         for id in lines {
             let Some(line) = order.lines.get_mut(id) else { continue };
             let moves = line.sku.is_none() && line.due(whole).net() != (0, 0);
@@ -137,6 +139,10 @@ impl State {
             let to_book = LineToBook { cause, reference, whole, at, is_before };
             let mut places = order.places.remove(id).unwrap_or_default();
             let wanted = places.wanted(line, line.due(whole));
+            work.is_by_site = places.has_sums(line);
+            if work.is_by_site {
+                at_sums.insert(id.clone(), places.everywhere(line));
+            }
             if work.closing == Some(CloseAs::Booked) {
                 (line.moved, places.booked) = (line.due(whole), wanted.clone());
             }
@@ -146,10 +152,11 @@ impl State {
             }
             self.hear_part(work, &to_book, line);
             self.commit_elsewhere(work, cause, (&place.1, id), line, (&mut places, &wanted));
-            if !places.is_empty() {
+            if core::mem::take(&mut work.is_by_site) || !places.is_empty() {
                 order.places.insert(id.clone(), places);
             }
         }
+        self.draw_order(work, cause, (&place.1, &mut order), &at_sums, happened);
         if waits.is_empty() {
             self.unlist_order(work, &mut order);
             outcome = if still { outcome.and(Err(NotApplied::Waits)) } else { outcome };
@@ -158,6 +165,9 @@ impl State {
             if order.letters.len() < limits::ORDER_LETTERS_MAX {
                 order.letters.push(cause.letter);
             }
+        }
+        if order.delivery.is_some() && !at_sums.is_empty() {
+            work.drawn_deliveries.push(place.clone());
         }
         self.put_order(place, &order);
         outcome
@@ -175,21 +185,17 @@ impl State {
         {
             let is_written_off =
                 kind == MovementKind::Fulfilment && line.written_off(to_book.whole) > 0;
-            let reason = if work.closing.is_some() {
-                Some("a person closed the order")
-            } else {
-                is_written_off.then_some("taken out of the order without a restock")
-            };
-            let is_reported = work.closing.is_none();
+            let (reason, is_reported) = (work.reason(is_written_off), work.closing.is_none());
             let booking = Booking { is_reported, reason, ..to_book.booking(line, kind, quantity) };
-            if self.book(work, &booking).is_err() {
+            if !work.is_by_site && self.book(work, &booking).is_err() {
                 is_booked = false;
                 continue;
             }
-            if line.part.is_some() {
+            if !work.is_by_site {
                 self.note_on_hand(&booking);
-            } else {
-                self.hear(&booking);
+            }
+            if line.part.is_none() {
+                self.note_on_sale(&booking);
             }
             line.moved.book(kind, quantity);
         }

@@ -6,7 +6,7 @@
 use alloc::collections::BTreeSet;
 use core::ops::Bound;
 
-use super::{Order, OrderPlace};
+use super::{DrawnUnits, Order, OrderPlace};
 use crate::buckets::{hash_of, rank_of};
 use crate::data::Data;
 
@@ -25,6 +25,24 @@ pub enum OrderSet<'a> {
     Undelivered,
     /// Orders whose delivery waits for a person.
     DeliveryWaits,
+    /// Orders with committed units that a sum of a channel has drawn from a location.
+    Drawn {
+        /// The channel.
+        channel: &'a str,
+        /// The site of the sum.
+        site: &'a str,
+        /// The SKU of the line, which may be a kit.
+        sku: &'a str,
+        /// The location.
+        location: &'a str,
+    },
+    /// The same orders, of any sum of the channel and any SKU.
+    DrawnFrom {
+        /// The channel.
+        channel: &'a str,
+        /// The location.
+        location: &'a str,
+    },
 }
 
 impl OrderSet<'_> {
@@ -36,6 +54,10 @@ impl OrderSet<'_> {
             Self::Naming(number) => (3, number),
             Self::Undelivered => (4, ""),
             Self::DeliveryWaits => (5, ""),
+            Self::Drawn { channel, site, sku, location } => {
+                return hash_of(&[channel, site, sku, location]);
+            }
+            Self::DrawnFrom { channel, location } => return hash_of(&[channel, location]),
         })
     }
 }
@@ -48,7 +70,7 @@ impl OrderIndex {
     pub(crate) fn of(data: &Data) -> Self {
         let entries = data.orders.entries().iter().flat_map(|(place, order)| {
             let rank = rank_of(place);
-            sets(&order.get()).into_iter().map(move |set| (set, rank))
+            sets(&place.0, &order.get()).into_iter().map(move |set| (set, rank))
         });
         Self(entries.collect())
     }
@@ -71,7 +93,8 @@ impl OrderIndex {
         before: Option<&Order>,
         after: Option<&Order>,
     ) {
-        let [before, after] = [before, after].map(|order| order.map(sets).unwrap_or_default());
+        let [before, after] =
+            [before, after].map(|order| order.map(|of| sets(&place.0, of)).unwrap_or_default());
         let rank = rank_of(place);
         for set in before.difference(&after) {
             self.0.remove(&(*set, rank));
@@ -81,7 +104,7 @@ impl OrderIndex {
 }
 
 /// The hashes of the sets to which an order belongs.
-fn sets(order: &Order) -> BTreeSet<u64> {
+fn sets(channel: &str, order: &Order) -> BTreeSet<u64> {
     let numbers = order.originals.iter().map(|of| &of.number).chain(&order.former_number);
     let numbers = numbers.chain(&order.name);
     let mut sets: BTreeSet<u64> = numbers.map(|number| OrderSet::Naming(number).hash()).collect();
@@ -94,6 +117,18 @@ fn sets(order: &Order) -> BTreeSet<u64> {
         let ids = line.listing.iter().chain(&line.own_sku).map(|id| OrderSet::OpenListed(id));
         let all = skus.map(|sku| OrderSet::OpenOf(sku)).chain(ids).chain([OrderSet::Open]);
         sets.extend(all.map(OrderSet::hash));
+    }
+    for (id, places) in &order.places {
+        let Some(sku) = order.lines.get(id).and_then(|line| line.sku.as_deref()) else { continue };
+        for DrawnUnits { site, location, .. } in
+            places.drawn.iter().filter(|of| of.units.committed > 0)
+        {
+            let all = [
+                OrderSet::Drawn { channel, site, sku, location },
+                OrderSet::DrawnFrom { channel, location },
+            ];
+            sets.extend(all.map(OrderSet::hash));
+        }
     }
     sets
 }

@@ -12,8 +12,10 @@
 //! | `ending` | units that are written off, and lines that a person closed |
 //! | `sale` | one sale that several channels report |
 //! | `places` | units at other locations than their line's |
+//! | `drawn` | units at the locations of a sum |
 //! | `index` | the search for open orders and for copies |
 
+pub(crate) mod drawn;
 mod ending;
 mod index;
 mod places;
@@ -33,6 +35,7 @@ use crate::ledger::MovementKind;
 use crate::limits::LATE_MS;
 use crate::{Id, Millis};
 
+pub use drawn::{DrawnUnits, LineUnits};
 pub use ending::{CloseAs, Closing, RemainingUnits, WriteOff};
 pub use index::{OrderIndex, OrderSet};
 pub use places::{BookedUnits, LinePlaces};
@@ -166,7 +169,8 @@ pub struct OrderLine {
     pub waits: bool,
     /// True if it is noted among the [names](crate::names), and will be booked once the mapping exists.
     pub noted: bool,
-    /// The location it draws from: of the place that sold it, or that ships most of it; else the channel's own.
+    /// The location or the [sum](crate::sums) it draws from: of the place that sold it, or that ships most of it; else the
+    /// channel's own.
     pub location: String,
     /// Its removals, by id.
     pub removals: BTreeMap<String, (Removal, i64)>,
@@ -342,6 +346,13 @@ impl OrderLine {
     pub(crate) fn name(&mut self, kits: &Kits, sku: String) {
         self.parts = kits.recipe(&sku);
         self.sku = Some(sku);
+    }
+
+    /// The stock that one unit takes, by SKU.
+    #[must_use]
+    pub fn takes(&self) -> Parts {
+        let own = self.sku.iter().filter(|_| self.parts.is_empty());
+        own.map(|sku| (sku.clone(), 1)).chain(self.parts.iter().cloned()).collect()
     }
 
     /// Merges an image, if it is newer. If two images have the same version, the larger quantity wins, so that the

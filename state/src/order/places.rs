@@ -6,10 +6,11 @@
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
+use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::{BookedUnitsByKind, OrderLine, Removal};
+use super::{BookedUnitsByKind, DrawnUnits, LineUnits, OrderLine, Removal};
 
 /// The places of one line by the channel, and the units that are booked away from the line's location.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,6 +23,12 @@ pub struct LinePlaces {
     pub assigned_version: u64,
     /// The units that are booked at other locations than the line's.
     pub booked: BTreeMap<String, BookedUnits>,
+    /// The locations of the units that are at a [sum](crate::sums) in the fields above, or by the line's own location.
+    #[serde(with = "formats::since_3")]
+    pub drawn: Vec<DrawnUnits>,
+    /// Its units by location when another order of its sale took them over. A delivery in an ERP stays with these.
+    #[serde(with = "formats::since_3")]
+    pub handed_over: BTreeMap<String, LineUnits>,
 }
 
 /// Units of a line that are booked at one location.
@@ -37,12 +44,8 @@ impl OrderLine {
     /// The units that are committed for the line, by location.
     #[must_use]
     pub fn committed_at(&self, places: Option<&LinePlaces>) -> BTreeMap<String, i64> {
-        let elsewhere = places.into_iter().flat_map(|places| &places.booked);
-        let mut all: BTreeMap<String, i64> =
-            elsewhere.map(|(at, units)| (at.clone(), units.committed)).collect();
-        all.insert(self.location.clone(), self.moved.net().0 - all.values().sum::<i64>());
-        all.retain(|_, units| *units > 0);
-        all
+        let all = places.unwrap_or(&LinePlaces::default()).by_location(self).into_iter();
+        all.map(|(at, units)| (at, units.committed)).filter(|(_, units)| *units > 0).collect()
     }
 }
 

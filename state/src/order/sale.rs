@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::{BookedUnitsByKind, CloseAs, Closing, Order, OrderLine, OrderPlace};
 use crate::erp::ErpOrigin;
 use crate::kits::Parts;
+use crate::sums::is_sum;
 
 /// Set on a line for which the ledger books other units than its channel reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,6 +70,8 @@ struct SaleLine<'a> {
     is_copy: bool,
     /// True if it is a copy whose location is known. A channel with several places names that only later.
     is_placed_copy: bool,
+    /// Its location; `None` for a line at a sum that has drawn from none, and so can follow the others.
+    location: Option<String>,
     /// True if some of its units are at another location than the line.
     is_spread: bool,
     /// The units that its channel reports, with the decisions of persons.
@@ -162,7 +165,13 @@ pub(crate) fn divide(orders: &mut [(OrderPlace, Order)], has_places: impl Fn(&st
             let spread = order.places.get(id);
             let is_placed =
                 !has_places(channel) || spread.is_some_and(|at| !at.assigned.is_empty());
+            let location = match spread.map(|at| at.drawn.as_slice()).unwrap_or_default() {
+                [] if is_sum(&line.location) => None,
+                [drawn] => Some(drawn.location.clone()),
+                _ => Some(line.location.clone()),
+            };
             by_sku.entry(sku).or_default().push(SaleLine {
+                location,
                 channel,
                 is_copy: order.is_copy,
                 is_placed_copy: order.is_copy && is_placed,
@@ -264,7 +273,7 @@ fn divide_sku(mut lines: Vec<SaleLine<'_>>, in_erp: Option<ErpUnits>) {
     };
     // Lines of a kit book the returns that the ERP reports of its components.
     let mut unclaimed = (rest.returned - most.returned).max(0);
-    let locations: BTreeSet<&String> = lines.iter().map(|of| &of.line.location).collect();
+    let locations: BTreeSet<&String> = lines.iter().flat_map(|of| &of.location).collect();
     let is_apart = locations.len() > 1 || lines.iter().any(|line| line.is_spread);
     if is_apart {
         // The channel that ships knows where the units are. Orders are copied to where they are packed.

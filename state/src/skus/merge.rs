@@ -253,8 +253,8 @@ impl State {
 
     fn carry_levels(&mut self, work: &mut Work, plan: &MergePlan) {
         let MergePlan { from, into, source, target, .. } = plan;
-        work.note(from, source);
-        work.note(into, target);
+        work.note(&self.data, from, source);
+        work.note(&self.data, into, target);
         let how = if plan.is_rename { "was renamed to" } else { "was merged into" };
         let reason = alloc::format!("{from} {how} {into}");
         for (location, level) in &source.levels {

@@ -15,7 +15,7 @@ use state::ledger::MovementKind;
 use state::limits::{DAY_MS, HOUR_MS, LEVEL_MAX, MINUTE_MS, QUANTITY_MAX, SECOND_MS};
 use state::order::Removal;
 use state::origin::{Lane, Origin};
-use state::policy::{Buffer, Each, Weights};
+use state::policy::{Buffer, Each, Preorders, Weights};
 use state::reservation::ReservedLine;
 use state::skus::SkuEdit;
 use state::velocity::Measured;
@@ -327,7 +327,9 @@ fn shares(taste: Taste) -> BoxedStrategy<Command> {
         let policy = policy(mode, &weights, &[("shop", units)]);
         let bounds = Policy { low_share: Some(low), max: Each::All(bound), ..policy.clone() };
         super::put_policies(vec![match which {
-            0..3 => policy,
+            0 => policy,
+            1 => Policy { preorders: Each::All(Preorders::Incoming(low)), ..policy },
+            2 => Policy { preorders: Each::All(Preorders::Units(bound)), ..policy },
             3 => Policy { weights: Weights::Velocity, floor: Some(part), ..policy },
             4 => Policy { weights: Weights::Velocity, cap: Some(low), ..policy },
             5 => Policy { buffers: Each::All(Buffer::Part(part)), ..bounds },
@@ -427,8 +429,9 @@ fn command(taste: Taste) -> BoxedStrategy<Command> {
             Command::Request { idempotency, asked, token: None }
         },
     );
-    let put_channel =
-        (channel(), number(taste), any::<[bool; 5]>()).prop_map(|(name, window, is)| {
+    let sum = proptest::collection::vec(name(taste, &LOCATIONS), 0..3);
+    let put_channel = (channel(), number(taste), any::<[bool; 5]>(), sum).prop_map(
+        |(name, window, is, sells_from)| {
             let definition = definition("main");
             let dedup_window_ms = definition.dedup_window_ms.saturating_add(window);
             let [pushes, compares, shadow, is_erp, is_rare] = is;
@@ -439,10 +442,12 @@ fn command(taste: Taste) -> BoxedStrategy<Command> {
                 pushes,
                 compares,
                 shadow,
+                sells_from,
                 ..definition
             };
             Command::PutChannel { name, definition }
-        });
+        },
+    );
     let map = (sku(), 0..8usize).prop_map(|(sku, which)| {
         let named: Vec<&str> =
             (0..3).filter(|n| which >> n & 1 == 1).map(|n| CHANNELS[n]).collect();
@@ -463,7 +468,7 @@ fn command(taste: Taste) -> BoxedStrategy<Command> {
     prop_oneof![
         6 => segment,
         4 => movements,
-        1 => put_channel,
+        2 => put_channel,
         2 => shares(taste),
         2 => map,
         2 => list,

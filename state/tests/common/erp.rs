@@ -82,8 +82,9 @@ pub fn deliveries(data: &Data) -> String {
     let mut told = String::new();
     for delivery in due {
         write!(told, "{}:", delivery.name).unwrap();
-        for DeliveryLine { sku, wanted, shipped, .. } in &delivery.due {
-            write!(told, " {wanted} {sku}, {shipped} shipped;").unwrap();
+        for DeliveryLine { sku, location, wanted, shipped } in &delivery.due {
+            let at = if location == "main" { String::new() } else { format!("@{location}") };
+            write!(told, " {wanted} {sku}{at}, {shipped} shipped;").unwrap();
         }
         told += if delivery.due.is_empty() { " cancel\n" } else { "\n" };
     }

@@ -15,7 +15,7 @@ use state::ledger::MovementKind;
 use state::limits::{DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS};
 use state::order::{CloseAs, LineImage, OrderTraits, OriginalNumber, Removal};
 use state::origin::Lane;
-use state::policy::{Buffer, Each, Weights};
+use state::policy::{Buffer, Each, Preorders, Weights};
 use state::reservation::ReservedLine;
 
 use super::{START, definition, image_of, refund, request};
@@ -55,6 +55,11 @@ pub fn policy_of(mode: &str, parts: &[&str]) -> Policy {
                 "end" => policy.end_at = Each::All(value.parse().unwrap()),
                 "floor" => policy.floor = percent(value),
                 "cap" => policy.cap = percent(value),
+                "ahead" => {
+                    let units = || Preorders::Units(value.parse().unwrap());
+                    policy.preorders =
+                        Each::All(percent(value).map_or_else(units, Preorders::Incoming));
+                }
                 "low" => policy.low_share = percent(value),
                 _ => panic!("{part}"),
             }
@@ -352,6 +357,9 @@ pub fn defined(location: &str, more: &[&str]) -> state::channel::Definition {
         shadow: more.contains(&"shadow"),
         home: option(more, "home").map(number),
         kind: option(more, "kind").unwrap_or("generic").into(),
+        sells_from: option(more, "from")
+            .map(|sum| sum.split('+').map(Into::into).collect())
+            .unwrap_or_default(),
         ..definition(location)
     }
 }

@@ -43,6 +43,8 @@ struct CredentialsPage {
     channel: String,
     known: Option<ConnectionDetails>,
     locations: Vec<String>,
+    /// None of them is chosen yet.
+    chosen: &'static [String],
 }
 
 impl CredentialsPage {
@@ -114,7 +116,13 @@ async fn credentials(
     known: Option<ConnectionDetails>,
 ) -> Outcome {
     let guide = visit.fetch(ApiCall::get(&["v1", "kinds", kind])).await?;
-    let page = CredentialsPage { guide, channel, known, locations: files::locations(visit).await? };
+    let page = CredentialsPage {
+        guide,
+        channel,
+        known,
+        locations: files::locations(visit).await?,
+        chosen: &[],
+    };
     reply::page(format!("Connect {}", kind_name(kind)), &page)
 }
 
@@ -150,6 +158,11 @@ impl ConnectForm {
             settings: settings.collect(),
             linking: None,
         };
+        let chosen = super::chosen(visit);
+        request.settings.extend(chosen.first().map(|first| ("location".into(), first.clone())));
+        request
+            .settings
+            .extend((chosen.len() > 1).then(|| ("sells_from".into(), chosen.join(","))));
         for (number, line) in
             (1..).zip(self.more.lines()).filter(|(_, line)| !line.trim().is_empty())
         {

@@ -16,7 +16,7 @@ use client::ApiCall;
 use model::attention::AttentionItem;
 use model::channels::{ChannelDetails, PauseRequestBody, RefusedListing};
 use model::connect::ConnectionDetails;
-use model::manage::{CloseRequest, MissingChannels};
+use model::manage::{ChannelEdit, CloseRequest, MissingChannels};
 use model::page::{ListPage, PAGE_MAX, Paging};
 
 pub(super) const ROUTES: &[Route] = routes![
@@ -26,6 +26,7 @@ pub(super) const ROUTES: &[Route] = routes![
     page "channels/link" => link::page,
     page "channels/live" => live::page,
     action "channels/switch" => switch,
+    action "channels/locations" => sell_from,
     action "channels/connect" => connect::connect,
     action "channels/opening" => connect::opening,
     action "channels/link" => link::link,
@@ -43,6 +44,8 @@ const KINDS: [(&str, &str); 7] = [
     ("generic", "Another shop"),
 ];
 const FAILURES: usize = 50;
+/// The choices of a location that a form has at least, if there are as many.
+const CHOICES: usize = 4;
 
 fn kind_name(kind: &str) -> &str {
     KINDS.iter().find(|(known, _)| *known == kind).map_or(kind, |(_, name)| name)
@@ -116,6 +119,7 @@ struct ShopPage<'a> {
     /// False for a channel of a config file.
     is_connected: bool,
     failures: Vec<RefusedListing>,
+    locations: Vec<String>,
 }
 
 async fn one(visit: &Visit) -> Outcome {
@@ -124,10 +128,34 @@ async fn one(visit: &Visit) -> Outcome {
     let is_connected = visit.find::<ConnectionDetails>(path("connection")).await?.is_some();
     let failures = path("failures").query(&Paging { limit: Some(FAILURES), cursor: None });
     let failures = visit.fetch::<ListPage<RefusedListing>>(failures).await?.items;
+    let locations = super::files::locations(visit).await?;
     reply::page(
         &shop.name,
-        &ShopPage { visit, shop: &shop, outages: outages(visit).await?, is_connected, failures },
+        &ShopPage {
+            visit,
+            shop: &shop,
+            outages: outages(visit).await?,
+            is_connected,
+            failures,
+            locations,
+        },
     )
+}
+
+/// The locations that a form has chosen, in their order.
+fn chosen(visit: &Visit) -> Vec<String> {
+    visit.values("from").into_iter().filter(|location| !location.is_empty()).collect()
+}
+
+async fn sell_from(visit: &Visit) -> Outcome {
+    let (shop, sum) = (named(visit).await?, chosen(visit));
+    let done =
+        Done::new(format!("{} sells from {}.", shop.name, filters::isolated(&sum.join(" + "))));
+    let edit = ChannelEdit { sells_from: Some(sum), ..ChannelEdit::default() };
+    visit.call(ApiCall::post(&["v1", "channels", &shop.name, "settings"]).body(&edit)).await?;
+    let before = shop.definition.sources().iter().map(|location| ("from", location.as_str()));
+    let fields: Vec<_> = before.chain([("channel", shop.name.as_str())]).collect();
+    Ok(done.undo(address("channels/locations", &fields)).into())
 }
 
 /// The operations that need no preview.

@@ -42,6 +42,9 @@ const STATUSES: [StatusLabel<'static>; 8] = [
 ];
 
 fn status(order: &OrderSummary) -> StatusLabel<'_> {
+    if order.waits_for_goods > 0 {
+        return StatusLabel { name: &order.status, label: "Waits for goods", tone: "" };
+    }
     let known = STATUSES.into_iter().find(|status| status.name == order.status);
     known.unwrap_or(StatusLabel { name: &order.status, label: &order.status, tone: "" })
 }

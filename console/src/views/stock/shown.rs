@@ -35,7 +35,7 @@ impl Shown {
 
 fn reasons(explained: &Explained, stock: &StockDetails, is_closed: bool) -> Vec<String> {
     let step = |what: &str| explained.steps.iter().find(|step| step.what == what)?.units;
-    let location = isolated(&explained.location);
+    let location = isolated(&explained.sells_from.join(" + "));
     let Some(available) = step("available") else {
         let on_hand =
             step("on_hand").map(|units| format!("{} on hand at {location}", grouped(units)));
@@ -46,9 +46,13 @@ fn reasons(explained: &Explained, stock: &StockDetails, is_closed: bool) -> Vec<
     let [share, kept_back, offered, unheard, held] =
         ["allocated", "buffer", "available_to_sell", "unheard", "held"]
             .map(|what| step(what).unwrap_or(0));
-    let others = stock.locations.iter().filter(|(name, _)| **name != explained.location);
+    let others = stock.locations.iter().filter(|(name, _)| !explained.sells_from.contains(name));
     let elsewhere: i64 = others.map(|(_, units)| units.available.max(0)).sum();
-    let place = if elsewhere > 0 { format!(" at {location}") } else { String::new() };
+    let place = if elsewhere > 0 || explained.sells_from.len() > 1 {
+        format!(" at {location}")
+    } else {
+        String::new()
+    };
     let unbounded = (share - kept_back).max(0);
     let bound = match offered {
         _ if is_closed => Some("you have stopped selling there".into()),
@@ -60,6 +64,7 @@ fn reasons(explained: &Explained, stock: &StockDetails, is_closed: bool) -> Vec<
     let some = |units: i64, words: &str| (units > 0).then(|| format!("{} {words}", grouped(units)));
     let reasons = [
         Some(format!("{} available{place}", grouped(available))),
+        some(step("preorders").unwrap_or(0), "more as pre-orders"),
         step("target").map(|_| format!("its share is {}", grouped(share))),
         some(kept_back, "kept back"),
         bound,

@@ -1,6 +1,7 @@
 //! Takes events in order of time, and compares the offers with their targets.
 
 mod untold;
+mod warehouses;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -151,13 +152,17 @@ impl Judge {
         let adjusted = Cut { by: None, window: ADJUSTMENT_MS };
         match event {
             StockEvent::Received { units } => {
-                self.change(at, item, *units, &adjusted);
-                let stock = self.stocks.entry(item.clone()).or_default();
-                // The hub hears of an untold sale after the receipt, and takes it off one share.
-                let is_told = stock.untold.at(at).all(|event| event.excuse < Excuse::WebhookLost);
-                stock.received = is_told.then_some(at);
+                self.change(at, item, *units, &adjusted, |stock| stock.add(None, *units));
+                self.note_receipt(at, item);
             }
-            StockEvent::Adjusted { units } => self.change(at, item, *units, &adjusted),
+            StockEvent::Adjusted { units } => {
+                self.change(at, item, *units, &adjusted, |stock| stock.add(None, *units))
+            }
+            StockEvent::Stored { .. }
+            | StockEvent::Announced { .. }
+            | StockEvent::Committed { .. } => {
+                self.in_warehouse(at, item, event);
+            }
             StockEvent::Sold { channel, units, .. } => self.sold(at, item, channel, *units),
             StockEvent::Held { channel, units, .. } => {
                 self.sold(at, item, channel, *units);
@@ -166,11 +171,11 @@ impl Judge {
             StockEvent::HoldEnded { channel, units, is_paid, .. } => {
                 self.with_offer(item, channel, |offer| offer.held -= units);
                 if !is_paid {
-                    self.cancelled(at, item, Some(channel), *units);
+                    self.cancelled(at, item, channel, true, *units);
                 }
             }
             StockEvent::Cancelled { channel, units, is_restocked, .. } => {
-                self.cancelled(at, item, is_restocked.then_some(channel), *units);
+                self.cancelled(at, item, channel, *is_restocked, *units);
             }
             StockEvent::Copied { channel, units, .. } => {
                 self.with_offer(item, channel, |offer| offer.free -= units);
@@ -198,7 +203,7 @@ impl Judge {
                 self.with_offer(item, channel, |offer| offer.unanswered(at, *quantity));
             }
             StockEvent::TurnedAway { channel, units } => {
-                let stock = self.stocks.get(item).map_or(0, |stock| stock.available);
+                let stock = self.stocks.get(item).map_or(0, |stock| stock.available_to(channel));
                 if stock >= *units {
                     self.note(channel, |figures| figures.turned_away += units);
                 }
@@ -207,6 +212,13 @@ impl Judge {
         if let Some(stock) = self.stocks.get_mut(item) {
             stock.note_above(at, self.policy);
         }
+    }
+
+    fn note_receipt(&mut self, at: Millis, item: &JudgedItem) {
+        let stock = self.stocks.entry(item.clone()).or_default();
+        // The hub hears of an untold sale after the receipt, and takes it off one share.
+        let is_told = stock.untold.at(at).all(|event| event.excuse < Excuse::WebhookLost);
+        stock.received = is_told.then_some(at);
     }
 
     fn with_offer(&mut self, item: &JudgedItem, channel: &str, change: impl FnOnce(&mut Offer)) {
@@ -230,7 +242,7 @@ impl Judge {
         let mut wrong = Vec::new();
         for (item, stock) in &self.stocks {
             let channels = self.channels_of(stock);
-            let targets = self.policy.targets(stock.available, &channels);
+            let targets = stock.targets(self.policy, &channels);
             let shown =
                 |channel: &SellingChannel| stock.offers.get(&channel.name).map_or(0, Offer::shown);
             let are_wrong = match self.policy {
@@ -300,7 +312,7 @@ impl Judge {
         let Some(mut stock) = self.stocks.remove(item) else { return };
         let span = (std::mem::replace(&mut stock.counted_until, at), at);
         let channels = self.channels_of(&stock);
-        let targets = self.policy.targets(stock.available, &channels);
+        let targets = stock.targets(self.policy, &channels);
         let names: Vec<String> = channels.iter().map(|channel| channel.name.clone()).collect();
         let is_split = self.policy.is_split();
         for (name, target) in names.iter().zip(targets) {
@@ -384,7 +396,7 @@ impl Judge {
             stock.offers_of(judged).any(|(name, _)| is_stalled(name))
         });
         let stock = self.stocks.entry(item.clone()).or_default();
-        let beyond = (units - stock.available.max(0)).clamp(0, units);
+        let beyond = stock.beyond(channel, units);
         let cause = stock.cause_of_oversell(at, self.policy, channel, is_down);
         stock.sold(at, channel, units);
         stock.received = None;
@@ -397,24 +409,39 @@ impl Judge {
         if beyond > 0 && cause.is_hubs_fault() {
             self.verdict.note_fault(at, &format!("{channel} oversold {item} ({cause})"));
         }
-        self.change(at, item, -units, &Cut { by: Some(channel), window: SALE_MS });
+        self.change(at, item, -units, &Cut { by: Some(channel), window: SALE_MS }, |stock| {
+            stock.add(Some(channel), -units)
+        });
     }
 
-    /// Records units that can be sold again. `by` is the marketplace, if it raised its own offer.
-    fn cancelled(&mut self, at: Millis, item: &JudgedItem, by: Option<&String>, units: Units) {
-        self.change(at, item, units, &Cut { by: by.map(String::as_str), window: RETURN_MS });
+    /// Records units that can be sold again. The marketplace may have raised its own offer by them.
+    fn cancelled(
+        &mut self,
+        at: Millis,
+        item: &JudgedItem,
+        channel: &str,
+        is_restocked: bool,
+        units: Units,
+    ) {
+        let cut = Cut { by: is_restocked.then_some(channel), window: RETURN_MS };
+        self.change(at, item, units, &cut, |stock| stock.add(Some(channel), units));
         self.stocks.entry(item.clone()).or_default().cancelled(at, units);
     }
 
     /// Changes the available stock, and with it the targets of all offers.
-    fn change(&mut self, at: Millis, item: &JudgedItem, units: Units, cut: &Cut) {
+    fn change(
+        &mut self,
+        at: Millis,
+        item: &JudgedItem,
+        units: Units,
+        cut: &Cut,
+        apply: impl FnOnce(&mut TrueStock),
+    ) {
         let Some(mut stock) = self.stocks.remove(item) else { return };
         let channels = self.channels_of(&stock);
-        let (targets, total) =
-            (self.policy.targets(stock.available, &channels), self.total(&stock));
-        stock.available += units;
-        let (targets_now, total_now) =
-            (self.policy.targets(stock.available, &channels), self.total(&stock));
+        let (targets, total) = (stock.targets(self.policy, &channels), self.total(&stock));
+        apply(&mut stock);
+        let (targets_now, total_now) = (stock.targets(self.policy, &channels), self.total(&stock));
         let names: Vec<String> = channels.iter().map(|channel| channel.name.clone()).collect();
         // A sale has a shorter window than a cancellation before it, so an offer may show the sale alone.
         let not_due = if units < 0 { stock.cancelled_lately(at) } else { 0 };

@@ -410,3 +410,47 @@ fn an_unconfirmed_lowering_excuses_its_units_for_a_while() {
     assert_eq!(missed(2, MINUTE), "");
     assert!(missed(1, MINUTE).contains("fill") && missed(2, 2 * MINUTE).contains("fill"));
 }
+
+/// Channel `a` sells from two warehouses with 2 and 7 units, and `b` from the first one.
+fn in_warehouses(policy: SharingPolicy, shown: [Units; 2], ahead_ppm: u64) -> Run {
+    let mut run = Run::new(policy, 0, &[("a", 1, shown[0]), ("b", 1, shown[1])]);
+    let sells_from = [("a".into(), &["main", "north"][..]), ("b".into(), &["main"][..])];
+    run.judge.warehouses(&run.item, &[("main", 2), ("north", 7)], &sells_from, ahead_ppm);
+    run
+}
+
+#[test]
+fn each_channel_has_the_target_of_its_own_warehouses() {
+    let wrong = |run: &Run| {
+        run.judge.wrong(MINUTE).iter().map(|of| (of.shown, of.target)).collect::<Vec<_>>()
+    };
+    let mut run = in_warehouses(SharingPolicy::Shared, [2, 2], 500_000);
+    assert_eq!(wrong(&run), [(2, 9)]);
+    run.is_set(0, "a", 9).sells(SECOND, "a", 1);
+    assert_eq!(wrong(&run), []);
+    let committed = |channel: &str, at: &str| StockEvent::Committed {
+        channel: channel.into(),
+        warehouse: at.into(),
+        units: 1,
+    };
+    assert_eq!(wrong(run.take(SECOND, &committed("a", "main"))), [(2, 1)]);
+    run.take(SECOND, &StockEvent::Announced { warehouse: "main".into(), units: 5 });
+    assert_eq!(wrong(&run), [(8, 10), (2, 3)]);
+    assert!(
+        run.take(SECOND, &committed("b", "north")).ends(MINUTE).1.contains("at a wrong warehouse")
+    );
+}
+
+// The total of 9 is right in each case. Only the warehouses tell that `b` cannot ship 3.
+#[test]
+fn a_split_must_fit_the_warehouses() {
+    let split = SharingPolicy::Split { low_share_ppm: LOW };
+    assert_eq!(in_warehouses(split, [7, 2], 0).ends(MINUTE).1, "");
+    let mut run = in_warehouses(split, [6, 2], 0);
+    let missed = run.is_set(SECOND, "b", 3).sells(10 * SECOND, "b", 3).ends(MINUTE).1;
+    assert!(
+        missed.contains("raised an offer above the stock")
+            && missed.contains("1 units were oversold"),
+        "{missed}"
+    );
+}

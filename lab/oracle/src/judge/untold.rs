@@ -94,6 +94,9 @@ impl Judge {
             | StockEvent::HoldEnded { webhook: Webhook::Prompt, .. }
             | StockEvent::Received { .. }
             | StockEvent::Adjusted { .. }
+            | StockEvent::Stored { .. }
+            | StockEvent::Announced { .. }
+            | StockEvent::Committed { .. }
             | StockEvent::Set { .. }
             | StockEvent::Unconfirmed { .. }
             | StockEvent::Noticed { .. }
@@ -101,7 +104,14 @@ impl Judge {
             | StockEvent::Unanswered { .. }
             | StockEvent::TurnedAway { .. } => Vec::new(),
             StockEvent::Sold { units, webhook, .. } | StockEvent::Held { units, webhook, .. } => {
-                vec![of_order(webhook, Leeway::of_change(-units), SALE_MS)]
+                // A hub that finds the units gone must guess their warehouse.
+                let is_guessed =
+                    self.stocks.get(item).is_some_and(|stock| stock.warehouses.is_some());
+                vec![of_order(
+                    webhook,
+                    Leeway { fewer: if is_guessed { units } else { 0 }, more: units },
+                    SALE_MS,
+                )]
             }
             StockEvent::Cancelled { units, webhook, .. }
             | StockEvent::HoldEnded { units, webhook, .. } => {

@@ -1,8 +1,9 @@
 //! The judge of the quantities that shops sell, and the one of an ERP's stock.
 
-use oracle::{Judge, JudgedItem, SellingChannel, SharingPolicy, StockEvent, Verdict};
+use oracle::{Judge, JudgedItem, SellingChannel, SharingPolicy, StockEvent, Verdict, WHOLE_PPM};
 
 use super::kinds::{KINDS, StorefrontKind, judged_as, judged_channels, offers};
+use super::warehouses::Layout;
 
 /// The three minutes that a marketplace has to list an order, and the minute until the next poll.
 const LISTED_WITHIN_MS: u64 = 240_000;
@@ -22,7 +23,7 @@ pub(super) struct Judges {
 fn judge(
     policy: SharingPolicy,
     are_meant: fn(&StorefrontKind) -> bool,
-    opening: &[(JudgedItem, i64)],
+    (opening, layout): (&[(JudgedItem, i64)], Layout),
 ) -> Judge {
     let kinds = || KINDS.iter().filter(|kind| are_meant(kind));
     // The listings of one marketplace share its weight.
@@ -46,7 +47,20 @@ fn judge(
     let (name, within) = LISTS_ONCE_PAID;
     judge.lists_within(name, within);
     for (item, units) in opening {
-        judge.stock(item, *units);
+        let stock = layout.opening(item, *units);
+        judge.stock(item, stock.first().map_or(0, |(_, units)| *units));
+        if layout.divides(item) && kinds().all(|kind| !kind.shows_on_hand()) {
+            let of_kind = |kind| {
+                judged_channels(kind).into_iter().map(move |name| (name, layout.sells_from(kind)))
+            };
+            let sells_from: Vec<_> = kinds().flat_map(of_kind).collect();
+            judge.warehouses(
+                item,
+                &stock,
+                &sells_from,
+                if layout.preorders { WHOLE_PPM } else { 0 },
+            );
+        }
         for kind in kinds() {
             for offer in offers(kind, item) {
                 judge.offer(&judged_as(kind, &offer).1, item, 0);
@@ -58,7 +72,7 @@ fn judge(
 
 impl Judges {
     /// Creates judges for shops that show nothing yet, and for the opening stock of each SKU.
-    pub(super) fn new(policy: SharingPolicy, opening: &[(JudgedItem, i64)]) -> Self {
+    pub(super) fn new(policy: SharingPolicy, opening: (&[(JudgedItem, i64)], Layout)) -> Self {
         Self {
             on_sale: judge(policy, |kind| !kind.shows_on_hand(), opening),
             on_hand: judge(SharingPolicy::Shared, StorefrontKind::shows_on_hand, opening),
@@ -67,6 +81,11 @@ impl Judges {
 
     /// Passes an event to the judges that it concerns.
     pub(super) fn take(&mut self, at: u64, item: &JudgedItem, event: &StockEvent) {
+        if let StockEvent::Stored { warehouse, units } = event
+            && *warehouse == item.location
+        {
+            self.on_hand.take(at, item, &StockEvent::Received { units: *units });
+        }
         let channel = event.channel();
         let is_of = |shows_on_hand: bool| {
             let is_named = |kind: &&StorefrontKind| {

@@ -17,6 +17,8 @@ pub(super) struct StorefrontKind {
     pub(super) restocks: bool,
     /// True if it sells from a warehouse and over a counter. Each place has a quantity of its own.
     pub(super) has_counter: bool,
+    /// The warehouses that it sells from, in a run with several.
+    pub(super) sells_from: &'static [&'static str],
 }
 
 impl StorefrontKind {
@@ -30,6 +32,7 @@ pub(super) const KINDS: [StorefrontKind; 6] = [
     StorefrontKind {
         name: "shopify",
         shop: ShopKind::Shopify,
+        sells_from: &[LOCATION, "north", "south"],
         weight: 30,
         restocks: true,
         has_counter: true,
@@ -37,6 +40,7 @@ pub(super) const KINDS: [StorefrontKind; 6] = [
     StorefrontKind {
         name: "woocommerce",
         shop: ShopKind::WooCommerce,
+        sells_from: &["north", LOCATION],
         weight: 22,
         restocks: true,
         has_counter: false,
@@ -44,6 +48,7 @@ pub(super) const KINDS: [StorefrontKind; 6] = [
     StorefrontKind {
         name: "ebay",
         shop: ShopKind::Ebay,
+        sells_from: &[LOCATION],
         weight: 16,
         restocks: false,
         has_counter: false,
@@ -51,6 +56,7 @@ pub(super) const KINDS: [StorefrontKind; 6] = [
     StorefrontKind {
         name: "amazon",
         shop: ShopKind::Amazon,
+        sells_from: &["south", "north"],
         weight: 14,
         restocks: false,
         has_counter: false,
@@ -58,6 +64,7 @@ pub(super) const KINDS: [StorefrontKind; 6] = [
     StorefrontKind {
         name: "walmart",
         shop: ShopKind::Walmart,
+        sells_from: &["south"],
         weight: 10,
         restocks: false,
         has_counter: true,
@@ -65,6 +72,7 @@ pub(super) const KINDS: [StorefrontKind; 6] = [
     StorefrontKind {
         name: "odoo",
         shop: ShopKind::Odoo,
+        sells_from: &[LOCATION],
         weight: 0,
         restocks: true,
         has_counter: false,

@@ -13,6 +13,7 @@
 //! | `api` | their APIs as the nodes reach them |
 //! | `telling` | webhooks on their way |
 //! | `troubles` | what goes wrong in a run |
+//! | `warehouses` | several warehouses, and goods that are on their way |
 //! | `plain` | the yardstick: a simple hub that sets the newest target at each event |
 //! | `table` | the printed table |
 
@@ -25,6 +26,7 @@ mod storefront;
 mod table;
 mod telling;
 mod troubles;
+mod warehouses;
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -46,6 +48,7 @@ use kinds::{COUNTER, KINDS, WAREHOUSE, judged_channels, offers, spec_of};
 use plain::PlainHub;
 use storefront::Purchase;
 use troubles::{Trouble, Troubles};
+use warehouses::Layout;
 
 pub(super) use api::StorefrontApi;
 pub(super) use storefront::Storefronts;
@@ -59,6 +62,8 @@ const NODE_SKEW_MS: u64 = 2_000;
 /// Units of each SKU that are received after the last customer, and how long until every offer must show them.
 const LAST_RECEIPT: i64 = 25;
 const RECEIPT_SHOWN_S: u64 = 310;
+/// The number of the first of these receipts, above those of all events.
+const LAST_RECEIPTS: usize = usize::MAX / 2;
 /// One in so many units of received stock goes to the counter.
 const AT_COUNTER: i64 = 8;
 /// Below this part of its target a share is low.
@@ -78,6 +83,7 @@ struct Scene {
     seconds: u32,
     policy: SharingPolicy,
     troubles: Troubles,
+    layout: Layout,
     /// The version of commands, which decides the nodes' rules.
     version: u32,
     /// True if the yardstick replaces the nodes.
@@ -102,6 +108,7 @@ impl Scene {
                 *units = (*units / SCARCE).max(2);
             }
         }
+        self.layout.delay_stock(&mut season, self.seconds);
         season
     }
 
@@ -135,7 +142,7 @@ fn policy(is_split: bool) -> SharingPolicy {
 }
 
 /// The nodes' config.
-fn config(is_split: bool) -> Result<Config, String> {
+fn config(is_split: bool, layout: Layout) -> Result<Config, String> {
     let mut text = String::from(
         "node = { id = 1, region = \"sim\", data_dir = \"sim\" }\n\
          allocation = { reconcile_every = \"10m\" }\n",
@@ -146,6 +153,7 @@ fn config(is_split: bool) -> Result<Config, String> {
         KINDS.iter().map(|kind| format!("{} = {}", kind.name, kind.weight)).collect();
     let weights = weights.join(", ");
     let _ = write!(text, "[[policy]]\nsku = \"*\"\nmode = \"{mode}\"\nweights = {{ {weights} }}\n");
+    text += if layout.preorders { "preorders = \"incoming\"\n" } else { "" };
     for (n, kind) in KINDS.iter().enumerate() {
         let (name, home) = (kind.name, n % NODES + 1);
         let _ = write!(
@@ -156,12 +164,15 @@ fn config(is_split: bool) -> Result<Config, String> {
              api = {{ base_url = \"https://{name}.invalid\", refresh_token = \"unused\", \
              location_id = \"{WAREHOUSE}\" }}\n"
         );
+        if layout.sells_from(kind) != [LOCATION] {
+            let _ = writeln!(text, "sells_from = {:?}", layout.sells_from(kind));
+        }
     }
     toml::from_str(&text).map_err(|error| error.to_string())
 }
 
 fn simulate(scene: Scene, is_telling: bool) -> Result<Finding, String> {
-    let config = config(scene.policy.is_split())?;
+    let config = config(scene.policy.is_split(), scene.layout)?;
     let run = async move || whole(scene, config, is_telling).await;
     let (found, processor_time) = in_virtual_time(run)?;
     let (verdict, story) = found?;
@@ -173,15 +184,16 @@ async fn whole(
     config: Config,
     is_telling: bool,
 ) -> Result<(Verdict, Vec<String>), String> {
-    let Scene { policy, troubles, .. } = scene;
+    let Scene { policy, troubles, layout, .. } = scene;
     let sim =
         Sim::new(scene.seed, scene.version, Kinds::named(&["none".into()]), config, Vec::new());
     let season = scene.season();
     let opening = (0..SKUS).zip(&season.opening);
     let opening: Vec<_> = opening.flat_map(|(sku, units)| by_place(sku, *units)).collect();
-    let judges = Judges::new(policy, &opening);
+    let judges = Judges::new(policy, (&opening, layout));
     sim.with(|world| {
         let mut fronts = Storefronts::new(world.now, judges, &opening, troubles);
+        fronts.layout = layout;
         fronts.plain = scene.is_plain.then(|| PlainHub::new(policy.is_split()));
         if is_telling {
             (fronts.story, world.story) = (Some(Vec::new()), Some(Vec::new()));
@@ -194,7 +206,7 @@ async fn whole(
     if scene.is_plain {
         open_plainly(&sim, opening);
     } else {
-        open(&sim, opening).await;
+        open(&sim, opening, layout).await;
     }
     sleep(WARM_UP).await;
     let began = Instant::now();
@@ -202,10 +214,7 @@ async fn whole(
     sim.with(|world| world.fronts().is_stocked = true);
     judged(&sim, Judge::begin);
     troubles::start(&sim, troubles, lasts);
-    for (n, (at, event)) in season.events.into_iter().enumerate() {
-        sleep_until(began + Duration::from_millis(at)).await;
-        act(&sim, n, &event);
-    }
+    play(&sim, season, layout).await;
     let end = began + lasts;
     sleep_until(end).await;
     judged(&sim, Judge::end);
@@ -214,7 +223,7 @@ async fn whole(
     if troubles.is_calm() {
         // Nobody buys after these receipts, so shares are judged to the unit.
         for sku in 0..SKUS {
-            act(&sim, usize::MAX - sku, &Happening::Receipt { sku, units: LAST_RECEIPT });
+            receive(&sim, LAST_RECEIPTS + sku, (sku, LAST_RECEIPT), false);
         }
         look(&sim, Instant::now(), &[RECEIPT_SHOWN_S]).await;
     }
@@ -225,6 +234,21 @@ async fn whole(
         fronts.judges.verdict(now - fronts.began)
     });
     Ok((verdict, story))
+}
+
+/// Lets the events of a season happen, from now on.
+async fn play(sim: &Sim, season: Season, layout: Layout) {
+    let began = Instant::now();
+    for (n, (at, event)) in season.events.iter().enumerate().filter(|_| layout.preorders) {
+        if let Happening::Receipt { sku, units } = *event {
+            let [(_, units), _] = by_place(sku, units);
+            layout.announce(sim, n, *at, sku, units);
+        }
+    }
+    for (n, (at, event)) in season.events.into_iter().enumerate() {
+        sleep_until(began + Duration::from_millis(at)).await;
+        act(sim, n, &event, layout);
+    }
 }
 
 /// The committed commands and the events at the marketplaces, by time.
@@ -294,7 +318,7 @@ fn receive_plainly(world: &mut World, item: &JudgedItem, units: i64) -> bool {
 }
 
 /// Starts the cluster, and gives it stock to sell.
-async fn open(sim: &Sim, opening: Vec<(JudgedItem, i64)>) {
+async fn open(sim: &Sim, opening: Vec<(JudgedItem, i64)>, layout: Layout) {
     for n in 0..NODES {
         node::start(sim, n);
     }
@@ -304,14 +328,16 @@ async fn open(sim: &Sim, opening: Vec<(JudgedItem, i64)>) {
     sim.with(|world| {
         for kind in KINDS.iter().filter(|kind| kind.has_counter) {
             let places = [(COUNTER.into(), Some(COUNTER.into()))].into();
-            let command = Command::PutPlaces { channel: kind.name.into(), places };
+            let command = Command::PutPlaces { channel: kind.name.into(), places, sums: [].into() };
             let at_ms = world.now;
             world.commit(at_ms, codec::encode(&command));
         }
         let mut listed = Vec::new();
         for (item, units) in opening {
-            let (command, at_ms) = (clients::opening(&item.sku, &item.location, units), world.now);
-            world.commit(at_ms, command);
+            for (location, units) in layout.opening(&item, units) {
+                let (command, at_ms) = (clients::opening(&item.sku, location, units), world.now);
+                world.commit(at_ms, command);
+            }
             listed.extend(KINDS.iter().flat_map(|kind| {
                 let specs = offers(kind, &item).into_iter().map(|offer| spec_of(&offer));
                 let row = |spec| (item.sku.clone(), kind.name.to_string(), spec);
@@ -323,7 +349,7 @@ async fn open(sim: &Sim, opening: Vec<(JudgedItem, i64)>) {
     });
 }
 
-fn act(sim: &Sim, n: usize, event: &Happening) {
+fn act(sim: &Sim, n: usize, event: &Happening, layout: Layout) {
     match *event {
         Happening::Wants { shop, sku, units, cancelled_after_ms } => {
             sim.with(|world| {
@@ -342,22 +368,7 @@ fn act(sim: &Sim, n: usize, event: &Happening) {
                 }
             });
         }
-        Happening::Receipt { sku, units } => {
-            for (item, units) in by_place(sku, units) {
-                let is_plain = sim.with(|world| {
-                    let now = world.now;
-                    world.fronts().judge(now, &item, &StockEvent::Received { units });
-                    receive_plainly(world, &item, units)
-                });
-                if !is_plain {
-                    let JudgedItem { sku, location } = &item;
-                    let id = format!("receipt {n} {location}");
-                    let asked = clients::movement(&id, Moved::Receipt, (sku, location), units);
-                    let sim = sim.clone();
-                    task::spawn(async move { clients::ask(&sim, &id, asked).await });
-                }
-            }
-        }
+        Happening::Receipt { sku, units } => receive(sim, n, (sku, units), layout.preorders),
         Happening::Edit { shop, sku, by } => sim.with(|world| {
             let now = world.now;
             world.fronts().edit(now, shop, &sku_name(sku), by);
@@ -375,6 +386,29 @@ fn act(sim: &Sim, n: usize, event: &Happening) {
                 sleep(Duration::from_millis(for_ms)).await;
                 judged(&sim, |judge, now| names.iter().for_each(|name| judge.up(now, name)));
             });
+        }
+    }
+}
+
+/// Units of a SKU arrive.
+fn receive(sim: &Sim, n: usize, (sku, units): (usize, i64), was_announced: bool) {
+    let layout = sim.with(|world| world.fronts().layout);
+    for (item, units) in by_place(sku, units) {
+        if layout.divides(&item) {
+            layout.receive(sim, n, sku, units, was_announced);
+            continue;
+        }
+        let is_plain = sim.with(|world| {
+            let now = world.now;
+            world.fronts().judge(now, &item, &StockEvent::Received { units });
+            receive_plainly(world, &item, units)
+        });
+        if !is_plain {
+            let JudgedItem { sku, location } = &item;
+            let id = format!("receipt {n} {location}");
+            let asked = clients::movement(&id, Moved::Receipt, (sku, location), units);
+            let sim = sim.clone();
+            task::spawn(async move { clients::ask(&sim, &id, asked).await });
         }
     }
 }
@@ -416,6 +450,7 @@ mod tests {
                 seconds: 120,
                 policy,
                 troubles,
+                layout: Layout::default(),
                 version: 1,
                 is_plain: true,
             };

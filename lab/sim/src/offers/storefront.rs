@@ -13,6 +13,7 @@ use super::kinds::{COUNTER, KINDS, StorefrontKind, judged_as, judged_channels, o
 use super::order::StorefrontOrder;
 use super::plain::PlainHub;
 use super::troubles::{Trouble, Troubles};
+use super::warehouses::Layout;
 use crate::world::World;
 use crate::{LOCATION, call};
 use connectors::{QuantityRow, RowOutcome};
@@ -49,6 +50,7 @@ pub(crate) struct Storefronts {
     pub(super) is_selling: bool,
     /// What goes wrong.
     pub(super) troubles: Troubles,
+    pub(super) layout: Layout,
     /// True once the shops had the time to get their opening stock. Until then they refuse no quantity.
     pub(super) is_stocked: bool,
     /// The yardstick, if it replaces the nodes.
@@ -177,6 +179,7 @@ impl Storefronts {
             story: None,
             is_selling: true,
             troubles,
+            layout: Layout::default(),
             is_stocked: false,
             plain: None,
             orders: 0,

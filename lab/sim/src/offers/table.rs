@@ -7,6 +7,7 @@ use state::versions::{FIRST, KNOWN, release};
 
 use super::kinds::KINDS;
 use super::troubles::Troubles;
+use super::warehouses::Layout;
 use super::{Scene, policy, simulate};
 
 pub(super) const SHARED: &str = "shared";
@@ -33,6 +34,8 @@ pub(crate) struct OfferOptions {
     #[arg(long, value_delimiter = ',', default_values = ["calm", "faults"],
           value_parser = Troubles::parse, requires = "offers")]
     troubles: Vec<Troubles>,
+    #[command(flatten)]
+    layout: Layout,
     /// With --offers: the release whose rules the nodes follow, such as 0.2. By default this one.
     #[arg(long = "rules", value_name = "RELEASE", value_parser = version_of, requires = "offers")]
     version: Option<u32>,
@@ -48,15 +51,24 @@ impl OfferOptions {
     /// One scene for each row. `is_calm` leaves out those with troubles.
     fn scenes(&self, seed: u64, is_calm: bool) -> Vec<Scene> {
         let (seconds, version) = (self.minutes.max(1) * 60, self.version.unwrap_or(KNOWN));
+        // The yardstick knows one warehouse, and no pre-orders.
+        let has_yardstick = !self.no_yardstick && self.layout == Layout::default();
         let mut scenes = Vec::new();
         for policy in self.modes.iter().map(|mode| policy(mode == SPLIT)) {
             for &sales in &self.sales {
                 for &troubles in self.troubles.iter().filter(|of| of.is_calm() || !is_calm) {
-                    let scene =
-                        Scene { seed, sales, seconds, policy, troubles, version, is_plain: false };
+                    let scene = Scene {
+                        seed,
+                        sales,
+                        seconds,
+                        policy,
+                        troubles,
+                        layout: self.layout,
+                        version,
+                        is_plain: false,
+                    };
                     scenes.push(scene);
-                    scenes
-                        .extend((!self.no_yardstick).then_some(Scene { is_plain: true, ..scene }));
+                    scenes.extend(has_yardstick.then_some(Scene { is_plain: true, ..scene }));
                 }
             }
         }
@@ -118,7 +130,7 @@ pub(crate) fn run(
 }
 
 fn name(scene: &Scene) -> String {
-    let Scene { sales, policy, troubles, .. } = scene;
+    let Scene { sales, policy, troubles, layout, .. } = scene;
     let mode = if policy.is_split() { SPLIT } else { SHARED };
-    format!("{mode}, {sales}/s, {troubles}")
+    format!("{mode}, {sales}/s, {troubles}{layout}")
 }
