@@ -131,7 +131,6 @@ fn warnings(data: &Data) -> Vec<String> {
         format!("policies[{n}] ({sku:?})")
     };
     let mut taken = vec![0_u64; data.policies.len()];
-    let mut has_stocked = vec![false; data.policies.len()];
     let mut too_large = vec![(0_u64, None); data.policies.len()];
     let mut looked_at = 0;
     for (sku, stock) in data.stock.iter() {
@@ -141,9 +140,6 @@ fn warnings(data: &Data) -> Vec<String> {
         };
         if let Some(taken) = taken.get_mut(n) {
             *taken += 1;
-        }
-        if let Some(has_stocked) = has_stocked.get_mut(n) {
-            *has_stocked |= data.kits.components(sku).is_none();
         }
         let Some(policy) = data.policies.get(n).filter(|policy| policy.mode == Mode::Split) else {
             continue;
@@ -181,14 +177,9 @@ fn warnings(data: &Data) -> Vec<String> {
         }
     }
     for (n, policy) in data.policies.iter().enumerate() {
-        if policy.preorders.entries().next().is_some()
-            && has_stocked.get(n) == Some(&false)
-            && taken.get(n) > Some(&0)
-        {
-            warnings.push(format!(
-                "{}: it matches only kits, which follow the preorders of their components",
-                name(n)
-            ));
+        if taken.get(n) > Some(&0) && preorders_only_kits(data, policy) {
+            let why = "it matches only kits, which follow the preorders of their components";
+            warnings.push(format!("{}: {why}", name(n)));
         }
         if let Some(channel) = never_shown(data, policy) {
             warnings.push(format!("{}: end_at is not below max, so {channel} shows 0", name(n)));
@@ -203,6 +194,14 @@ fn warnings(data: &Data) -> Vec<String> {
         }
     }
     warnings
+}
+
+/// Returns true if a policy allows pre-orders, and no SKU with stock of its own matches it.
+fn preorders_only_kits(data: &Data, policy: &Policy) -> bool {
+    let mut matched =
+        data.stock.iter().filter(|(sku, _)| state::allocation::matches(&policy.sku, sku));
+    policy.preorders.entries().next().is_some()
+        && matched.all(|(sku, _)| data.kits.components(sku).is_some())
 }
 
 /// Listings with available stock, and those of them that may show nothing.

@@ -368,16 +368,7 @@ pub(super) fn check(
             at_channel(format!("location: at most {NAME_LEN_MAX} bytes"));
         }
         channel.definition(0).check_sum().err().into_iter().for_each(&mut at_channel);
-        if channel.rate.burst == 0 {
-            at_channel("rate.burst must be at least 1".into());
-        }
-        let window = channel.dedup_window.map(|window| window.0);
-        if window.is_some_and(|window| !(MINUTE_MS..=DEDUP_WINDOW_MAX_MS).contains(&window)) {
-            at_channel("dedup_window must be between 1m and 90d".into());
-        }
-        if channel.rate.milli().is_none() {
-            at_channel("rate.per_second must be between 0.001 and 1000000".into());
-        }
+        check_ranges(channel, &mut at_channel);
         channel.derive_endpoint();
         channel.check_kind().into_iter().for_each(&mut at_channel);
         let mut unresolved = false;
@@ -423,6 +414,19 @@ pub(super) fn check(
                 Err(why) => at_channel(why),
             }
         }
+    }
+}
+
+fn check_ranges(channel: &ChannelConfig, fault: &mut impl FnMut(String)) {
+    if channel.rate.burst == 0 {
+        fault("rate.burst must be at least 1".into());
+    }
+    let window = channel.dedup_window.map(|window| window.0);
+    if window.is_some_and(|window| !(MINUTE_MS..=DEDUP_WINDOW_MAX_MS).contains(&window)) {
+        fault("dedup_window must be between 1m and 90d".into());
+    }
+    if channel.rate.milli().is_none() {
+        fault("rate.per_second must be between 0.001 and 1000000".into());
     }
 }
 

@@ -189,9 +189,9 @@ impl State {
             } else {
                 settle_overlapping(&supplies, &mut parts, full, low);
             }
-            let changed =
+            let moved =
                 parts.into_iter().zip(before).filter(|(part, before)| part.allocated != *before);
-            changes.extend(changed.map(|(part, _)| (part.key, part.allocated)));
+            changes.extend(moved.map(|(part, _)| (part.key, part.allocated)));
         }
         for (key, allocated) in changes {
             self.change_listing(&(key, sku.into()), |listing| listing.allocated = allocated);

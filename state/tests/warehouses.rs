@@ -181,7 +181,7 @@ impl World {
             }
             PushStep::Push { quantity, from, revision } => {
                 let read = *shown;
-                *shown = (quantity - (from - read)).max(0);
+                *shown = (quantity - (from - read).max(0)).max(0);
                 (revision, Settled::Followed { read, quantity: *shown })
             }
             PushStep::Observe => (0, Settled::Observed(*shown)),

@@ -1,7 +1,8 @@
 //! Promise: a shop shows the sum of its warehouses and the goods that are on their way, and no unit twice. The simulated
 //! shops judge by their own quantities.
 
-use marketplace::ShopKind;
+use marketplace::shopify::sign::WebhookTopic;
+use marketplace::{ShopKind, ShopOptions};
 use serde_json::{Value, json};
 use testkit::{Node, TOKEN, stockraft, unique, until_true};
 
@@ -23,7 +24,8 @@ fn run(node: &Node, words: &str) -> Result<String, String> {
 
 /// Two shops, of which the first sells from 2 mugs at `main` and 7 at `north`, and the second from `main`.
 async fn seller(first: ShopKind, policy: &str) -> Seller {
-    let shops = vec![shop(first, &["MUG"]), shop(ShopKind::Ebay, &["MUG"])];
+    let first_shop = ShopOptions { topics: WebhookTopic::ALL.into(), ..shop(first, &["MUG"]) };
+    let shops = vec![first_shop, shop(ShopKind::Ebay, &["MUG"])];
     let seller = Seller::open(shops, &[LEDGER, policy].concat()).await;
     for (location, quantity) in [("main", 2), ("north", 7)] {
         book(&seller, json!({ "kind": "adjustment", "quantity": quantity, "location": location }))

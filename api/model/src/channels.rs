@@ -206,7 +206,6 @@ pub struct RefusedListing {
 pub struct ChannelPlaces {
     /// The ledger's location by the channel's own id of a place (for Shopify, `gid://shopify/Location/…` or its
     /// number); null closes a place. Places that a request does not name stay as they are.
-    #[serde(default)]
     pub places: BTreeMap<String, Option<String>>,
     /// The locations of the places that show a sum; `places` has the first of each. A sum ends with a list of one location,
     /// or with another location in `places`.

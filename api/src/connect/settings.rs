@@ -85,14 +85,9 @@ impl Wanted {
         let given: ChannelSettings =
             request.settings.iter().map(|(key, value)| (key, value.trim())).collect();
         if let Some(sum) = given.get("sells_from") {
-            crate::locations::check_sum(
-                admin,
-                &ChannelSettings::items(sum).map(Into::into).collect::<Vec<_>>(),
-            )
-            .await?;
+            let sum: Vec<_> = ChannelSettings::items(sum).map(Into::into).collect();
+            crate::locations::check_sum(admin, &sum).await?;
         }
-        let is_sum_given = given.get("sells_from").is_some();
-        let is_push_given = given.get("push").is_some();
         let was_secret_given = connection.as_ref().is_some_and(|of| of.is_secret_given);
         let is_secret_given = was_secret_given || given.get("secret").is_some();
         let settings = defaults(kind, former.as_ref(), location);
@@ -102,8 +97,8 @@ impl Wanted {
             settings,
             is_secret_given,
             former,
-            is_push_given,
-            is_sum_given,
+            is_push_given: given.get("push").is_some(),
+            is_sum_given: given.get("sells_from").is_some(),
             dropped: None,
         };
         let draft = draft.filter(|of| of.kind == kind.name()).map(|of| of.settings);

@@ -134,7 +134,7 @@ fn others(data: &Data, part: &str, sources: &[String], own: (&str, &ListingKey))
             match all.iter_mut().find(|of| n > 0 && (&of.sku, &of.key) == (&other.sku, &other.key))
             {
                 Some(of) => {
-                    (of.missing, of.held) = (of.missing + other.missing, of.held + other.held)
+                    (of.missing, of.held) = (of.missing + other.missing, of.held + other.held);
                 }
                 None => all.push(other),
             }

@@ -208,7 +208,11 @@ impl TrueStock {
         let shown = |name: &str| self.offers.get(name).map_or(0, Offer::shown);
         match &self.warehouses {
             _ if !policy.is_split() => shown(channel) - self.available_to(channel).max(0),
-            Some(warehouses) => warehouses.unshippable(shown),
+            // Offers of other warehouses may lack their units whatever this one shows.
+            Some(warehouses) => {
+                let others = |name: &str| if name == channel { 0 } else { shown(name) };
+                warehouses.unshippable(shown) - warehouses.unshippable(others)
+            }
             None => self.shown() - self.available.max(0),
         }
     }

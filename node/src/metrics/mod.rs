@@ -493,7 +493,9 @@ impl NodeMetrics {
         let syncs = self.fitness.watch_syncs();
         SyncObserver(Arc::new(move |took| {
             syncs.note(took);
-            took.into_iter().for_each(|took| seconds.observe(took.as_secs_f64()));
+            if let Some(took) = took {
+                seconds.observe(took.as_secs_f64());
+            }
         }))
     }
 

@@ -234,9 +234,7 @@ impl State {
                     if budget == 0 {
                         self.data.moving.insert(sku.as_str().into());
                         break;
-                    } else if stuck.contains(&sum) {
-                        continue;
-                    } else if self.move_line(work, &waiting, &location) {
+                    } else if !stuck.contains(&sum) && self.move_line(work, &waiting, &location) {
                         budget -= 1;
                     } else {
                         stuck.insert(sum);

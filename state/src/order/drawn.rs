@@ -105,7 +105,7 @@ impl LinePlaces {
         match self.drawn.iter_mut().find(|of| of.site == site && of.location == location) {
             Some(known) => known.units.add(units),
             None => {
-                self.drawn.push(DrawnUnits { site: site.into(), location: location.into(), units })
+                self.drawn.push(DrawnUnits { site: site.into(), location: location.into(), units });
             }
         }
     }
@@ -165,6 +165,8 @@ impl LinePlaces {
 
 pub(crate) fn by_location(all: &[DrawnUnits]) -> BTreeMap<String, LineUnits> {
     let mut sums: BTreeMap<String, LineUnits> = BTreeMap::new();
-    all.iter().for_each(|of| sums.entry(of.location.clone()).or_default().add(of.units));
+    for of in all {
+        sums.entry(of.location.clone()).or_default().add(of.units);
+    }
     sums
 }

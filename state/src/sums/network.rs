@@ -127,7 +127,9 @@ impl Network {
             for Shift { taker, to, from } in shifts {
                 let drawn = &mut self.takers.entry(taker).or_default().drawn;
                 *drawn.entry(to).or_default() += units;
-                from.into_iter().for_each(|from| *drawn.entry(from).or_default() -= units);
+                if let Some(from) = from {
+                    *drawn.entry(from).or_default() -= units;
+                }
             }
             got += units;
         }

@@ -12,8 +12,8 @@ use crate::shares::portion;
 /// of a polymatroid with respect to a weight vector*, 1980).
 pub(crate) fn fair_parts(supplies: &Supplies, takers: &[(&[String], i128)]) -> Vec<i64> {
     let mut parts = alloc::vec![0; takers.len()];
-    let weighty = takers.iter().copied().enumerate().filter(|(_, (_, weight))| *weight > 0);
-    let mut groups = alloc::vec![(supplies.clone(), weighty.collect::<Vec<_>>())];
+    let counting = takers.iter().copied().enumerate().filter(|(_, (_, weight))| *weight > 0);
+    let mut groups = alloc::vec![(supplies.clone(), counting.collect::<Vec<_>>())];
     while let Some((mut supplies, takers)) = groups.pop() {
         supplies.retain(|at, _| takers.iter().flat_map(|(_, (own, _))| *own).any(|of| of == at));
         let weights: Vec<i128> = takers.iter().map(|(_, (_, weight))| *weight).collect();

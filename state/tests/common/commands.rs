@@ -409,6 +409,28 @@ fn pushes(taste: Taste) -> BoxedStrategy<Command> {
     prop_oneof![8 => intend, 8 => settle, 1 => owned].boxed()
 }
 
+fn put_channel(taste: Taste) -> impl Strategy<Value = Command> {
+    let sum = proptest::collection::vec(name(taste, &LOCATIONS), 0..3);
+    (name(taste, &CHANNELS), number(taste), any::<[bool; 5]>(), sum).prop_map(
+        |(name, window, is, sells_from)| {
+            let definition = definition("main");
+            let dedup_window_ms = definition.dedup_window_ms.saturating_add(window);
+            let [pushes, compares, shadow, is_erp, is_rare] = is;
+            let kind = if is_erp && is_rare { "odoo".into() } else { definition.kind };
+            let definition = state::channel::Definition {
+                kind,
+                dedup_window_ms,
+                pushes,
+                compares,
+                shadow,
+                sells_from,
+                ..definition
+            };
+            Command::PutChannel { name, definition }
+        },
+    )
+}
+
 fn command(taste: Taste) -> BoxedStrategy<Command> {
     let channel = || name(taste, &CHANNELS);
     let sku = || name(taste, &SKUS);
@@ -427,25 +449,6 @@ fn command(taste: Taste) -> BoxedStrategy<Command> {
                 idempotency.map(|n| (key(&format!("i{n}")), key(&format!("{}", n % 3))));
             let asked = ApiRequest::Movements(Movements { atomic, movements });
             Command::Request { idempotency, asked, token: None }
-        },
-    );
-    let sum = proptest::collection::vec(name(taste, &LOCATIONS), 0..3);
-    let put_channel = (channel(), number(taste), any::<[bool; 5]>(), sum).prop_map(
-        |(name, window, is, sells_from)| {
-            let definition = definition("main");
-            let dedup_window_ms = definition.dedup_window_ms.saturating_add(window);
-            let [pushes, compares, shadow, is_erp, is_rare] = is;
-            let kind = if is_erp && is_rare { "odoo".into() } else { definition.kind };
-            let definition = state::channel::Definition {
-                kind,
-                dedup_window_ms,
-                pushes,
-                compares,
-                shadow,
-                sells_from,
-                ..definition
-            };
-            Command::PutChannel { name, definition }
         },
     );
     let map = (sku(), 0..8usize).prop_map(|(sku, which)| {
@@ -468,7 +471,7 @@ fn command(taste: Taste) -> BoxedStrategy<Command> {
     prop_oneof![
         6 => segment,
         4 => movements,
-        2 => put_channel,
+        2 => put_channel(taste),
         2 => shares(taste),
         2 => map,
         2 => list,
@@ -478,7 +481,7 @@ fn command(taste: Taste) -> BoxedStrategy<Command> {
         1 => Just(Command::Tick),
         4 => reservation(taste).prop_map(super::ask),
         1 => settings(taste),
-3 => skus(taste),
+        3 => skus(taste),
         5 => escrow(taste),
         1 => proptest::collection::vec(name(taste, &LOCATIONS), 0..3).prop_map(Command::PutLocations),
         1 => prop_oneof![Just(Command::Checkpoint), (0..200u64, 1..4u64).prop_map(report)],

@@ -156,7 +156,7 @@ impl Judge {
                 self.note_receipt(at, item);
             }
             StockEvent::Adjusted { units } => {
-                self.change(at, item, *units, &adjusted, |stock| stock.add(None, *units))
+                self.change(at, item, *units, &adjusted, |stock| stock.add(None, *units));
             }
             StockEvent::Stored { .. }
             | StockEvent::Announced { .. }
@@ -410,7 +410,7 @@ impl Judge {
             self.verdict.note_fault(at, &format!("{channel} oversold {item} ({cause})"));
         }
         self.change(at, item, -units, &Cut { by: Some(channel), window: SALE_MS }, |stock| {
-            stock.add(Some(channel), -units)
+            stock.add(Some(channel), -units);
         });
     }
 

@@ -47,13 +47,13 @@ impl Judge {
         match event {
             StockEvent::Stored { warehouse, units } => {
                 change(*units, ADJUSTMENT_MS, &|all| {
-                    all.stock.entry(warehouse.clone()).or_default().received += units
+                    all.stock.entry(warehouse.clone()).or_default().received += units;
                 });
                 self.note_receipt(at, item);
             }
             StockEvent::Announced { warehouse, units } => {
                 change(*units, ADJUSTMENT_MS, &|all| {
-                    all.stock.entry(warehouse.clone()).or_default().incoming += units
+                    all.stock.entry(warehouse.clone()).or_default().incoming += units;
                 });
             }
             StockEvent::Committed { channel, warehouse, units } => {

@@ -208,6 +208,7 @@ async fn whole(
     } else {
         open(&sim, opening, layout).await;
     }
+    layout.announce(&sim, &season);
     sleep(WARM_UP).await;
     let began = Instant::now();
     let lasts = Duration::from_secs(scene.seconds.into());
@@ -239,12 +240,6 @@ async fn whole(
 /// Lets the events of a season happen, from now on.
 async fn play(sim: &Sim, season: Season, layout: Layout) {
     let began = Instant::now();
-    for (n, (at, event)) in season.events.iter().enumerate().filter(|_| layout.preorders) {
-        if let Happening::Receipt { sku, units } = *event {
-            let [(_, units), _] = by_place(sku, units);
-            layout.announce(sim, n, *at, sku, units);
-        }
-    }
     for (n, (at, event)) in season.events.into_iter().enumerate() {
         sleep_until(began + Duration::from_millis(at)).await;
         act(sim, n, &event, layout);

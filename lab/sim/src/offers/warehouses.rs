@@ -11,13 +11,14 @@ use tokio::time::sleep;
 
 use super::kinds::{COUNTER, StorefrontKind};
 use super::storefront::Storefronts;
+use super::{WARM_UP, by_place};
 use crate::world::Sim;
 use crate::{LOCATION, clients};
 use base::task;
 
 const WAREHOUSES: [&str; 3] = [LOCATION, "north", "south"];
 /// How long before their time goods are announced.
-const ANNOUNCED_MS: u64 = 240_000;
+const ANNOUNCED: Duration = Duration::from_secs(240);
 /// With pre-orders, one in so many units of the opening stock is there at first.
 const AT_FIRST: i64 = 8;
 /// One in so many announced deliveries arrives at another warehouse, and one in so many has half of its units.
@@ -79,14 +80,19 @@ impl Layout {
         season.events.sort_by_key(|(at, _)| *at);
     }
 
-    /// Announces the goods of a receipt some time before they come.
-    pub(super) fn announce(self, sim: &Sim, n: usize, at_ms: u64, sku: usize, units: i64) {
-        let (sim, warehouse) = (sim.clone(), self.warehouse(n));
-        task::spawn(async move {
-            sleep(Duration::from_millis(at_ms.saturating_sub(ANNOUNCED_MS))).await;
-            let event = StockEvent::Announced { warehouse: warehouse.into(), units };
-            supply(&sim, n, sku, &[event], &[(MovementKind::Incoming, warehouse, units)]);
-        });
+    /// Announces the goods of each receipt some time before they come, in a season with pre-orders that begins after the warm-up.
+    pub(super) fn announce(self, sim: &Sim, season: &Season) {
+        for (n, (at_ms, event)) in season.events.iter().enumerate().filter(|_| self.preorders) {
+            let Happening::Receipt { sku, units } = *event else { continue };
+            let ([(_, units), _], sim, warehouse) =
+                (by_place(sku, units), sim.clone(), self.warehouse(n));
+            let after = (WARM_UP + Duration::from_millis(*at_ms)).saturating_sub(ANNOUNCED);
+            task::spawn(async move {
+                sleep(after.max(WARM_UP / 2)).await;
+                let event = StockEvent::Announced { warehouse: warehouse.into(), units };
+                supply(&sim, n, sku, &[event], &[(MovementKind::Incoming, warehouse, units)]);
+            });
+        }
     }
 
     /// Receives goods at a warehouse. Of announced ones, those that do not come are cancelled.
@@ -116,7 +122,9 @@ fn supply(
     let item = JudgedItem::new(&sku_name(sku), LOCATION);
     sim.with(|world| {
         let now = world.now;
-        events.iter().for_each(|event| world.fronts().judge(now, &item, event));
+        for event in events {
+            world.fronts().judge(now, &item, event);
+        }
     });
     let request = |(kind, location, units): &(MovementKind, &str, i64)| {
         let request = clients::requested(
