@@ -54,6 +54,8 @@ test("the system page says why a node is not ready, and why backups fail", async
   const [download] = await Promise.all([page.waitForEvent("download"), click("link", "Download a backup")]);
   assert.match(download.suggestedFilename(), /Z\.stockraft$/);
   assert.equal(await download.failure(), null);
+  await click("button", "Invite a node");
+  await page.getByText(/stockraft join \S+ --region/).waitFor();
 });
 
 // A customer names the number on the receipt, which is not the id, and a page that left orders out would hide a sale.

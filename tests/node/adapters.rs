@@ -14,7 +14,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 use testkit::http::Http;
-use testkit::{Cluster, Node, ports, skip, until_true};
+use testkit::{Cluster, Node, ports, senders, skip, until_true};
 use tokio::net::TcpListener;
 
 use crate::mugs::{channel, connect, receive, store};
@@ -209,4 +209,33 @@ async fn a_channel_without_an_adapter_is_told_nothing() {
     let known = node.get("/v1/channels/wms").await;
     assert_eq!((&known["pushes"], &known["compares"]), (&json!(true), &json!(true)));
     node.stop().await;
+}
+
+// The alert about dead letters would stay for good, although the config says by now that they mean nothing.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_redrive_drops_the_letters_whose_type_is_ignored() {
+    let wms = senders::named("wms-github");
+    let table = format!(
+        "\n[[channel]]\nname = \"wms-github\"\nkind = \"generic\"\nsecrets = [\"{}\"]\n\
+         verify = {{ scheme = \"github\" }}\n",
+        testkit::SECRET
+    );
+    let mut cluster = Cluster::with_tables(1, &table).await;
+    let node = &mut cluster.nodes[0];
+    for kind in ["ping", "pong"] {
+        let body = json!({ "type": kind, "id": kind, "data": {} }).to_string();
+        assert_eq!(wms.sign(&[], body.as_bytes()).to(node).await.status, 202);
+    }
+    let dead = async |node: &Node| {
+        node.get("/v1/topics/deliveries/dead").await["items"].as_array().unwrap().len()
+    };
+    until_true("both are dead letters", async || dead(node).await == 2).await;
+    node.stop().await;
+    node.more += "ignore = [\"ping\"]\n";
+    node.start().await;
+    until_true("only the other one is left", async || {
+        let _ = node.call("POST", "/v1/topics/deliveries/dead/redrive", Some(&json!({}))).await;
+        dead(node).await == 1
+    })
+    .await;
 }

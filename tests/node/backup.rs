@@ -47,6 +47,8 @@ async fn what_channels_show_is_put_right_after_a_backup_is_restored() {
 
     node.kill();
     fs::remove_dir_all(&node.data_dir).unwrap();
+    // The new node has the addresses of the former one, and must not take itself for a member that still lives.
+    node.id = 7;
     node.start().await;
     fs::write(dir.path().join("other"), "sku,quantity\nMUG,40\n").unwrap();
     let (done, said) = run("restore", &dir.path().join("other"), node);

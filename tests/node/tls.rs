@@ -121,8 +121,11 @@ async fn certificates_renew_themselves_and_one_that_has_ended_is_named() {
         three.try_start().await.unwrap_err().contains("does not carry the name node-3.stockraft")
     );
     check(three).ends(2, "cert node --id 3");
-    three.more = files(3);
+    // Its public listener shows the same certificate, so a balancer must send it no webhooks.
+    three.more = files(3) + "[public_tls]\n";
     three.start().await;
+    let ready = three.api("GET", "/readyz", &[], "").await.unwrap();
+    assert!(ready.status == 503 && ready.text().contains("has ended"), "{}", ready.text());
     check(three).ends(2, "the peer certificate has ended");
     run(&mut at(three, "cluster status")).ends(0, "the peer certificate has ended");
     for (node, words) in [
@@ -136,7 +139,7 @@ async fn certificates_renew_themselves_and_one_that_has_ended_is_named() {
     assert!(metrics(one).await.contains("stockraft_member_certificate_refused{node=\"3\"} 1\n"));
 
     // New connections need the renewed certificates of the others.
-    three.more = issued;
+    three.more = issued + "[public_tls]\n";
     three.reload(&three.config());
     until_true("it is back", async || run(&mut at(one, "doctor")).code == 0).await;
 }
