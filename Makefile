@@ -9,7 +9,7 @@ FUZZ_DIR = $(or $(CARGO_TARGET_DIR),target)/fuzz
 # Most tests wait for sockets and clocks: more of them at once than there are processors.
 test: export RUST_TEST_THREADS ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 
-.PHONY: run package test test-planted test-upgrade chaos check lint conventions fix bench bench-catalogue bench-console bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package test test-planted test-upgrade chaos check lint conventions fix bench bench-catalogue bench-paths bench-console bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
 
 run: ## a whole cluster on loopback with simulated stores; Ctrl-C ends it with a verdict
 	$(CARGO) run --locked -- demo
@@ -55,7 +55,10 @@ fix: ## formats, and applies what clippy can mend
 	$(CARGO) fmt --all
 	$(CARGO) fmt $(FUZZ)
 
-bench: ## the figures of docs/develop/benchmarks.md, from this machine; next to redis-server where there is one
+bench: ## webhooks and topics in five minutes, beside a bare server, and beside redis-server, nats-server and etcd where they are installed
+	$(CARGO) bench --locked --bench speed
+
+bench-paths: ## reservations, parsing, deep topics, and the time until a sale is on another channel
 	$(CARGO) bench --locked --bench road
 	$(CARGO) bench --locked --bench queue
 	$(CARGO) bench --locked --bench window
@@ -73,6 +76,7 @@ bench-regions: ## what 200 ms between regions cost; needs root, ip and TUN devic
 SIZE ?= 1000000
 bench-scale: ## what fits, and who waits for it; SIZE=20000 is a look of some seconds
 	$(CARGO) bench --locked -p stockraft-state --bench scale -- $(SIZE)
+	[ $(SIZE) -lt 1000000 ] || $(CARGO) bench --locked -p stockraft-state --bench scale -- days
 	$(CARGO) bench --locked -p stockraft-state --bench allocation -- $$((5 * $(SIZE)))
 	$(CARGO) bench --locked -p stockraft-state --bench queue -- $$((5 * $(SIZE)))
 	$(CARGO) bench --locked --bench node -- $(SIZE)

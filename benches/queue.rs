@@ -1,30 +1,24 @@
-//! Answers three questions about topics. The answers are ratios from one run, because machines differ and are noisy:
+//! Answers two questions about topics. The answers are ratios from one run, because machines differ and are noisy:
 //!
-//! 1. What do the guarantees of a queue cost? The benchmark counts messages a second that are published, and that are
-//!    leased and acknowledged, one by one and by hundreds, on one node and on three. It compares them with Redis
-//!    Streams on the same disk, with every write synced (`appendonly yes`, `appendfsync always`). Redis has only one
-//!    copy, and its `XACK` also acknowledges messages that the client has not leased.
-//! 2. What does it cost to acknowledge messages one by one? The benchmark counts log entries for each message, with a
+//! 1. What does it cost to acknowledge messages one by one? The benchmark counts log entries for each message, with a
 //!    thousand workers.
-//! 3. What does a deep topic cost? The benchmark measures the memory of a node with many messages, and how fast they
+//! 2. What does a deep topic cost? The benchmark measures the memory of a node with many messages, and how fast they
 //!    are processed, in turn with a shallow topic on the same node.
 //!
-//! `make bench` answers all three, the last one with 200,000 messages. With a number as argument, only the third
-//! runs, with that many messages. Without a `redis-server`, the comparison is skipped. Each server is a process of
-//! its own. The load comes from this process and shares the machine with them.
+//! `make bench-paths` answers both, the second with 200,000 messages. With a number as argument, only the second
+//! runs, with that many messages. Each node is a process of its own.
+//! The load comes from this process and shares the machine with them.
 
 #![expect(clippy::indexing_slicing, reason = "a bench may end when something is not there")]
 #![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 
-#[path = "queue/ours.rs"]
+#[path = "speed/ours.rs"]
 mod ours;
-#[path = "queue/redis.rs"]
-mod redis;
+#[path = "speed/workers.rs"]
+mod workers;
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -32,13 +26,12 @@ use serde_json::json;
 use testkit::Cluster;
 use tokio::task::JoinSet;
 
+use workers::{BODY_BYTES, publish, work};
+
 /// The result of a benchmark. A failure is only reported.
 type Fallible<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const CONNECTIONS: usize = 64;
-const BODY_BYTES: usize = 1_024;
-/// Messages in one batch, and in a round.
-const BATCHES: [(usize, usize); 2] = [(1, 20_000), (100, 100_000)];
 /// Workers that acknowledge their messages one by one, and the messages of each.
 const WORKERS: usize = 1_000;
 const EACH: usize = 20;
@@ -50,15 +43,6 @@ const ROUNDS: u32 = 5;
 /// The number of times that memory is measured until the full depth is reached.
 const PARTS: usize = 10;
 
-/// A connection to a queue with one topic.
-trait Queue: Send + 'static {
-    /// Publishes `count` messages in one batch.
-    fn publish(&mut self, count: usize) -> impl Future<Output = Fallible<()>> + Send;
-
-    /// Leases up to `most` messages and acknowledges them. Returns how many.
-    fn work(&mut self, most: usize) -> impl Future<Output = Fallible<usize>> + Send;
-}
-
 fn main() -> Fallible<()> {
     let most = getrlimit(Resource::Nofile).maximum;
     setrlimit(Resource::Nofile, Rlimit { current: most, maximum: most })?;
@@ -67,114 +51,13 @@ fn main() -> Fallible<()> {
     runtime.block_on(async {
         if size.is_none() {
             println!("messages of {BODY_BYTES} bytes, {CONNECTIONS} connections\n");
-            rates(tempfile::tempdir()?.path()).await?;
             entries().await?;
         }
         depth(size.unwrap_or(DEPTH)).await
     })
 }
 
-/// Messages a second: published, and leased and acknowledged, by batch size.
-type Rates = [[f64; 2]; BATCHES.len()];
-
 /// Answers the first question.
-async fn rates(dir: &Path) -> Fallible<()> {
-    println!("1. messages a second              one by one              by {}", BATCHES[1].0);
-    println!("                            published  finished  published  finished");
-    let redis = match redis::Server::start(dir).await? {
-        None => {
-            println!("  skipped: no redis-server");
-            None
-        }
-        Some(server) => {
-            let mut rates = Rates::default();
-            for (rates, (batch, count)) in rates.iter_mut().zip(BATCHES) {
-                *rates = both(server.connections(CONNECTIONS).await?, batch, count).await?;
-            }
-            row("Redis Streams, AOF always", &rates, 0);
-            Some(rates)
-        }
-    };
-    for (count, name) in [(1, "stockraft, one node"), (3, "stockraft, three nodes")] {
-        let cluster = Cluster::with_tables(count, "").await;
-        let mut rates = Rates::default();
-        for (rates, (batch, count)) in rates.iter_mut().zip(BATCHES) {
-            let topic = format!("by.{batch}");
-            let queues = ours::connections(&cluster, &topic, CONNECTIONS).await?;
-            *rates = both(queues, batch, count).await?;
-        }
-        row(name, &rates, 0);
-        if let Some(redis) = redis {
-            let ratio = |of: usize, what: usize| rates[of][what] / redis[of][what];
-            row("  of what Redis does", &[0, 1].map(|of| [0, 1].map(|what| ratio(of, what))), 2);
-        }
-    }
-    println!();
-    Ok(())
-}
-
-fn row(name: &str, rates: &Rates, digits: usize) {
-    let [one, many] = rates;
-    println!(
-        "  {name:<26}{:>9.digits$} {:>9.digits$}  {:>9.digits$} {:>9.digits$}",
-        one[0], one[1], many[0], many[1]
-    );
-}
-
-/// Publishes `count` messages and then processes them. Returns both rates in messages a second.
-async fn both<Q: Queue>(mut queues: Vec<Q>, batch: usize, count: usize) -> Fallible<[f64; 2]> {
-    let published = publish(&mut queues, batch, count).await?;
-    Ok([published, work(&mut queues, batch, count).await?])
-}
-
-async fn publish<Q: Queue>(queues: &mut Vec<Q>, batch: usize, count: usize) -> Fallible<f64> {
-    let all = |mut queue: Q, left: Arc<AtomicUsize>| async move {
-        while let Some(claimed) = claim(&left, batch) {
-            queue.publish(claimed).await?;
-        }
-        Ok(queue)
-    };
-    per_second(queues, count, all).await
-}
-
-async fn work<Q: Queue>(queues: &mut Vec<Q>, batch: usize, count: usize) -> Fallible<f64> {
-    let all = |mut queue: Q, left: Arc<AtomicUsize>| async move {
-        while let Some(claimed) = claim(&left, batch) {
-            let done = queue.work(claimed).await?;
-            left.fetch_add(claimed - done, Ordering::Relaxed);
-        }
-        Ok(queue)
-    };
-    per_second(queues, count, all).await
-}
-
-/// The rate at which all connections together process `count` messages.
-async fn per_second<Q: Queue, F: Future<Output = Fallible<Q>> + Send + 'static>(
-    queues: &mut Vec<Q>,
-    count: usize,
-    all: impl Fn(Q, Arc<AtomicUsize>) -> F,
-) -> Fallible<f64> {
-    let left = Arc::new(AtomicUsize::new(count));
-    let began = Instant::now();
-    let mut workers = JoinSet::new();
-    for queue in queues.drain(..) {
-        workers.spawn(all(queue, Arc::clone(&left)));
-    }
-    while let Some(queue) = workers.join_next().await {
-        queues.push(queue??);
-    }
-    Ok(f64::from(u32::try_from(count)?) / began.elapsed().as_secs_f64())
-}
-
-/// Takes up to `batch` of the remaining messages. Returns `None` if none remain.
-fn claim(left: &AtomicUsize, batch: usize) -> Option<usize> {
-    let taken = left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| {
-        (left > 0).then(|| left.saturating_sub(batch))
-    });
-    taken.ok().map(|left| left.min(batch))
-}
-
-/// Answers the second question.
 async fn entries() -> Fallible<()> {
     let cluster = Cluster::with_tables(3, "").await;
     let mut workers = ours::connections(&cluster, "entries", WORKERS).await?;
@@ -202,7 +85,7 @@ async fn entries() -> Fallible<()> {
     }
     let took = began.elapsed().as_secs_f64();
     let written = u32::try_from(last_log(&cluster).await? - before)?;
-    println!("2. {WORKERS} workers finish one message after the other, three nodes");
+    println!("1. {WORKERS} workers finish one message after the other, three nodes");
     println!(
         "  {done} messages at {:.0}/s, {written} entries of the log: {:.4} a message\n",
         f64::from(done) / took,
@@ -220,9 +103,9 @@ async fn last_log(cluster: &Cluster) -> Fallible<u64> {
     Ok(last)
 }
 
-/// Answers the third question.
+/// Answers the second question.
 async fn depth(size: usize) -> Fallible<()> {
-    println!("3. one node, {SHALLOW} messages against {size}");
+    println!("2. one node, {SHALLOW} messages against {size}");
     let cluster = Cluster::with_tables(1, "").await;
     let roomy = json!({ "messages_max": 10_000_000, "bytes_max": 1_u64 << 40 });
     cluster.nodes[0].call("PUT", "/v1/topics/depth", Some(&roomy)).await?;

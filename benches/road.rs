@@ -1,26 +1,21 @@
-//! Answers four questions about the path of a webhook and of a reservation. The answers are ratios from a single run,
+//! Answers two questions about the path of a webhook and of a reservation. The answers are ratios from a single run,
 //! because machines differ and are noisy:
 //!
-//! 1. What does durability cost? The benchmark counts the webhooks a second that one node answers with 200, each on
-//!    disk and synced. It compares them with a bare hyper server that reads the body, verifies the HMAC and stores
-//!    nothing.
-//! 2. What does replication cost? The benchmark counts the events a second that three nodes have committed and
-//!    applied, from the first webhook to the last replica.
-//! 3. What does a local quota save? The benchmark compares the reservations a second that one of three nodes grants
+//! 1. What does a local quota save? The benchmark compares the reservations a second that one of three nodes grants
 //!    from its quota with those that the cluster commits.
-//! 4. What do verifying and parsing cost? The benchmark measures nanoseconds for each delivery, and for the HMAC
+//! 2. What do verifying and parsing cost? The benchmark measures nanoseconds for each delivery, and for the HMAC
 //!    alone.
 //!
-//! Run it with `make bench`. Each server is a process of its own. The load comes from this process and shares the
+//! Run it with `make bench-paths`. Each node is a process of its own. The load comes from this process and shares the
 //! machine with them.
 
 #![expect(clippy::indexing_slicing, reason = "a bench may end when something is not there")]
 
-use std::convert::Infallible;
+#[path = "speed/orders.rs"]
+mod orders;
+
 use std::hint::black_box;
-use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -28,66 +23,27 @@ use channels::signature::{Scheme, SignatureVerdict, verify};
 use channels::{Parsed, Verified};
 use config::Config;
 use hmac::{Hmac, KeyInit, Mac};
-use http_body_util::{BodyExt, Collected, Full};
-use hyper::body::Incoming;
-use hyper::service::service_fn;
-use hyper::{HeaderMap, Method, Request, Response, StatusCode};
-use hyper_util::rt::TokioIo;
+use http_body_util::Full;
+use hyper::{HeaderMap, Request};
 use marketplace::load::{self, LoadPlan, LoadReport};
-use marketplace::{ShopItem, ShopKind, ShopOptions};
 use node::inbox::delivery::deliver;
 use node::queue::route::Router;
 use serde_json::json;
 use sha2::Sha256;
 use testkit::{Cluster, TOKEN};
 
+use orders::{SECRET, asked, store};
+
 /// The result of a benchmark. A failure is only reported.
 type Fallible<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
-const SECRET: &str = "hush_bench_0123456789abcdef";
-const DELIVERIES: usize = 60_000;
 const CONNECTIONS: usize = 64;
-const ROUNDS: usize = 3;
 /// Reservations in a round.
 const HOLDS: usize = 5_000;
 
-#[expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 fn main() -> Fallible<()> {
-    let runtime = tokio::runtime::Runtime::new()?;
-    if std::env::args().any(|arg| arg == "--bare") {
-        return runtime.block_on(bare());
-    }
-    println!("{DELIVERIES} distinct signed orders a round, {CONNECTIONS} connections\n");
-    runtime.block_on(promise())?;
-    runtime.block_on(agreement())?;
-    runtime.block_on(grants())?;
+    tokio::runtime::Runtime::new()?.block_on(grants())?;
     understanding()
-}
-
-fn store() -> ShopOptions {
-    let item = |n: u64| ShopItem {
-        sku: format!("TEE-{n:03}"),
-        listing: 9_007_199_254_741_000 + n,
-        units: 0,
-    };
-    ShopOptions {
-        secret: SECRET.into(),
-        items: (0..100).map(item).collect(),
-        ..ShopOptions::new("bench", ShopKind::Shopify)
-    }
-}
-
-/// Sends distinct orders. Each `seed` gives other orders.
-async fn send(urls: &[String], seed: u64, count: usize) -> Fallible<Vec<LoadReport>> {
-    let mut sends = Vec::new();
-    for (n, url) in (0_u64..).zip(urls) {
-        let options = ShopOptions { seed: seed * 1000 + n, ..store() };
-        let deliveries = load::prebuild(&options, count / urls.len())?;
-        let requests = load::sign_all(&deliveries, url, SECRET)?;
-        let plan = LoadPlan { connections: CONNECTIONS / urls.len(), per_second: None };
-        sends.push(load::send(url, requests, plan));
-    }
-    Ok(futures::future::try_join_all(sends).await?)
 }
 
 fn per_second(report: &LoadReport) -> f64 {
@@ -112,64 +68,9 @@ fn line(what: &str, report: &LoadReport) {
 
 /// Answers the first question.
 #[expect(clippy::print_stdout, reason = "a bench prints what it measured")]
-async fn promise() -> Fallible<()> {
-    println!("1. accepted webhooks a second, one node");
-    let mut ratios = Vec::new();
-    for round in 0..ROUNDS {
-        let mut bare = Command::new(std::env::current_exe()?)
-            .arg("--bare")
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()?;
-        let stdout = bare.stdout.take().ok_or("no stdout")?;
-        let address = BufReader::new(stdout).lines().next().ok_or("no address")??;
-        let url = format!("http://{address}/webhooks/bench");
-        let seed = u64::try_from(round)? + 1;
-        let nothing = send(&[url], seed, DELIVERIES).await?.remove(0);
-        drop(bare.stdin.take());
-        bare.wait()?;
-        let cluster = start(1).await;
-        let kept = send(&webhooks(&cluster), seed, DELIVERIES).await?.remove(0);
-        drop(cluster);
-        line("bare hyper, HMAC, nothing stored", &nothing);
-        line("stockraft, on disk and synced", &kept);
-        ratios.push(per_second(&kept) / per_second(&nothing));
-    }
-    let shown: Vec<String> = ratios.iter().map(|ratio| format!("{ratio:.2}")).collect();
-    println!("  ratio {}\n", shown.join(", "));
-    Ok(())
-}
-
-/// Answers the second question.
-#[expect(clippy::print_stdout, reason = "a bench prints what it measured")]
-async fn agreement() -> Fallible<()> {
-    println!("2. committed and applied events a second, three nodes");
-    for round in 0..ROUNDS {
-        let cluster = start(3).await;
-        let began = Instant::now();
-        let reports = send(&webhooks(&cluster), 100 + u64::try_from(round)?, DELIVERIES).await?;
-        let accepted: u64 = reports.iter().map(LoadReport::accepted).sum();
-        let answered = began.elapsed();
-        applied(&cluster, accepted).await?;
-        let applied = began.elapsed();
-        let rate = |elapsed: Duration| {
-            u32::try_from(accepted).map_or(0.0, f64::from) / elapsed.as_secs_f64()
-        };
-        println!(
-            "  {accepted} events: answered at {:.0}/s, applied on all three at {:.0}/s",
-            rate(answered),
-            rate(applied)
-        );
-    }
-    println!();
-    Ok(())
-}
-
-/// Answers the third question.
-#[expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 async fn grants() -> Fallible<()> {
-    println!("3. reservations a second at one of three nodes");
-    let cluster = start(3).await;
+    println!("1. reservations a second at one of three nodes");
+    let cluster = Cluster::with_tables(3, "").await;
     for (sku, max) in [("AGREED", 0), ("ESCROW", 300 * HOLDS)] {
         let receipt =
             json!({ "id": sku, "kind": "receipt", "sku": sku, "quantity": 1_000 * HOLDS });
@@ -222,10 +123,10 @@ fn hold(sku: &str) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
         .body(Full::new(Bytes::from(body)))
 }
 
-/// Answers the fourth question.
+/// Answers the second question.
 #[expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 fn understanding() -> Fallible<()> {
-    println!("4. nanoseconds a delivery of Shopify, one thread");
+    println!("2. nanoseconds a delivery of Shopify, one thread");
     let deliveries = load::prebuild(&store(), 2_000)?;
     let requests = load::sign_all(&deliveries, "http://127.0.0.1/webhooks/bench", SECRET)?;
     let scheme = Scheme::shopify(&[SECRET])?;
@@ -259,17 +160,6 @@ fn understanding() -> Fallible<()> {
         }
     });
     every_channel()
-}
-
-/// A request as the public listener receives it.
-fn asked<'a>(headers: &'a HeaderMap, body: &'a [u8]) -> channels::SignedRequest<'a> {
-    channels::SignedRequest {
-        method: &Method::POST,
-        target: "/webhooks/bench",
-        headers,
-        body,
-        now_ms: 1,
-    }
 }
 
 /// The function that parses a verified body of one kind of channel.
@@ -331,72 +221,6 @@ fn every_channel() -> Fallible<()> {
             }
         });
         println!("  {kind:<34}{alone:>9}{whole:>9}   {} bytes", body.len());
-    }
-    Ok(())
-}
-
-/// Runs a server without any guarantee, for comparison: it reads the body, verifies the HMAC and answers 200.
-#[expect(clippy::print_stdout, reason = "the parent reads the address")]
-async fn bare() -> Fallible<()> {
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
-    println!("{}", listener.local_addr()?);
-    let serve = async {
-        loop {
-            let (stream, _) = listener.accept().await?;
-            stream.set_nodelay(true)?;
-            tokio::spawn(async move {
-                let service = service_fn(|request: Request<Incoming>| async {
-                    let (head, body) = request.into_parts();
-                    let body = body.collect().await.map(Collected::to_bytes).unwrap_or_default();
-                    let scheme = Scheme::shopify(&[SECRET]);
-                    let judged =
-                        scheme.map(|scheme| verify(&scheme, &asked(&head.headers, &body), None));
-                    let status = match judged {
-                        Ok(Ok(_)) => StatusCode::OK,
-                        _ => StatusCode::UNAUTHORIZED,
-                    };
-                    let mut response = Response::new(Full::new(Bytes::from_static(b"{}")));
-                    *response.status_mut() = status;
-                    Ok::<_, Infallible>(response)
-                });
-                let io = TokioIo::new(stream);
-                // A client that closes its connection is not an error of the benchmark.
-                let _ =
-                    hyper::server::conn::http1::Builder::new().serve_connection(io, service).await;
-            });
-        }
-    };
-    let (mut parent, mut nowhere) = (tokio::io::stdin(), tokio::io::sink());
-    tokio::select! {
-        failed = serve => failed,
-        _ = tokio::io::copy(&mut parent, &mut nowhere) => Ok(()),
-    }
-}
-
-async fn start(count: u64) -> Cluster {
-    let channel =
-        format!("[[channel]]\nname = \"bench\"\nkind = \"shopify\"\nsecrets = [\"{SECRET}\"]\n");
-    Cluster::with_tables(count, &channel).await
-}
-
-fn webhooks(cluster: &Cluster) -> Vec<String> {
-    cluster.nodes.iter().map(|node| node.webhook_url("bench")).collect()
-}
-
-/// Waits until every replica has applied `count` deliveries.
-async fn applied(cluster: &Cluster, count: u64) -> Fallible<()> {
-    let deadline = Instant::now() + Duration::from_secs(120);
-    for node in &cluster.nodes {
-        loop {
-            let status = node.call("GET", "/cluster/status", None).await?;
-            if status["deliveries"].as_u64() >= Some(count) {
-                break;
-            }
-            if Instant::now() > deadline {
-                return Err(format!("not applied in time: {status}").into());
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
     }
     Ok(())
 }

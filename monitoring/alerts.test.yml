@@ -11,7 +11,7 @@ tests:
       - { series: 'stockraft_backup_due_timestamp_seconds{instance="a"}', values: 0x70 }
       - { series: 'stockraft_certificate_start_timestamp_seconds{instance="a"}', values: 0x70 }
       - { series: 'stockraft_certificate_end_timestamp_seconds{instance="a"}', values: 86400x70 }
-      - { series: 'stockraft_table_entries_forgotten{instance="a",table="orders"}', values: 7x70 }
+      - { series: 'stockraft_table_entries_forgotten{instance="a",table="summaries"}', values: 7x70 }
       - { series: 'stockraft_channel_overwritten_timestamp_seconds{instance="a",channel="shop"}', values: -9000x70 }
     promql_expr_test: [{ expr: &firing 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [] }]
   - name: a node is down
@@ -205,20 +205,28 @@ tests:
   - name: a table fills
     interval: 1m
     input_series:
-      - { series: 'stockraft_table_entries{instance="a",table="orders"}', values: 95x70 }
-      - { series: 'stockraft_table_entries_limit{instance="a",table="orders"}', values: 100x70 }
+      - { series: 'stockraft_table_entries{instance="a",table="summaries"}', values: 95x70 }
+      - { series: 'stockraft_table_entries_limit{instance="a",table="summaries"}', values: 100x70 }
     promql_expr_test: [{ expr: *firing , eval_time: 10m, exp_samples: [{ labels: '{alertname="StockraftTableFilling"}', value: 1 }] }]
+  - name: a table that keeps summaries is full
+    interval: 1m
+    input_series:
+      - { series: 'stockraft_table_entries{instance="a",table="orders"}', values: 100x20 120x50 }
+      - { series: 'stockraft_table_entries_limit{instance="a",table="orders"}', values: 100x70 }
+    promql_expr_test:
+      - { expr: *firing , eval_time: 15m, exp_samples: [] }
+      - { expr: *firing , eval_time: 30m, exp_samples: [{ labels: '{alertname="StockraftTableFilling"}', value: 1 }] }
   - name: a table forgets
     interval: 1m
     input_series:
-      - { series: 'stockraft_table_entries_forgotten{instance="a",table="orders"}', values: 0x5 3x60 }
-      - { series: 'stockraft_table_entries_forgotten{instance="b",table="orders"}', values: 0x5 3x60 }
+      - { series: 'stockraft_table_entries_forgotten{instance="a",table="summaries"}', values: 0x5 3x60 }
+      - { series: 'stockraft_table_entries_forgotten{instance="b",table="summaries"}', values: 0x5 3x60 }
     promql_expr_test: [{ expr: *firing , eval_time: 10m, exp_samples: [{ labels: '{alertname="StockraftTableForgets"}', value: 1 }] }]
   - name: a node replays what was forgotten long ago
     interval: 1m
     input_series:
-      - { series: 'stockraft_table_entries_forgotten{instance="a",table="orders"}', values: 3x70 }
-      - { series: 'stockraft_table_entries_forgotten{instance="b",table="orders"}', values: 3x5 0 3x60 }
+      - { series: 'stockraft_table_entries_forgotten{instance="a",table="summaries"}', values: 3x70 }
+      - { series: 'stockraft_table_entries_forgotten{instance="b",table="summaries"}', values: 3x5 0 3x60 }
     promql_expr_test: [{ expr: *firing , eval_time: 10m, exp_samples: [] }]
   - name: workers stand still
     interval: 1m
@@ -282,7 +290,7 @@ tests:
   - name: a full table forgets
     interval: 1m
     input_series:
-      - { series: 'stockraft_table_entries{instance="a",table="orders"}', values: 100x70 }
-      - { series: 'stockraft_table_entries_limit{instance="a",table="orders"}', values: 100x70 }
-      - { series: 'stockraft_table_entries_forgotten{instance="a",table="orders"}', values: 0+1x70 }
+      - { series: 'stockraft_table_entries{instance="a",table="summaries"}', values: 100x70 }
+      - { series: 'stockraft_table_entries_limit{instance="a",table="summaries"}', values: 100x70 }
+      - { series: 'stockraft_table_entries_forgotten{instance="a",table="summaries"}', values: 0+1x70 }
     promql_expr_test: [{ expr: *firing , eval_time: 10m, exp_samples: [{ labels: '{alertname="StockraftTableForgets"}', value: 1 }] }]

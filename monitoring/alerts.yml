@@ -153,7 +153,10 @@ groups:
         labels: { severity: warning }
         annotations: { summary: "{{ $value }} SKUs were sold that are not there" }
       - alert: StockraftTableFilling
-        expr: max by (table) (stockraft_table_entries / stockraft_table_entries_limit) >= 0.9 unless on (table) ALERTS{alertname="StockraftTableForgets"}
+        expr: >-
+          (max by (table) (stockraft_table_entries{table!~"orders|movement_ids|channel_movements"} / stockraft_table_entries_limit) >= 0.9
+          or max by (table) (stockraft_table_entries / stockraft_table_entries_limit) >= 1.1)
+          unless on (table) ALERTS{alertname="StockraftTableForgets"}
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "The table {{ $labels.table }} is {{ $value | humanizePercentage }} full" }

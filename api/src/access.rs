@@ -1,6 +1,7 @@
 //! Access control: bearer tokens with scopes, compared in constant time.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::{Request, State};
@@ -12,7 +13,7 @@ use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
 use super::extract::Json;
-use super::{AdminApi, Problem};
+use super::{AdminApi, Problem, parameters};
 use config::{AdminToken, Scope};
 use model::access::TokenDetails;
 use node::listen::Caller;
@@ -57,14 +58,22 @@ pub(super) fn scope_names(token: &AdminToken) -> Vec<String> {
     token.scopes.iter().map(|scope| format!("{scope:?}").to_lowercase()).collect()
 }
 
-/// Lets a request through if its token has the scope.
+/// What the requests for a group of operations are checked against.
+pub(super) struct Guard {
+    pub(super) admin: AdminApi,
+    pub(super) scope: Scope,
+    pub(super) known: parameters::Known,
+}
+
+/// Lets a request through if its token has the scope, and its operation has all of its parameters.
 pub(super) async fn check(
-    State((admin, scope)): State<(AdminApi, Scope)>,
+    State(guard): State<Arc<Guard>>,
     mut request: Request,
     next: Next,
 ) -> Response {
+    let Guard { admin, scope, known } = &*guard;
     let guesses = request.headers().contains_key(AUTHORIZATION);
-    let Some(asker) = sent_token(&admin, request.headers()) else {
+    let Some(asker) = sent_token(admin, request.headers()) else {
         let mut refused = Problem::unauthorised().into_response();
         if guesses {
             tokio::time::sleep(WRONG).await;
@@ -76,8 +85,11 @@ pub(super) async fn check(
     let name = HeaderValue::from_bytes(asker.name.as_bytes());
     request.headers_mut().insert(ASKER, name.unwrap_or(HeaderValue::from_static("?")));
     let mut change = ChangeRecord::new(&asker.name, &request);
-    let answer = if asker.scopes.contains(&scope) {
-        next.run(request).await
+    let answer = if asker.scopes.contains(scope) {
+        match parameters::misspelt(known, &request) {
+            Ok(()) => next.run(request).await,
+            Err(why) => Problem::bad_request(why).into_response(),
+        }
     } else {
         let lacks = format!("this needs the scope {scope:?}").to_lowercase();
         Problem::forbidden(lacks).into_response()

@@ -118,9 +118,27 @@ const IMPORTS_MAX: usize = 2;
 /// Most bytes of a request's body.
 const BODY_BYTES_MAX: usize = 4 << 20;
 
-/// The state of the admin listener.
+/// The state of the admin listener. It is one pointer, because the router clones it several times for each request.
 #[derive(Clone)]
-pub struct AdminApi {
+pub struct AdminApi(Arc<AdminParts>);
+
+impl From<AdminParts> for AdminApi {
+    fn from(parts: AdminParts) -> Self {
+        Self(Arc::new(parts))
+    }
+}
+
+impl std::ops::Deref for AdminApi {
+    type Target = AdminParts;
+
+    fn deref(&self) -> &AdminParts {
+        &self.0
+    }
+}
+
+/// The parts of a node that the API uses.
+#[derive(Clone)]
+pub struct AdminParts {
     /// The node's config.
     pub config: Arc<Config>,
     /// This node's replica.
@@ -168,6 +186,12 @@ impl Default for Turns {
 }
 
 impl AdminApi {
+    /// The same API under another config.
+    #[must_use]
+    pub fn with_config(&self, config: Arc<Config>) -> Self {
+        AdminParts { config, ..AdminParts::clone(self) }.into()
+    }
+
     /// Locks this node's replica for reading.
     pub fn read(&self) -> RwLockReadGuard<'_, Replica> {
         self.replica.read().unwrap_or_else(PoisonError::into_inner)
@@ -406,8 +430,7 @@ fn router(admin: &AdminApi) -> (Router<AdminApi>, utoipa::openapi::OpenApi) {
         describe::complete(group.get_openapi_mut(), scope);
         if let Some(scope) = scope {
             let known = parameters::of(group.get_openapi());
-            group = group.layer(middleware::from_fn_with_state(known, parameters::check));
-            let state = (admin.clone(), scope);
+            let state = Arc::new(access::Guard { admin: admin.clone(), scope, known });
             group = group.layer(middleware::from_fn_with_state(state, access::check));
         }
         all = all.merge(group);

@@ -1,19 +1,14 @@
 //! Refuses unknown query parameters: a misspelt filter would otherwise match everything.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use axum::extract::{Query, Request, State};
+use axum::extract::{Query, Request};
 use axum::http::Method;
-use axum::middleware::Next;
-use axum::response::{IntoResponse, Response};
 use utoipa::openapi::path::{ParameterIn, PathItem};
 use utoipa::openapi::{OpenApi, RefOr};
 
-use super::Problem;
-
 /// The query parameters of each operation, by method and path.
-pub(super) type Known = Arc<BTreeMap<(&'static str, String), Vec<String>>>;
+pub(super) type Known = BTreeMap<(&'static str, String), Vec<String>>;
 
 /// Reads the parameters from the `OpenAPI` document of a group of operations.
 pub(super) fn of(api: &OpenApi) -> Known {
@@ -31,18 +26,14 @@ pub(super) fn of(api: &OpenApi) -> Known {
             known.insert((method, path.clone()), asked.collect());
         }
     }
-    Arc::new(known)
+    known
 }
 
-/// Lets a request through if its operation has all of its parameters.
-pub(super) async fn check(State(known): State<Known>, request: Request, next: Next) -> Response {
-    match misspelt(&known, &request) {
-        Ok(()) => next.run(request).await,
-        Err(why) => Problem::bad_request(why).into_response(),
+/// Returns an error if the operation of a request lacks one of its parameters.
+pub(super) fn misspelt(known: &Known, request: &Request) -> Result<(), String> {
+    if request.uri().query().is_none() {
+        return Ok(());
     }
-}
-
-fn misspelt(known: &Known, request: &Request) -> Result<(), String> {
     let method = match *request.method() {
         Method::GET | Method::HEAD => "GET",
         Method::PUT => "PUT",
@@ -91,11 +82,11 @@ mod tests {
             let names = names.iter().map(ToString::to_string).collect::<Vec<_>>();
             ((method, path.to_string()), names)
         };
-        let known: Known = Arc::new(BTreeMap::from([
+        let known: Known = BTreeMap::from([
             operation("GET", "/v1/topics/{topic}/dead", &["limit", "reason"]),
             operation("GET", "/v1/topics/all/dead", &["limit"]),
             operation("DELETE", "/v1/topics/{topic}/dead", &[]),
-        ]));
+        ]);
         for (method, uri, why) in [
             ("GET", "/v1/topics/t/dead", None),
             ("HEAD", "/v1/topics/t/dead?reason=x&limit=1", None),

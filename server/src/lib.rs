@@ -12,11 +12,10 @@ use std::time::Duration;
 
 use cluster::durable;
 use cluster::{Clock, Raft, Role, Timing};
-use state::packed::Packed;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use api::AdminApi;
+use api::AdminParts;
 use base::clock;
 use base::http::Authorities;
 use base::task;
@@ -162,7 +161,7 @@ impl Node {
         let escrow =
             Escrow::new(member.clone(), inbox.clone(), on_time, removed, Arc::clone(&measures));
         task::spawn_in(&tasks, escrow.clone().run(stop()));
-        let admin = AdminApi {
+        let admin = AdminParts {
             config: Arc::clone(&config),
             replica,
             raft: raft.clone(),
@@ -178,7 +177,7 @@ impl Node {
             is_stopping: Arc::default(),
         };
         let is_stopping = Arc::clone(&admin.is_stopping);
-        let parts = NodeParts::start(admin, clock, public, api, tasks.clone(), stop()).await;
+        let parts = NodeParts::start(admin.into(), clock, public, api, tasks.clone(), stop()).await;
         let parts = Arc::new(parts);
         let follow = Arc::clone(&parts).follow_connections();
         task::spawn_in(&tasks, stop().run_until_cancelled_owned(follow));
@@ -384,10 +383,9 @@ async fn take_part(
 /// Creates the router, which decides what messages deliveries publish. It looks up orders in this node's replica.
 fn router(config: &Config, replica: &Shared) -> Router {
     let replica = Arc::clone(replica);
-    Router::new(config, move |channel, order| {
+    Router::new(config, move |place, line| {
         let replica = replica.read().unwrap_or_else(PoisonError::into_inner);
-        let place = (channel.into(), order.into());
-        replica.state().data().orders.get(&place).map(Packed::get)
+        replica.state().data().recognised_order(place, line)
     })
 }
 

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::{STOP, Sources, follow_outgoing, outgoing_authorities, router};
-use api::AdminApi;
+use api::{AdminApi, AdminParts};
 use base::task;
 use config::{ChannelConfig, Config, SettingScope, WrittenSettings};
 use node::backup;
@@ -234,7 +234,7 @@ impl NodeParts {
     async fn switch(&self, running: &mut RunningParts) {
         let config = Arc::new(running.file.clone().with_connected(&running.connected));
         let before = std::mem::replace(&mut running.config, config);
-        let admin = AdminApi { config: Arc::clone(&running.config), ..self.admin.clone() };
+        let admin = self.admin.with_config(Arc::clone(&running.config));
         let channels = |config: &Config| config.written.sections(&["channel"]);
         let issuers = if channels(&before) == channels(&running.config) {
             Arc::clone(&self.webhooks.borrow().issuers)
@@ -285,7 +285,7 @@ impl NodeParts {
         tasks: &TaskTracker,
         stop: &CancellationToken,
     ) {
-        let AdminApi { raft, measures, topics, .. } = &self.admin;
+        let AdminParts { raft, measures, topics, .. } = &*self.admin;
         let member = self.admin.member();
         let (node, stop) = (config.node.id, || stop.child_token());
         let (clock, measures) = (Arc::clone(&self.clock), Arc::clone(measures));
@@ -312,7 +312,7 @@ impl NodeParts {
                 task::spawn_in(tasks, velocity::run(node, config.allocation, member, eyes, stop()));
             }
             PartName::Attention => {
-                let admin = AdminApi { config: Arc::clone(config), ..self.admin.clone() };
+                let admin = self.admin.with_config(Arc::clone(config));
                 task::spawn_in(tasks, Box::pin(api::attention::run(admin, stop())));
             }
             PartName::Certificates => {
@@ -351,7 +351,7 @@ fn webhooks(admin: &AdminApi, issuers: Arc<Issuers>) -> WebhookServer {
     for channel in &admin.config.channels {
         admin.measures.notes.sender(&channel.name, None);
     }
-    let AdminApi { config, raft, replica, inbox, measures, .. } = admin;
+    let AdminParts { config, raft, replica, inbox, measures, .. } = &**admin;
     let intake = Intake::new(inbox.clone(), &config.ingest, raft.removed());
     WebhookServer {
         config: Arc::clone(config),

@@ -155,6 +155,21 @@ impl<K: Ord + Hash + Clone, V: Clone> Buckets<K, V> {
         Some(value)
     }
 
+    /// The entries in the bucket of a key.
+    pub(crate) fn beside(&self, key: &K) -> impl Iterator<Item = &(K, V)> + use<'_, K, V> {
+        self.buckets.get(bucket_of(key)).into_iter().flat_map(|bucket| bucket.entries.iter())
+    }
+
+    /// Keeps only some of the values in the bucket of a key.
+    pub(crate) fn retain_beside(&mut self, key: &K, keeps: impl Fn(&V) -> bool) {
+        let Some(bucket) = self.buckets.get_mut(bucket_of(key)) else { return };
+        bucket.writes += 1;
+        let entries = Arc::make_mut(&mut bucket.entries);
+        self.len -= entries.len();
+        entries.retain(|(_, value)| keeps(value));
+        self.len += entries.len();
+    }
+
     /// All entries, bucket by bucket.
     pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         let filled = self.buckets.iter().filter(|bucket| !bucket.entries.is_empty());

@@ -32,6 +32,7 @@ use crate::reservation::Reservation;
 use crate::restore::Restored;
 use crate::shares::SkuWalk;
 use crate::skus::Barcodes;
+use crate::summaries::Summaries;
 use crate::versions::Versions;
 use crate::{Id, Key, Millis, NodeId, Packed};
 
@@ -121,6 +122,9 @@ pub struct Data {
     /// SKUs of which more orders must move to another location than one command could move.
     #[serde(with = "formats::since_3")]
     pub moving: BTreeSet<Id>,
+    /// What remains of the orders and movements for which their tables had no room.
+    #[serde(with = "formats::since_3")]
+    pub summaries: Summaries,
 }
 
 /// An order that must be fetched.
@@ -266,6 +270,9 @@ impl Data {
         }
         if !self.moving.is_empty() {
             visitor.part("moving", &self.moving);
+        }
+        for (n, writes, entries) in self.summaries.known.buckets() {
+            visitor.bucket("summaries", n, writes, &entries);
         }
         if !self.names.spaced().is_empty() {
             visitor.part("spaced", self.names.spaced());

@@ -118,6 +118,35 @@ impl<K: Ord + Hash + Clone, V: Clone> Expiring<K, V> {
         dropped
     }
 
+    /// Takes out a bounded number of the oldest entries while there are more than `max`. `stays_until` gets a value and the
+    /// time at which it is due. If it returns a time, the entry stays, and is due then.
+    pub(crate) fn take_surplus(
+        &mut self,
+        max: usize,
+        stays_until: impl Fn(&V, Millis) -> Option<Millis>,
+    ) -> Vec<(K, V)> {
+        let (mut taken, mut staying) = (Vec::new(), Vec::new());
+        while self.entries.len() > max
+            && taken.len() < limits::SUMMARISED_PER_COMMAND_MAX
+            && staying.len() < limits::EXPIRED_PER_COMMAND_MAX
+        {
+            let Some(mut slot) = self.due.first_entry() else { break };
+            let due = slot.key().saturating_mul(SLOT_MS);
+            let Some(key) = Arc::make_mut(slot.get_mut()).pop_front() else {
+                slot.remove();
+                continue;
+            };
+            match self.entries.get(&key).and_then(|value| stays_until(value, due)) {
+                Some(until) => staying.push((key, until)),
+                None => taken.extend(self.entries.remove(&key).map(|value| (key, value))),
+            }
+        }
+        for (key, until) in staying {
+            self.keep_until(key, until);
+        }
+        taken
+    }
+
     /// Removes a value early.
     pub fn remove(&mut self, key: &K) -> Option<V> {
         self.entries.remove(key)

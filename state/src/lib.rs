@@ -38,7 +38,8 @@
 //! | `channel`, `setup`, `leaving` | channels: their definition, changes and removal |
 //! | `queue`, `notices`, `attention` | topics for external workers; notices for people; faults of nodes, and what was mailed |
 //! | `data`, `buckets`, `bytes`, `dedup`, `dues`, `few`, `packed` | the replicated data, its containers and derived lists |
-//! | `limits`, `tables`, `invariant`, `versions` | bounds and their use, rules that every state keeps, versions of commands |
+//! | `limits`, `tables`, `summaries` | bounds, their use, and what remains of the entries of a full table |
+//! | `invariant`, `versions` | rules that every state keeps, versions of commands |
 #![no_std]
 #![forbid(unsafe_code)]
 #![deny(clippy::float_arithmetic)]
@@ -91,6 +92,7 @@ pub mod restore;
 mod setup;
 pub mod shares;
 pub mod skus;
+pub mod summaries;
 pub mod sums;
 pub mod tables;
 pub mod velocity;

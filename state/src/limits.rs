@@ -208,11 +208,16 @@ pub const TOPIC_ANSWERS_MAX: usize = 500_000;
 pub const ANSWER_BYTES_MAX: u64 = 256 << 20;
 /// An order without any news for this long is forgotten, unless it is open. An older fact becomes a dead letter.
 pub const ORDER_KEEP_MS: Millis = 180 * DAY_MS;
-/// Orders that are kept. Beyond it, the one that arrived first is forgotten, and counted.
+/// Orders that are kept whole. Beyond it, the oldest finished ones become [summaries](crate::summaries). Open ones stay.
 pub const ORDERS_MAX: usize = 4_000_000;
+/// Summaries of order lines and of movements: with the whole orders, 100,000 orders of two lines a day for 180 days. Beyond it,
+/// an old one is forgotten, and counted.
+pub const SUMMARIES_MAX: usize = 28_000_000;
+/// Entries that one command turns into summaries: more than it can add.
+pub const SUMMARISED_PER_COMMAND_MAX: usize = 2 * REQUEST_MOVEMENTS_MAX;
 /// How long the id of a requested movement is kept. A second movement with the same id changes nothing.
 pub const MOVEMENT_ID_KEEP_MS: Millis = 90 * DAY_MS;
-/// Movement ids that are kept, separately from the keys of deliveries, which are many more.
+/// Movement ids that are kept whole, separately from the keys of deliveries. Beyond it, the oldest become summaries.
 pub const MOVEMENT_IDS_MAX: usize = 2_000_000;
 /// Dead letters in the list. Beyond it the oldest leaves the list, and is counted.
 pub const DEAD_LETTERS_MAX: usize = 100_000;
@@ -239,7 +244,7 @@ pub const LINKS_KEEP_MS: Millis = 30 * DAY_MS;
 pub const WAITERS_PER_COMMAND_MAX: usize = 256;
 /// Orders that wait to be fetched. Beyond it, a request to fetch one becomes a dead letter.
 pub const RELOADS_MAX: usize = 100_000;
-/// Ids of movements that channels reported.
+/// Ids of movements that channels reported. Beyond it, the oldest become summaries.
 pub const MOVED_MAX: usize = 2_000_000;
 /// Dead letters that one order remembers, to take them off the list when its last line is booked.
 pub const ORDER_LETTERS_MAX: usize = 16;

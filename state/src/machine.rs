@@ -57,6 +57,8 @@ pub struct State {
     pub(crate) order_index: OrderIndex,
     /// The search in catalogues.
     pub(crate) catalogue: CatalogueIndex,
+    /// Set by [`State::shrink_tables`].
+    pub(crate) entries_max: Option<usize>,
 }
 
 /// A command that is being applied: its stamp, and its results so far.
@@ -378,10 +380,7 @@ impl State {
                 let report = PushReport { epoch, lane, intent, calls };
                 self.settle(work, &channel, report, outcomes)
             }
-            Command::Tick => {
-                self.go_on(work);
-                Reply::Done
-            }
+            Command::Tick => self.tick(work),
             Command::PutLocations(locations) => self.put_locations(locations),
             Command::Checkpoint => self.checkpoint(work.stamp),
             Command::Report { checkpoint, node, report } => self.report(checkpoint, node, report),
@@ -425,6 +424,11 @@ impl State {
             Command::Attention(event) => self.data.attention.apply(now, event),
             Command::NodeIdUsed(node) => self.note_node_id(node),
         }
+    }
+
+    fn tick(&mut self, work: &mut Work) -> Reply {
+        self.go_on(work);
+        Reply::Done
     }
 
     /// Continues work that was too much for one command: one piece of it with each tick.
@@ -539,6 +543,7 @@ impl State {
         for (place, order) in &orders {
             self.forget_order(place, &order.get());
         }
+        self.summarise(now);
         for _ in 0..limits::EXPIRED_PER_COMMAND_MAX {
             let first = self.dues.wakes.first().filter(|(time, ..)| *time <= now);
             let Some((_, channel, name)) = first else { break };

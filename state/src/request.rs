@@ -110,7 +110,7 @@ impl State {
         let mut outcomes = Vec::new();
         for request in requests {
             let verdict = match ids.insert(request.key, request.body) {
-                None => self.data.booked.verdict(&request.key, &request.body),
+                None => self.data.movement_verdict(&request.key, &request.body),
                 Some(body) if body == request.body => KeyMeaning::Duplicate,
                 Some(_) => KeyMeaning::Conflict,
             };
@@ -169,7 +169,7 @@ impl State {
         work: &mut Work,
         request: &MovementRequest,
     ) -> MovementOutcome {
-        match self.data.booked.verdict(&request.key, &request.body) {
+        match self.data.movement_verdict(&request.key, &request.body) {
             KeyMeaning::New => {}
             KeyMeaning::Duplicate => return MovementOutcome::Duplicate,
             KeyMeaning::Conflict => return MovementOutcome::Conflict,
@@ -220,7 +220,8 @@ impl State {
         }
         let seen = Seen { body: request.body, index, time: now };
         let expires = now + limits::MOVEMENT_ID_KEEP_MS;
-        self.data.booked.insert(request.key, seen, expires, limits::MOVEMENT_IDS_MAX);
+        let ids_max = self.evicts_at(limits::MOVEMENT_IDS_MAX);
+        self.data.booked.insert(request.key, seen, expires, ids_max);
         MovementOutcome::Applied
     }
 

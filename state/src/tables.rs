@@ -1,21 +1,34 @@
-//! How full the tables are that forget their oldest entry when they are full.
+//! How full the tables of the state are.
 
 use core::hash::Hash;
 
-use crate::data::Data;
 use crate::dedup::Expiring;
 use crate::limits;
+use crate::machine::State;
+
+/// What a full table does with a new entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WhenFull {
+    /// It forgets its oldest one.
+    Forgets,
+    /// It keeps a [summary](crate::summaries) of an old one, and grows if all are still needed.
+    Summarises,
+    /// It refuses the new one.
+    Refuses,
+}
 
 /// The use of one table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TableUse {
     /// The table's name in metrics.
     pub name: &'static str,
-    /// The effect of an entry that was forgotten early, as a sentence.
+    /// What it does at its limit.
+    pub when_full: WhenFull,
+    /// The effect of that, as a sentence.
     pub effect: &'static str,
     /// The entries that it has.
     pub entries: usize,
-    /// The number of entries at which it begins to forget.
+    /// Its limit.
     pub entries_max: usize,
     /// The entries that it has forgotten early since the cluster was founded.
     pub forgotten: u64,
@@ -29,39 +42,72 @@ impl TableUse {
         effect: &'static str,
     ) -> Self {
         let (entries, forgotten) = (table.entries().len(), table.evicted());
-        Self { name, effect, entries, entries_max, forgotten }
+        Self { name, when_full: WhenFull::Forgets, effect, entries, entries_max, forgotten }
     }
 
-    /// Returns true from nine tenths of the limit on.
+    const fn summarising<K: Ord + Hash + Clone, V: Clone>(
+        name: &'static str,
+        table: &Expiring<K, V>,
+        entries_max: usize,
+    ) -> Self {
+        let effect = "None of them is dropped, so the nodes need more memory.";
+        Self { when_full: WhenFull::Summarises, ..Self::of(name, table, entries_max, effect) }
+    }
+
+    const fn refusing(name: &'static str, entries: usize, entries_max: usize) -> Self {
+        let effect = "End or remove those that are not needed.";
+        Self { name, when_full: WhenFull::Refuses, effect, entries, entries_max, forgotten: 0 }
+    }
+
+    /// Returns true from nine tenths of the limit on. A table that summarises may be full, but not a tenth above that.
     #[must_use]
-    pub const fn is_nearly_full(&self) -> bool {
-        self.entries >= self.entries_max / 10 * 9
+    pub fn is_nearly_full(&self) -> bool {
+        let tenths = if self.when_full == WhenFull::Summarises { 11 } else { 9 };
+        self.entries * 10 >= self.entries_max * tenths
     }
 }
 
-impl Data {
-    /// The tables in which a forgotten entry can make a quantity wrong, or hide a fault.
+impl State {
+    /// The tables whose limit can make a quantity wrong, hide a fault, or stop work.
     #[must_use]
-    pub fn tables(&self) -> [TableUse; 10] {
+    pub fn tables(&self) -> [TableUse; 19] {
+        let (data, queue) = (&self.data, &self.data.queue);
         let twice = "A repetition of a forgotten one counts twice.";
         let unseen = "Nobody hears of a forgotten one.";
-        let [requests, topics] = self.answers.tables(twice);
+        let [requests, topics] = data.answers.tables(twice);
+        let [messages, messages_max] = [queue.messages, limits::QUEUE_MESSAGES_MAX]
+            .map(|count| usize::try_from(count).unwrap_or(0));
         [
-            TableUse::of(
-                "orders",
-                &self.orders,
-                limits::ORDERS_MAX,
-                "A forgotten order is booked again when it changes.",
-            ),
-            TableUse::of("delivery_keys", &self.seen, limits::DELIVERY_KEYS_MAX, twice),
-            TableUse::of("movement_ids", &self.booked, limits::MOVEMENT_IDS_MAX, twice),
-            TableUse::of("channel_movements", &self.stock_moves, limits::MOVED_MAX, twice),
-            TableUse::of("dedup_ids", &self.queue.dedup, limits::DEDUP_IDS_MAX, twice),
-            TableUse::of("dead_letters", &self.dead, limits::DEAD_LETTERS_MAX, unseen),
-            TableUse::of("drifts", &self.drifts.known, limits::DRIFTS_MAX, unseen),
-            TableUse::of("receipts", &self.changes.receipts, limits::RECEIPTS_MAX, twice),
+            TableUse::summarising("orders", &data.orders, limits::ORDERS_MAX),
+            TableUse::summarising("movement_ids", &data.booked, limits::MOVEMENT_IDS_MAX),
+            TableUse::summarising("channel_movements", &data.stock_moves, limits::MOVED_MAX),
+            TableUse {
+                name: "summaries",
+                when_full: WhenFull::Forgets,
+                effect: "A forgotten order or movement is booked again when it is repeated.",
+                entries: data.summaries.known.len(),
+                entries_max: limits::SUMMARIES_MAX,
+                forgotten: data.summaries.forgotten,
+            },
+            TableUse::of("delivery_keys", &data.seen, limits::DELIVERY_KEYS_MAX, twice),
+            TableUse::of("dedup_ids", &queue.dedup, limits::DEDUP_IDS_MAX, twice),
+            TableUse::of("dead_letters", &data.dead, limits::DEAD_LETTERS_MAX, unseen),
+            TableUse::of("drifts", &data.drifts.known, limits::DRIFTS_MAX, unseen),
+            TableUse::of("receipts", &data.changes.receipts, limits::RECEIPTS_MAX, twice),
             requests,
             topics,
+            TableUse::refusing("reservations", self.holds.len(), limits::RESERVATIONS_MAX),
+            TableUse::refusing("quota_skus", data.escrow.skus().len(), limits::ESCROW_SKUS_MAX),
+            TableUse::refusing("unpaid_orders", data.held.len(), limits::UNPAID_ORDERS_MAX),
+            TableUse::refusing(
+                "catalogue_listings",
+                data.catalogues.entries.len(),
+                limits::CATALOGUE_ENTRIES_MAX,
+            ),
+            TableUse::refusing("topics", queue.topics.len(), limits::TOPICS_MAX),
+            TableUse::refusing("messages", messages, messages_max),
+            TableUse::refusing("channels", data.channels.len(), limits::CHANNELS_MAX),
+            TableUse::refusing("feeds", data.changes.feeds().len(), limits::FEEDS_MAX),
         ]
     }
 }

@@ -55,6 +55,8 @@ pub enum Feature {
     Connections,
     /// Nodes report their faults, and the cluster remembers what it sent by mail or chat.
     Attention,
+    /// A full table keeps what is still needed, and summaries of its other entries.
+    Summaries,
 }
 
 impl Feature {
@@ -69,6 +71,7 @@ impl Feature {
             | Self::Closing
             | Self::Connections
             | Self::Attention
+            | Self::Summaries
             | Self::Catalogue => 2,
         }
     }

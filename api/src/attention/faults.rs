@@ -205,7 +205,7 @@ impl FaultWatch<'_> {
     }
 
     fn look_at_node(&mut self) {
-        let AdminApi { config, measures, inbox, raft, tls, .. } = self.admin;
+        let crate::AdminParts { config, measures, inbox, raft, tls, .. } = &**self.admin;
         let reload = measures
             .fitness
             .reload_failure()

@@ -80,7 +80,7 @@ pub(crate) async fn make(admin: &AdminApi, limit: usize) -> Result<AttentionList
         let recipients = notify::details(&admin.config.notify, &data.attention);
         let alarm = servers::alarm(&mut found, &status, data);
         servers::members(&mut found, &status);
-        servers::tables(&mut found, data);
+        servers::tables(&mut found, &state.tables());
         servers::recipients(&mut found, &recipients, data);
         faults::list(&mut found, &status, data, &lock(&cache.own_faults));
         shops::list(&mut found, &status, state);

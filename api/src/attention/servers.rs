@@ -2,6 +2,7 @@
 
 use cluster::{Member, NodeStatus, Role};
 use state::Data;
+use state::tables::{TableUse, WhenFull};
 
 use super::findings::{Findings, ItemKind, item, named};
 use model::attention::{AttentionItem, RecipientDetails};
@@ -66,14 +67,16 @@ pub(super) fn members(found: &mut Findings, status: &NodeStatus) {
     }
 }
 
-/// Lists the tables that forget their oldest entries, or soon will.
-pub(super) fn tables(found: &mut Findings, data: &Data) {
-    for table in data.tables().iter().filter(|table| table.is_nearly_full()) {
+/// Lists the tables that are full, or soon will be.
+pub(super) fn tables(found: &mut Findings, tables: &[TableUse]) {
+    for table in tables.iter().filter(|table| table.is_nearly_full()) {
         let (name, most) = (table.name, table.entries_max);
-        let text = format!(
-            "The table {name} is nearly full. At {most} entries it forgets the oldest. {}",
-            table.effect
-        );
+        let state = match table.when_full {
+            WhenFull::Forgets => format!("is nearly full. At {most} entries it forgets the oldest"),
+            WhenFull::Refuses => format!("is nearly full. At {most} entries it refuses new ones"),
+            WhenFull::Summarises => format!("has more than {most} entries that are still needed"),
+        };
+        let text = format!("The table {name} {state}. {}", table.effect);
         found.add(
             ItemKind::Table,
             item(name, None, text, "The runbook \"A table is full\" says what fills it."),

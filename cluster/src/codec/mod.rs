@@ -94,6 +94,15 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     bytes
 }
 
+/// Encodes a value that ends with an empty list, with the output of [`encode`] for another list in its place. All formats
+/// must write the other fields of the value alike.
+pub fn encode_with_list<T: Serialize>(value: &T, list: &[u8]) -> Vec<u8> {
+    let head = encode(value);
+    let (format, list) = list.split_at(list.len().min(1));
+    let fields = head.get(1..head.len().saturating_sub(1)).unwrap_or_default();
+    [format, fields, list].concat()
+}
+
 /// The value as an older format has it: later fields have their defaults. `None` if it has a later variant.
 pub fn downgrade<T: Serialize + DeserializeOwned>(format: u8, value: T) -> Option<T> {
     let (bytes, written) = encode_lossy(format, &value);

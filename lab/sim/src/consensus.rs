@@ -346,7 +346,10 @@ impl ClusterView for SimPeer {
         command: &Command,
         limit: Duration,
     ) -> Result<ProposalReply, ProposeError> {
-        let command = codec::encode(command);
+        self.propose_encoded(codec::encode(command), limit).await
+    }
+
+    async fn propose_encoded(&self, command: Vec<u8>, limit: Duration) -> Answer {
         let bytes = command.len();
         if bytes > COMMAND_BYTES_MAX {
             return Err(ProposeError::TooLarge { bytes, bytes_max: COMMAND_BYTES_MAX });

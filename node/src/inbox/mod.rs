@@ -25,13 +25,13 @@ pub(crate) mod writer;
 
 use std::collections::VecDeque;
 use std::path::Path;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use cluster::Clock;
 use cluster::durable::{self, Db, RecordSize};
+use cluster::{Clock, codec};
 use state::Key;
-use state::command::Delivery;
+use state::command::{Command, Delivery, Segment};
 use state::escrow::events::QuotaEvent;
 use state::origin::{Lane, Origin};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
@@ -50,6 +50,8 @@ const WAITING_MAX: usize = 4096;
 const KEPT_BYTES_MAX: u64 = 256 << 20;
 /// Old segments removed with one write. Removing thousands at once stalls the store.
 const REMOVED_PER_WRITE: usize = 4;
+/// How long the disk is taken to have room, before the system is asked again.
+const ROOM_KNOWN_MS: u64 = 5;
 
 const LANES: [Lane; 2] = [Lane::Urgent, Lane::Normal];
 const MARK: &[u8] = &[2];
@@ -70,7 +72,7 @@ pub struct Written {
     /// When it became durable, by this node's clock.
     pub durable_ms: u64,
     /// Its deliveries.
-    pub deliveries: Arc<Vec<Delivery>>,
+    pub deliveries: Vec<Delivery>,
 }
 
 /// Why nothing can be made durable now.
@@ -125,6 +127,8 @@ struct InboxShared<S> {
     marked: Notify,
     /// The version of commands that deliveries are made to fit.
     version: AtomicU32,
+    /// When the disk was last found to have room.
+    had_room_ms: AtomicU64,
     clock: Clock,
     measures: Arc<NodeMetrics>,
 }
@@ -182,8 +186,8 @@ struct StoredSegment {
     written_ms: u64,
     /// The first 8 bytes of its deliveries' keys, sorted. A search by key so reads no other segment.
     keys: Box<[u64]>,
-    /// Its deliveries, while few bytes wait for their commit. Otherwise they are read from the disk.
-    cached: Option<Arc<Vec<Delivery>>>,
+    /// Its encoded deliveries, while few bytes wait for their commit. Otherwise they are read from the disk.
+    cached: Option<Arc<Vec<u8>>>,
     /// Wakes those who wait for its commit.
     waiters: Vec<oneshot::Sender<()>>,
 }
@@ -256,6 +260,7 @@ impl<S: RecordStore> Inbox<S> {
             changed,
             marked: Notify::new(),
             version: AtomicU32::new(state::versions::FIRST),
+            had_room_ms: AtomicU64::new(u64::MAX),
             clock,
             measures,
         });
@@ -321,8 +326,14 @@ impl<S: RecordStore> Inbox<S> {
         if self.shared.queue().waiting_bytes >= self.shared.bounds.waiting_bytes {
             return Err(InboxError::Full);
         }
-        let free = self.shared.db.free_bytes();
-        if free < self.shared.bounds.free_disk { Err(InboxError::Disk) } else { Ok(()) }
+        let (now, had_room) = ((self.shared.clock)(), &self.shared.had_room_ms);
+        if now.abs_diff(had_room.load(Ordering::Relaxed)) < ROOM_KNOWN_MS {
+            return Ok(());
+        } else if self.shared.db.free_bytes() < self.shared.bounds.free_disk {
+            return Err(InboxError::Disk);
+        }
+        had_room.store(now, Ordering::Relaxed);
+        Ok(())
     }
 
     /// Waits until a segment is committed.
@@ -357,33 +368,45 @@ impl<S: RecordStore> Inbox<S> {
     /// The size in bytes of a segment that waits for its commit.
     #[must_use]
     pub fn bytes(&self, place: InboxPosition) -> u64 {
-        let queue = self.shared.queue();
-        let lane = queue.lane(place.lane);
-        let segment = lane.position(place.sequence).and_then(|at| lane.waiting.get(at));
-        segment.map_or(0, |segment| segment.bytes)
+        self.waiting(place, |segment| segment.bytes).unwrap_or(0)
     }
 
     /// The deliveries of a segment that waits for its commit, and when they became durable.
     pub fn read(&self, place: InboxPosition) -> Result<Option<Written>, durable::DbError> {
-        let id = {
-            let queue = self.shared.queue();
-            let lane = queue.lane(place.lane);
-            let segment = lane.position(place.sequence).and_then(|at| lane.waiting.get(at));
-            let Some(segment) = segment else { return Ok(None) };
-            if let Some(cached) = &segment.cached {
-                let deliveries = Arc::clone(cached);
-                return Ok(Some(Written { durable_ms: segment.written_ms, deliveries }));
-            }
-            segment.id
+        let Some(id) = self.waiting(place, |segment| segment.id) else { return Ok(None) };
+        let Some(bytes) = self.shared.db.get(&segment_key(id))? else { return Ok(None) };
+        let SegmentRecord { written_ms, deliveries, .. } = decode(&self.shared.db, id, &bytes)?;
+        Ok(Some(Written { durable_ms: written_ms, deliveries }))
+    }
+
+    /// The encoded command that proposes a segment which waits for its commit.
+    pub fn command(&self, place: InboxPosition) -> Result<Option<Vec<u8>>, durable::DbError> {
+        let command = |durable_ms, deliveries| {
+            let InboxPosition { lane, sequence } = place;
+            Command::Segment(Segment {
+                origin: self.origin,
+                lane,
+                sequence,
+                durable_ms,
+                deliveries,
+            })
         };
-        match self.shared.db.get(&segment_key(id))? {
-            None => Ok(None),
-            Some(bytes) => {
-                let stored = decode(&self.shared.db, id, &bytes)?;
-                let deliveries = Arc::new(stored.deliveries);
-                Ok(Some(Written { durable_ms: stored.written_ms, deliveries }))
-            }
+        let cached = self.waiting(place, |segment| (segment.written_ms, segment.cached.clone()));
+        if let Some((durable_ms, Some(list))) = cached {
+            return Ok(Some(codec::encode_with_list(&command(durable_ms, Vec::new()), &list)));
         }
+        Ok(self.read(place)?.map(|of| codec::encode(&command(of.durable_ms, of.deliveries))))
+    }
+
+    /// Looks at a segment that waits for its commit.
+    fn waiting<T>(
+        &self,
+        place: InboxPosition,
+        look: impl FnOnce(&StoredSegment) -> T,
+    ) -> Option<T> {
+        let queue = self.shared.queue();
+        let lane = queue.lane(place.lane);
+        lane.waiting.get(lane.position(place.sequence)?).map(look)
     }
 
     /// Returns when a delivery that waits for its commit was received and when it became durable. Reads only the

@@ -68,12 +68,17 @@ async fn whoever_looks_for_a_delivery_reads_one_segment() {
         let found = inbox.find(&key(name.as_bytes())).unwrap();
         (found, read.load(Ordering::Relaxed) - before)
     };
-    // First while all segments are cached in memory, and below while none are.
     assert_eq!(looked(&inbox, "unknown"), (None, 0));
     for n in 0..100 {
         let (found, read) = looked(&inbox, &name(n));
         assert!(found == Some((n, 7)) && read <= 1, "{n}: {found:?}, {read} read");
     }
+    // The command is made of the bytes in memory, and must be the one that the disk would give.
+    let place = InboxPosition { lane: Lane::Urgent, sequence: 2 };
+    let Written { durable_ms, deliveries } = inbox.read(place).unwrap().unwrap();
+    let segment =
+        Segment { origin: inbox.origin(), lane: place.lane, sequence: 2, durable_ms, deliveries };
+    assert_eq!(inbox.command(place).unwrap(), Some(codec::encode(&Command::Segment(segment))));
     drop(inbox);
     written.await.unwrap().unwrap();
     let (inbox, _writer) = open(2);

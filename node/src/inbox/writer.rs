@@ -216,6 +216,17 @@ fn erp_size(fact: &ErpFact) -> usize {
     }
 }
 
+/// A segment that is ready for the disk.
+struct EncodedSegment {
+    lane: Lane,
+    deliveries: Vec<Delivery>,
+    /// The encoded deliveries. They are proposed as they are.
+    list: Vec<u8>,
+    /// The encoded [`SegmentRecord`].
+    record: Vec<u8>,
+    answers: Vec<Answer>,
+}
+
 fn write_once<S: RecordStore>(
     shared: &InboxShared<S>,
     gathered: Gathered,
@@ -225,34 +236,36 @@ fn write_once<S: RecordStore>(
     let filled = LANES.into_iter().zip(gathered.lanes).filter(|(_, (d, _))| !d.is_empty());
     let encoded: Vec<_> = filled
         .map(|(lane, (deliveries, answers))| {
-            let stored = SegmentRecord { lane, written_ms: now, deliveries };
-            (codec::encode(&stored), stored, answers)
+            let (list, empty) = (codec::encode(&deliveries), Vec::new());
+            let record = SegmentRecord { lane, written_ms: now, deliveries: empty };
+            let record = codec::encode_with_list(&record, &list);
+            EncodedSegment { lane, deliveries, list, record, answers }
         })
         .collect();
     let mut batch = WriteBatch::default();
-    let events = encoded
-        .iter()
-        .flat_map(|(_, stored, _)| &stored.deliveries)
-        .flat_map(super::found::quota_events);
+    let events =
+        encoded.iter().flat_map(|segment| &segment.deliveries).flat_map(super::found::quota_events);
     if let Some(event) = events.max_by_key(|event| event.serial) {
         batch.put(BOOK, &codec::encode(&(event.holder.book, event.serial)));
     }
-    let mut written = Vec::new();
+    // The deliveries are freed after the answers.
+    let (mut written, mut spent) = (Vec::new(), Vec::new());
     {
         let mut queue = shared.queue();
-        for (bytes, SegmentRecord { lane, deliveries, .. }, answers) in encoded {
+        for EncodedSegment { lane, deliveries, list, record, answers } in encoded {
             let id = queue.next_id;
             queue.next_id += 1;
-            batch.put(&segment_key(id), &bytes);
+            batch.put(&segment_key(id), &record);
             let segment = StoredSegment {
                 id,
-                bytes: u64::try_from(bytes.len()).unwrap_or(0),
+                bytes: u64::try_from(record.len()).unwrap_or(0),
                 written_ms: now,
                 keys: beginnings(&deliveries),
-                cached: Some(Arc::new(deliveries)),
+                cached: Some(Arc::new(list)),
                 waiters: Vec::new(),
             };
             written.push((lane, segment, answers));
+            spent.push(deliveries);
         }
         if std::mem::take(&mut queue.mark_changed) {
             let marks = LANES.map(|lane| queue.lane(lane).mark);

@@ -91,7 +91,7 @@ impl LedgerMetrics {
         self.topics.count(state);
         let now = state.data().now;
         self.dead_letters.set(length(state.data().dead.entries().len()));
-        for table in state.data().tables() {
+        for table in state.tables() {
             let label = OfTable { table: table.name };
             self.table_entries.get_or_create(&label).set(length(table.entries));
             self.table_limit.get_or_create(&label).set(length(table.entries_max));

@@ -396,8 +396,9 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
                 let Fact::Image { order, version, lines, .. } = fact else { continue };
                 let is_open = lines.iter().any(|line| line.quantity > line.fulfilled);
                 let has_units = |known: Order| known.lines.values().any(|line| line.quantity > 0);
-                let known = data.orders.get(&(name.into(), order.as_str().into()));
-                let is_told = known.is_some_and(|known| has_units(known.get()))
+                let line = lines.first().map_or("", |line| &line.id);
+                let known = data.recognised_order(&(name.into(), order.as_str().into()), line);
+                let is_told = known.is_some_and(has_units)
                     || data.reloads.contains_key(&(name.into(), order.clone()));
                 if is_open && *version >= since && !is_told {
                     self.measures.webhook_delays.found(name, order, (self.clock)());

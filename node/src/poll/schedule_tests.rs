@@ -179,7 +179,7 @@ impl World {
             tokio::time::sleep(Duration::from_millis(100)).await;
             for sequence in inbox.last_agreed(lane) + 1..=inbox.last_written(lane) {
                 let place = InboxPosition { lane, sequence };
-                let deliveries = inbox.read(place).unwrap().unwrap().deliveries.to_vec();
+                let deliveries = inbox.read(place).unwrap().unwrap().deliveries;
                 self.measures.webhook_delays.committed(&deliveries);
                 self.apply(Command::Segment(Segment {
                     origin,

@@ -180,7 +180,7 @@ impl Bench {
         let mut state = self.poller.cluster.state.lock().unwrap();
         for sequence in self.inbox.last_agreed(lane) + 1..=self.inbox.last_written(lane) {
             let place = InboxPosition { lane, sequence };
-            let deliveries = self.inbox.read(place).unwrap().unwrap().deliveries.to_vec();
+            let deliveries = self.inbox.read(place).unwrap().unwrap().deliveries;
             let segment =
                 Segment { origin: self.inbox.origin(), lane, sequence, durable_ms: 0, deliveries };
             self.index += 1;

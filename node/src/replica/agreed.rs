@@ -37,6 +37,19 @@ pub trait ClusterView: Clone + Send + Sync + 'static {
         command: &Command,
         timeout: Duration,
     ) -> impl Future<Output = Result<ProposalReply, ProposeError>> + Send;
+
+    /// Proposes a command that is encoded already.
+    fn propose_encoded(
+        &self,
+        command: Vec<u8>,
+        timeout: Duration,
+    ) -> impl Future<Output = Result<ProposalReply, ProposeError>> + Send {
+        async move {
+            let unreadable =
+                |error: codec::CodecError| ProposeError::Unavailable(error.to_string());
+            self.propose(&codec::decode(&command).map_err(unreadable)?, timeout).await
+        }
+    }
 }
 
 /// This node's Raft part, and its replica.
@@ -76,8 +89,15 @@ impl ClusterView for ClusterMember {
         command: &Command,
         timeout: Duration,
     ) -> Result<ProposalReply, ProposeError> {
-        let encoded = codec::encode(command);
-        let needed = versions::needed_by(command, &encoded);
+        self.propose_encoded(codec::encode(command), timeout).await
+    }
+
+    async fn propose_encoded(
+        &self,
+        encoded: Vec<u8>,
+        timeout: Duration,
+    ) -> Result<ProposalReply, ProposeError> {
+        let needed = versions::needed_by(&encoded);
         if needed > versions::FIRST {
             let known = self.look(|state| state.data().versions.clone());
             versions::check(needed, &known, &self.status().members)?;

@@ -16,6 +16,8 @@ pub(crate) const SHOP: &str = "shop";
 #[derive(Clone, Copy)]
 pub(crate) struct Goods {
     pub(crate) skus: u64,
+    /// True if orders have two lines that are shipped. Otherwise they are open, and half of them have one line.
+    pub(crate) is_shipped: bool,
 }
 
 impl Goods {
@@ -59,10 +61,11 @@ impl Goods {
                 listing: Some(listing(item)),
                 sku: Some(sku(item)),
                 quantity: 1 + i64::try_from(of).unwrap_or(0),
+                fulfilled: if self.is_shipped { 1 + i64::try_from(of).unwrap_or(0) } else { 0 },
                 ..LineImage::default()
             }
         };
-        let lines = (0..=n % 2).map(line).collect();
+        let lines = (0..=if self.is_shipped { 1 } else { n % 2 }).map(line).collect();
         let order = (5_811_000_000_000 + n).to_string();
         Delivery {
             key: key(n, 9),

@@ -6,6 +6,9 @@
 //!    memory that is copied meanwhile?
 //! 3. How long does a restart take to restore the state, and how large is it then?
 //!
+//! With the argument `days` it answers another question: how much memory do 100,000 orders a day take for 180 days, and is the
+//! first of them still recognised?
+//!
 //! `make bench-scale`; a number as argument is the size, so that a small one runs in seconds. Everything is built by
 //! commands, as on a node. `benches/node.rs` shows what a node adds.
 
@@ -35,6 +38,11 @@ const SIZE: u64 = 20_000;
 const CHANNELS: [&str; 2] = [SHOP, "outlet"];
 /// Deliveries in a segment: as many as an inbox collects between two flushes.
 const SEGMENT: u64 = 50;
+const ORDERS_A_DAY: u64 = 100_000;
+
+/// The allocator of a node.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 type Fallible<T> = Result<T, Box<dyn Error>>;
 
@@ -44,14 +52,18 @@ fn main() -> Fallible<()> {
         return read(Path::new(arguments.get(at + 1).ok_or("--read names no file")?));
     }
     let size = arguments.iter().find_map(|argument| argument.parse().ok()).unwrap_or(SIZE);
+    let has_days = arguments.iter().any(|argument| argument == "days");
     let mut bench = Bench {
         state: State::default(),
-        goods: Goods { skus: size },
+        goods: Goods { skus: size, is_shipped: has_days },
         index: 0,
         now: 1_000 * DAY_MS,
         segments: 0,
         orders: 0,
     };
+    if has_days {
+        return bench.days();
+    }
     println!("{size} SKUs in {} locations each, {size} orders, {size} keys", LOCATIONS.len());
     println!("\n1. memory, MiB in all and bytes for each");
     let mut before = rss()?;
@@ -103,6 +115,35 @@ impl Bench {
         let definition = Definition::new("shopify", LOCATIONS[0]);
         let channels = CHANNELS.map(|name| (name.to_string(), definition.clone())).into();
         self.apply(Command::Seed { channels, policies: Vec::new(), locations: Vec::new() });
+        self.apply(Command::UseVersion(state::versions::KNOWN));
+    }
+
+    /// Sells for 180 days, and then repeats the first orders.
+    fn days(&mut self) -> Fallible<()> {
+        self.seed();
+        self.receive();
+        let first = self.now;
+        println!(
+            "{ORDERS_A_DAY} orders a day, each of two lines\n  day   orders  summaries    MiB  µs an order"
+        );
+        for day in 1..=180 {
+            let began = Instant::now();
+            while self.orders < day * ORDERS_A_DAY {
+                let segment = self.segment();
+                self.apply(segment);
+                self.now += DAY_MS * SEGMENT / ORDERS_A_DAY;
+            }
+            let [orders, _, _, summaries, ..] = self.state.tables().map(|table| table.entries);
+            let each = began.elapsed().as_micros() / u128::from(ORDERS_A_DAY);
+            if day % 20 == 0 {
+                println!("  {day:>3}{orders:>9}{summaries:>11}{:>7}{each:>13}", mib(rss()?));
+            }
+        }
+        let again = self.goods.segment(self.segments + 1, 0, SEGMENT, first);
+        let (_, effects) = self.state.apply(Stamp { index: self.index + 1, now: self.now }, again);
+        let (booked, dead) = (effects.movements.len(), self.state.data().dead.entries().len());
+        println!("  the first {SEGMENT} orders again: {booked} movements, {dead} dead letters");
+        Ok(())
     }
 
     /// Receives units of every SKU at every location, and lets the ids of these movements expire.

@@ -378,7 +378,7 @@ impl State {
             ));
         }
         if let Some(key) = &moved.key {
-            self.data.booked.remove(key);
+            self.data.forget_movement(key);
             if let Some(reference) =
                 moved.reference.as_ref().filter(|_| *kind == MovementKind::Receipt)
             {

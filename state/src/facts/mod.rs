@@ -56,6 +56,8 @@ enum NotApplied {
     Pending(String),
     /// It still waits for a mapping, and is already listed as a dead letter.
     Waits,
+    /// It repeats what the summary of its order stands for.
+    Repeated,
 }
 
 impl NotApplied {
@@ -63,7 +65,7 @@ impl NotApplied {
     fn reason(self) -> Option<String> {
         match self {
             Self::Dead(reason) | Self::Pending(reason) => Some(reason),
-            Self::Waits => None,
+            Self::Waits | Self::Repeated => None,
         }
     }
 }

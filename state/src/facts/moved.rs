@@ -148,7 +148,8 @@ impl State {
 
     /// Returns true if a movement is booked, false if it waits for a mapping, and `None` if it is not known.
     pub(crate) fn told(&self, channel: &str, id: &str) -> Option<bool> {
-        self.data.stock_moves.get(&(channel.into(), id.into())).copied()
+        let known = self.data.stock_moves.get(&(channel.into(), id.into())).copied();
+        known.or_else(|| self.data.summaries.has_reported(channel, id).then_some(true))
     }
 
     /// Remembers the id of a movement that is booked, or that waits for a mapping.
@@ -159,6 +160,7 @@ impl State {
             return;
         }
         let expires = work.stamp.now + limits::ORDER_KEEP_MS;
-        self.data.stock_moves.insert(place, is_booked, expires, limits::MOVED_MAX);
+        let ids_max = self.evicts_at(limits::MOVED_MAX);
+        self.data.stock_moves.insert(place, is_booked, expires, ids_max);
     }
 }

@@ -15,6 +15,10 @@ use crate::versions::Feature;
 /// A line as a fact names it: its id, the listing and the SKU.
 type Named<'a> = (&'a str, Option<&'a str>, Option<&'a str>);
 
+/// The reason of a dead letter about an order whose lines are no longer known.
+const CHANGED_TOO_LATE: &str = "too_old: the order was finished, and only its number is kept; if units came back or were added, \
+    book them by hand";
+
 impl State {
     /// Merges an image of an order.
     pub(super) fn image(
@@ -38,6 +42,8 @@ impl State {
         let Identified { place, displaced } =
             self.identify(numbered, version, traits.unwrap_or(&none), lines);
         work.former_order = (place.1 != order).then(|| (order.into(), place.1.clone()));
+        let ids = lines.iter().map(|line| line.id.as_str());
+        self.data.summaries.give_way(&place, ids, traits.map_or(0, |of| of.placed));
         let named: Vec<Named<'_>> = lines
             .iter()
             .map(|line| (line.id.as_str(), line.listing.as_deref(), line.sku.as_deref()))
@@ -144,6 +150,11 @@ impl State {
         if known.is_none() && version.saturating_add(limits::ORDER_KEEP_MS) < now {
             return Err("too_old: the order may have been forgotten already".into());
         }
+        match self.data.summaries.closed_at(place) {
+            Some(closed) if version <= closed => return Err(NotApplied::Repeated),
+            Some(_) => return Err(CHANGED_TOO_LATE.into()),
+            None => {}
+        }
         let Some(channel) = self.data.channels.get(place.0.as_str()) else {
             return Err("no channel".into());
         };
@@ -159,7 +170,12 @@ impl State {
         }
         for ((id, listing, sku), sold_at) in lines.iter().zip(sold_at) {
             let location = sold_at.as_ref().unwrap_or(&own);
-            let new_line = || OrderLine { location: location.clone(), ..OrderLine::default() };
+            let new_line = || {
+                let line = self.data.summaries.line(place, id).unwrap_or_default();
+                // Images that are older than its summary add no line.
+                known.whole = known.whole.max(line.version);
+                OrderLine { location: location.clone(), ..line }
+            };
             let line = known.lines.entry((*id).to_string()).or_insert_with(new_line);
             // A shipment from another place than that of the line reduces the stock there.
             let is_assigned =

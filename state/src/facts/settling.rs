@@ -226,7 +226,7 @@ impl State {
     }
 
     pub(crate) fn put_order(&mut self, place: OrderPlace, order: &Order) {
-        let packed = Packed::new(order);
+        let (packed, orders_max) = (Packed::new(order), self.evicts_at(limits::ORDERS_MAX));
         let orders = &mut self.data.orders;
         if let Some(known) = orders.get_mut(&place) {
             self.order_index.change(&place, Some(&known.get()), Some(order));
@@ -235,7 +235,7 @@ impl State {
         }
         self.order_index.change(&place, None, Some(order));
         let expires = order.touched + limits::ORDER_KEEP_MS;
-        if let Some((place, gone)) = orders.insert(place, packed, expires, limits::ORDERS_MAX) {
+        if let Some((place, gone)) = orders.insert(place, packed, expires, orders_max) {
             self.forget_order(&place, &gone.get());
         }
     }

@@ -11,13 +11,12 @@ use std::time::Duration;
 use cluster::{ProposeError, codec};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use state::command::Segment;
+use state::Reply;
 use state::origin::Lane;
-use state::{Command, Reply};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
-use crate::inbox::{Inbox, InboxPosition, RecordStore, Written};
+use crate::inbox::{Inbox, InboxPosition, RecordStore};
 use crate::planted::{self, Bug};
 use crate::replica::agreed::ClusterView;
 use window::{ProposalWindow, Proposed};
@@ -49,7 +48,10 @@ pub async fn run<S: RecordStore>(
     loop {
         changed.borrow_and_update();
         let now = Instant::now();
-        let gathers = now < gather_until;
+        let gathers = now < gather_until && submitter.window.is_busy();
+        if !gathers {
+            submitter.window.begin_group();
+        }
         while !gathers && outstanding.len() < outstanding_max.max(1) {
             let Some((place, proposed)) = submitter.next(&inbox, now) else { break };
             let proposal = propose(inbox.clone(), cluster.clone(), place);
@@ -205,8 +207,8 @@ async fn propose<S: RecordStore>(
     cluster: impl ClusterView,
     place: InboxPosition,
 ) -> ProposalResult {
-    let Written { durable_ms, deliveries } = match inbox.read(place) {
-        Ok(Some(read)) => read,
+    let command = match inbox.command(place) {
+        Ok(Some(command)) => command,
         // It was committed in the meantime.
         Ok(None) if inbox.last_agreed(place.lane) >= place.sequence => {
             return ProposalResult::AppliedBefore;
@@ -214,14 +216,7 @@ async fn propose<S: RecordStore>(
         Ok(None) => return ProposalResult::Gap,
         Err(error) => cluster::durable::halt("the inbox cannot be read", &error),
     };
-    let command = Command::Segment(Segment {
-        origin: inbox.origin(),
-        lane: place.lane,
-        sequence: place.sequence,
-        durable_ms,
-        deliveries: deliveries.to_vec(),
-    });
-    match cluster.propose(&command, PROPOSE_TIMEOUT).await {
+    match cluster.propose_encoded(command, PROPOSE_TIMEOUT).await {
         Ok(reply) => match codec::decode(&reply.bytes) {
             Ok(Reply::Applied) => ProposalResult::Applied,
             Ok(Reply::Gap { .. }) if planted::has(Bug::GapIsApplied) => ProposalResult::Applied,

@@ -24,11 +24,17 @@ const TRIP_AGE_MAX: Duration = Duration::from_secs(10);
 const CALM_TRIPS: u64 = 4;
 /// Proposals are gathered into this many groups for each round trip.
 const GROUPS: u32 = 32;
+/// The least time between two groups of a busy inbox. Each group costs a sync of the log and some fifteen wake-ups, on each node.
+const GROUP_TIME_MIN: Duration = Duration::from_millis(4);
+/// An inbox is busy after a group of so many bytes: about ten orders.
+const BUSY_BYTES: u64 = 8 << 10;
 
 /// The window of one inbox.
 pub(super) struct ProposalWindow {
     /// Bytes that wait for a commit.
     outstanding: u64,
+    /// Bytes of the last group of proposals.
+    grouped: u64,
     trip: Option<Trip>,
     /// The size of the window: `QUEUED_BYTES <= bytes <= BYTES_MAX`.
     bytes: u64,
@@ -58,7 +64,14 @@ pub(super) struct Proposed {
 
 impl ProposalWindow {
     pub(super) const fn new() -> Self {
-        Self { outstanding: 0, trip: None, bytes: BYTES_FIRST, paced_until: None, queued_at: None }
+        Self {
+            outstanding: 0,
+            grouped: 0,
+            trip: None,
+            bytes: BYTES_FIRST,
+            paced_until: None,
+            queued_at: None,
+        }
     }
 
     /// Returns true if another segment may be proposed.
@@ -66,9 +79,18 @@ impl ProposalWindow {
         self.outstanding < self.bytes_max() && self.paced_until.is_none_or(|until| until <= now)
     }
 
+    /// Returns true if it pays to gather segments. Otherwise a sale is proposed at once.
+    pub(super) const fn is_busy(&self) -> bool {
+        self.outstanding > 0 || self.grouped >= BUSY_BYTES || self.paced_until.is_some()
+    }
+
+    pub(super) const fn begin_group(&mut self) {
+        self.grouped = 0;
+    }
+
     /// Until when to gather segments after a proposal, so that they are proposed together.
     pub(super) fn gathers_until(&self, now: Instant) -> Instant {
-        (now + self.pause()).max(self.paced_until.unwrap_or(now))
+        (now + self.pause().max(GROUP_TIME_MIN)).max(self.paced_until.unwrap_or(now))
     }
 
     /// The time between two groups of proposals: a small part of the time of a commit. Zero if the trip itself is short.
@@ -81,6 +103,7 @@ impl ProposalWindow {
     /// Records a proposal of `bytes` bytes.
     pub(super) fn propose(&mut self, bytes: u64, now: Instant) -> Proposed {
         self.outstanding += bytes;
+        self.grouped += bytes;
         let is_paced = self.outstanding > QUEUED_BYTES && !self.pause().is_zero();
         self.paced_until = self.trip.filter(|_| is_paced).map(|trip| {
             // A late timer may catch up by two groups.

@@ -1,12 +1,88 @@
 //! The bodies of messages that deliveries publish: JSON, described in `docs/use/messages.md`.
 
-use serde_json::{Map, Value, json};
+use serde::Serialize;
+use serde_json::Value;
 use state::command::{Delivery, Fact};
 use state::limits::MESSAGE_BYTES_MAX;
 use state::order::{LineImage, Removal, RemovalLine};
 
 use super::{DraftMessage, MessageContent};
 use base::clock::rfc3339;
+
+/// Room for the body of an order of one line.
+const USUAL_BYTES: usize = 384;
+
+/// The body of a message. Here and below, the members are in alphabetical order.
+#[derive(Serialize)]
+struct Body<'a> {
+    channel: &'a str,
+    delivery: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lines: Option<Vec<Line<'a>>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    listings: Option<Vec<Listed<'a>>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    order: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    payload: Option<Value>,
+    received_at: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stock: Option<StockEvent<'a>>,
+    topic: &'a str,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    truncated: bool,
+    r#type: &'static str,
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Line<'a> {
+    Ordered {
+        fulfilled: i64,
+        id: &'a str,
+        listing: Option<&'a str>,
+        quantity: i64,
+        returned: i64,
+        sku: Option<&'a str>,
+    },
+    Removed {
+        id: &'a str,
+        line: &'a str,
+        listing: Option<&'a str>,
+        quantity: i64,
+        restock: &'static str,
+        sku: Option<&'a str>,
+    },
+}
+
+#[derive(Serialize)]
+struct Listed<'a> {
+    listing: &'a str,
+    sku: &'a str,
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum StockEvent<'a> {
+    Shown {
+        at: String,
+        listing: &'a str,
+        location: Option<&'a str>,
+        shown: i64,
+        sku: Option<&'a str>,
+    },
+    Moved {
+        at: String,
+        kind: &'static str,
+        listing: Option<&'a str>,
+        location: Option<&'a str>,
+        movement: &'a str,
+        quantity: i64,
+        reference: Option<&'a str>,
+        sku: Option<&'a str>,
+        to_location: Option<&'a str>,
+    },
+}
 
 /// Writes a message. If it does not fit, the payload is left out first, then the lines, and `truncated` says so.
 pub(super) fn write(
@@ -16,79 +92,106 @@ pub(super) fn write(
     room: usize,
 ) -> Vec<u8> {
     let bound = MESSAGE_BYTES_MAX.min(room);
-    let mut fields = Map::new();
-    fields.insert("type".into(), draft.event.name().into());
-    fields.insert("channel".into(), delivery.channel.as_str().into());
-    fields.insert("topic".into(), delivery.topic.as_str().into());
-    fields.insert("delivery".into(), delivery.id.as_str().into());
-    fields.insert("received_at".into(), rfc3339(delivery.received_ms).into());
-    let bare = fields.clone();
-    fields.extend(about(&draft.about));
-    if let Some(raw) = payload {
-        let with = Map::from_iter([("payload".to_string(), parsed(raw))]);
-        let whole = Value::Object(fields.clone().into_iter().chain(with).collect()).to_string();
-        if whole.len() <= bound {
-            return whole.into_bytes();
-        }
-        fields.insert("truncated".into(), true.into());
-    }
-    let facts = Value::Object(fields).to_string();
-    if facts.len() <= bound {
-        return facts.into_bytes();
-    }
-    let mut least = bare;
-    if let MessageContent::Order(order, _) | MessageContent::Refund(order, _) = draft.about {
-        least.insert("order".into(), order.into());
-    }
-    least.insert("truncated".into(), true.into());
-    Value::Object(least).to_string().into_bytes()
-}
-
-fn about(about: &MessageContent<'_>) -> Map<String, Value> {
-    let value = match about {
-        MessageContent::Order(order, lines) => {
-            json!({ "order": order, "lines": lines.iter().map(|line| image(line)).collect::<Vec<_>>() })
-        }
-        MessageContent::Refund(order, lines) => {
-            json!({ "order": order, "lines": lines.iter().map(|line| removed(line)).collect::<Vec<_>>() })
-        }
-        MessageContent::Shown(Fact::Shown { listing, sku, location, quantity, version }) => json!({
-            "stock": { "sku": sku, "listing": listing, "location": location, "shown": quantity,
-                "at": rfc3339(*version) },
-        }),
-        MessageContent::Moved(moved) => json!({
-            "stock": { "sku": moved.sku, "listing": moved.listing, "location": moved.location,
-                "to_location": moved.to_location, "movement": moved.id, "kind": moved.kind.name(),
-                "quantity": moved.quantity, "reference": moved.reference,
-                "at": rfc3339(moved.version) },
-        }),
-        MessageContent::Listed(listed) => {
-            let each =
-                listed.iter().map(|(listing, sku)| json!({ "listing": listing, "sku": sku }));
-            json!({ "listings": each.collect::<Vec<_>>() })
-        }
-        MessageContent::Shown(_) | MessageContent::Nothing => json!({}),
+    let mut body = Body {
+        channel: &delivery.channel,
+        delivery: &delivery.id,
+        lines: None,
+        listings: None,
+        order: None,
+        payload: payload.map(parsed),
+        received_at: rfc3339(delivery.received_ms),
+        stock: None,
+        topic: &delivery.topic,
+        truncated: false,
+        r#type: draft.event.name(),
     };
-    match value {
-        Value::Object(object) => object,
-        _ => Map::new(),
+    body.fill(&draft.about);
+    let mut bytes = body.to_bytes();
+    if bytes.len() > bound && body.payload.take().is_some() {
+        body.truncated = true;
+        bytes = body.to_bytes();
+    }
+    if bytes.len() <= bound {
+        return bytes;
+    }
+    Body { lines: None, listings: None, stock: None, truncated: true, ..body }.to_bytes()
+}
+
+impl<'a> Body<'a> {
+    fn fill(&mut self, about: &'a MessageContent<'a>) {
+        match about {
+            MessageContent::Order(order, lines) => {
+                self.order = Some(order);
+                self.lines = Some(lines.iter().map(|line| ordered(line)).collect());
+            }
+            MessageContent::Refund(order, lines) => {
+                self.order = Some(order);
+                self.lines = Some(lines.iter().map(|line| removed(line)).collect());
+            }
+            MessageContent::Shown(Fact::Shown { listing, sku, location, quantity, version }) => {
+                self.stock = Some(StockEvent::Shown {
+                    at: rfc3339(*version),
+                    listing,
+                    location: location.as_deref(),
+                    shown: *quantity,
+                    sku: sku.as_deref(),
+                });
+            }
+            MessageContent::Moved(moved) => {
+                self.stock = Some(StockEvent::Moved {
+                    at: rfc3339(moved.version),
+                    kind: moved.kind.name(),
+                    listing: moved.listing.as_deref(),
+                    location: moved.location.as_deref(),
+                    movement: &moved.id,
+                    quantity: moved.quantity,
+                    reference: moved.reference.as_deref(),
+                    sku: moved.sku.as_deref(),
+                    to_location: moved.to_location.as_deref(),
+                });
+            }
+            MessageContent::Listed(listed) => {
+                let each = listed.iter().map(|(listing, sku)| Listed { listing, sku });
+                self.listings = Some(each.collect());
+            }
+            MessageContent::Shown(_) | MessageContent::Nothing => {}
+        }
+    }
+
+    fn to_bytes(&self) -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(USUAL_BYTES);
+        // Texts and numbers can always be written to memory.
+        let _ = serde_json::to_writer(&mut bytes, self);
+        bytes
     }
 }
 
-fn image(line: &LineImage) -> Value {
-    json!({ "id": line.id, "sku": line.sku, "listing": line.listing, "quantity": line.quantity,
-        "fulfilled": line.fulfilled, "returned": line.returned })
+fn ordered(line: &LineImage) -> Line<'_> {
+    Line::Ordered {
+        fulfilled: line.fulfilled,
+        id: &line.id,
+        listing: line.listing.as_deref(),
+        quantity: line.quantity,
+        returned: line.returned,
+        sku: line.sku.as_deref(),
+    }
 }
 
-fn removed(line: &RemovalLine) -> Value {
+fn removed(line: &RemovalLine) -> Line<'_> {
     let restock = match line.removal {
         Removal::Cancelled => "cancelled",
         Removal::Returned => "returned",
         Removal::NoRestock => "none",
         Removal::Fulfilled => "fulfilled",
     };
-    json!({ "id": line.id, "line": line.line, "sku": line.sku, "listing": line.listing,
-        "quantity": line.quantity, "restock": restock })
+    Line::Removed {
+        id: &line.id,
+        line: &line.line,
+        listing: line.listing.as_deref(),
+        quantity: line.quantity,
+        restock,
+        sku: line.sku.as_deref(),
+    }
 }
 
 /// A body as JSON if it is JSON, else as text.

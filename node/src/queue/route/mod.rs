@@ -15,7 +15,7 @@ use state::allocation::matches;
 use state::command::{Delivery, Fact, StockMove};
 use state::ledger::MovementKind;
 use state::limits::NAME_LEN_MAX;
-use state::order::{LineImage, Order, Removal, RemovalLine};
+use state::order::{LineImage, Order, OrderPlace, Removal, RemovalLine};
 use state::origin::Lane;
 use state::queue::ask::Publish;
 
@@ -25,8 +25,8 @@ use connectors::key;
 /// Most bytes of all message bodies of one delivery. They share a log entry with it.
 const BODIES_BYTES_MAX: usize = 1 << 20;
 
-/// Looks up an order by channel and id.
-type Known = dyn Fn(&str, &str) -> Option<Order> + Send + Sync;
+/// Looks up an order by its place and the id of one of its lines.
+type Known = dyn Fn(&OrderPlace, &str) -> Option<Order> + Send + Sync;
 
 /// Decides what deliveries publish. Cheap to clone.
 #[derive(Clone)]
@@ -101,12 +101,12 @@ enum MessageContent<'a> {
 }
 
 impl Router {
-    /// Creates the router that the config describes. `known` looks up an order in this node's replica, by channel and
-    /// id.
+    /// Creates the router that the config describes. `known` looks up an order in this node's replica; see
+    /// [`state::Data::recognised_order`].
     #[must_use]
     pub fn new(
         config: &Config,
-        known: impl Fn(&str, &str) -> Option<Order> + Send + Sync + 'static,
+        known: impl Fn(&OrderPlace, &str) -> Option<Order> + Send + Sync + 'static,
     ) -> Self {
         let builtin = config.queue.routes == Builtin::Default;
         Self { routes: config.routes.clone().into(), builtin, known: Arc::new(known) }
@@ -156,7 +156,8 @@ impl Router {
     fn drafts<'a>(&self, delivery: &'a Delivery, raw: &[u8]) -> Vec<DraftMessage<'a>> {
         let mut drafts = Vec::new();
         for (order, (images, removals)) in orders(&delivery.facts) {
-            let known = (self.known)(&delivery.channel, order);
+            let line = images.first().map_or("", |(_, line)| &line.id);
+            let known = (self.known)(&(delivery.channel.as_str().into(), order.into()), line);
             drafts.extend(about_order(order, &images, &removals, known.as_ref(), delivery, raw));
         }
         drafts.extend(delivery.facts.iter().filter_map(about_stock));

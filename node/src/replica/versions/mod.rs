@@ -36,10 +36,10 @@ pub fn check_known(in_use: u32) -> Result<(), String> {
 }
 
 /// The version that all members must know before a command is proposed. It follows from the format of its encoding.
-pub(crate) fn needed_by(command: &Command, encoded: &[u8]) -> u32 {
-    let is_pretended = match command {
-        Command::PutLocations(_) => planted::has(Bug::NextRelease),
-        Command::Segment(segment) => {
+pub(crate) fn needed_by(encoded: &[u8]) -> u32 {
+    let is_pretended = match planted::has(Bug::NextRelease).then(|| codec::decode(encoded)) {
+        Some(Ok(Command::PutLocations(_))) => true,
+        Some(Ok(Command::Segment(segment))) => {
             segment.deliveries.iter().flat_map(|delivery| &delivery.facts).any(pretends_later)
         }
         _ => false,

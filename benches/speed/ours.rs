@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 use testkit::{Cluster, TOKEN};
 use tokio::net::TcpStream;
 
-use super::{BODY_BYTES, Fallible, Queue};
+use crate::Fallible;
+use crate::workers::{BODY_BYTES, Producer, Worker};
 
 /// One connection to one node.
 pub(crate) struct Connection {
@@ -57,7 +58,7 @@ struct Outcome {
     outcome: String,
 }
 
-impl Queue for Connection {
+impl Producer for Connection {
     async fn publish(&mut self, count: usize) -> Fallible<()> {
         // With its quotes, the body is as long as that for Redis.
         let body = format!(r#"{{"body":"{}"}}"#, "x".repeat(BODY_BYTES - 2));
@@ -66,7 +67,9 @@ impl Queue for Connection {
         let published = results.iter().all(|result| result.outcome == "published");
         if published { Ok(()) } else { Err("a message was not published".into()) }
     }
+}
 
+impl Worker for Connection {
     async fn work(&mut self, most: usize) -> Fallible<usize> {
         let leases = self.lease(most).await?;
         if leases.is_empty() { Ok(0) } else { self.ack(leases).await }

@@ -1,22 +1,21 @@
 //! Does the same work with Redis Streams, for comparison: every append is synced before it is answered.
 
 use std::path::Path;
-use std::process::Stdio;
-use std::time::Duration;
+use std::process::Command;
 
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
-use tokio::process::{Child, Command};
-use tokio::time::sleep;
 
-use super::{BODY_BYTES, Fallible, Queue};
+use crate::Fallible;
+use crate::peer::{PeerProcess, patiently};
+use crate::workers::{BODY_BYTES, Producer, Worker};
 
 const STREAM: &str = "bench";
 const GROUP: &str = "default";
 
-/// A Redis server with its data on this machine's disk. The process ends when this is dropped.
+/// A Redis server with its data on this machine's disk.
 pub(crate) struct Server {
-    _process: Child,
+    _process: PeerProcess,
     port: u16,
 }
 
@@ -25,23 +24,13 @@ impl Server {
     pub(crate) async fn start(dir: &Path) -> Fallible<Option<Self>> {
         let port = testkit::ports()[0];
         // Rewrites of the append-only file are off, because they would slow Redis down.
-        let spawned = Command::new("redis-server")
-            .args(["--port", &port.to_string(), "--bind", "127.0.0.1", "--save", ""])
-            .args(["--appendonly", "yes", "--appendfsync", "always"])
-            .args(["--auto-aof-rewrite-percentage", "0", "--dir"])
-            .arg(dir)
-            .stdout(Stdio::null())
-            .kill_on_drop(true)
-            .spawn();
-        let Ok(child) = spawned else { return Ok(None) };
-        let server = Self { _process: child, port };
-        for _ in 0..500 {
-            if TcpStream::connect(("127.0.0.1", port)).await.is_ok() {
-                return Ok(Some(server));
-            }
-            sleep(Duration::from_millis(20)).await;
-        }
-        Err("redis-server does not start".into())
+        let mut command = Command::new("redis-server");
+        command.args(["--port", &port.to_string(), "--bind", "127.0.0.1", "--save", ""]);
+        command.args(["--appendonly", "yes", "--appendfsync", "always"]);
+        command.args(["--auto-aof-rewrite-percentage", "0", "--dir"]).arg(dir);
+        let Some(process) = PeerProcess::start(command) else { return Ok(None) };
+        patiently(async || Ok(TcpStream::connect(("127.0.0.1", port)).await?)).await?;
+        Ok(Some(Self { _process: process, port }))
     }
 
     /// Opens `count` connections to an empty stream.
@@ -65,7 +54,7 @@ pub(crate) struct Connection {
     stream: BufReader<TcpStream>,
 }
 
-impl Queue for Connection {
+impl Producer for Connection {
     async fn publish(&mut self, count: usize) -> Fallible<()> {
         let body = "x".repeat(BODY_BYTES);
         let one = written(&["XADD", STREAM, "*", "body", &body]);
@@ -75,7 +64,9 @@ impl Queue for Connection {
         }
         Ok(())
     }
+}
 
+impl Worker for Connection {
     async fn work(&mut self, most: usize) -> Fallible<usize> {
         let most = most.to_string();
         let group = ["XREADGROUP", "GROUP", GROUP, "w", "COUNT", &most, "STREAMS", STREAM, ">"];
