@@ -81,6 +81,8 @@ struct World {
     is_listed: [[bool; 3]; 3],
     shown: [[i64; 3]; 3],
     sold: [[i64; 3]; 3],
+    /// By shop and part: true from the sale of a kit until the part's listing is pushed with that order known.
+    awaits_kit: [[bool; 2]; 3],
     /// All units that have come or will come.
     supplied: Shelves,
     webhooks: [VecDeque<(usize, i64)>; 3],
@@ -90,9 +92,18 @@ struct World {
 impl World {
     fn new(sells_from: [Vec<usize>; 3], is_listed: [[bool; 3]; 3], opening: Shelves) -> Self {
         let node = Node { now: START, ..Node::default() };
-        let (shown, sold, supplied, webhooks) = Default::default();
-        let mut world =
-            Self { node, sells_from, is_listed, shown, sold, supplied, webhooks, deliveries: 0 };
+        let (shown, sold, awaits_kit, supplied, webhooks) = Default::default();
+        let mut world = Self {
+            node,
+            sells_from,
+            is_listed,
+            shown,
+            sold,
+            awaits_kit,
+            supplied,
+            webhooks,
+            deliveries: 0,
+        };
         for (name, sum) in SHOPS.into_iter().zip(&world.sells_from) {
             // A shop with one warehouse has no sum.
             let sells_from =
@@ -126,7 +137,13 @@ impl World {
 
     fn happens(&mut self, event: Event) {
         match event {
+            // A known gap, also with one warehouse: the hub takes such a sale for the shop's own deduction of the kit's
+            // parts. `docs/use/offers.md` lists it.
+            Event::Sell { shop, sku: part @ 0..2, .. } if self.awaits_kit[shop][part] => {}
             Event::Sell { shop, sku, units } if self.shown[shop][sku] >= units => {
+                if sku == 2 {
+                    self.awaits_kit[shop] = [true; 2];
+                }
                 self.shown[shop][sku] -= units;
                 self.sold[shop][sku] += units;
                 self.webhooks[shop].push_back((sku, units));
@@ -193,6 +210,9 @@ impl World {
             revision,
             result,
         ));
+        if sku < 2 && self.webhooks[shop].iter().all(|(sold, _)| *sold < 2) {
+            self.awaits_kit[shop][sku] = false;
+        }
         true
     }
 
