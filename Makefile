@@ -55,7 +55,7 @@ fix: ## formats, and applies what clippy can mend
 	$(CARGO) fmt --all
 	$(CARGO) fmt $(FUZZ)
 
-bench: ## webhooks and topics in five minutes, beside a bare server, and beside redis-server, nats-server and etcd where they are installed
+bench: ## webhooks and topics, beside a bare server, and beside redis-server, nats-server and etcd where they are installed
 	$(CARGO) bench --locked --bench speed
 
 bench-paths: ## reservations, parsing, deep topics, and the time until a sale is on another channel

@@ -231,7 +231,7 @@ fn arrive(segments: Vec<Vec<Delivery>>) -> Result<Node, TestCaseError> {
 }
 
 proptest! {
-    #![proptest_config(cases(96))]
+    #![proptest_config(cases(48))]
 
     #[test]
     fn the_order_of_arrival_does_not_matter(

@@ -63,7 +63,9 @@ fn held_and_restocked_units_are_not_sold_twice() {
 // Marketplaces sell from some of three warehouses, and ahead of goods that come short or to another warehouse.
 #[test]
 fn shops_show_their_warehouses_and_the_goods_on_their_way() {
-    let (is_reached, said) =
-        sim("--offers --seed 1 --minutes 3 --sales 1 --faults none --warehouses --preorders");
-    assert!(is_reached, "{said}");
+    for rows in ["--modes shared", "--modes split --preorders"] {
+        let options = "--offers --seed 1 --minutes 3 --sales 1 --faults none --no-yardstick";
+        let (is_reached, said) = sim(&format!("{options} --warehouses {rows}"));
+        assert!(is_reached, "{said}");
+    }
 }

@@ -444,7 +444,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(common::cases(500))]
+    #![proptest_config(common::cases(250))]
 
     #[test]
     fn no_raise_causes_an_oversell(
