@@ -50,7 +50,7 @@ fn main() -> Fallible<()> {
     let runtime = tokio::runtime::Runtime::new()?;
     if let Some(at) = arguments.iter().position(|argument| argument == "--build") {
         let config = Path::new(arguments.get(at + 1).ok_or("--build names no file")?);
-        return runtime.block_on(build(config, Goods { skus: size }));
+        return runtime.block_on(build(config, Goods { skus: size, is_shipped: false }));
     }
     println!("{size} SKUs in {} locations each, {size} orders, {size} keys", LOCATIONS.len());
     let dir = tempfile::tempdir()?;
