@@ -1,4 +1,4 @@
-//! LogEntryForm points for fuzz targets that feed arbitrary bytes to the decoders of disk and peer data. Such bytes must
+//! Entry points for fuzz targets that feed arbitrary bytes to the decoders of disk and peer data. Such bytes must
 //! give an error, or a value that survives encoding and decoding. Built only with the feature `fuzzing`.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -87,7 +87,7 @@ fn members(header: &SnapshotHeader) {
     assert_eq!(read.ok(), Some(stored), "a membership is read as another");
 }
 
-/// Decodes arbitrary bytes as a log record, as the header of a snapshot, and as chunks of a value.
+/// Decodes arbitrary bytes as a log record, as the header of a snapshot, as chunks of a value, and as a journal's file.
 ///
 /// # Panics
 /// If a node would panic, or would take the data for something other than what was stored.
@@ -105,6 +105,7 @@ pub fn stored(bytes: &[u8]) {
         assert_eq!(decode_entry(&again).ok(), Some(entry), "an entry is read as another");
     }
     chunks(bytes);
+    crate::durable::journal::read_any(bytes);
 }
 
 /// Splits and joins a value in chunks. The first byte gives the largest size of a record.

@@ -32,7 +32,7 @@
 //!
 //! ```text
 //!  propose ─▶ route ─▶ leader: stamp, batch ─▶ openraft ─▶ log ─▶ tail (memory) ─▶ transport::append ─▶ peers
-//!              │ not the leader                  │          └───▶ writer thread ─▶ durable: sled
+//!              │ not the leader                  │          └───▶ writer thread ─▶ durable::journal
 //!              └─▶ transport::mux ─▶ the leader  │                 one flush for all that waits
 //!                                                ▼ committed
 //!                               machine::adapter ─▶ StateMachine::apply ─▶ replies, barriers
@@ -43,7 +43,7 @@
 //! | --- | --- |
 //! | what "durable" means | `durable` |
 //! | how values are encoded | `codec`; the shapes themselves are in `form` (disk) and `transport::message` (peers) |
-//! | the log, what is kept of it in memory | `log` |
+//! | the log, what is kept of it in memory | `log`; its files: `durable::journal` |
 //! | whom a node helps to lead that lost its log | `log::recovery` |
 //! | when the log is purged | `purge` |
 //! | how snapshots lie on disk | `machine::files` |
@@ -60,6 +60,9 @@
 //! *Why a thread for the log, and not a flush in each append?* A flush costs the same for one entry as for a
 //! thousand. Entries that arrive during a flush form the next batch. Meanwhile they are already on their way to the
 //! followers, who flush at the same time.
+//!
+//! *Why a journal of our own?* sled writes each entry several times, and hands each flush to another thread. A library for logs
+//! would put its layout among the formats that every later release must read, and `raft-log` has not reached a stable one.
 //!
 //! *Why snapshots as files, when there is a database?* The database handles hundreds of megabytes badly. A file is
 //! written once, synced, renamed, and read from start to end.

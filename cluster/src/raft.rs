@@ -20,7 +20,7 @@ use crate::config::{COMMAND_BYTES_MAX, ClusterConfig, PeerTls};
 use crate::election;
 use crate::error::{ChangeError, InitError, NodeStartError, ProposeError, RestoreError};
 use crate::leader::Leader;
-use crate::log::{Closed, RaftLog, Recovery};
+use crate::log::{Closed, LogMover, RaftLog, Recovery};
 use crate::machine::StateMachine;
 use crate::machine::adapter::{AppliedProgress, RaftAdapter};
 use crate::machine::files::Files;
@@ -64,6 +64,7 @@ struct RaftInner {
     closed: Mutex<Option<Closed>>,
     installer: Installer,
     recovery: Recovery,
+    mover: LogMover,
     outcasts: Outcasts,
     config: ClusterConfig,
     tls: Option<Tls>,
@@ -121,7 +122,7 @@ impl Raft {
         let installer = Installer::new(machine, Arc::clone(&transfer), Arc::clone(&files));
         let stop = CancellationToken::new();
         let peers = Arc::new(peers(&config, tls.clone(), &stop));
-        let (holds, recovery) = (LogHolds::default(), log.recovery());
+        let (holds, recovery, mover) = (LogHolds::default(), log.recovery(), log.mover());
         let factory =
             Factory::new(&config, Arc::clone(&peers), transfer, holds.clone(), recovery.clone());
         let core = Core::build(id, raft_config, factory, log, adapter)
@@ -168,6 +169,7 @@ impl Raft {
             closed: Mutex::new(Some(closed)),
             installer,
             recovery,
+            mover,
             outcasts,
             config,
             tls,
@@ -406,6 +408,12 @@ impl Raft {
     fn founder(&self) -> Founder<'_> {
         let RaftInner { config, core, installer, recovery, view, .. } = &*self.0;
         Founder { config, core, installer, recovery, peers: &view.peers }
+    }
+
+    /// Moves the log from sled to append-only files, unless it is there. Release 0.2 cannot read these. After an error, the log
+    /// goes on where it was.
+    pub async fn move_log_to_files(&self) -> io::Result<()> {
+        self.0.mover.run().await
     }
 
     /// Stops the node: accepts no more calls and ends those in progress. Returns once everything that was reported as

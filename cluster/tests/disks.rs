@@ -73,7 +73,7 @@ async fn a_failed_write_or_sync_ends_the_node_and_loses_nothing() {
         lead(&nodes, leads).await;
         let skip = u32::try_from(dice.roll(40)).unwrap();
         // Fail only once, so that a node that wrongly tries again would succeed.
-        let plan = Plan { calls, how, skip, times: 1, delay_ms: 0, path: "/log/db" };
+        let plan = Plan { calls, how, skip, times: 1, delay_ms: 0, path: "/log/journal/" };
         plans = format!("{plans} {leads}:{plan:?}");
         let stop = Arc::new(AtomicBool::new(false));
         let clients: Vec<_> =
@@ -130,7 +130,7 @@ async fn a_slow_disk_delays_its_own_node_and_no_other() {
     let (nodes, other) = two_and_one(&seats, &root).await;
     let slow = |delay: Duration| {
         let delay_ms = u32::try_from(delay.as_millis()).unwrap();
-        Plan { calls: SYNC, how: 0, skip: 0, times: 0, delay_ms, path: "/log/db" }
+        Plan { calls: SYNC, how: 0, skip: 0, times: 0, delay_ms, path: "/log/journal/" }
     };
     let every_one_late = VERY_LATE * u32::try_from(PROPOSALS).unwrap();
 
@@ -187,7 +187,7 @@ async fn a_snapshot_installed_on_a_failing_disk_leaves_the_old_state() {
     for (calls, how, path) in [
         (WRITE, TEAR, "/snapshots"),
         (SYNC, LOSE, "/snapshots"),
-        (WRITE, FAIL, "/log/db"),
+        (WRITE, FAIL, "/log/journal/"),
         (SYNC, FAIL, "/snapshots"),
     ] {
         round += 1;

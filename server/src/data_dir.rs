@@ -9,7 +9,7 @@ use cluster::durable;
 use config::Config;
 use node::credentials::ClusterKeys;
 use node::inbox::Inbox;
-use node::replica::agreed::ClusterView;
+use node::replica::agreed::{ClusterMember, ClusterView as _};
 use node::replica::versions;
 use serde::{Deserialize, Serialize};
 use state::versions::FIRST;
@@ -87,9 +87,9 @@ impl DataDir {
         ClusterKeys::open(&self.dir).map(Arc::new).map_err(failed)
     }
 
-    /// Lets the inbox take data of the version that the cluster uses, once the file names that version. Returns when
-    /// it is the latest one that this node knows.
-    pub(super) async fn follow_version(mut self, cluster: impl ClusterView, inbox: Inbox) {
+    /// Lets the inbox take data of the version that the cluster uses, once the file names that version. When it is the
+    /// latest one that this node knows, moves the log to its files and returns.
+    pub(super) async fn follow_version(mut self, cluster: ClusterMember, inbox: Inbox) {
         let mut changed = cluster.watch();
         loop {
             changed.borrow_and_update();
@@ -106,8 +106,13 @@ impl DataDir {
             }
             inbox.use_version(in_use);
             if in_use >= versions::known() || changed.changed().await.is_err() {
-                return;
+                break;
             }
+        }
+        if self.version > FIRST
+            && let Err(error) = cluster.raft.move_log_to_files().await
+        {
+            tracing::warn!(%error, "the log stays in its former, slower store until the next start");
         }
     }
 

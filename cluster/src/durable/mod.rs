@@ -1,5 +1,5 @@
 //! Stores small records on disk, and holds the one function that defines "durable". This is the only file that names
-//! sled.
+//! sled. The Raft log has files of its own: see `journal`.
 //!
 //! Four faults of sled 0.34 shape this module. Each was found by cutting the power of a file system:
 //!
@@ -23,6 +23,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
 pub(crate) mod chunk;
+pub(crate) mod journal;
 
 const CACHE_BYTES: u64 = 32 * 1024 * 1024;
 const CLOSING_WAIT: Duration = Duration::from_millis(5);
@@ -107,7 +108,12 @@ pub struct WriteBatch(BTreeMap<Vec<u8>, Option<Vec<u8>>>);
 impl WriteBatch {
     /// Stores `value` under `key`, and replaces any older value.
     pub fn put(&mut self, key: &[u8], value: &[u8]) {
-        self.0.insert(key.to_vec(), Some(value.to_vec()));
+        self.insert(key.to_vec(), value.to_vec());
+    }
+
+    /// Like [`put`](Self::put), without a copy.
+    pub fn insert(&mut self, key: Vec<u8>, value: Vec<u8>) {
+        self.0.insert(key, Some(value));
     }
 
     /// Removes `key` and its whole value. The key need not exist.
@@ -142,6 +148,18 @@ impl IntoIterator for WriteBatch {
 /// that writes, so it must not wait.
 #[derive(Clone)]
 pub struct SyncObserver(pub Arc<dyn Fn(Option<Duration>) + Send + Sync>);
+
+impl SyncObserver {
+    /// Runs a sync, and tells the observer if there is one.
+    pub(crate) fn around<T>(observer: Option<&Self>, sync: impl FnOnce() -> T) -> T {
+        let observe = |took| observer.map(|Self(observer)| observer(took));
+        let began = Instant::now();
+        observe(None);
+        let synced = sync();
+        observe(Some(began.elapsed()));
+        synced
+    }
+}
 
 impl fmt::Debug for SyncObserver {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -180,20 +198,7 @@ impl Db {
     /// Damage is never repaired by guessing.
     pub fn open(dir: &Path, records: RecordSize) -> Result<Self, DbError> {
         let failed = |what| move |source| DbError::io(what, dir, source);
-        create_dir(dir).map_err(failed("cannot create"))?;
-        let lock = File::options()
-            .create(true)
-            .truncate(false)
-            .write(true)
-            .open(dir.join("lock"))
-            .map_err(failed("cannot write to"))?;
-        match lock.try_lock() {
-            Ok(()) => {}
-            Err(TryLockError::WouldBlock) => return Err(DbError::Locked(dir.to_owned())),
-            Err(TryLockError::Error(source)) => {
-                return Err(DbError::io("cannot lock", dir, source));
-            }
-        }
+        let lock = lock(dir, "lock")?;
         remove_unfinished_settings(dir).map_err(failed("cannot write to"))?;
         let tree = open_tree(dir, records)?;
         let file = File::open(dir.join("db")).map_err(failed("cannot open"))?;
@@ -249,25 +254,18 @@ impl Db {
     /// After an error, do not call it again and hope for success: the kernel may have dropped the pages that it could
     /// not write. See [`halt`].
     pub fn make_durable(&self) -> Result<(), DbError> {
-        let observe = |took| self.0.on_sync.get().map(|SyncObserver(observer)| observer(took));
-        let began = Instant::now();
-        observe(None);
-        let synced = self.sync();
-        observe(Some(began.elapsed()));
-        synced
+        SyncObserver::around(self.0.on_sync.get(), || self.sync())
     }
 
     fn sync(&self) -> Result<(), DbError> {
         self.0.unsynced.store(0, Ordering::Relaxed);
         #[allow(clippy::disallowed_methods, reason = "this is the function that does it right")]
         self.0.tree.flush().map_err(self.failed("cannot flush"))?;
+        sync_data(&self.0.file)
+            .map_err(|source| DbError::io("cannot sync", &self.0.dir, source))?;
         if cfg!(debug_assertions) && SKIPS_FDATASYNC.load(Ordering::SeqCst) {
             return Ok(());
         }
-        self.0
-            .file
-            .sync_data()
-            .map_err(|source| DbError::io("cannot sync", &self.0.dir, source))?;
         self.sync_dir_if_changed()
             .map_err(|source| DbError::io("cannot sync the directory", &self.0.dir, source))
     }
@@ -419,7 +417,7 @@ impl Iterator for DbEntries {
 }
 
 impl DbError {
-    fn io(what: &'static str, dir: &Path, source: io::Error) -> Self {
+    pub(crate) fn io(what: &'static str, dir: &Path, source: io::Error) -> Self {
         match source.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Self::Full(dir.to_owned()),
             _ => Self::Io { what, dir: dir.to_owned(), source },
@@ -435,6 +433,27 @@ impl DbError {
             error => Self::io(what, dir, io::Error::other(error.to_string())),
         }
     }
+}
+
+/// Creates a directory if necessary, and locks a file in it against other processes.
+pub(crate) fn lock(dir: &Path, name: &str) -> Result<File, DbError> {
+    let failed = |what| move |source| DbError::io(what, dir, source);
+    create_dir(dir).map_err(failed("cannot create"))?;
+    let file = File::options().create(true).truncate(false).write(true).open(dir.join(name));
+    let file = file.map_err(failed("cannot write to"))?;
+    match file.try_lock() {
+        Ok(()) => Ok(file),
+        Err(TryLockError::WouldBlock) => Err(DbError::Locked(dir.to_owned())),
+        Err(TryLockError::Error(source)) => Err(DbError::io("cannot lock", dir, source)),
+    }
+}
+
+/// Makes the bytes of a file durable.
+fn sync_data(file: &File) -> io::Result<()> {
+    if cfg!(debug_assertions) && SKIPS_FDATASYNC.load(Ordering::SeqCst) {
+        return Ok(());
+    }
+    file.sync_data()
 }
 
 /// Opens sled itself. After the last [`Db`] of this process was dropped, sled's threads may hold its file for a

@@ -7,6 +7,7 @@
 //! The vote, the purge and commit positions, the node's id and what the node knows of the time before its log have
 //! keys of their own, apart from the entries. So a purge cannot remove anything that Raft needs to start.
 
+mod disk;
 mod recovery;
 mod store;
 #[cfg(test)]
@@ -23,11 +24,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak, mpsc};
 use tokio::sync::oneshot;
 
 use crate::codec;
-use crate::durable::{self, Db, RecordSize, SyncObserver};
+use crate::durable::{self, SyncObserver};
 use crate::error::NodeStartError;
 use crate::form;
 use crate::types;
 
+use disk::LogDisk;
 use recovery::TimeBeforeLog;
 use tail::Tail;
 use writer::{LogWriter, Write};
@@ -43,7 +45,7 @@ pub(crate) struct RaftLog(Arc<LogShared>);
 
 #[derive(Debug)]
 struct LogShared {
-    db: Db,
+    db: LogDisk,
     state: Arc<Mutex<LogState>>,
     writes: mpsc::Sender<Write>,
 }
@@ -70,7 +72,7 @@ pub(crate) struct Closed {
 impl RaftLog {
     /// Opens the log of node `id`. Fails if the directory belongs to another node.
     pub(crate) fn open(dir: &Path, id: u64) -> Result<(Self, Closed), NodeStartError> {
-        let db = Db::open(dir, RecordSize::Medium)?;
+        let db = LogDisk::open(dir)?;
         match read::<u64>(&db, key::NODE)? {
             Some(found) if found != id => {
                 return Err(NodeStartError::OtherNode { dir: dir.to_owned(), found, wanted: id });
@@ -95,7 +97,7 @@ impl RaftLog {
         Ok((Self(shared), closed))
     }
 
-    /// See [`Db::observe_syncs`].
+    /// See [`durable::Db::observe_syncs`].
     pub(crate) fn observe_syncs(&self, observer: SyncObserver) {
         self.0.db.observe_syncs(observer);
     }
@@ -115,7 +117,8 @@ impl RaftLog {
         }
         let mut entries = Vec::new();
         let mut bytes = 0;
-        for entry in self.0.db.range(&key::entry(from), &key::entry(to.min(tail_first))) {
+        let end = key::entry(to.min(tail_first));
+        for entry in self.0.db.range(&key::entry(from), &end) {
             let (_, value) = entry.map_err(io::Error::other)?;
             bytes += value.len();
             if bytes > bytes_max && !entries.is_empty() {
@@ -145,12 +148,30 @@ impl RaftLog {
         Recovery(Arc::downgrade(&self.0))
     }
 
+    pub(crate) fn mover(&self) -> LogMover {
+        LogMover(Arc::downgrade(&self.0))
+    }
+
     fn state(&self) -> MutexGuard<'_, LogState> {
         lock(&self.0.state)
     }
 
     fn send(&self, write: Write) -> io::Result<()> {
         self.0.writes.send(write).map_err(|_| io::Error::other("the log's writer has ended"))
+    }
+}
+
+/// Moves a log to files of its own. Cheap to clone, and does not keep the log open.
+#[derive(Debug, Clone)]
+pub(crate) struct LogMover(Weak<LogShared>);
+
+impl LogMover {
+    /// Returns once the log is in its files. Nothing is appended meanwhile.
+    pub(crate) async fn run(&self) -> io::Result<()> {
+        let (done, moved) = oneshot::channel();
+        let log = self.0.upgrade().ok_or_else(|| io::Error::other("the log is closed"))?;
+        RaftLog(log).send(Write::Move(done))?;
+        moved.await.map_err(io::Error::other)?.map_err(io::Error::other)
     }
 }
 
@@ -165,7 +186,7 @@ impl Closed {
 }
 
 impl LogState {
-    fn load(db: &Db) -> Result<Self, NodeStartError> {
+    fn load(db: &LogDisk) -> Result<Self, NodeStartError> {
         let vote: Option<form::Vote> = read(db, key::VOTE)?;
         let committed: Option<form::LogId> = read(db, key::COMMITTED)?;
         let purged: Option<form::LogId> = read(db, key::PURGED)?;
@@ -197,7 +218,7 @@ impl LogState {
 /// Reads all entries and returns the id of the last. An entry that is damaged or missing would otherwise be found
 /// only when it is applied or sent, when other nodes already rely on this one.
 fn last_entry(
-    db: &Db,
+    db: &LogDisk,
     purged: Option<types::LogId>,
 ) -> Result<Option<types::LogId>, NodeStartError> {
     let mut last = purged;
@@ -229,7 +250,10 @@ fn next(id: Option<types::LogId>) -> u64 {
     id.map_or(0, |id| id.index + 1)
 }
 
-fn read<T: serde::de::DeserializeOwned>(db: &Db, key: &[u8]) -> Result<Option<T>, NodeStartError> {
+fn read<T: serde::de::DeserializeOwned>(
+    db: &LogDisk,
+    key: &[u8],
+) -> Result<Option<T>, NodeStartError> {
     let Some(bytes) = db.get(key)? else { return Ok(None) };
     let named = |error| NodeStartError::Log(format!("{}: {error}", String::from_utf8_lossy(key)));
     codec::decode(&bytes).map(Some).map_err(named)
@@ -240,7 +264,7 @@ pub(crate) fn decode_entry(bytes: &[u8]) -> io::Result<types::Entry> {
     entry.into_raft().map_err(io::Error::other)
 }
 
-fn first_index(db: &Db) -> Result<Option<u64>, durable::DbError> {
+fn first_index(db: &LogDisk) -> Result<Option<u64>, durable::DbError> {
     let first = db.range(&key::entry(0), key::ENTRIES_END).next().transpose()?;
     Ok(first.and_then(|(key, _)| key::index(&key)))
 }

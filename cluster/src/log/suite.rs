@@ -50,7 +50,9 @@ impl SnapshotTransfer for Nothing {
     }
 }
 
-struct SuiteBuilder;
+struct SuiteBuilder {
+    has_files: bool,
+}
 
 impl StoreBuilder<TypeConfig, RaftLog, RaftAdapter, TempDir> for SuiteBuilder {
     async fn build(
@@ -58,6 +60,9 @@ impl StoreBuilder<TypeConfig, RaftLog, RaftAdapter, TempDir> for SuiteBuilder {
     ) -> Result<(TempDir, RaftLog, RaftAdapter), openraft::StorageError<TypeConfig>> {
         let dir = tempfile::tempdir().unwrap();
         let (log, _) = RaftLog::open(&dir.path().join("log"), 1).unwrap();
+        if self.has_files {
+            log.mover().run().await.unwrap();
+        }
         let files = Arc::new(Files::open(&dir.path().join("snapshots")).unwrap());
         let (progress, _) = watch::channel(crate::machine::adapter::AppliedProgress::default());
         let adapter = RaftAdapter::new(Arc::new(RwLock::new(Nothing)), files, progress);
@@ -69,7 +74,9 @@ impl StoreBuilder<TypeConfig, RaftLog, RaftAdapter, TempDir> for SuiteBuilder {
 // long after the faulty call.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_suite_of_openraft_passes() {
-    Suite::test_all(SuiteBuilder).await.unwrap();
+    for has_files in [false, true] {
+        Suite::test_all(SuiteBuilder { has_files }).await.unwrap();
+    }
 }
 
 // A node that starts in another node's directory would vote in that node's name.

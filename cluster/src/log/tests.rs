@@ -21,7 +21,9 @@ async fn reopen(dir: &Path, open: Option<(RaftLog, Closed)>) -> (RaftLog, Closed
     if let Some((log, closed)) = open {
         close(log, closed).await;
     }
-    RaftLog::open(dir, 1).unwrap()
+    let (log, closed) = RaftLog::open(dir, 1).unwrap();
+    log.mover().run().await.unwrap();
+    (log, closed)
 }
 
 /// Waits until the log is closed. A thread that still writes would end the process when its directory is removed.
@@ -56,7 +58,6 @@ async fn a_restart_finds_vote_marks_and_entries() {
     assert_eq!(indexes(&mut log, 0, 253).await, [(1, 251), (1, 252)]);
     assert_eq!(indexes(&mut log, 290, 999).await.first(), Some(&(1, 290)));
     assert_eq!(indexes(&mut log, 291, 999).await.len(), 5);
-    assert!(log.0.db.blobs_empty());
 
     // Read entries from disk and from memory in one call.
     log.blocking_append([entry(2, 296, 1)]).await.unwrap();
@@ -69,6 +70,35 @@ async fn a_restart_finds_vote_marks_and_entries() {
     let (mut log, closed) = reopen(dir.path(), Some((log, closed))).await;
     assert_eq!(indexes(&mut log, 0, 9_999).await, [(4, 1_001)]);
     close(log, closed).await;
+}
+
+// An upgraded node must keep its vote and its entries, whenever it is killed during the move.
+#[tokio::test]
+async fn a_log_in_sled_moves_to_files_whole() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut log, closed) = RaftLog::open(dir.path(), 1).unwrap();
+    log.save_vote(&Vote::new_committed(3, 2)).await.unwrap();
+    let entries: Vec<_> = (0..30).map(|index| entry(1, index, 40_000)).collect();
+    log.blocking_append(entries.clone()).await.unwrap();
+    // A file in the place of the new directory stands for a full disk.
+    std::fs::write(dir.path().join("unfinished"), "").unwrap();
+    log.mover().run().await.unwrap_err();
+    log.purge(id(1, 9)).await.unwrap();
+    close(log, closed).await;
+    std::fs::remove_file(dir.path().join("unfinished")).unwrap();
+    std::fs::create_dir(dir.path().join("unfinished")).unwrap();
+    std::fs::write(dir.path().join("unfinished/000000000000.frames"), "half").unwrap();
+
+    let mut open = reopen(dir.path(), None).await;
+    for _ in 0..2 {
+        assert_eq!(open.0.read_vote().await.unwrap(), Some(Vote::new_committed(3, 2)));
+        assert!(open.0.try_get_log_entries(0..99).await.unwrap() == entries[10..]);
+        assert!(!dir.path().join("db").exists());
+        // A kill leaves sled's files behind the rename.
+        std::fs::write(dir.path().join("db"), "old").unwrap();
+        open = reopen(dir.path(), Some(open)).await;
+    }
+    close(open.0, open.1).await;
 }
 
 // A follower that is far behind, or a node that starts, must not receive the whole log at once.

@@ -9,10 +9,11 @@ use std::time::Duration;
 use openraft::storage::IOFlushed;
 use tokio::sync::oneshot;
 
+use super::disk::LogDisk;
 use super::recovery::TimeBeforeLog;
 use super::{LogState, first_index, key, lock};
 use crate::codec;
-use crate::durable::{self, Db, WriteBatch};
+use crate::durable::{self, DbError, WriteBatch};
 use crate::form;
 use crate::types::{Entry, TypeConfig};
 
@@ -31,10 +32,11 @@ pub(super) enum Write {
     Before(TimeBeforeLog),
     Truncate { from: u64, to: u64 },
     Purge(form::LogId),
+    Move(oneshot::Sender<Result<(), DbError>>),
 }
 
 pub(super) struct LogWriter {
-    db: Db,
+    db: LogDisk,
     state: Arc<Mutex<LogState>>,
     /// The last purged entry. `None` once no purged entry is left on disk.
     purged: Option<u64>,
@@ -46,6 +48,7 @@ struct FlushRound {
     batch: WriteBatch,
     appended: Vec<IOFlushed<TypeConfig>>,
     voted: Vec<oneshot::Sender<()>>,
+    moved: Vec<oneshot::Sender<Result<(), DbError>>>,
     /// True if the round changes the record about the time before the log. That record must be durable even if no
     /// other write follows.
     learned: bool,
@@ -54,7 +57,7 @@ struct FlushRound {
 }
 
 impl LogWriter {
-    pub(super) fn new(db: Db, state: Arc<Mutex<LogState>>, purged: Option<u64>) -> Self {
+    pub(super) fn new(db: LogDisk, state: Arc<Mutex<LogState>>, purged: Option<u64>) -> Self {
         Self { db, state, purged }
     }
 
@@ -75,7 +78,7 @@ impl LogWriter {
         std::thread::Builder::new().name("raft-log".to_owned()).spawn(run).map(drop)
     }
 
-    fn run(&mut self, calls: &Receiver<Write>) -> Result<(), durable::DbError> {
+    fn run(&mut self, calls: &Receiver<Write>) -> Result<(), DbError> {
         loop {
             let leftover = self.leftover()?;
             let first = if self.purged.is_some() {
@@ -96,13 +99,17 @@ impl LogWriter {
             for index in leftover {
                 round.batch.remove(&key::entry(index));
             }
+            let moved = std::mem::take(&mut round.moved);
             self.finish(round)?;
+            for done in moved {
+                let _ = done.send(self.db.move_to_files());
+            }
         }
     }
 
     /// The next purged entries that are still on disk. The search starts at the first entry on disk, because a log
     /// begins after its snapshot, at any index.
-    fn leftover(&mut self) -> Result<Range<u64>, durable::DbError> {
+    fn leftover(&mut self) -> Result<Range<u64>, DbError> {
         let Some(last) = self.purged else { return Ok(0..0) };
         let first = first_index(&self.db)?.filter(|first| *first <= last);
         self.purged = first.and(self.purged);
@@ -115,7 +122,7 @@ impl LogWriter {
                 for entry in entries {
                     let index = entry.log_id.index;
                     let value = codec::encode(&form::LogEntryForm::from(entry));
-                    round.batch.put(&key::entry(index), &value);
+                    round.batch.insert(key::entry(index).to_vec(), value);
                     round.written = Some((epoch, index + 1));
                 }
                 round.appended.push(done);
@@ -140,10 +147,11 @@ impl LogWriter {
                 round.batch.put(key::PURGED, &codec::encode(&to));
                 self.purged = Some(to.index);
             }
+            Write::Move(done) => round.moved.push(done),
         }
     }
 
-    fn finish(&self, round: FlushRound) -> Result<(), durable::DbError> {
+    fn finish(&self, round: FlushRound) -> Result<(), DbError> {
         if !round.batch.is_empty() {
             self.db.write(round.batch)?;
         }

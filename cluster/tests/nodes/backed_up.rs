@@ -49,7 +49,7 @@ async fn a_cluster_that_is_lost_comes_back_as_its_backup_has_it() {
         stopped.push(node.stop().await);
     }
 
-    let first = empty(&stopped[0]).await;
+    let first = empty(&Seat { has_files: false, ..stopped[0].clone() }).await;
     for damage in [0, 20, bytes.len() / 2, bytes.len() - 1] {
         let mut damaged = bytes.clone();
         damaged[damage] ^= 1;

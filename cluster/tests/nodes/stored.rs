@@ -27,7 +27,7 @@ fn raw(seat: &Seat) -> sled::Db {
 /// several chunks.
 async fn used(root: &Root) -> Seat {
     let mut seat = Seat::new(1, root.path());
-    (seat.snapshot_every, seat.keep_log) = (30, 10);
+    (seat.snapshot_every, seat.keep_log, seat.has_files) = (30, 10, false);
     let nodes = found(std::slice::from_ref(&seat)).await;
     for id in 0..75 {
         let bytes = if id % 9 == 0 { 70_000 } else { 10 };
