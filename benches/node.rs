@@ -2,7 +2,8 @@
 //!
 //! 1. How soon is the node ready after a restart, and how much memory does it use then?
 //! 2. How long do webhooks and commits wait while the node writes a snapshot?
-//! 3. How long do they wait while another node catches up by snapshot?
+//! 3. How much more processor time does a webhook take than on a small node?
+//! 4. How long do clients wait while another node catches up by snapshot?
 //!
 //! Run it with `make bench-scale`. A number as argument sets how many orders the state has, and how many SKUs in each
 //! of four locations. The state is made by commands through the node's own log, so its history has the real length.
@@ -31,6 +32,9 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 const SIZE: u64 = 20_000;
+/// The SKUs of the node whose processor time is the yardstick, and the webhooks of one such measurement.
+const SMALL: u64 = 10_000;
+const BURST: u32 = 20_000;
 const SECRET: &str = "hush_bench_0123456789abcdef";
 /// The number of orders in a segment while the state is made.
 const SEGMENT: u64 = 2_000;
@@ -54,15 +58,8 @@ fn main() -> Fallible<()> {
     }
     println!("{size} SKUs in {} locations each, {size} orders, {size} keys", LOCATIONS.len());
     let dir = tempfile::tempdir()?;
-    let mut first = plan(dir.path(), 1);
-    let config = first.dir.join("node.toml");
-    write_private(&config, &first.config());
-    // Make the state in a process of its own, so that nothing of it remains in the memory of this one.
-    let mut builder = Command::new(std::env::current_exe()?);
-    let built = builder.arg("--build").arg(config).arg(size.to_string()).status()?;
-    if !built.success() {
-        return Err("the state was not made".into());
-    }
+    let mut first = filled(dir.path(), size)?;
+    let mut small = filled(&dir.path().join("small"), SMALL)?;
     runtime.block_on(async {
         println!("\n1. a restart");
         let began = Instant::now();
@@ -79,13 +76,52 @@ fn main() -> Fallible<()> {
             took?,
             first.memory("VmRSS") >> 10
         );
-        println!("\n3. a node catches up by snapshot, under the same webhooks");
+        println!("\n3. processor time for a webhook, to that with {SMALL} SKUs");
+        small.spawn();
+        answers(&small, "/readyz").await?;
+        for _ in 0..3 {
+            let (large, small) = (cost(&first, size).await?, cost(&small, SMALL).await?);
+            println!("  {:.2}: {large:.0} µs, {small:.0} µs", large / small);
+        }
+        drop(small);
+        println!("\n4. a node catches up by snapshot, under {RATE} webhooks a second");
         let mut second = plan(dir.path(), 2);
         second.spawn();
         let (busy, took) = watched(&first, join(&first, &second)).await?;
         println!("  meanwhile:  {busy}\n  there after {:.1} s", took?);
         Ok(())
     })
+}
+
+/// A stopped node with so many SKUs and orders.
+fn filled(dir: &Path, size: u64) -> Fallible<Node> {
+    let node = plan(dir, 1);
+    let config = node.dir.join("node.toml");
+    write_private(&config, &node.config());
+    // Make the state in a process of its own, so that nothing of it remains in the memory of this one.
+    let mut builder = Command::new(std::env::current_exe()?);
+    let built = builder.arg("--build").arg(config).arg(size.to_string()).status()?;
+    if built.success() { Ok(node) } else { Err("the state was not made".into()) }
+}
+
+/// The microseconds of processor time that a node takes for an order of any of its SKUs.
+async fn cost(node: &Node, skus: u64) -> Fallible<f64> {
+    let (url, first) = (node.webhook_url(SHOP), clock::now_ms());
+    let numbers = (first..first + u64::from(BURST)).map(|n| n * 7_919 % skus);
+    let requests = load::prebuild(&store(numbers), usize::try_from(BURST)?)?;
+    let requests = load::sign_all(&requests, &url, SECRET)?;
+    let before = processor_seconds(node)?;
+    load::send(&url, requests, LoadPlan { connections: 64, per_second: None }).await?;
+    sleep(Duration::from_secs(1)).await;
+    Ok((processor_seconds(node)? - before) * 1e6 / f64::from(BURST))
+}
+
+fn processor_seconds(node: &Node) -> Fallible<f64> {
+    let process = node.process().ok_or("the node does not run")?;
+    let stat = std::fs::read_to_string(format!("/proc/{process}/stat"))?;
+    // The times in user space and in the kernel, in hundredths of a second.
+    let ticks = stat.split(' ').skip(13).take(2).map(str::parse::<f64>);
+    Ok(ticks.sum::<Result<f64, _>>()? / 100.0)
 }
 
 /// Makes the state and writes a snapshot of it.
@@ -193,7 +229,7 @@ async fn webhooks(node: &Node, over: watch::Receiver<bool>) -> Fallible<LoadRepo
     let url = node.webhook_url(SHOP);
     let mut total: Option<LoadReport> = None;
     while !*over.borrow() {
-        let options = store();
+        let options = store(0..100);
         let requests = load::prebuild(&options, usize::try_from(RATE)?)?;
         let requests = load::sign_all(&requests, &url, SECRET)?;
         let plan = LoadPlan { connections: 16, per_second: Some(RATE) };
@@ -227,13 +263,13 @@ async fn commits(node: &Node, over: watch::Receiver<bool>) -> Fallible<Vec<Durat
     Ok(took)
 }
 
-fn store() -> ShopOptions {
+fn store(numbers: impl Iterator<Item = u64>) -> ShopOptions {
     let item = |n: u64| ShopItem {
         sku: sku(n),
         listing: listing(n).parse().unwrap_or_default(),
         units: 0,
     };
-    let items = (0..SIZE.min(100)).map(item).collect();
+    let items = numbers.map(item).collect();
     ShopOptions {
         secret: SECRET.into(),
         seed: clock::now_ms(),

@@ -45,9 +45,9 @@ type Fallible<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const CONNECTIONS: usize = 64;
 const ROUNDS: u64 = 3;
-const WEBHOOKS: u32 = 60_000;
+const WEBHOOKS: u32 = 45_000;
 /// Messages in one batch, and in a round.
-const BATCHES: [(usize, usize); 2] = [(1, 20_000), (100, 50_000)];
+const BATCHES: [(usize, usize); 2] = [(1, 10_000), (100, 50_000)];
 
 const BARE: &str = "bare hyper with HMAC";
 const ONE: &str = "stockraft, one node";

@@ -81,9 +81,7 @@ pub(super) async fn check(
         refused.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         return refused;
     };
-    Caller::prove(request.extensions());
-    let name = HeaderValue::from_bytes(asker.name.as_bytes());
-    request.headers_mut().insert(ASKER, name.unwrap_or(HeaderValue::from_static("?")));
+    admit(asker, &mut request);
     let mut change = ChangeRecord::new(&asker.name, &request);
     let answer = if asker.scopes.contains(scope) {
         match parameters::misspelt(known, &request) {
@@ -98,6 +96,13 @@ pub(super) async fn check(
         change.status = Some(answer.status().as_u16());
     }
     answer
+}
+
+/// Marks a request as one of this token.
+pub(super) fn admit<B>(asker: &AdminToken, request: &mut Request<B>) {
+    Caller::prove(request.extensions());
+    let name = HeaderValue::from_bytes(asker.name.as_bytes());
+    request.headers_mut().insert(ASKER, name.unwrap_or(HeaderValue::from_static("?")));
 }
 
 /// A request that changes something. It is logged once it is answered, or once its client has left.

@@ -8,7 +8,7 @@
 //! | `attention` | everything that waits for a person; mail and chat |
 //! | `connect` | the steps that connect a channel, and the cluster's key |
 //! | `imports`, `changes`, `feeds` | files, their previews and their undo |
-//! | `topics`, `messages`, `bodies`, `dead_letters`, `schedules` | the queue |
+//! | `topics`, `messages`, `workers`, `bodies`, `dead_letters`, `schedules` | the queue |
 //! | `orders`, `order_directory`, `order_way` | orders: the search, sorted lists, the way of one |
 //! | `deliveries`, `delivery_status`, `notices` | lines of orders and dead letters, the way of one delivery, notices |
 //! | `cluster_api`, `joining`, `verify`, `backup`, `export` | the cluster, new nodes, all data as files |
@@ -75,14 +75,19 @@ mod stock_search;
 mod topics;
 mod verify;
 mod view;
+mod workers;
 
+use std::convert::Infallible;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, PoisonError, RwLockReadGuard};
 use std::time::Duration;
 
 use axum::Router;
 use axum::middleware;
+use axum::response::Response;
 use cluster::{ProposeError, Raft, codec};
+use hyper::Request;
+use hyper::body::Incoming;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::service::TowerToHyperService;
 use state::{Command, Reply};
@@ -100,7 +105,7 @@ use node::metrics::NodeMetrics;
 use node::queue::client::TopicsClient;
 use node::replica::agreed::{ClusterMember, ClusterView as _};
 use node::replica::history::History;
-use node::replica::{Frozen, Replica, Shared};
+use node::replica::{Applying, Frozen, Replica, Shared};
 use node::tls::NodeTls;
 use node::webhook::{CONSENTS, FeedUploads};
 pub use order_directory::OrderDirectory;
@@ -143,6 +148,8 @@ pub struct AdminParts {
     pub config: Arc<Config>,
     /// This node's replica.
     pub replica: Shared,
+    /// Says when the replica is locked.
+    pub applying: Applying,
     /// Commits changes.
     pub raft: Raft,
     /// The inbox, which says whether webhooks can be made durable.
@@ -251,7 +258,7 @@ impl AdminApi {
 
     /// Waits until this node's replica has applied an entry, so that the next request here sees the change.
     async fn caught_up(&self, index: u64) -> Result<(), Problem> {
-        let mut applied = self.read().watch();
+        let mut applied = self.applying.index();
         let come = tokio::time::timeout(AGREEMENT, applied.wait_for(|at| *at >= index)).await;
         match come {
             Ok(Ok(_)) => Ok(()),
@@ -438,11 +445,36 @@ fn router(admin: &AdminApi) -> (Router<AdminApi>, utoipa::openapi::OpenApi) {
     all.split_for_parts()
 }
 
-/// Answers requests by one config.
-pub type Api = Router;
+/// Answers requests by one config. Cheap to clone.
+#[derive(Clone)]
+pub struct Api {
+    admin: AdminApi,
+    router: Router,
+    recording: Option<recorded::Recording>,
+}
 
-/// The API of a node.
-pub fn api(admin: AdminApi) -> Api {
+impl Api {
+    /// The API of a node. `router` has the [routes](routed) of `admin`, and may have more.
+    #[must_use]
+    pub fn new(admin: AdminApi, router: Router) -> Self {
+        Self { admin, router, recording: recorded::Recording::wanted() }
+    }
+
+    async fn answer(self, mut request: Request<Incoming>) -> Result<Response, Infallible> {
+        let Some(work) = workers::WorkRequest::admit(&self.admin, &mut request) else {
+            return TowerToHyperService::new(self.router).call(request).await;
+        };
+        let recording = self.recording.map(|file| (file, recorded::asked(&request)));
+        let answer = work.answer(self.admin, request).await;
+        Ok(match recording {
+            Some((file, asked)) => file.note(&asked, answer).await,
+            None => answer,
+        })
+    }
+}
+
+/// The routes of the API.
+pub fn routed(admin: AdminApi) -> Router {
     let (router, api) = router(&admin);
     let api = Arc::new(api);
     let router = router
@@ -469,10 +501,7 @@ pub fn public(admin: AdminApi) -> FeedUploads {
 
 /// Serves until `stop`, then finishes what is in progress. Each request is answered by the newest `api`.
 pub async fn serve(listener: listen::Listener, api: watch::Receiver<Api>, stop: CancellationToken) {
-    let service = service_fn(move |request| {
-        let api = TowerToHyperService::new(api.borrow().clone());
-        api.call(request)
-    });
+    let service = service_fn(move |request| api.borrow().clone().answer(request));
     let connections_max = listen::room("the API", CONNECTIONS_MAX, 4);
     listen::serve("the API", listener, connections_max, service, stop).await;
 }

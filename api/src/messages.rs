@@ -126,7 +126,7 @@ impl NewMessage {
             return Err("dedup_id: at least one character".into());
         }
         let dedup = self.dedup_id.map(|id| key(format!("dedup\0{topic}\0{id}").as_bytes()));
-        let body = self.body.to_string().into_bytes();
+        let body = serde_json::to_vec(&self.body).map_err(|why| format!("body: {why}"))?;
         // Numbers may become longer in JSON than they were received. The limit is checked here so that one message
         // cannot fail a whole batch of requests.
         if body.len() > MESSAGE_BYTES_MAX {
@@ -214,7 +214,7 @@ pub(super) async fn lease(
     }
     tracing::debug!(topic, group, consumer = wanted.consumer, "a worker asks");
     let until = Instant::now() + Duration::from_millis(wait_ms);
-    let mut applied = admin.read().watch();
+    let mut applied = admin.applying.index();
     if admin.is_ready(&topic, &group) != Some(true) {
         // A message that was published at any node before this request must be found.
         admin.barrier().await?;
@@ -385,8 +385,11 @@ impl AdminApi {
     /// Leased messages with their bodies. A message whose body is gone or unreadable is left out, and its lease
     /// expires.
     async fn leased(&self, topic: &str, leased: Vec<Leased>) -> Result<LeasedMessages, Problem> {
-        let history = self.read().history();
-        let number = self.read().state().data().queue.topic(topic).map(|topic| topic.number);
+        self.applying.pause().await;
+        let (history, number) = {
+            let replica = self.read();
+            (replica.history(), replica.state().data().queue.topic(topic).map(|topic| topic.number))
+        };
         let number = number.ok_or_else(|| unknown(topic))?;
         let mut bodies = history.bodies();
         let read = move || {

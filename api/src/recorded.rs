@@ -6,6 +6,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::header::CONTENT_TYPE;
@@ -13,41 +14,57 @@ use axum::middleware::{self, Next};
 use axum::response::Response;
 use utoipa::openapi::OpenApi;
 
-use super::Api;
+/// The file to which this process writes its answers.
+#[derive(Clone)]
+pub(super) struct Recording(Arc<Path>);
 
 /// Adds the recording to an API, if the environment asks for it.
-pub(super) fn around(api: Api, document: &OpenApi) -> Api {
-    let Some(dir) = config::answers_dir().map(PathBuf::from) else { return api };
-    if let Ok(mut file) = File::create_new(dir.join("openapi.json")) {
+pub(super) fn around(api: Router, document: &OpenApi) -> Router {
+    let Some(recording) = Recording::wanted() else { return api };
+    if let Ok(mut file) = File::create_new(recording.0.with_file_name("openapi.json")) {
         let _ = file.write_all(&serde_json::to_vec(document).unwrap_or_default());
     }
-    api.layer(middleware::from_fn_with_state(
-        dir.join(format!("{}.log", std::process::id())).into(),
-        record,
-    ))
+    api.layer(middleware::from_fn_with_state(recording, record))
 }
 
-/// Appends a record: method, path, status, type of the content, and the body if it is JSON.
-async fn record(State(file): State<Arc<Path>>, request: Request, next: Next) -> Response {
-    let asked = format!("{} {}", request.method(), request.uri().path());
-    let (head, mut body) = next.run(request).await.into_parts();
-    let kind = head
-        .headers
-        .get(CONTENT_TYPE)
-        .and_then(|kind| kind.to_str().ok()?.split(';').next())
-        .unwrap_or("-");
-    let mut line = format!("{asked} {} {kind} ", head.status.as_u16()).into_bytes();
-    if matches!(kind, "application/json" | "application/problem+json") {
-        let bytes = axum::body::to_bytes(body, usize::MAX).await.unwrap_or_default();
-        line.extend_from_slice(&bytes);
-        body = Body::from(bytes);
+async fn record(State(recording): State<Recording>, request: Request, next: Next) -> Response {
+    let asked = asked(&request);
+    recording.note(&asked, next.run(request).await).await
+}
+
+/// The method and the path of a request.
+pub(super) fn asked<B>(request: &Request<B>) -> String {
+    format!("{} {}", request.method(), request.uri().path())
+}
+
+impl Recording {
+    /// The recording that the environment asks for.
+    pub(super) fn wanted() -> Option<Self> {
+        let dir = PathBuf::from(config::answers_dir()?);
+        Some(Self(dir.join(format!("{}.log", std::process::id())).into()))
     }
-    // A body that a user has sent may have line feeds, so a record ends with the character that JSON never has.
-    line.push(0);
-    let _ = File::options()
-        .create(true)
-        .append(true)
-        .open(&file)
-        .and_then(|mut file| file.write_all(&line));
-    Response::from_parts(head, body)
+
+    /// Appends a record: method, path, status, type of the content, and the body if it is JSON.
+    pub(super) async fn note(&self, asked: &str, answer: Response) -> Response {
+        let (head, mut body) = answer.into_parts();
+        let kind = head
+            .headers
+            .get(CONTENT_TYPE)
+            .and_then(|kind| kind.to_str().ok()?.split(';').next())
+            .unwrap_or("-");
+        let mut line = format!("{asked} {} {kind} ", head.status.as_u16()).into_bytes();
+        if matches!(kind, "application/json" | "application/problem+json") {
+            let bytes = axum::body::to_bytes(body, usize::MAX).await.unwrap_or_default();
+            line.extend_from_slice(&bytes);
+            body = Body::from(bytes);
+        }
+        // A body that a user has sent may have line feeds, so a record ends with the character that JSON never has.
+        line.push(0);
+        let _ = File::options()
+            .create(true)
+            .append(true)
+            .open(&self.0)
+            .and_then(|mut file| file.write_all(&line));
+        Response::from_parts(head, body)
+    }
 }

@@ -131,16 +131,16 @@ impl Node {
         let public = listen("webhooks", config.listen.public, &tls.public)?;
         let api = listen("the API", config.listen.admin, &tls.admin)?;
         let measures = Arc::new(NodeMetrics::new());
-        let bounds = bounds(&config.ingest);
-        let inbox = Inbox::open(&dir.join("inbox"), config.node.id, bounds, Arc::clone(&measures))?;
-        let replica: Shared =
-            Arc::new(RwLock::new(Replica::open(&dir.join("state"), Arc::clone(&measures))?));
+        let (id, bounds) = (config.node.id, bounds(&config.ingest));
+        let inbox = Inbox::open(&dir.join("inbox"), id, bounds, Arc::clone(&measures))?;
+        let replica = Replica::open(&dir.join("state"), Arc::clone(&measures))?;
+        let (applying, replica) = (replica.applying(), Arc::new(RwLock::new(replica)));
         let keys = data_dir.keys()?;
         let raft = take_part(&config, &replica, &measures, Arc::clone(&keys), &tls).await?;
         let addresses = (public.socket.local_addr(), api.socket.local_addr());
         let (tasks, stopping) = (TaskTracker::new(), CancellationToken::new());
         let stop = || stopping.child_token();
-        let (id, outstanding) = (config.node.id, config.raft.segments_outstanding);
+        let outstanding = config.raft.segments_outstanding;
         let member = agreed::ClusterMember {
             raft: raft.clone(),
             replica: Arc::clone(&replica),
@@ -157,13 +157,13 @@ impl Node {
         task::spawn_in(&tasks, escrow::grants::run(member.clone(), stop()));
         let first = FirstStart::take(dir.clone(), raft.clone(), config.member());
         task::spawn_in(&tasks, stop().run_until_cancelled_owned(first));
-        let (on_time, removed) = (Arc::clone(&clock), raft.removed());
-        let escrow =
-            Escrow::new(member.clone(), inbox.clone(), on_time, removed, Arc::clone(&measures));
+        let (on_time, counts) = (Arc::clone(&clock), Arc::clone(&measures));
+        let escrow = Escrow::new(member.clone(), inbox.clone(), on_time, raft.removed(), counts);
         task::spawn_in(&tasks, escrow.clone().run(stop()));
         let admin = AdminParts {
             config: Arc::clone(&config),
             replica,
+            applying,
             raft: raft.clone(),
             inbox,
             escrow,

@@ -342,7 +342,8 @@ fn scope_of(key: &str, turns_tls: bool) -> SettingScope {
 /// The API and the console, with the config in `admin`.
 fn admin_routes(admin: AdminApi, sessions: &console::Sessions) -> api::Api {
     let config = Arc::clone(&admin.config);
-    console::beside(api::api(admin), config, sessions.clone())
+    let router = console::beside(api::routed(admin.clone()), config, sessions.clone());
+    api::Api::new(admin, router)
 }
 
 /// The server for webhooks, with the config in `admin`.
@@ -357,6 +358,7 @@ fn webhooks(admin: &AdminApi, issuers: Arc<Issuers>) -> WebhookServer {
         config: Arc::clone(config),
         intake: intake.publishing(router(config, replica)),
         known: admin.read().known(),
+        applying: admin.applying.clone(),
         issuers,
         measures: Arc::clone(measures),
     }

@@ -6,7 +6,8 @@ use alloc::vec::Vec;
 
 use crate::ledger::{Booker, BookingRefusal, Movement, MovementKind, Stock};
 use crate::listing::{Listing, ListingKey, Place, Stale};
-use crate::machine::{Stamp, State, Work};
+use crate::machine::{State, Work};
+use crate::notices::SkuBefore;
 use crate::versions::Feature;
 use crate::{Millis, Packed};
 
@@ -73,18 +74,25 @@ impl<'a> Booking<'a> {
     /// Changes the levels of a SKU, and returns the line of the ledger.
     fn write(
         &self,
-        stamp: Stamp,
+        work: &Work,
         stock: &mut Stock,
         (sku, quantity): (&str, i64),
         booked_by: Option<Booker>,
     ) -> Result<Movement, BookingRefusal> {
         let Booking { kind, location, .. } = *self;
+        let stamp = work.stamp;
         let reference = self.reference.as_deref();
         let arrived = stock.book(kind, quantity, location, self.to_location, reference)?;
         let previous = core::mem::replace(&mut stock.newest, stamp.index);
         let level = stock.levels.entry(location.into());
         if kind.changes_on_hand() {
             level.counted = stamp.index;
+        }
+        if let Some((compared, sign)) = level.compared.as_mut().zip(kind.on_hand_sign())
+            && self.channel != Some(&compared.channel)
+            && !work.is_sale_in_erp
+        {
+            compared.note_other(self.occurred.unwrap_or(stamp.now), sign * quantity);
         }
         Ok(Movement {
             time: stamp.now,
@@ -105,6 +113,13 @@ impl<'a> Booking<'a> {
             arrived,
             booked_by,
         })
+    }
+
+    /// Adds one of its lines to the results of the command.
+    fn record(&self, work: &mut Work, movement: Movement) {
+        let since = self.since.min(work.stamp.now);
+        work.touch(&movement.sku, Some(Stale::new(self.kind.class(), since)));
+        work.effects.movements.push(movement);
     }
 }
 
@@ -146,19 +161,26 @@ impl State {
         if booking.kind.is_physical() && !is_carried {
             self.admit_stock(work, booking.sku)?;
         }
-        let mut booked = Vec::new();
+        let (origin, mut booked) = (self.booker(work, booking), Vec::new());
+        // Most bookings concern one SKU that has stock already. It is changed in place.
+        let is_plain = booking.parts.is_empty() && !self.data.is_stockless(booking.sku);
+        if is_plain && let Some(stock) = self.data.stock.get(booking.sku) {
+            let is_first = !work.before.contains_key(booking.sku);
+            let before = is_first.then(|| SkuBefore::of(&self.data, booking.sku, stock));
+            let stock = Arc::make_mut(self.data.stock.entry(booking.sku.into()));
+            let movement = booking.write(work, stock, (booking.sku, booking.quantity), origin)?;
+            let owes = stock.owes();
+            work.before.extend(before.map(|before| (booking.sku.into(), before)));
+            self.note_short(booking.sku, owes);
+            self.note_share(work, booking);
+            booking.record(work, movement);
+            return Ok(());
+        }
+        // Copies are changed, so that a refusal of one component leaves all as they were.
         for (sku, quantity) in booking.moves().filter(|(sku, _)| !self.data.is_stockless(sku)) {
             let mut stock = self.data.stock.get(sku).cloned().unwrap_or_default();
-            let stock_mut = Arc::make_mut(&mut stock);
-            let origin = self.booker(work, booking);
-            let movement = booking.write(work.stamp, stock_mut, (sku, quantity), origin)?;
-            let compared = stock_mut.levels.entry(booking.location.into()).compared.as_mut();
-            if let Some((compared, sign)) = compared.zip(booking.kind.on_hand_sign())
-                && booking.channel != Some(&compared.channel)
-                && !work.is_sale_in_erp
-            {
-                compared.note_other(booking.occurred.unwrap_or(work.stamp.now), sign * quantity);
-            }
+            let movement =
+                booking.write(work, Arc::make_mut(&mut stock), (sku, quantity), origin.clone())?;
             booked.push((stock, movement));
         }
         self.note_share(work, booking);
@@ -168,9 +190,7 @@ impl State {
         }
         for (stock, movement) in booked {
             self.put_stock(work, &movement.sku, stock);
-            let since = booking.since.min(work.stamp.now);
-            work.touch(&movement.sku, Some(Stale::new(booking.kind.class(), since)));
-            work.effects.movements.push(movement);
+            booking.record(work, movement);
         }
         Ok(())
     }
@@ -205,14 +225,18 @@ impl State {
     }
 
     /// Replaces a SKU's levels.
-    pub(crate) fn put_stock(&mut self, work: &mut Work, sku: &str, stock: Arc<Stock>) {
+    fn put_stock(&mut self, work: &mut Work, sku: &str, stock: Arc<Stock>) {
         let short = stock.owes();
         let before = self.data.stock.insert(sku.into(), stock).unwrap_or_else(|| {
             self.catalogue.add_sku(sku);
             Arc::default()
         });
         work.note(&self.data, sku, &before);
-        if short {
+        self.note_short(sku, short);
+    }
+
+    fn note_short(&mut self, sku: &str, owes: bool) {
+        if owes {
             self.short.insert(sku.into());
         } else {
             self.short.remove(sku);

@@ -109,17 +109,18 @@ pub(crate) struct SkuBefore {
     is_blank: bool,
 }
 
+impl SkuBefore {
+    pub(crate) fn of(data: &Data, sku: &str, stock: &Stock) -> Self {
+        let is_blank = stock.levels.iter().all(|(_, of)| !of.is_counted && of.on_hand <= 0);
+        Self { available: stock.available(), short: data.shortfalls(sku, stock), is_blank }
+    }
+}
+
 impl Work {
     /// Notes how a SKU was before the command, unless that was noted already.
     pub(crate) fn note(&mut self, data: &Data, sku: &str, stock: &Stock) {
         if !self.before.contains_key(sku) {
-            let is_blank = stock.levels.iter().all(|(_, of)| !of.is_counted && of.on_hand <= 0);
-            let before = SkuBefore {
-                available: stock.available(),
-                short: data.shortfalls(sku, stock),
-                is_blank,
-            };
-            self.before.insert(sku.to_string(), before);
+            self.before.insert(sku.to_string(), SkuBefore::of(data, sku, stock));
         }
     }
 

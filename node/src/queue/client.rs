@@ -23,7 +23,9 @@ use crate::replica::agreed::ClusterView;
 use base::task;
 
 /// Batches that are being committed at once.
-const BATCHES: usize = 4;
+const BATCHES: u32 = 4;
+/// How long a batch that has room waits for the end of earlier ones. Each commit costs as much as dozens of requests.
+const GATHER: Duration = Duration::from_millis(4);
 /// Requests in one batch.
 const ASKS_MAX: usize = 512;
 /// Most messages that the requests of one batch concern, and most bytes of their bodies, not counting the last request.
@@ -143,7 +145,7 @@ async fn carry(
     tasks: TaskTracker,
     stop: CancellationToken,
 ) {
-    let permits = Arc::new(Semaphore::new(BATCHES));
+    let permits = Arc::new(Semaphore::new(usize::try_from(BATCHES).unwrap_or(1)));
     loop {
         // Take the permit first, so that all requests that arrive meanwhile join the batch.
         let Ok(permit) = Arc::clone(&permits).acquire_owned().await else { return };
@@ -153,15 +155,41 @@ async fn carry(
             first = waiting.recv() => first,
         };
         let Some(first) = first else { return };
-        let (mut messages, mut bytes) = size(&first.ask.what);
-        let mut batch = vec![first];
-        while batch.len() < ASKS_MAX && messages < MESSAGES_MAX && bytes < BYTES_MAX {
-            let Ok(next) = waiting.try_recv() else { break };
-            let more = size(&next.ask.what);
-            (messages, bytes) = (messages + more.0, bytes + more.1);
-            batch.push(next);
+        let mut batch = RequestBatch::default();
+        batch.add(first);
+        batch.fill(&mut waiting);
+        if batch.has_room() {
+            drop(tokio::time::timeout(GATHER, permits.acquire_many(BATCHES - 1)).await);
+            batch.fill(&mut waiting);
         }
-        task::spawn_in(&tasks, propose(agreed.clone(), batch, permit));
+        task::spawn_in(&tasks, propose(agreed.clone(), batch.requests, permit));
+    }
+}
+
+#[derive(Default)]
+struct RequestBatch {
+    requests: Vec<WaitingRequest>,
+    messages: usize,
+    bytes: usize,
+}
+
+impl RequestBatch {
+    fn add(&mut self, request: WaitingRequest) {
+        let (messages, bytes) = size(&request.ask.what);
+        (self.messages, self.bytes) = (self.messages + messages, self.bytes + bytes);
+        self.requests.push(request);
+    }
+
+    const fn has_room(&self) -> bool {
+        self.requests.len() < ASKS_MAX && self.messages < MESSAGES_MAX && self.bytes < BYTES_MAX
+    }
+
+    fn fill(&mut self, waiting: &mut mpsc::Receiver<WaitingRequest>) {
+        while self.has_room()
+            && let Ok(next) = waiting.try_recv()
+        {
+            self.add(next);
+        }
     }
 }
 

@@ -9,7 +9,7 @@
 //! Release 0.2 and all later ones read the version in the empty state. So one that is too old tells the operator which
 //! release to install, and not that the snapshot is damaged.
 
-use std::io::{Read, Write};
+use std::io::{BufReader, BufWriter, Read, Write};
 
 use cluster::Halt;
 use cluster::codec::{self, CodecError};
@@ -18,6 +18,9 @@ use state::versions::{FIRST, format_of};
 
 use super::versions;
 
+/// The codec reads and writes a few bytes at a time. Without a buffer, each would pass all layers of the stream and its checksum.
+const BUFFER_BYTES: usize = 64 << 10;
+
 /// The state in a snapshot, of release 0.1 or of a later one.
 pub(super) enum SavedState {
     Former(Box<former::DataV1>),
@@ -25,10 +28,11 @@ pub(super) enum SavedState {
 }
 
 impl SavedState {
+    /// Reads the state, which must be the last part of the stream.
     pub(super) fn read(from: &mut dyn Read) -> Result<Self, Halt> {
         let mut format = [0];
         from.read_exact(&mut format).map_err(|error| unreadable(&error.into()))?;
-        let mut whole = format.as_slice().chain(from);
+        let mut whole = BufReader::with_capacity(BUFFER_BYTES, format.as_slice().chain(from));
         if format == [codec::FORMER_FORMAT] {
             return codec::decode_from(&mut whole).map(Self::Former).map_err(|e| unreadable(&e));
         }
@@ -42,6 +46,12 @@ impl SavedState {
     }
 
     pub(super) fn write(&self, to: &mut dyn Write) -> Result<(), CodecError> {
+        let mut to = BufWriter::with_capacity(BUFFER_BYTES, to);
+        self.encode(&mut to)?;
+        Ok(to.flush()?)
+    }
+
+    fn encode(&self, to: &mut dyn Write) -> Result<(), CodecError> {
         let data = match self {
             Self::Former(data) => return codec::encode_former(data, to),
             Self::Current(data) => data,

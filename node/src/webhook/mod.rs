@@ -23,7 +23,7 @@ use crate::inbox::delivery::{WebhookAction, deliver};
 use crate::listen;
 use crate::listen::Caller;
 use crate::metrics::NodeMetrics;
-use crate::replica::Known;
+use crate::replica::{Applying, Known};
 use crate::webhook::issuers::Issuers;
 use crate::webhook::keyring::KeyLookup;
 use base::clock;
@@ -46,6 +46,8 @@ pub struct WebhookServer {
     pub intake: Intake,
     /// The channels that the cluster knows.
     pub known: watch::Receiver<Known>,
+    /// Says when the replica is locked, in which the router looks up orders.
+    pub applying: Applying,
     /// Fetches and caches the public keys that some channels sign with.
     pub issuers: Arc<Issuers>,
     /// The node's metrics.
@@ -140,6 +142,9 @@ impl WebhookServer {
                 )
             }
         };
+        // The headers share the connection's buffer, which is used again only once they are gone.
+        drop(head);
+        self.applying.pause().await;
         let router = self.intake.router();
         match deliver(router, &channel.name, parsed, body, received_ms) {
             WebhookAction::Ignored(why) => Ok(ignored(&why)),
@@ -306,5 +311,5 @@ fn respond((status, body): Answer) -> Response<Full<Bytes>> {
     if let Some(Ok(id)) = body.get("id").and_then(Value::as_str).map(HeaderValue::from_str) {
         response = response.header(DELIVERY, id);
     }
-    response.body(Full::from(body.to_string())).unwrap_or_default()
+    response.body(Full::from(serde_json::to_vec(&body).unwrap_or_default())).unwrap_or_default()
 }

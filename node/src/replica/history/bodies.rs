@@ -163,7 +163,7 @@ pub fn put_bodies(batch: &mut WriteBatch, index: u64, bodies: &[BodyToKeep]) {
         let count = last - first + 1;
         let bits = u64::MAX >> (RECORD_BODIES_MAX - count);
         let needed = Needed { first, count, bits };
-        batch.put(&key(BODIES, index, last), &codec::encode(&record));
+        batch.insert(key(BODIES, index, last), codec::encode(&record));
         batch.put(&key(NEEDED, index, last), &codec::encode(&needed));
     }
 }

@@ -215,7 +215,7 @@ impl History {
                 let why = "a record that is none of a history's";
                 return Err(std::io::Error::new(std::io::ErrorKind::InvalidData, why).into());
             }
-            batch.put(&key, &value);
+            batch.insert(key, value);
             if batch.len() >= IMPORT_BATCH {
                 self.write(std::mem::take(&mut batch))?;
             }
@@ -244,13 +244,13 @@ pub fn put_movements(
 
 /// Adds the movements of an entry, with their hashes, to a batch.
 pub fn put_lines(batch: &mut WriteBatch, index: u64, lines: &Lines) {
-    batch.put(&movements_key(index), &codec::encode(lines));
+    batch.insert(movements_key(index), codec::encode(lines));
 }
 
 /// Adds an entry's deliveries to a batch.
 pub fn put_arrivals(batch: &mut WriteBatch, index: u64, arrivals: &Arrivals) {
     if !arrivals.received.is_empty() {
-        batch.put(&arrivals_key(index), &codec::encode(arrivals));
+        batch.insert(arrivals_key(index), codec::encode(arrivals));
     }
 }
 

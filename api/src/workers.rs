@@ -1,0 +1,70 @@
+//! Passes the regular requests of producers and workers to their handlers without the router, whose layers cost as much as
+//! the handlers. All other requests go to the router, and so does each one that may be refused.
+
+use axum::Extension;
+use axum::body::Body;
+use axum::extract::{DefaultBodyLimit, FromRequest as _, Request, State};
+use axum::http::Method;
+use axum::response::{IntoResponse as _, Response};
+use hyper::body::Incoming;
+
+use super::extract::{Path, RequestBody};
+use super::{AdminApi, BODY_BYTES_MAX, access, messages};
+use config::Scope;
+use node::listen::Caller;
+
+/// A request that may be carried out.
+pub(super) struct WorkRequest {
+    topic: String,
+    verb: Verb,
+    caller: Caller,
+}
+
+enum Verb {
+    Publish,
+    Lease,
+    Ack,
+}
+
+impl WorkRequest {
+    /// Admits a request to publish, lease or ack, if it has a plain address and a token that may write.
+    pub(super) fn admit(admin: &AdminApi, request: &mut Request<Incoming>) -> Option<Self> {
+        let (topic, verb) = request.uri().path().strip_prefix("/v1/topics/")?.split_once('/')?;
+        let verb = match verb {
+            "messages" => Verb::Publish,
+            "lease" => Verb::Lease,
+            "ack" => Verb::Ack,
+            _ => return None,
+        };
+        let is_plain = !topic.is_empty() && !topic.contains('%') && request.uri().query().is_none();
+        if !is_plain || request.method() != Method::POST {
+            return None;
+        }
+        let asker = access::sent_token(admin, request.headers());
+        let asker = asker.filter(|asker| asker.scopes.contains(&Scope::Write))?;
+        let (topic, caller) = (topic.to_owned(), request.extensions().get::<Caller>()?.clone());
+        access::admit(asker, request);
+        Some(Self { topic, verb, caller })
+    }
+
+    /// Answers the request as its route does.
+    pub(super) async fn answer(self, admin: AdminApi, request: Request<Incoming>) -> Response {
+        let mut request = request.map(Body::new);
+        let headers = std::mem::take(request.headers_mut());
+        DefaultBodyLimit::max(BODY_BYTES_MAX).apply(&mut request);
+        let body = match RequestBody::from_request(request, &()).await {
+            Ok(body) => body,
+            Err(problem) => return problem.into_response(),
+        };
+        admin.applying.pause().await;
+        let (admin, topic) = (State(admin), Path(self.topic));
+        match self.verb {
+            Verb::Publish => messages::publish(admin, topic, headers, body).await.into_response(),
+            Verb::Lease => {
+                let caller = Extension(self.caller);
+                messages::lease(admin, caller, topic, headers, body).await.into_response()
+            }
+            Verb::Ack => messages::ack(admin, topic, headers, body).await.into_response(),
+        }
+    }
+}
