@@ -3,7 +3,6 @@
 //! The move copies all records to a new directory, and renames that. So after a kill they are wholly in one of the two.
 
 use std::fs::{self, File};
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
@@ -11,10 +10,12 @@ use super::key;
 use crate::durable::journal::Journal;
 use crate::durable::{self, Db, DbError, KeyValue, RecordSize, SyncObserver, WriteBatch};
 
-/// Names in the log's directory. All others are sled's.
+/// Names in the log's directory.
 const JOURNAL: &str = "journal";
 const UNFINISHED: &str = "unfinished";
 const LOCK: &str = "journal.lock";
+/// The names of sled's files, up to their first dot.
+const SLED: [&str; 5] = ["db", "conf", "lock", "blobs", "snap"];
 
 /// The records of one log. Cheap to clone. One thread writes at a time.
 #[derive(Debug, Clone)]
@@ -39,9 +40,12 @@ impl LogDisk {
     pub(super) fn open(dir: &Path) -> Result<Self, DbError> {
         let failed = |source| DbError::io("cannot write to", dir, source);
         let lock = durable::lock(dir, LOCK)?;
+        let _ = fs::remove_dir_all(dir.join(UNFINISHED));
         let store = if dir.join(JOURNAL).try_exists().map_err(failed)? {
             let journal = Journal::open(&dir.join(JOURNAL), key::ENTRIES_END)?;
-            remove_all_but_journal(dir).map_err(failed)?;
+            // A kill may have come before the rename was durable.
+            durable::sync_dir(dir).map_err(failed)?;
+            remove_sled(dir);
             Store::Files(Arc::new(journal))
         } else {
             Store::Sled(Db::open(dir, RecordSize::Medium)?)
@@ -103,7 +107,11 @@ impl LogDisk {
     pub(super) fn move_to_files(&self) -> Result<(), DbError> {
         let Store::Sled(db) = self.store() else { return Ok(()) };
         let (dir, unfinished) = (&self.0.dir, self.0.dir.join(UNFINISHED));
-        let _ = fs::remove_dir_all(&unfinished);
+        // The copy is smaller than sled's file, and must leave room for the other stores.
+        if durable::free_bytes(dir) / 2 < fs::metadata(dir.join("db")).map_or(0, |file| file.len())
+        {
+            return Err(DbError::Full(dir.clone()));
+        }
         let copy = copy(&db, &unfinished).inspect_err(|_| drop(fs::remove_dir_all(&unfinished)))?;
         // After a failure here, nobody knows which of the two the next start finds.
         let journal = copy
@@ -112,8 +120,7 @@ impl LogDisk {
         *self.0.store.write().unwrap_or_else(PoisonError::into_inner) =
             Store::Files(Arc::new(journal));
         drop(db);
-        // The next start tries again.
-        let _ = remove_all_but_journal(dir);
+        remove_sled(dir);
         Ok(())
     }
 
@@ -144,13 +151,12 @@ fn copy(db: &Db, dir: &Path) -> Result<Journal, DbError> {
     journal.make_durable().map(|()| journal)
 }
 
-fn remove_all_but_journal(dir: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(dir)? {
-        let entry = entry?;
-        if [JOURNAL, LOCK].iter().all(|name| entry.file_name() != *name) {
-            let is_dir = entry.file_type()?.is_dir();
-            if is_dir { fs::remove_dir_all(entry.path()) } else { fs::remove_file(entry.path()) }?;
+/// Removes sled's files as far as it can. The next start tries again.
+fn remove_sled(dir: &Path) {
+    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
+        let name = entry.file_name();
+        if SLED.contains(&name.to_string_lossy().split('.').next().unwrap_or_default()) {
+            let _ = fs::remove_file(entry.path()).or_else(|_| fs::remove_dir_all(entry.path()));
         }
     }
-    Ok(())
 }

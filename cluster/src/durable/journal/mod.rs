@@ -16,6 +16,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -79,18 +80,21 @@ impl Journal {
         let (Some(&first), Some(&last)) = (numbers.iter().min(), numbers.iter().max()) else {
             return Err(corrupt("it has no files".into()));
         };
-        let (mut index, mut end) = (Index::default(), 0);
+        let (mut index, mut end, mut unsure) = (Index::default(), 0, Vec::new());
         for number in first..=last {
             if !numbers.contains(&number) {
                 return Err(corrupt(format!("the file {} is missing", name(number))));
             }
             let bytes = fs::read(dir.join(name(number))).map_err(failed)?;
-            end = index.add_file(number, &bytes);
+            let read = index.add_file(number, &bytes);
+            (end, unsure) = (read.end, bytes.get(read).unwrap_or_default().to_vec());
             if end < bytes.len() && (number < last || was_durable(&bytes, end)) {
                 return Err(corrupt(format!("{} cannot be read from byte {end}", name(number))));
             }
         }
         let file = File::options().write(true).open(dir.join(name(last))).map_err(failed)?;
+        // After a failed sync, the kernel may show bytes that it will never write. So they are written again.
+        file.write_all_at(&unsure, wide(end - unsure.len())).map_err(failed)?;
         let end = wide(end);
         file.set_len(end).and_then(|()| file.sync_all()).map_err(failed)?;
         sync_dir(dir).map_err(failed)?;
@@ -205,17 +209,19 @@ impl NewestFile {
 type Change = (Vec<u8>, Option<ValuePlace>);
 
 impl Index {
-    /// Adds the frames of a file as far as they can be read. Returns the offset behind them.
-    fn add_file(&mut self, number: u64, bytes: &[u8]) -> usize {
+    /// Adds the frames of a file as far as they can be read. Returns their last bytes, which none says were durable.
+    fn add_file(&mut self, number: u64, bytes: &[u8]) -> Range<usize> {
         self.current.insert(number, 0);
-        let mut offset = 0;
-        while let Some(body) = body_at(bytes, offset)
+        let (mut offset, mut synced) = (0, 0);
+        while let Some(head) = FrameHead::at(bytes, offset)
+            && let Some(body) = head.body(bytes, offset)
             && let Some(changes) = changes(body, number, wide(offset + HEAD_BYTES))
         {
             self.apply(changes);
             offset += HEAD_BYTES + body.len();
+            synced = usize::try_from(head.synced).unwrap_or(0);
         }
-        offset
+        synced..offset
     }
 
     fn apply(&mut self, changes: Vec<Change>) {
@@ -260,6 +266,12 @@ impl FrameHead {
         let head = Self { length, synced, crc: u32::from_le_bytes(*rest.first_chunk()?) };
         (synced <= wide(offset) && head.to_bytes(wide(offset)) == written).then_some(head)
     }
+
+    /// The body of the frame with this head and offset, if it is whole.
+    fn body<'a>(&self, bytes: &'a [u8], offset: usize) -> Option<&'a [u8]> {
+        let body = bytes.get(offset + HEAD_BYTES..)?.get(..usize::try_from(self.length).ok()?)?;
+        (crc32fast::hash(body) == self.crc).then_some(body)
+    }
 }
 
 fn frame(batch: &WriteBatch, offset: u64, synced: u64) -> Result<Vec<u8>, DbError> {
@@ -279,13 +291,6 @@ fn frame(batch: &WriteBatch, offset: u64, synced: u64) -> Result<Vec<u8>, DbErro
     let fields = FrameHead { length: wide(body.len()), synced, crc: crc32fast::hash(body) };
     head.copy_from_slice(&fields.to_bytes(offset));
     Ok(frame)
-}
-
-/// The body of the frame at an offset of a file, if it is whole.
-fn body_at(bytes: &[u8], offset: usize) -> Option<&[u8]> {
-    let head = FrameHead::at(bytes, offset)?;
-    let body = bytes.get(offset + HEAD_BYTES..)?.get(..usize::try_from(head.length).ok()?)?;
-    (crc32fast::hash(body) == head.crc).then_some(body)
 }
 
 /// The changes in a body that lies at an offset of a file. `None` if it is no body.
@@ -318,7 +323,7 @@ fn was_durable(bytes: &[u8], offset: usize) -> bool {
 #[cfg(feature = "fuzzing")]
 pub(crate) fn read_any(bytes: &[u8]) {
     let mut index = Index::default();
-    was_durable(bytes, index.add_file(0, bytes));
+    was_durable(bytes, index.add_file(0, bytes).end);
     index.apply(changes(bytes, 0, 0).unwrap_or_default());
     let is_within = |place: &ValuePlace| place.offset + wide(place.length) <= wide(bytes.len());
     assert!(index.places.values().all(is_within), "a value lies outside of its file");
