@@ -7,7 +7,7 @@
 //! | entry | its summary has | a later fact |
 //! | --- | --- | --- |
 //! | an order whose lines were all shipped or cancelled whole | for each line, the shipped units | is booked as usual |
-//! | any other finished order | its version | is a dead letter |
+//! | any other finished order | the time of its last change | is a dead letter |
 //! | the id of a movement | 16 bits of its content | is a repetition or a conflict |
 
 use core::hash::Hash;
@@ -102,8 +102,12 @@ impl Summaries {
         let is_alone = order.same_sale.is_empty() && order.erp.is_none();
         let units = |line| shipped_whole(line, order.whole).filter(|_| is_alone);
         if order.is_history || !order.lines.values().all(|line| units(line).is_some()) {
-            // Its lines may have summaries from an earlier time.
-            return self.put(Subject::Order(place), Summary::new(version.max(1), 0), now);
+            // Its lines may have summaries from an earlier time. Refunds raise no version, but came before the last change.
+            return self.put(
+                Subject::Order(place),
+                Summary::new(version.max(order.touched), 0),
+                now,
+            );
         }
         for (id, line) in order.lines.iter().filter(|(_, line)| line.version > 0) {
             let summary = Summary::new(version, units(line).unwrap_or(0));
@@ -111,7 +115,7 @@ impl Summaries {
         }
     }
 
-    /// The version of an order whose lines are no longer known.
+    /// The last change of an order whose lines are no longer known.
     pub(crate) fn closed_at(&self, place: &OrderPlace) -> Option<Millis> {
         self.get(Subject::Order(place)).map(Summary::time)
     }
@@ -129,6 +133,24 @@ impl Summaries {
             undiscarded: (version, units),
             ..OrderLine::default()
         })
+    }
+
+    /// Prepares an order for lines that come back from summaries. Older images then add no line, and no line counts as taken
+    /// out because its summary is older than another's.
+    pub(crate) fn prepare<'a>(
+        &self,
+        place: &OrderPlace,
+        order: &mut Order,
+        ids: impl Iterator<Item = &'a str>,
+    ) {
+        let new = ids.filter(|id| !order.lines.contains_key(*id));
+        let newest =
+            new.filter_map(|id| self.get(Subject::Line(place, id))).map(Summary::time).max();
+        let Some(newest) = newest.filter(|newest| *newest > order.whole) else { return };
+        for line in order.lines.values_mut().filter(|line| line.version >= order.whole.max(1)) {
+            line.version = line.version.max(newest);
+        }
+        order.whole = newest;
     }
 
     /// Drops the summaries of an earlier order with the number of one that was placed at this time.

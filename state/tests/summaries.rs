@@ -172,6 +172,27 @@ proptest! {
     }
 }
 
+// A person who followed the dead letter would book the return twice.
+#[test]
+fn a_repeated_refund_is_no_dead_letter() {
+    let mut seller = Seller::new(false, &[]);
+    for facts in story(2, false, &[Step::Ship, Step::Return, Step::Repeat(0)]) {
+        seller.tell(facts);
+    }
+    assert_eq!((seller.levels(), seller.entries("dead_letters")), ([[-1, 0], [0, 0]], 0));
+}
+
+// The line with the older summary would count as taken out, and its units as returned.
+#[test]
+fn lines_with_summaries_of_different_ages_stay_shipped() {
+    let mut seller = Seller::new(false, &[]);
+    let both = image_of("7", START, true, vec![line("A", 1, 1), line("B", 2, 2)]);
+    seller.tell(vec![both.clone()]);
+    seller.tell(vec![image_of("7", START + DAY_MS, false, vec![line("A", 1, 1)])]);
+    seller.tell(vec![both]);
+    assert_eq!(seller.levels(), [[-1, 0], [-2, 0]]);
+}
+
 // A shop that was restored would sell under a number that counts as shipped.
 #[test]
 fn a_number_that_is_given_out_again_is_a_new_order() {

@@ -366,7 +366,8 @@ impl NodeMetrics {
         to.register("inbox_backlog", backlog, self.backlog.clone());
         let evicted = "Delivery keys dropped before their window was over";
         to.register("delivery_keys_evicted", evicted, self.evicted_keys.clone());
-        let evicted = "Ids of movements dropped before their 90 days were over: sent again, one is booked again";
+        let evicted =
+            "Ids of movements dropped before their 90 days were over, by the rules of release 0.2";
         to.register("movement_ids_evicted", evicted, self.evicted_movements.clone());
         let applied = "Log index of the last command in this replica";
         to.register("applied_index", applied, self.applied_index.clone());

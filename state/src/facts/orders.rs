@@ -168,13 +168,13 @@ impl State {
         if known.lines.len() + new > limits::ORDER_LINES_MAX {
             return Err("the order has too many lines".into());
         }
+        self.data.summaries.prepare(place, &mut known, ids.into_iter());
         for ((id, listing, sku), sold_at) in lines.iter().zip(sold_at) {
             let location = sold_at.as_ref().unwrap_or(&own);
             let new_line = || {
-                let line = self.data.summaries.line(place, id).unwrap_or_default();
-                // Images that are older than its summary add no line.
-                known.whole = known.whole.max(line.version);
-                OrderLine { location: location.clone(), ..line }
+                let line = self.data.summaries.line(place, id);
+                let line = line.map(|line| OrderLine { version: known.whole, ..line });
+                OrderLine { location: location.clone(), ..line.unwrap_or_default() }
             };
             let line = known.lines.entry((*id).to_string()).or_insert_with(new_line);
             // A shipment from another place than that of the line reduces the stock there.
