@@ -26,6 +26,7 @@ use node::replica::agreed::ClusterView as _;
 use node::replica::versions;
 use node::webhook::issuers::Issuers;
 use node::webhook::{self, WebhookServer};
+use state::Command;
 use state::connections::Connection;
 
 /// The shortest time between two looks at the connections.
@@ -265,6 +266,9 @@ impl NodeParts {
             if tokio::time::timeout(STOP, part.tasks.wait()).await.is_err() {
                 tracing::warn!(part = ?name, "it still works by the old config");
             }
+            if let PartName::Channel(channel) = name {
+                self.end_rest(channel);
+            }
         }
         for (name, settings) in wanted {
             if !running.parts.contains_key(&name) {
@@ -275,6 +279,19 @@ impl NodeParts {
                 task::spawn_in(&self.tasks, async move { ended.wait().await });
                 running.parts.insert(name, RunningPart { settings, stop, tasks });
             }
+        }
+    }
+
+    /// Ends the pause after refused credentials, because the channel's new settings may have good ones. A person's pause stays.
+    fn end_rest(&self, channel: String) {
+        let member = self.admin.member();
+        let rests = member.look(|state| {
+            state.data().channels.get(&channel).is_some_and(|known| known.paused.is_some())
+        });
+        if rests {
+            let resume = Command::Resume { channel, owner: true };
+            // If this fails, the pause ends by its time.
+            task::spawn_in(&self.tasks, async move { drop(member.propose(&resume, STOP).await) });
         }
     }
 

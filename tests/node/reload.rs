@@ -73,9 +73,12 @@ async fn a_channel_goes_on_with_new_credentials() {
     let wrong = right.replace(&store.options().api_secret, "a-token-that-was-revoked");
     let cluster = Cluster::start(1, |node| node.more.clone_from(&wrong)).await;
     let node = &cluster.nodes[0];
-    node.reload(&node.config().replace(&wrong, &right));
-    until_true("it was read", async || node.log().contains("channel.south.api")).await;
-    mugs::connect(node, &store).await;
+    let renewed = async {
+        let rests = async || node.get("/v1/channels/south").await["paused"].is_object();
+        until_true("the old ones were refused", rests).await;
+        node.reload(&node.config().replace(&wrong, &right));
+    };
+    tokio::join!(mugs::connect(node, &store), renewed);
     assert_eq!(webhook_status(node, SECRET).await, 200, "{CHANNEL} was not touched");
     store.shutdown().await;
 }
