@@ -98,7 +98,7 @@ test("a chat that fails is shown and tried again, and the others get nothing twi
   });
   assert.equal(failure.reason, "its webhook answers 500 Internal Server Error");
   await assert.rejects(nodes[1].run("attention", "test"), { code: 1, stdout: /discord.*answers 500/ });
-  assert.equal(about("mail", "a test message").length, 1);
+  assert.equal(about("mail", "Subject: stockraft: a test message").length, 1);
   broken.delete("discord");
   await told("MUG-1 is short");
   for (const name of CHATS) assert.doesNotMatch(about(name, "MUG-1 is short")[0], /<!channel|@everyone|https:\/\/pay/);

@@ -45,6 +45,12 @@ pub fn answer(answers: impl IntoIterator<Item = Answer>) {
     CALLS.set(0);
 }
 
+/// Returns true if the host of a URL is that of [`BASE`].
+#[must_use]
+pub fn is_loopback(host: &str) -> bool {
+    host == "127.0.0.1"
+}
+
 /// The HTTP client through which all calls go.
 #[derive(Debug)]
 pub struct Https;

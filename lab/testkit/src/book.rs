@@ -166,13 +166,14 @@ impl Book {
     }
 }
 
-/// All lines of a node's ledger, by SKU and newest first. Each quantity that the node shows must be their sum, so
-/// nothing may change meanwhile.
+/// All lines of a node's ledger, by SKU and newest first. Each quantity that the node shows must be their sum.
 pub async fn ledger(node: &Node) -> Vec<Value> {
     let mut all = Vec::new();
     for stock in node.list("/v1/stock", 100).await {
         let sku = stock["sku"].as_str().unwrap();
-        let lines = lines_of(node, sku).await;
+        let mut lines = lines_of(node, sku).await;
+        // Quotas move by themselves, also after the list was made.
+        lines.retain(|line| line["index"].as_u64() <= stock["as_of"]["index"].as_u64());
         let (mut on_hand, mut committed, mut reserved, mut escrowed) = (0, 0, 0, 0);
         for line in &lines {
             let quantity = line["quantity"].as_i64().unwrap();

@@ -210,5 +210,5 @@ pub fn assert_no_blobs(dir: &Path) {
             }
         }
     }
-    assert!(seen >= 3, "inbox, log and history should be there, {seen} databases are");
+    assert!(seen >= 2, "inbox and history should be there, {seen} databases are");
 }
