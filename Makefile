@@ -77,7 +77,7 @@ SIZE ?= 1000000
 bench-scale: ## what fits, and who waits for it; SIZE=20000 is a look of some seconds
 	$(CARGO) bench --locked -p stockraft-state --bench scale -- $(SIZE)
 	[ $(SIZE) -lt 1000000 ] || $(CARGO) bench --locked -p stockraft-state --bench scale -- days
-	$(CARGO) bench --locked -p stockraft-state --bench allocation -- $$((5 * $(SIZE)))
+	$(CARGO) bench --locked -p stockraft-state --bench allocation
 	$(CARGO) bench --locked -p stockraft-state --bench queue -- $$((5 * $(SIZE)))
 	$(CARGO) bench --locked --bench node -- $(SIZE)
 	$(CARGO) bench --locked --bench queue -- $(SIZE)

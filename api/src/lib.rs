@@ -105,7 +105,7 @@ use node::metrics::NodeMetrics;
 use node::queue::client::TopicsClient;
 use node::replica::agreed::{ClusterMember, ClusterView as _};
 use node::replica::history::History;
-use node::replica::{Applying, Frozen, Replica, Shared};
+use node::replica::{Frozen, Replica, Shared};
 use node::tls::NodeTls;
 use node::webhook::{CONSENTS, FeedUploads};
 pub use order_directory::OrderDirectory;
@@ -148,8 +148,8 @@ pub struct AdminParts {
     pub config: Arc<Config>,
     /// This node's replica.
     pub replica: Shared,
-    /// Says when the replica is locked.
-    pub applying: Applying,
+    /// The log index of the replica, which can be read without waiting for its lock.
+    pub applied: watch::Receiver<u64>,
     /// Commits changes.
     pub raft: Raft,
     /// The inbox, which says whether webhooks can be made durable.
@@ -258,7 +258,7 @@ impl AdminApi {
 
     /// Waits until this node's replica has applied an entry, so that the next request here sees the change.
     async fn caught_up(&self, index: u64) -> Result<(), Problem> {
-        let mut applied = self.applying.index();
+        let mut applied = self.applied.clone();
         let come = tokio::time::timeout(AGREEMENT, applied.wait_for(|at| *at >= index)).await;
         match come {
             Ok(Ok(_)) => Ok(()),

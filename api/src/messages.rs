@@ -214,7 +214,7 @@ pub(super) async fn lease(
     }
     tracing::debug!(topic, group, consumer = wanted.consumer, "a worker asks");
     let until = Instant::now() + Duration::from_millis(wait_ms);
-    let mut applied = admin.applying.index();
+    let mut applied = admin.applied.clone();
     if admin.is_ready(&topic, &group) != Some(true) {
         // A message that was published at any node before this request must be found.
         admin.barrier().await?;
@@ -385,7 +385,6 @@ impl AdminApi {
     /// Leased messages with their bodies. A message whose body is gone or unreadable is left out, and its lease
     /// expires.
     async fn leased(&self, topic: &str, leased: Vec<Leased>) -> Result<LeasedMessages, Problem> {
-        self.applying.pause().await;
         let (history, number) = {
             let replica = self.read();
             (replica.history(), replica.state().data().queue.topic(topic).map(|topic| topic.number))

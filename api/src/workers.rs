@@ -1,5 +1,5 @@
-//! Passes the regular requests of producers and workers to their handlers without the router, whose layers cost as much as
-//! the handlers. All other requests go to the router, and so does each one that may be refused.
+//! Passes the regular requests of producers and workers to their handlers without the router and its layers.
+//! All other requests go to the router, and so does each one that may be refused.
 
 use axum::Extension;
 use axum::body::Body;
@@ -56,7 +56,6 @@ impl WorkRequest {
             Ok(body) => body,
             Err(problem) => return problem.into_response(),
         };
-        admin.applying.pause().await;
         let (admin, topic) = (State(admin), Path(self.topic));
         match self.verb {
             Verb::Publish => messages::publish(admin, topic, headers, body).await.into_response(),

@@ -83,6 +83,7 @@ impl Producer for Connection {
         self.stored += count;
         let request =
             Request::post("/v3/kv/txn").header("host", "127.0.0.1").body(Full::from(body))?;
+        self.sender.ready().await?;
         let (head, body) = self.sender.send_request(request).await?.into_parts();
         let body = body.collect().await?.to_bytes();
         if head.status.is_success() { Ok(()) } else { Err(String::from_utf8_lossy(&body).into()) }

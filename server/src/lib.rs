@@ -134,7 +134,7 @@ impl Node {
         let (id, bounds) = (config.node.id, bounds(&config.ingest));
         let inbox = Inbox::open(&dir.join("inbox"), id, bounds, Arc::clone(&measures))?;
         let replica = Replica::open(&dir.join("state"), Arc::clone(&measures))?;
-        let (applying, replica) = (replica.applying(), Arc::new(RwLock::new(replica)));
+        let (applied, replica) = (replica.watch(), Arc::new(RwLock::new(replica)));
         let keys = data_dir.keys()?;
         let raft = take_part(&config, &replica, &measures, Arc::clone(&keys), &tls).await?;
         let addresses = (public.socket.local_addr(), api.socket.local_addr());
@@ -163,7 +163,7 @@ impl Node {
         let admin = AdminParts {
             config: Arc::clone(&config),
             replica,
-            applying,
+            applied,
             raft: raft.clone(),
             inbox,
             escrow,

@@ -375,7 +375,6 @@ fn webhooks(admin: &AdminApi, issuers: Arc<Issuers>) -> WebhookServer {
         config: Arc::clone(config),
         intake: intake.publishing(router(config, replica)),
         known: admin.read().known(),
-        applying: admin.applying.clone(),
         issuers,
         measures: Arc::clone(measures),
     }

@@ -58,35 +58,6 @@ pub struct Replica {
     changed: watch::Sender<u64>,
     known: watch::Sender<Known>,
     checkpoint: watch::Sender<Option<Arc<Frozen>>>,
-    applying: watch::Sender<bool>,
-}
-
-/// Says when a replica is locked for a batch. Cheap to clone.
-#[derive(Clone)]
-pub struct Applying {
-    is_locked: watch::Receiver<bool>,
-    index: watch::Receiver<u64>,
-}
-
-impl Applying {
-    /// Like [`Replica::watch`], without the lock.
-    #[must_use]
-    pub fn index(&self) -> watch::Receiver<u64> {
-        let mut index = self.index.clone();
-        index.mark_unchanged();
-        index
-    }
-
-    /// Waits for the end of the batch that is being applied, if there is one. Frequent readers call this before they take the
-    /// lock, which would stop their thread and with it all other requests.
-    pub async fn pause(&self) {
-        if *self.is_locked.borrow() {
-            let mut applying = self.is_locked.clone();
-            if *applying.borrow_and_update() {
-                let _ = applying.changed().await;
-            }
-        }
-    }
 }
 
 /// The channels; `None` before this node knows any cluster.
@@ -155,7 +126,6 @@ impl Replica {
             changed: watch::Sender::new(0),
             known: watch::Sender::new(None),
             checkpoint: watch::Sender::new(None),
-            applying: watch::Sender::new(false),
         })
     }
 
@@ -181,12 +151,6 @@ impl Replica {
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<u64> {
         self.changed.subscribe()
-    }
-
-    /// Says when this replica is locked for a batch.
-    #[must_use]
-    pub fn applying(&self) -> Applying {
-        Applying { is_locked: self.applying.subscribe(), index: self.watch() }
     }
 
     /// The channels, which can be read without waiting for the lock.
@@ -303,8 +267,8 @@ fn drop_aside<T: Send + 'static>(old: T) {
     std::thread::spawn(move || drop(old));
 }
 
-impl Replica {
-    fn apply_batch(&mut self, entries: &[CommittedCommand<'_>]) -> Result<Vec<Vec<u8>>, Halt> {
+impl StateMachine for Replica {
+    fn apply(&mut self, entries: &[CommittedCommand<'_>]) -> Result<Vec<Vec<u8>>, Halt> {
         let mut batch = WriteBatch::default();
         let mut replies = Vec::with_capacity(entries.len());
         let mut checkpoint = None;
@@ -356,15 +320,6 @@ impl Replica {
             self.checkpoint.send_replace(checkpoint);
         }
         Ok(replies)
-    }
-}
-
-impl StateMachine for Replica {
-    fn apply(&mut self, entries: &[CommittedCommand<'_>]) -> Result<Vec<Vec<u8>>, Halt> {
-        self.applying.send_replace(true);
-        let replies = self.apply_batch(entries);
-        self.applying.send_replace(false);
-        replies
     }
 
     fn beside(&self) -> Option<Db> {

@@ -23,7 +23,7 @@ use crate::inbox::delivery::{WebhookAction, deliver};
 use crate::listen;
 use crate::listen::Caller;
 use crate::metrics::NodeMetrics;
-use crate::replica::{Applying, Known};
+use crate::replica::Known;
 use crate::webhook::issuers::Issuers;
 use crate::webhook::keyring::KeyLookup;
 use base::clock;
@@ -46,8 +46,6 @@ pub struct WebhookServer {
     pub intake: Intake,
     /// The channels that the cluster knows.
     pub known: watch::Receiver<Known>,
-    /// Says when the replica is locked, in which the router looks up orders.
-    pub applying: Applying,
     /// Fetches and caches the public keys that some channels sign with.
     pub issuers: Arc<Issuers>,
     /// The node's metrics.
@@ -144,7 +142,6 @@ impl WebhookServer {
         };
         // The headers share the connection's buffer, which is used again only once they are gone.
         drop(head);
-        self.applying.pause().await;
         let router = self.intake.router();
         match deliver(router, &channel.name, parsed, body, received_ms) {
             WebhookAction::Ignored(why) => Ok(ignored(&why)),
