@@ -58,7 +58,7 @@ pub(super) fn scope_names(token: &AdminToken) -> Vec<String> {
     token.scopes.iter().map(|scope| format!("{scope:?}").to_lowercase()).collect()
 }
 
-/// What the requests for a group of operations are checked against.
+/// The scope and the parameters of a group of operations, against which its requests are checked.
 pub(super) struct Guard {
     pub(super) admin: AdminApi,
     pub(super) scope: Scope,

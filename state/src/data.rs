@@ -122,7 +122,7 @@ pub struct Data {
     /// SKUs of which more orders must move to another location than one command could move.
     #[serde(with = "formats::since_3")]
     pub moving: BTreeSet<Id>,
-    /// What remains of the orders and movements for which their tables had no room.
+    /// Summaries of the orders and movements for which their tables had no room.
     #[serde(with = "formats::since_3")]
     pub summaries: Summaries,
 }

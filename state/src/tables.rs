@@ -6,7 +6,7 @@ use crate::dedup::Expiring;
 use crate::limits;
 use crate::machine::State;
 
-/// What a full table does with a new entry.
+/// The behaviour of a full table when an entry is added.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WhenFull {
     /// It forgets its oldest one.
@@ -22,7 +22,7 @@ pub enum WhenFull {
 pub struct TableUse {
     /// The table's name in metrics.
     pub name: &'static str,
-    /// What it does at its limit.
+    /// Its behaviour at the limit.
     pub when_full: WhenFull,
     /// The effect of that, as a sentence.
     pub effect: &'static str,

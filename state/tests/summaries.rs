@@ -67,7 +67,7 @@ impl Seller {
     }
 }
 
-/// What a shop does with an order.
+/// A step in the life of an order.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     /// Ships its open lines, and says so in the image or by removals.
