@@ -281,7 +281,11 @@ impl State {
         let shows_on_hand = known.definition.shows_on_hand();
         let moved = self.moved_by(channel, booking);
         for (place, units) in moved.iter().filter(|_| !shows_on_hand) {
-            self.note_own_move(place, sign * units, booking.occurred);
+            if sign * units < 0 && self.is_in_doubt(booking, place) {
+                self.note_sold_in_kits(place, units.abs(), booking.occurred);
+            } else {
+                self.note_own_move(place, sign * units, booking.occurred);
+            }
         }
         if booking.kind == MovementKind::Sale {
             self.note_pace(booking, &moved, u64::saturating_add);
@@ -293,12 +297,20 @@ impl State {
         let Some(channel) = booking.channel else { return };
         let moved = self.moved_by(channel, booking);
         for (place, units) in &moved {
+            if self.is_in_doubt(booking, place) {
+                continue;
+            }
             let known = self.data.channels.get(channel).zip(self.data.listing_at(place));
             let Some((known, listing)) = known else { continue };
             let (terms, now) = (self.reading_terms(known, &listing), self.data.now);
             self.change_listing(place, |listing| listing.was_not_sold(*units, terms, now));
         }
         self.note_pace(booking, &moved, u64::saturating_sub);
+    }
+
+    /// Returns true for the listing of a component of a sold kit, which the channel may or may not have lowered.
+    fn is_in_doubt(&self, booking: &Booking<'_>, (_, sku): &Place) -> bool {
+        *sku != booking.sku && self.uses(Feature::Offers)
     }
 
     /// Changes the number of sold units from which the velocity of a listing follows.
@@ -317,7 +329,7 @@ impl State {
         }
     }
 
-    /// The listings that the channel lowers itself, and by how many units. Units that it sold at another
+    /// The listings that the channel may lower itself, and by how many units. Units that it sold at another
     /// location, such as a shop, are not in these quantities.
     fn moved_by(&self, channel: &str, booking: &Booking<'_>) -> Vec<(Place, i64)> {
         // A channel that knows the components of a kit takes them off sale too.

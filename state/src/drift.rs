@@ -187,6 +187,24 @@ impl State {
     pub(crate) fn note_own_move(&mut self, place: &Place, units: i64, occurred: Option<Millis>) {
         let now = self.data.now;
         let rest = self.change_listing(place, |listing| listing.moved(units, now)).unwrap_or(0);
+        self.note_explained(place, units, rest, occurred);
+    }
+
+    /// The channel sold units of a listing in kits: it may have taken them off that listing.
+    pub(crate) fn note_sold_in_kits(
+        &mut self,
+        place: &Place,
+        units: i64,
+        occurred: Option<Millis>,
+    ) {
+        let now = self.data.now;
+        let rest = self.change_listing(place, |listing| listing.sold_in_kits(units, now));
+        self.note_explained(place, -units, -rest.unwrap_or(0), occurred);
+    }
+
+    /// Explains a drift by the `rest` of moved units, which explained no difference of their listing.
+    fn note_explained(&mut self, place: &Place, units: i64, rest: i64, occurred: Option<Millis>) {
+        let now = self.data.now;
         self.data.drifts.explain(place, rest, occurred);
         if units < rest
             && self.uses(Feature::Offers)

@@ -79,10 +79,10 @@ struct World {
     sells_from: [Vec<usize>; 3],
     /// By shop and SKU.
     is_listed: [[bool; 3]; 3],
+    /// True for the shops that take the parts of a sold kit off sale.
+    deducts: [bool; 3],
     shown: [[i64; 3]; 3],
     sold: [[i64; 3]; 3],
-    /// By shop and part: true from the sale of a kit until the part's listing is pushed with that order known.
-    awaits_kit: [[bool; 2]; 3],
     /// All units that have come or will come.
     supplied: Shelves,
     webhooks: [VecDeque<(usize, i64)>; 3],
@@ -92,14 +92,14 @@ struct World {
 impl World {
     fn new(sells_from: [Vec<usize>; 3], is_listed: [[bool; 3]; 3], opening: Shelves) -> Self {
         let node = Node { now: START, ..Node::default() };
-        let (shown, sold, awaits_kit, supplied, webhooks) = Default::default();
+        let (deducts, shown, sold, supplied, webhooks) = Default::default();
         let mut world = Self {
             node,
             sells_from,
             is_listed,
+            deducts,
             shown,
             sold,
-            awaits_kit,
             supplied,
             webhooks,
             deliveries: 0,
@@ -137,15 +137,13 @@ impl World {
 
     fn happens(&mut self, event: Event) {
         match event {
-            // A known gap, also with one warehouse: the hub takes such a sale for the shop's own deduction of the kit's
-            // parts. `docs/use/offers.md` lists it.
-            Event::Sell { shop, sku: part @ 0..2, .. } if self.awaits_kit[shop][part] => {}
             Event::Sell { shop, sku, units } if self.shown[shop][sku] >= units => {
-                if sku == 2 {
-                    self.awaits_kit[shop] = [true; 2];
-                }
                 self.shown[shop][sku] -= units;
                 self.sold[shop][sku] += units;
+                for part in (0..2).filter(|_| sku == 2 && self.deducts[shop]) {
+                    let shown = &mut self.shown[shop][part];
+                    *shown = (*shown - units * TAKES[sku][part]).max(0);
+                }
                 self.webhooks[shop].push_back((sku, units));
             }
             Event::Sell { .. } => {}
@@ -210,9 +208,6 @@ impl World {
             revision,
             result,
         ));
-        if sku < 2 && self.webhooks[shop].iter().all(|(sold, _)| *sold < 2) {
-            self.awaits_kit[shop][sku] = false;
-        }
         true
     }
 
@@ -254,10 +249,11 @@ proptest! {
     fn shops_never_show_more_than_can_be_shipped(
         sells_from in [sum(), sum(), sum()],
         is_listed in any::<[[bool; 3]; 3]>(),
+        deducts in any::<[bool; 3]>(),
         opening in [[0..4i64, 1..6i64], [1..4i64, 0..6i64], [0..4i64, 0..6i64]],
         events in proptest::collection::vec(event(), 0..80),
     ) {
-        let mut world = World::new(sells_from, is_listed, opening);
+        let mut world = World { deducts, ..World::new(sells_from, is_listed, opening) };
         for (n, event) in events.into_iter().enumerate() {
             world.happens(event);
             prop_assert!(world.can_ship(), "after event {n}: {:?} sold, {:?} shown", world.sold, world.shown);

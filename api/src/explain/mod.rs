@@ -287,7 +287,7 @@ impl ExplainPath<'_> {
         step("available_to_sell", Some(allocation.available_to_sell), bounds);
         let unheard = "missing on the channel: sales whose orders are on their way";
         step("unheard", Some(listing.missing()), unheard.into());
-        let unresolved = "taken off sale by a push without an answer, or sold";
+        let unresolved = "taken off sale by a push without an answer, or sold, alone or in a kit";
         step("unresolved", Some(listing.doubtful()), unresolved.into());
         let held = listing.held() + others.iter().map(|other| other.held * other.each).sum::<i64>();
         let mut why = String::from("available to sell, less unheard");

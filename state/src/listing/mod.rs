@@ -26,6 +26,7 @@
 //! | `key` | tells several listings of a SKU on one channel apart |
 //! | `reading` | applies readings, and the sales that explain them |
 //! | `unexplained` | differences that no order has explained yet |
+//! | `in_kits` | components that the channel sold in kits |
 //! | `unseen` | takes back sales that were made at another place |
 //! | `refused` | decides when a listing whose push failed is tried again |
 //! | `writer` | recognises a second program that overwrites a listing |
@@ -33,6 +34,7 @@
 //! | `due` | lists of listings that wait, by time |
 
 mod due;
+mod in_kits;
 mod key;
 mod reading;
 mod refused;
@@ -51,6 +53,7 @@ use crate::{Millis, Stamp, limits};
 
 pub use due::DueListings;
 pub(crate) use due::{Place, place_of};
+pub use in_kits::SoldInKits;
 pub use key::{ListingKey, sku_of};
 pub use reading::Open;
 pub(crate) use reading::ReadingTerms;
@@ -132,6 +135,9 @@ pub struct Listing {
     /// The units that an uncounted listing showed beyond the available ones when its channel was [closed](crate::closing).
     #[serde(with = "formats::since_3")]
     pub uncounted_units: Option<i64>,
+    /// Units that the channel sold in kits since `shown` was requested.
+    #[serde(with = "formats::since_3")]
+    pub in_kits: SoldInKits,
 }
 
 /// A push that was committed and has no outcome yet.
@@ -226,7 +232,7 @@ impl Listing {
         self.unexplained.missing()
     }
 
-    /// Units that are gone because a lost push lowered the listing, or because they were sold.
+    /// Units that are gone because a lost push or the sale of a kit lowered the listing, or because they were sold.
     #[must_use]
     pub fn doubtful(&self) -> i64 {
         self.unexplained.doubtful()
@@ -260,6 +266,7 @@ impl Listing {
     /// answer.
     pub(crate) fn request(&mut self, stamp: Stamp) {
         (self.requested, self.since_request) = (stamp.index, Open::default());
+        self.in_kits.request();
         if let Some(push) = &mut self.unanswered {
             push.is_asked_for = push.until <= stamp.now;
         }
@@ -312,7 +319,8 @@ impl Listing {
     pub(crate) fn confirm(&mut self, push: InFlight, stamp: Stamp) {
         (self.shown, self.must_set) = (Some(push.quantity), false);
         self.open = self.since_request;
-        self.must_read = !self.open.is_empty();
+        self.in_kits.read(0);
+        self.must_read = !self.open.is_empty() || !self.in_kits.is_empty();
         self.end_unanswered(stamp.now);
         if push.fed {
             // The other lane may have read the listing before the feed set it, so that reading must not count.

@@ -87,7 +87,7 @@ impl Listing {
         terms: ReadingTerms,
         stamp: Stamp,
     ) {
-        let (now, patience) = (stamp.now, terms.patience);
+        let now = stamp.now;
         let push = self.in_flight.filter(|_| self.unanswered.is_none());
         self.lose(now);
         if self.requested > intent {
@@ -115,29 +115,14 @@ impl Listing {
             let least = top - self.open.sold - lost;
             seen = (top - lost - quantity).clamp(0, was_open);
             let most = (shown + self.open.restocked).max(push.most);
-            let found = quantity - quantity.clamp(least, most);
+            let in_kits = self.in_kits.read(least - quantity);
+            self.unexplained.doubt(in_kits, now);
+            let found = quantity - quantity.clamp(least - in_kits, most);
             if let Some((_, pushed)) = self.confirmed.filter(|_| found > 0) {
                 // Somebody who changed the listing before the push has changed it again: the surplus is the same units.
                 self.unexplained.forget_surplus(pushed);
             }
-            // A lost push may have set just this quantity, long after it was given up.
-            let may_be_late = self.late.is_some_and(|late| {
-                let (least, most) = (late.least - self.open.sold, late.most + self.open.restocked);
-                (least..=most).contains(&quantity)
-            });
-            if may_be_late {
-                self.unexplained.find_late(found, now, patience);
-            } else {
-                // More units than expected are no surplus while others are missing.
-                let is_new = found < 0 || found > self.missing();
-                let is_judged = terms.is_wary && is_new && !self.uncounted;
-                let is_written =
-                    is_judged && (self.note_overwrite(quantity, now) || terms.has_writer);
-                self.unexplained.find(found, now, patience);
-                if is_written {
-                    self.unexplained.blame_writer();
-                }
-            }
+            self.note_difference(found, quantity, terms, now);
             if terms.is_wary {
                 // Restocks that arrived after the request may have happened after the reading.
                 let restocked = self.open.restocked - since.restocked;
@@ -149,13 +134,14 @@ impl Listing {
             };
         } else {
             self.open = since;
+            self.in_kits.read(0);
         }
         if terms.is_wary {
             self.unseen.close(was_open - seen, self.open.sold, now);
         }
         self.shown = Some(quantity);
         self.observed = Some((quantity, now));
-        self.must_read = !self.open.is_empty();
+        self.must_read = !self.open.is_empty() || !self.in_kits.is_empty();
         self.end_unanswered(now);
         if let Some(push) = &mut self.unanswered {
             push.is_read = true;
@@ -163,6 +149,27 @@ impl Listing {
         // A raise that was applied cannot be applied again. A lowering is not certain, because it can look like a sale.
         let is_raised = push.is_some_and(|push| push.quantity == quantity && quantity > push.from);
         self.unanswered.take_if(|_| is_raised);
+    }
+
+    /// Records the units that a reading of `quantity` found beyond all expectations.
+    fn note_difference(&mut self, found: i64, quantity: i64, terms: ReadingTerms, now: Millis) {
+        // A lost push may have set just this quantity, long after it was given up.
+        let may_be_late = self.late.is_some_and(|late| {
+            let (least, most) = (late.least - self.open.sold, late.most + self.open.restocked);
+            (least..=most).contains(&quantity)
+        });
+        if may_be_late {
+            self.unexplained.find_late(found, now, terms.patience);
+        } else {
+            // More units than expected are no surplus while others are missing.
+            let is_new = found < 0 || found > self.missing();
+            let is_judged = terms.is_wary && is_new && !self.uncounted;
+            let is_written = is_judged && (self.note_overwrite(quantity, now) || terms.has_writer);
+            self.unexplained.find(found, now, terms.patience);
+            if is_written {
+                self.unexplained.blame_writer();
+            }
+        }
     }
 
     /// Stops pushes if the first reading shows other stock than the units that the ledger has without a count.

@@ -19,7 +19,7 @@ pub struct Difference {
     pub since: Millis,
     /// When an order must have explained them.
     pub until: Millis,
-    /// True if a lost push explains them as well as an order would.
+    /// True if a lost push, or the sale of a kit, explains them as well as an order would.
     pub is_doubtful: bool,
     /// True if a push that was given up long ago may have set them. Such units never become a drift.
     pub is_late: bool,
@@ -84,7 +84,7 @@ impl Unexplained {
         self.overwritten() != before
     }
 
-    /// Units that are gone because of a lost push, or because they were sold.
+    /// Units that are gone because of a lost push or a kit, or because they were sold.
     pub(super) fn doubtful(&self) -> i64 {
         let doubtful = self.0.iter().filter(|found| found.is_doubtful);
         doubtful.map(|found| -found.units).sum()
@@ -154,7 +154,7 @@ impl Unexplained {
         }
     }
 
-    /// Adds units that are gone by a lost push or by sales. No order has to explain them.
+    /// Adds units that are gone by a lost push or a kit, or by sales. No order has to explain them.
     pub(super) fn doubt(&mut self, units: i64, now: Millis) {
         if units > 0 {
             let until = now + limits::SETTING_KEEP_MS;
