@@ -144,14 +144,14 @@ fn warnings(data: &Data) -> Vec<String> {
         let Some(policy) = data.policies.get(n).filter(|policy| policy.mode == Mode::Split) else {
             continue;
         };
-        for (key, listing) in &stock.listings {
-            let channel = key.channel();
+        for (key, listing) in stock.listings.iter() {
+            let Some((channel, _)) = data.channels.get_key_value(key.channel()) else { continue };
             let Some(Buffer::Units(units)) = policy.buffers.of(channel) else { continue };
             looked_at += 1;
             if looked_at > LOOKED_AT_MAX {
                 break;
             }
-            let share = listing.get().allocated;
+            let share = listing.allocated;
             if let Some((count, example)) = too_large.get_mut(n).filter(|_| units > share) {
                 *count += 1;
                 example.get_or_insert((channel, sku, units, share));
@@ -220,15 +220,18 @@ fn closed(data: &Data) -> BTreeMap<(usize, &str), Closed> {
         // Shares are not final during a walk.
         let is_final =
             |(_, policy): &(usize, &Policy)| policy.mode != Mode::Split || data.walk.is_none();
-        let channel = data.channels.get(key.channel()).filter(|of| !of.definition.shows_on_hand());
-        let Some(((n, policy), channel)) = of_sku(data, sku).filter(is_final).zip(channel) else {
+        let channel = data
+            .channels
+            .get_key_value(key.channel())
+            .filter(|(_, of)| !of.definition.shows_on_hand());
+        let Some(((n, policy), (name, channel))) = of_sku(data, sku).filter(is_final).zip(channel)
+        else {
             continue;
         };
-        let listing = listing.get();
         let available = data.available_in(sku, channel.sources_of(&listing));
         let share = if policy.mode == Mode::Split { listing.allocated } else { available };
         if available > 0 {
-            let count = counts.entry((n, key.channel())).or_default();
+            let count = counts.entry((n, name.as_str())).or_default();
             count.stocked += 1;
             count.closed +=
                 u64::from(policy.shown_of(key.channel(), share, listing.pace.buffer).1 == 0);

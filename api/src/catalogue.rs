@@ -84,7 +84,7 @@ fn reason(why: &Hindrance, has_suggestions: bool) -> String {
 fn listing(state: &state::State, channel: &str, entry: &CatalogueEntry) -> CatalogueListing {
     let item = &entry.item;
     let name = state.data().names.firm(channel, &item.spec.id);
-    let status = match (&entry.link, name.map(|name| name.source)) {
+    let status = match (&entry.link, name.as_ref().map(|name| name.source)) {
         _ if matches!(entry.presence, Presence::Deleted(_)) => "deleted",
         (LinkState::Excluded, _) => "excluded",
         (LinkState::Open(_), None) => "unlinked",

@@ -139,7 +139,7 @@ fn pushed<'a>(
     let mut all: BTreeMap<String, Option<u64>> = BTreeMap::new();
     for sku in concerned(data, skus) {
         let listings = data.stock.get(sku.as_str()).map(|stock| &stock.listings);
-        for (key, listing) in listings.into_iter().flatten() {
+        for (key, listing) in listings.into_iter().flat_map(state::PackedMap::packed) {
             let pushes = data.channels.get(key.channel()).is_some_and(|c| {
                 let definition = &c.definition;
                 definition.pushes && !definition.shadow

@@ -66,7 +66,7 @@ pub(super) async fn list(
             location: key.location().map(Into::into),
             cause: key.location().and_then(|location| {
                 let level = frozen.data.level(sku, location)?;
-                Some(erp::cause(level, level.compared_with(key.channel())?))
+                Some(erp::cause(&level, level.compared_with(key.channel())?))
             }),
         });
         Ok(ListPage { items: items.collect(), next })

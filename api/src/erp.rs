@@ -98,7 +98,7 @@ pub(super) async fn differences(
         let mut items = Vec::new();
         for (examined, (rank, sku, stock)) in (1..).zip(frozen.data.stock.ranked(after)) {
             let levels = stock.levels.iter();
-            items.extend(levels.filter_map(|(at, level)| difference(&name, sku, at, level)));
+            items.extend(levels.filter_map(|(at, level)| difference(&name, sku, &at, &level)));
             if items.len() >= limit || examined == SCANNED_MAX {
                 return Ok(ListPage { items, next: Some(rank.to_string()) });
             }
@@ -158,7 +158,8 @@ pub(super) async fn taken(
     location: &str,
 ) -> Result<(), Problem> {
     let waits = |data: &Data| {
-        let compared = data.level(sku, location).and_then(|level| level.compared_with(channel));
+        let level = data.level(sku, location);
+        let compared = level.as_ref().and_then(|level| level.compared_with(channel));
         compared.is_some_and(|compared| compared.counted.is_some())
     };
     let mut changed = admin.read().watch();

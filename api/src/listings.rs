@@ -35,12 +35,12 @@ pub(super) async fn list(
     let read = move |frozen: &Frozen, _: &_| {
         let names = frozen.data.names.names();
         let of_channel =
-            |place: &&(Id, Id)| channel.as_ref().is_none_or(|channel| place.0 == *channel);
+            |place: &(Id, Id)| channel.as_ref().is_none_or(|channel| place.0 == *channel);
         let places = names.iter().map(|(place, _)| place).filter(of_channel);
-        let (places, more) = first(places, after.as_ref(), limit);
+        let (places, more) = first(places, after, limit);
         let next = places.last().filter(|_| more).map(|(channel, id)| format!("{channel}/{id}"));
-        let item = |place: &(Id, Id)| {
-            let name = names.get(place)?;
+        let item = |place: (Id, Id)| {
+            let name = names.get(&place.0, &place.1)?;
             let (source, learned) = match name.source {
                 NameSource::Set => ("set", None),
                 NameSource::Linked => ("linked", None),

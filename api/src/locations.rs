@@ -48,12 +48,15 @@ pub(super) async fn put(
 }
 
 /// The locations that have a level, or that a person or a channel names.
-pub(super) fn known(data: &Data) -> BTreeSet<&str> {
+pub(super) fn known(data: &Data) -> BTreeSet<String> {
     let named = data.channels.values().flat_map(Channel::locations).chain(&data.locations);
-    let stocked =
-        data.stock.iter().flat_map(|(_, stock)| stock.levels.keys()).map(state::Id::as_str);
-    let mut known: BTreeSet<&str> = named.map(String::as_str).chain([usual(data)]).collect();
-    known.extend(stocked);
+    let stocked = data.stock.iter().flat_map(|(_, stock)| stock.levels.keys());
+    let mut known: BTreeSet<String> = named.cloned().chain([usual(data).into()]).collect();
+    for location in stocked {
+        if !known.contains(location.as_str()) {
+            known.insert(location.into());
+        }
+    }
     known.remove("");
     known
 }

@@ -213,22 +213,22 @@ impl BookingSearch<'_> {
     /// The progress of a sale at each other channel, the finished ones first.
     fn channels(&self, sold_at: Millis) -> Vec<ToldChannel> {
         let data = &self.frozen.data;
-        let mut slowest: BTreeMap<&str, Progress> = BTreeMap::new();
+        let mut slowest: BTreeMap<String, Progress> = BTreeMap::new();
         for sku in concerned(data, self.skus().into_iter()) {
             for (key, listing) in
-                data.stock.get(sku.as_str()).into_iter().flat_map(|of| &of.listings)
+                data.stock.get(sku.as_str()).into_iter().flat_map(|of| of.listings.iter())
             {
                 let channel =
                     data.channels.get(key.channel()).filter(|_| self.place.0 != key.channel());
                 let Some(channel) = channel else { continue };
-                let progress = Progress::of(channel, listing.get(), sold_at, data.now);
-                let known = slowest.entry(key.channel()).or_insert(Progress::Unchanged);
+                let progress = Progress::of(channel, listing, sold_at, data.now);
+                let known = slowest.entry(key.channel().to_string()).or_insert(Progress::Unchanged);
                 *known = progress.max(known.clone());
             }
         }
         let mut channels: Vec<_> = slowest.into_iter().collect();
         channels.sort_by(|(_, one), (_, other)| one.cmp(other));
-        channels.into_iter().map(|(channel, progress)| progress.told(channel)).collect()
+        channels.into_iter().map(|(channel, progress)| progress.told(&channel)).collect()
     }
 }
 

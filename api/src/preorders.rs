@@ -43,10 +43,10 @@ fn queues(data: &Data, sku: &str, ranks: &[u64]) -> Vec<PreorderQueue> {
     let mut orders: Vec<_> = orders.map(|(place, order)| (place, order.get())).collect();
     // Orders of one second follow their numbers.
     orders.sort_by_cached_key(|(place, order)| Reverse((order.placed_at(), place.1.len(), *place)));
-    let owing = stock.levels.iter().filter(|(_, level)| level.available() < 0);
+    let owing = stock.owing();
     let queue = owing.map(|(location, level)| {
         let [waiting, lacking] =
-            [&preordered, &short].map(|all| all.get(location).copied().unwrap_or(0));
+            [&preordered, &short].map(|all| all.get(&location).copied().unwrap_or(0));
         let (mut rest, mut found) = ([lacking, waiting], Vec::new());
         for ((channel, id), order) in &orders {
             let here = order.lines.iter().filter_map(|(id, line)| {

@@ -1,7 +1,7 @@
 //! `/v1/reorder`: the SKUs that run out next. Incoming units have no date, so they count as if they came in time.
 
 use axum::extract::State;
-use state::ledger::{Level, Stock};
+use state::ledger::Stock;
 use state::limits::{DAY_MS, QUANTITY_MAX};
 use state::{Data, Id};
 
@@ -89,7 +89,8 @@ impl Forecast {
     }
 
     fn need<'a>(&self, data: &Data, sku: &'a Id, stock: &'a Stock) -> Option<Need<'a>> {
-        let incoming = stock.levels.values().map(Level::incoming).fold(0, i64::saturating_add);
+        let incoming =
+            stock.levels.values().map(|level| level.incoming()).fold(0, i64::saturating_add);
         let (units, sales) =
             (stock.available().saturating_add(incoming), data.daily_sales(sku, stock));
         let demand = sales.saturating_mul(self.days.into()).saturating_add(999_999) / 1_000_000;
@@ -113,7 +114,7 @@ impl Forecast {
         let sellers = kits.iter().filter_map(|kit| data.stock.get(kit.as_str())).map(AsRef::as_ref);
         let mut listings = sellers.chain([stock]).flat_map(|stock| stock.listings.values());
         let is_new = listings.any(|listing| {
-            let pace = listing.get().pace;
+            let pace = listing.pace;
             pace.velocity > 0 && self.now.saturating_sub(pace.since) < NEW_MS
         });
         let left_ms = days_left.map(|days| days.unsigned_abs().saturating_mul(DAY_MS / 1000));

@@ -93,8 +93,8 @@ fn look(admin: &AdminApi, sku: &str) -> Option<SkuDefinition> {
     let mut listings: BTreeMap<String, SkuListing> = BTreeMap::new();
     let mut more: BTreeMap<String, Vec<SkuListing>> = BTreeMap::new();
     let mut leaving: Vec<String> = Vec::new();
-    for (key, listing) in &stock.listings {
-        let (channel, listing) = (key.channel().to_string(), listing.get());
+    for (key, listing) in stock.listings.iter() {
+        let channel = key.channel().to_string();
         let ListingSpec { id, settings } = listing.spec;
         let listed = SkuListing { id, settings };
         if listing.leaves {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use state::SmallMap;
+use state::PackedMap;
 use state::escrow::Quotas;
 use state::ledger::Stock;
 use state::skus::FormerSku;
@@ -58,7 +58,7 @@ fn within(
     for known in skus {
         let Some(stock) = then.stock.get_mut(known.as_str()) else { continue };
         let stock = Arc::make_mut(stock);
-        (stock.listings, stock.velocity) = (SmallMap::default(), 0);
+        (stock.listings, stock.velocity) = (PackedMap::default(), 0);
         let newest = take_back(history, &frozen.data.history_names(&known), stock, at, &mut lines);
         let newest = newest.map_err(|error| Problem::internal(error.to_string()))?;
         let newest = newest.ok_or_else(|| {

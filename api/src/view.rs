@@ -39,13 +39,13 @@ pub(super) fn no_cursor() -> Problem {
 }
 
 /// The first `limit` places after one, in order, and whether more follow.
-pub(super) fn first<'a, T: Ord>(
-    places: impl Iterator<Item = &'a T>,
-    after: Option<&T>,
+pub(super) fn first<T: Ord>(
+    places: impl Iterator<Item = T>,
+    after: Option<T>,
     limit: usize,
-) -> (Vec<&'a T>, bool) {
-    let mut first: BTreeSet<&T> = BTreeSet::new();
-    for place in places.filter(|place| after.is_none_or(|after| *place > after)) {
+) -> (Vec<T>, bool) {
+    let mut first: BTreeSet<T> = BTreeSet::new();
+    for place in places.filter(move |place| after.as_ref().is_none_or(|after| place > after)) {
         if first.len() > limit && first.last().is_some_and(|last| place > *last) {
             continue;
         }
@@ -118,8 +118,8 @@ pub(super) fn stock(data: &Data, index: u64, sku: &str) -> Option<StockDetails> 
     let mut exposures = Exposures::default();
     let mut channels: BTreeMap<String, ListingDetails> = BTreeMap::new();
     let mut more_listings: BTreeMap<String, Vec<ListingDetails>> = BTreeMap::new();
-    for (key, known) in &data.stock.get(sku)?.listings {
-        let Some(shown) = listing(data, (key, sku), known.get(), &mut exposures) else { continue };
+    for (key, known) in data.stock.get(sku)?.listings.iter() {
+        let Some(shown) = listing(data, (&key, sku), known, &mut exposures) else { continue };
         let channel = key.channel().to_string();
         match channels.entry(channel.clone()) {
             Entry::Vacant(first) => {
@@ -190,7 +190,7 @@ fn quotas(data: &Data, sku: &str) -> BTreeMap<String, BTreeMap<u64, i64>> {
 pub(super) fn quantities(data: &Data, sku: &str) -> Option<BTreeMap<String, UnitsByKind>> {
     let own = data.stock.get(sku)?.levels.iter();
     let mut found: BTreeMap<String, UnitsByKind> =
-        own.map(|(location, level)| (location.to_string(), units(level))).collect();
+        own.map(|(location, level)| (location.to_string(), units(&level))).collect();
     if data.kits.components(sku).is_some() {
         for (part, _) in data.kits.parts(sku) {
             let Some(stock) = data.stock.get(part.as_str()) else { continue };

@@ -104,6 +104,7 @@ pub fn stored(bytes: &[u8]) {
         let again = codec::encode(&LogEntryForm::from(entry.clone()));
         assert_eq!(decode_entry(&again).ok(), Some(entry), "an entry is read as another");
     }
+    let _ = codec::decode_pieces::<SnapshotHeader>(&mut &*bytes, drop);
     chunks(bytes);
     crate::durable::journal::read_any(bytes);
 }

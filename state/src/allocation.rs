@@ -11,7 +11,7 @@ use crate::listing::{Listing, ListingKey};
 pub use crate::policy::{Mode, Policy, policy_of};
 use crate::shares::portion;
 use crate::sums::{Placements, narrow, spread};
-use crate::{Id, Packed};
+use crate::{Id, PackedMap, PackedRef};
 
 /// The allocation of one listing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -126,7 +126,7 @@ impl Data {
     }
 
     fn available_part(&self, part: &str, location: &str) -> i64 {
-        self.level(part, location).map_or(0, Level::available)
+        self.level(part, location).map_or(0, |level| level.available())
     }
 
     /// The units of a SKU that a channel may sell from some locations: the available ones, and pre-orders.
@@ -183,7 +183,7 @@ impl Data {
 
     /// The level of a SKU at a location.
     #[must_use]
-    pub fn level(&self, sku: &str, location: &str) -> Option<&Level> {
+    pub fn level(&self, sku: &str, location: &str) -> Option<Level> {
         self.stock.get(sku)?.levels.get(location)
     }
 
@@ -211,7 +211,7 @@ impl Data {
     /// that, the statement was wrong and does not count.
     #[must_use]
     pub fn is_counted(&self, sku: &str, location: &str) -> bool {
-        let is_count = |level: &Level| level.is_counted && level.on_hand >= 0;
+        let is_count = |level: Level| level.is_counted && level.on_hand >= 0;
         let counted = |part: &str| self.level(part, location).is_some_and(is_count);
         self.stocked_parts(sku).iter().all(|(part, _)| counted(part))
     }
@@ -414,7 +414,7 @@ impl Data {
     }
 
     pub(crate) fn tied_up(&self, key: &ListingKey, sku: &str) -> Option<TiedUpUnits> {
-        let listing = self.stock.get(sku)?.listings.get(key)?.get();
+        let listing = self.stock.get(sku)?.listings.get(key)?;
         let (share, is_split) = self.share_of((key, sku), &listing, &mut Exposures::default())?;
         let shows = listing.expected().unwrap_or(0).clamp(0, share.wanted);
         let pushes = self.channels.get(key.channel())?.definition.pushes;
@@ -505,7 +505,7 @@ impl Data {
             let listings = self.stock.get(holder.as_str()).map(|stock| &stock.listings);
             // The units that earlier listings of sums take from each location.
             let mut taken: BTreeMap<&str, i64> = BTreeMap::new();
-            for (key, listing) in listings.into_iter().flatten() {
+            for (key, listing) in listings.into_iter().flat_map(PackedMap::packed) {
                 let Some(known) = self.channels.get(key.channel()).filter(|of| of.sells()) else {
                     continue;
                 };
@@ -522,12 +522,13 @@ impl Data {
                         *units += if at == location { part } else { 0 };
                     }
                 }
-                if Some((holder.as_str(), key)) != except && sources.iter().any(|at| at == location)
+                if Some((holder.as_str(), &key)) != except
+                    && sources.iter().any(|at| at == location)
                 {
                     let ([held, missing], exposure) = (gone, Self::exposure_of(known, &listing));
                     others.push(Other {
                         sku: holder.as_str().into(),
-                        key: key.clone(),
+                        key,
                         each,
                         exposure,
                         missing,
@@ -555,8 +556,8 @@ impl Data {
         let mut places: Vec<&[String]> = Vec::new();
         for holder in listings {
             let stock = self.stock.get(holder.as_str());
-            let listings = stock.into_iter().flat_map(|stock| stock.listings.iter());
-            places.extend(listings.map(|(key, listing)| self.sources_of(key, listing)));
+            let listings = stock.into_iter().flat_map(|stock| stock.listings.packed());
+            places.extend(listings.map(|(key, listing)| self.sources_of(&key, &listing)));
         }
         places.sort_unstable();
         places.dedup();
@@ -573,7 +574,7 @@ impl Data {
 
     /// The locations that a listing sells from.
     #[must_use]
-    pub fn sources_of(&self, key: &ListingKey, listing: &Packed<Listing>) -> &[String] {
+    pub fn sources_of(&self, key: &ListingKey, listing: &PackedRef<'_, Listing>) -> &[String] {
         let known = self.channels.get(key.channel());
         known.map(|known| known.sources_of(&known.placed(listing))).unwrap_or_default()
     }

@@ -9,7 +9,7 @@ use crate::listing::{Listing, ListingKey, Place, Stale};
 use crate::machine::{State, Work};
 use crate::notices::SkuBefore;
 use crate::versions::Feature;
-use crate::{Millis, Packed};
+use crate::{Millis, PackedRef};
 
 /// A movement that is about to be booked.
 pub(crate) struct Booking<'a> {
@@ -84,7 +84,7 @@ impl<'a> Booking<'a> {
         let reference = self.reference.as_deref();
         let arrived = stock.book(kind, quantity, location, self.to_location, reference)?;
         let previous = core::mem::replace(&mut stock.newest, stamp.index);
-        let level = stock.levels.entry(location.into());
+        let mut level = stock.levels.entry(location);
         if kind.changes_on_hand() {
             level.counted = stamp.index;
         }
@@ -202,9 +202,7 @@ impl State {
             return;
         };
         let short = stock.levels.iter().filter(|(_, level)| level.committed < 0);
-        for (location, quantity) in
-            short.map(|(at, of)| (at.clone(), -of.committed)).collect::<Vec<_>>()
-        {
+        for (location, quantity) in short.map(|(at, of)| (at, -of.committed)).collect::<Vec<_>>() {
             let booking = Booking {
                 reason: Some("more was shipped or cancelled than was committed"),
                 ..Booking::new(work, MovementKind::Sale, sku, quantity, &location, "unknown sale")
@@ -353,24 +351,25 @@ impl State {
         id: Option<&str>,
     ) -> Vec<Place> {
         let Some(known) = self.data.channels.get(channel) else { return Vec::new() };
-        let distance = |listing| known.distance(&known.placed(listing), site);
+        let distance =
+            |listing: &PackedRef<'_, Listing>| known.distance(&known.placed(listing), site);
         let mut found: Vec<_> = self
             .data
             .listed_on(channel, sku)
-            .filter_map(|(key, of)| Some((key, of, distance(of)?)))
+            .filter_map(|(key, of)| distance(&of).map(|distance| (key, of, distance)))
             .collect();
         let nearest = found.iter().map(|(.., distance)| *distance).min();
         found.retain(|(.., distance)| Some(*distance) == nearest);
         if found.len() > 1
             && let Some(id) = id
         {
-            let is_named = |(_, listing, _): &(&ListingKey, &Packed<Listing>, u8)| {
+            let is_named = |(_, listing, _): &(ListingKey, PackedRef<'_, Listing>, u8)| {
                 listing.get().spec.ids().any(|known| known == id)
             };
             if found.iter().any(is_named) {
                 found.retain(is_named);
             }
         }
-        found.into_iter().map(|(key, ..)| (key.clone(), sku.into())).collect()
+        found.into_iter().map(|(key, ..)| (key, sku.into())).collect()
     }
 }

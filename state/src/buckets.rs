@@ -5,7 +5,8 @@
 //! only of what changes while it is written. A large value should be behind an `Arc` itself, so that a copied bucket
 //! holds pointers.
 //!
-//! A bucket is a sorted vector, because the nodes of a tree are half empty after a while.
+//! A bucket is a sorted vector, because the nodes of a tree are half empty after a while. Beside it lie 16 bits of each key's
+//! hash. A search scans these and compares one key, where a binary search would fetch eight keys from memory.
 //!
 //! Each bucket counts its writes. So a digest of the whole map can be kept by bucket, and computed again only where
 //! something changed.
@@ -33,17 +34,82 @@ pub struct Buckets<K, V> {
 
 #[derive(Clone)]
 struct Bucket<K, V> {
-    entries: Arc<Vec<(K, V)>>,
+    entries: Arc<Entries<K, V>>,
     writes: u64,
 }
 
-impl<K, V> Bucket<K, V> {
-    /// The index of a key, or where it would be inserted.
-    fn place<Q: Ord + ?Sized>(&self, key: &Q) -> Result<usize, usize>
+#[derive(Clone)]
+struct Entries<K, V> {
+    sorted: Vec<(K, V)>,
+    /// The [tag](tag_of) of each key. Empty if keys are numbers, which are quick to compare.
+    tags: Vec<u16>,
+}
+
+impl<K: Ord + Hash, V> Entries<K, V> {
+    const HAS_TAGS: bool = size_of::<K>() > size_of::<u64>();
+
+    /// The entries whose keys may have a hash, each with its index.
+    fn tagged(&self, hash: u64) -> impl Iterator<Item = (usize, &(K, V))> {
+        const LANES: usize = 32;
+        let tag = tag_of(hash);
+        #[expect(
+            clippy::needless_bitwise_bool,
+            reason = "without an early end, the compiler compares a chunk at once"
+        )]
+        let has_tag =
+            move |tags: &[u16]| tags.iter().fold(false, |has, known| has | (*known == tag));
+        let chunks = self.tags.chunks(LANES).enumerate().filter(move |(_, tags)| has_tag(tags));
+        let tags = chunks.flat_map(|(n, tags)| (n * LANES..).zip(tags));
+        tags.filter(move |(_, known)| **known == tag)
+            .filter_map(|(n, _)| Some((n, self.sorted.get(n)?)))
+    }
+
+    /// The index of a key that has this hash.
+    fn find<Q: Ord + ?Sized>(&self, key: &Q, hash: u64) -> Option<usize>
     where
         K: Borrow<Q>,
     {
-        self.entries.binary_search_by(|(known, _)| known.borrow().cmp(key))
+        if Self::HAS_TAGS {
+            self.tagged(hash).find(|(_, (known, _))| known.borrow() == key).map(|(n, _)| n)
+        } else {
+            self.sorted.binary_search_by(|(known, _)| known.borrow().cmp(key)).ok()
+        }
+    }
+
+    /// Adds a key that is not there, and returns its index.
+    fn add(&mut self, key: K, hash: u64, value: V) -> usize {
+        // A snapshot has the keys in order.
+        let is_last = self.sorted.last().is_none_or(|(last, _)| *last < key);
+        let before = |(known, _): &(K, V)| *known < key;
+        let index = if is_last { self.sorted.len() } else { self.sorted.partition_point(before) };
+        make_room(&mut self.sorted);
+        self.sorted.insert(index, (key, value));
+        if Self::HAS_TAGS {
+            make_room(&mut self.tags);
+            self.tags.insert(index, tag_of(hash));
+        }
+        index
+    }
+
+    fn remove(&mut self, index: usize) -> V {
+        let (_, value) = self.sorted.remove(index);
+        if Self::HAS_TAGS {
+            self.tags.remove(index);
+        }
+        // A bucket that was large gives its memory back.
+        if self.sorted.len() < self.sorted.capacity() / 2 {
+            self.sorted.shrink_to_fit();
+            self.tags.shrink_to_fit();
+        }
+        value
+    }
+}
+
+impl<K: Clone, V: Clone> Bucket<K, V> {
+    /// Counts a write, and copies the entries if a clone shares them.
+    fn change(&mut self) -> &mut Entries<K, V> {
+        self.writes += 1;
+        Arc::make_mut(&mut self.entries)
     }
 }
 
@@ -56,7 +122,10 @@ pub(crate) fn make_room<T>(entries: &mut Vec<T>) {
 
 impl<K: Ord + Hash + Clone, V: Clone> Default for Buckets<K, V> {
     fn default() -> Self {
-        let bucket = Bucket { entries: Arc::default(), writes: 0 };
+        let bucket = Bucket {
+            entries: Arc::new(Entries { sorted: Vec::new(), tags: Vec::new() }),
+            writes: 0,
+        };
         Self { buckets: alloc::vec![bucket; BUCKETS], len: 0 }
     }
 }
@@ -81,8 +150,9 @@ impl<K: Ord + Hash + Clone, V: Clone> Buckets<K, V> {
         K: Borrow<Q>,
         Q: Ord + Hash + ?Sized,
     {
-        let bucket = self.buckets.get(bucket_of(key))?;
-        bucket.entries.get(bucket.place(key).ok()?).map(|(_, value)| value)
+        let hash = hash_of(key);
+        let entries = &self.buckets.get(bucket_of_hash(hash))?.entries;
+        entries.sorted.get(entries.find(key, hash)?).map(|(_, value)| value)
     }
 
     /// The value of a key, to be changed. Counts as a write even if nothing is changed.
@@ -91,10 +161,10 @@ impl<K: Ord + Hash + Clone, V: Clone> Buckets<K, V> {
         K: Borrow<Q>,
         Q: Ord + Hash + ?Sized,
     {
-        let bucket = self.buckets.get_mut(bucket_of(key))?;
-        let place = bucket.place(key).ok()?;
-        bucket.writes += 1;
-        Arc::make_mut(&mut bucket.entries).get_mut(place).map(|(_, value)| value)
+        let hash = hash_of(key);
+        let bucket = self.buckets.get_mut(bucket_of_hash(hash))?;
+        let index = bucket.entries.find(key, hash)?;
+        bucket.change().sorted.get_mut(index).map(|(_, value)| value)
     }
 
     /// The value of a key. Inserts the default value if there is none.
@@ -102,37 +172,37 @@ impl<K: Ord + Hash + Clone, V: Clone> Buckets<K, V> {
     where
         V: Default,
     {
-        let n = bucket_of(&key);
-        // `bucket_of` is below BUCKETS, the length since `default`. The place was found or filled.
-        #[expect(clippy::indexing_slicing, reason = "both are always in bounds")]
-        let bucket = &mut self.buckets[n];
-        bucket.writes += 1;
-        let place = bucket.place(&key);
-        let entries = Arc::make_mut(&mut bucket.entries);
-        let place = place.unwrap_or_else(|place| {
+        let hash = hash_of(&key);
+        #[expect(clippy::indexing_slicing, reason = "there are BUCKETS since `default`")]
+        let entries = self.buckets[bucket_of_hash(hash)].change();
+        let index = entries.find(&key, hash).unwrap_or_else(|| {
             self.len += 1;
-            make_room(entries);
-            entries.insert(place, (key, V::default()));
-            place
+            entries.add(key, hash, V::default())
         });
-        #[expect(clippy::indexing_slicing, reason = "both are always in bounds")]
-        &mut entries[place].1
+        #[expect(clippy::indexing_slicing, reason = "the index was just found or filled")]
+        &mut entries.sorted[index].1
     }
 
     /// Inserts a value, and returns the one that it replaces.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
-        let bucket = self.buckets.get_mut(bucket_of(&key))?;
-        bucket.writes += 1;
-        let place = bucket.place(&key);
-        let entries = Arc::make_mut(&mut bucket.entries);
-        match place {
-            Ok(place) => entries.get_mut(place).map(|old| core::mem::replace(&mut old.1, value)),
-            Err(place) => {
-                self.len += 1;
-                make_room(entries);
-                entries.insert(place, (key, value));
-                None
-            }
+        let hash = hash_of(&key);
+        let entries = self.buckets.get_mut(bucket_of_hash(hash))?.change();
+        if let Some(index) = entries.find(&key, hash) {
+            return entries.sorted.get_mut(index).map(|old| core::mem::replace(&mut old.1, value));
+        }
+        self.len += 1;
+        entries.add(key, hash, value);
+        None
+    }
+
+    /// Inserts the entries of one bucket, with no spare room.
+    pub(crate) fn fill(&mut self, entries: Vec<(K, V)>) {
+        let first = entries.first().map(|(key, _)| bucket_of(key));
+        if let Some(bucket) = first.and_then(|n| self.buckets.get_mut(n)) {
+            bucket.change().sorted.reserve_exact(entries.len());
+        }
+        for (key, value) in entries {
+            self.insert(key, value);
         }
     }
 
@@ -142,39 +212,23 @@ impl<K: Ord + Hash + Clone, V: Clone> Buckets<K, V> {
         K: Borrow<Q>,
         Q: Ord + Hash + ?Sized,
     {
-        let bucket = self.buckets.get_mut(bucket_of(key))?;
-        let place = bucket.place(key).ok()?;
-        bucket.writes += 1;
+        let hash = hash_of(key);
+        let bucket = self.buckets.get_mut(bucket_of_hash(hash))?;
+        let index = bucket.entries.find(key, hash)?;
         self.len -= 1;
-        let entries = Arc::make_mut(&mut bucket.entries);
-        let (_, value) = entries.remove(place);
-        // A bucket that was large gives its memory back.
-        if entries.len() < entries.capacity() / 2 {
-            entries.shrink_to_fit();
-        }
-        Some(value)
+        Some(bucket.change().remove(index))
     }
 
     /// The entries in the bucket of a key.
-    pub(crate) fn beside(&self, key: &K) -> impl Iterator<Item = &(K, V)> + use<'_, K, V> {
-        self.buckets.get(bucket_of(key)).into_iter().flat_map(|bucket| bucket.entries.iter())
-    }
-
-    /// Keeps only some of the values in the bucket of a key.
-    pub(crate) fn retain_beside(&mut self, key: &K, keeps: impl Fn(&V) -> bool) {
-        let Some(bucket) = self.buckets.get_mut(bucket_of(key)) else { return };
-        bucket.writes += 1;
-        let entries = Arc::make_mut(&mut bucket.entries);
-        self.len -= entries.len();
-        entries.retain(|(_, value)| keeps(value));
-        self.len += entries.len();
+    pub(crate) fn beside(&self, key: &K) -> &[(K, V)] {
+        self.buckets.get(bucket_of(key)).map_or(&[], |bucket| &bucket.entries.sorted)
     }
 
     /// All entries, bucket by bucket.
     pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
-        let filled = self.buckets.iter().filter(|bucket| !bucket.entries.is_empty());
+        let filled = self.buckets.iter().filter(|bucket| !bucket.entries.sorted.is_empty());
         filled
-            .flat_map(|bucket| bucket.entries.iter())
+            .flat_map(|bucket| bucket.entries.sorted.iter())
             .take(self.len)
             .map(|(key, value)| (key, value))
     }
@@ -182,7 +236,7 @@ impl<K: Ord + Hash + Clone, V: Clone> Buckets<K, V> {
     /// The keys of one bucket; `None` after the last bucket.
     #[must_use]
     pub fn keys_in(&self, bucket: usize) -> Option<impl Iterator<Item = &K>> {
-        Some(self.buckets.get(bucket)?.entries.iter().map(|(key, _)| key))
+        Some(self.buckets.get(bucket)?.entries.sorted.iter().map(|(key, _)| key))
     }
 
     /// The entries after a rank, by ascending rank. A rank is a hash of the key that begins with its bucket's number, so
@@ -190,37 +244,40 @@ impl<K: Ord + Hash + Clone, V: Clone> Buckets<K, V> {
     pub fn ranked(&self, after: Option<u64>) -> impl Iterator<Item = (u64, &K, &V)> {
         let buckets = self.buckets.iter().skip(after.map_or(0, bucket_of_rank));
         buckets.flat_map(move |bucket| {
-            let entries = bucket.entries.iter().map(|(key, value)| (rank_of(key), key, value));
+            let entries =
+                bucket.entries.sorted.iter().map(|(key, value)| (rank_of(key), key, value));
             let mut entries: Vec<_> = entries.filter(|(rank, ..)| Some(*rank) > after).collect();
             entries.sort_unstable_by_key(|(rank, ..)| *rank);
             entries
         })
     }
 
-    /// The entry whose key has this [rank](Self::ranked). Hashes the keys of one bucket.
+    /// The entry whose key has this [rank](Self::ranked). Keys that are numbers are not found.
     #[must_use]
     pub fn at_rank(&self, rank: u64) -> Option<(&K, &V)> {
         let entries = &self.buckets.get(bucket_of_rank(rank))?.entries;
-        entries.iter().find(|(key, _)| rank_of(key) == rank).map(|(key, value)| (key, value))
+        let mut tagged = entries.tagged(rank.rotate_right(RANK_TURN)).map(|(_, entry)| entry);
+        tagged.find(|(key, _)| rank_of(key) == rank).map(|(key, value)| (key, value))
     }
 
     /// The buckets that have entries: number, writes so far, entries.
     pub fn buckets(&self) -> impl Iterator<Item = (u128, u64, &[(K, V)])> {
-        let filled = (0..).zip(&self.buckets).filter(|(_, b)| !b.entries.is_empty());
-        filled.map(|(n, bucket)| (n, bucket.writes, bucket.entries.as_slice()))
+        let filled = (0..).zip(&self.buckets).filter(|(_, b)| !b.entries.sorted.is_empty());
+        filled.map(|(n, bucket)| (n, bucket.writes, bucket.entries.sorted.as_slice()))
     }
 }
 
 impl<K: Ord + Hash + Clone, V: Clone + PartialEq> PartialEq for Buckets<K, V> {
     fn eq(&self, other: &Self) -> bool {
         let pairs = self.buckets.iter().zip(&other.buckets);
-        self.len == other.len && pairs.into_iter().all(|(a, b)| a.entries == b.entries)
+        self.len == other.len
+            && pairs.into_iter().all(|(a, b)| a.entries.sorted == b.entries.sorted)
     }
 }
 
 impl<K: fmt::Debug, V: fmt::Debug> fmt::Debug for Buckets<K, V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let entries = self.buckets.iter().flat_map(|b| b.entries.iter());
+        let entries = self.buckets.iter().flat_map(|b| b.entries.sorted.iter());
         f.debug_map().entries(entries.map(|(key, value)| (key, value))).finish()
     }
 }
@@ -228,7 +285,7 @@ impl<K: fmt::Debug, V: fmt::Debug> fmt::Debug for Buckets<K, V> {
 impl<K: Serialize, V: Serialize> Serialize for Buckets<K, V> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut map = serializer.serialize_map(Some(self.len))?;
-        for (key, value) in self.buckets.iter().flat_map(|b| b.entries.iter()) {
+        for (key, value) in self.buckets.iter().flat_map(|b| b.entries.sorted.iter()) {
             map.serialize_entry(key, value)?;
         }
         map.end()
@@ -272,13 +329,25 @@ pub(crate) fn hash_of<K: Hash + ?Sized>(key: &K) -> u64 {
 }
 
 fn bucket_of<K: Hash + ?Sized>(key: &K) -> usize {
-    usize::try_from((hash_of(key) >> 33) % 4096).unwrap_or(0)
+    bucket_of_hash(hash_of(key))
 }
+
+pub(crate) fn bucket_of_hash(hash: u64) -> usize {
+    usize::try_from((hash >> 33) % 4096).unwrap_or(0)
+}
+
+/// The highest bits of a hash, which have no part in its bucket.
+const fn tag_of(hash: u64) -> u16 {
+    let [.., low, high] = hash.to_le_bytes();
+    u16::from_le_bytes([low, high])
+}
+
+const RANK_TURN: u32 = 19;
 
 /// The hash of a key, turned so that the twelve bits of its bucket come first.
 #[must_use]
 pub fn rank_of<K: Hash + ?Sized>(key: &K) -> u64 {
-    hash_of(key).rotate_left(19)
+    hash_of(key).rotate_left(RANK_TURN)
 }
 
 fn bucket_of_rank(rank: u64) -> usize {
@@ -337,6 +406,20 @@ mod tests {
             map.remove(&n);
         }
         assert!(map.is_empty() && map == Buckets::default());
+    }
+
+    #[test]
+    fn keys_with_the_same_tag_are_told_apart() {
+        let key = |n: u64| (n, 7_u32);
+        let mut first_with = alloc::collections::BTreeMap::new();
+        let place = |n| (bucket_of(&key(n)), tag_of(hash_of(&key(n))));
+        let (one, other) = (0..).find_map(|n| Some((first_with.insert(place(n), n)?, n))).unwrap();
+        let mut map = Buckets::default();
+        map.insert(key(other), other);
+        assert_eq!(map.get(&key(one)), None);
+        assert_eq!(map.insert(key(one), one), None);
+        assert_eq!(map.at_rank(rank_of(&key(other))), Some((&key(other), &other)));
+        assert_eq!((map.remove(&key(one)), map.get(&key(other))), (Some(one), Some(&other)));
     }
 
     #[test]

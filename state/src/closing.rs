@@ -102,7 +102,7 @@ impl State {
         let Some(stock) = self.data.stock.get(sku) else { return };
         let mut changes = Vec::new();
         for (key, listing) in
-            stock.listings.iter().filter(|(key, _)| self.counts(key.channel()).uncounted > 0)
+            stock.listings.packed().filter(|(key, _)| self.counts(key.channel()).uncounted > 0)
         {
             let Some(channel) = self.data.channels.get(key.channel()) else { continue };
             let listing = listing.get();
@@ -117,7 +117,7 @@ impl State {
                 let is_back = is_certain && shown == self.data.own_quantity(sku, sources, &listing);
                 listing.uncounted_units.filter(|_| !is_back)
             };
-            changes.extend((units != listing.uncounted_units).then(|| (key.clone(), units)));
+            changes.extend((units != listing.uncounted_units).then_some((key, units)));
         }
         for (key, units) in changes {
             self.change_listing(&(key, sku.into()), |listing| listing.uncounted_units = units);

@@ -34,7 +34,7 @@ use crate::shares::SkuWalk;
 use crate::skus::Barcodes;
 use crate::summaries::Summaries;
 use crate::versions::Versions;
-use crate::{Id, Key, Millis, NodeId, Packed};
+use crate::{Id, Key, Millis, NodeId, Packed, PackedRef};
 
 /// The replicated data: a snapshot holds all of it, and a digest covers all of it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -171,12 +171,12 @@ impl Data {
     #[must_use]
     pub fn listing(&self, channel: &str, name: &str) -> Option<Listing> {
         let (key, sku) = ListingKey::parse(channel, name);
-        Some(self.stock.get(sku)?.listings.get(&key)?.get())
+        self.stock.get(sku)?.listings.get(&key)
     }
 
     /// The listing with this key and SKU.
     pub(crate) fn listing_at(&self, (key, sku): &Place) -> Option<Listing> {
-        Some(self.stock.get(sku)?.listings.get(key)?.get())
+        self.stock.get(sku)?.listings.get(key)
     }
 
     /// The listings of a SKU on a channel, the first one first.
@@ -184,8 +184,8 @@ impl Data {
         &'a self,
         channel: &'a str,
         sku: &str,
-    ) -> impl Iterator<Item = (&'a ListingKey, &'a Packed<Listing>)> {
-        let listings = self.stock.get(sku).into_iter().flat_map(|stock| stock.listings.iter());
+    ) -> impl Iterator<Item = (ListingKey, PackedRef<'a, Listing>)> {
+        let listings = self.stock.get(sku).into_iter().flat_map(|stock| stock.listings.packed());
         listings.filter(move |(key, _)| key.channel() == channel)
     }
 
@@ -210,8 +210,8 @@ impl Data {
         for (n, writes, entries) in self.stock_moves.entries().buckets() {
             visitor.bucket("told", n, writes, &entries);
         }
-        for (n, writes, entries) in self.names.names().buckets() {
-            visitor.bucket("names", n, writes, &entries);
+        for (n, bucket) in self.names.names().buckets() {
+            visitor.bucket("names", n, bucket.writes, bucket);
         }
         for (n, writes, entries) in self.names.waiting().buckets() {
             visitor.bucket("waiting", n, writes, &entries);

@@ -40,7 +40,7 @@ pub enum KeyMeaning {
     deserialize = "K: Ord + Hash + Clone + Deserialize<'de>, V: Clone + Deserialize<'de>"
 ))]
 pub struct Expiring<K: Ord + Hash + Clone, V: Clone> {
-    entries: Buckets<K, V>,
+    pub(crate) entries: Buckets<K, V>,
     /// Keys by the ten minutes in which they expire, in the order in which they were inserted. So expiry visits only
     /// what is due.
     due: BTreeMap<u64, Arc<VecDeque<K>>>,

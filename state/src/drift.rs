@@ -16,7 +16,7 @@ use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
 use crate::sums::spread;
 use crate::versions::Feature;
-use crate::{Id, Millis, Packed, Reply};
+use crate::{Id, Millis, PackedRef, Reply};
 
 /// The surplus or missing units of a SKU on a channel, as of the last reading that found such a difference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -260,11 +260,11 @@ impl State {
     /// The listings of a SKU that draw from a location.
     pub(crate) fn listed_at(&self, sku: &str, location: &str) -> Vec<Place> {
         let Some(stock) = self.data.stock.get(sku) else { return Vec::new() };
-        let is_there = |(key, listing): &(&ListingKey, &Packed<Listing>)| {
+        let is_there = |(key, listing): &(ListingKey, PackedRef<'_, Listing>)| {
             self.data.sources_of(key, listing).iter().any(|source| source == location)
         };
-        let listings = stock.listings.iter().filter(is_there);
-        listings.map(|(key, _)| (key.clone(), sku.into())).collect()
+        let listings = stock.listings.packed().filter(is_there);
+        listings.map(|(key, _)| (key, sku.into())).collect()
     }
 
     /// Applies a person's decision on a drift. If the channel was right, the ledger follows it; otherwise nothing

@@ -13,7 +13,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// A map of a few entries, in the order of their keys.
 ///
 /// The first node of a tree has room for eleven entries, even if it holds one. This map has room only for the entries
-/// that it has. An insertion moves them, so the map suits only small sets: the locations of a SKU, its listings.
+/// that it has. An insertion moves them, so the map suits only small sets: the units on their way to a level.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SmallMap<K, V>(Box<[(K, V)]>);
 
@@ -184,6 +184,9 @@ impl<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>> Deserialize<'de> for S
                 f.write_str("a map")
             }
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+                if map.size_hint() == Some(0) {
+                    return Ok(SmallMap::default());
+                }
                 // The claimed length is trusted only up to what a SKU usually has.
                 let mut entries = Vec::with_capacity(map.size_hint().unwrap_or(0).min(8));
                 while let Some(entry) = map.next_entry()? {

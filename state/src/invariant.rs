@@ -61,10 +61,10 @@ pub fn levels_are_sums(data: &Data, mut sums: Sums) -> Result<(), String> {
         |sku: &str, sum: &[i64; 4]| *sum == [0; 4] && data.names.renames.was_given_up(sku);
     for (sku, stock) in data.stock.iter() {
         let mut places = sums.0.remove(sku.as_str()).unwrap_or_default();
-        for (location, level) in &stock.levels {
+        for (location, level) in stock.levels.iter() {
             let Level { on_hand, committed, reserved, escrowed, .. } = level;
             let sum = places.remove(location.as_str()).unwrap_or_default();
-            if sum != [*on_hand, *committed, *reserved, *escrowed] {
+            if sum != [on_hand, committed, reserved, escrowed] {
                 return Err(alloc::format!(
                     "{sku} at {location}: levels say {on_hand} on hand, {committed} committed, \
                      {reserved} reserved and {escrowed} in escrow, movements add up to {sum:?}"
@@ -138,15 +138,16 @@ pub fn committed_is_orders(data: &Data) -> Result<(), String> {
 pub fn names_are_current(data: &Data) -> Result<(), String> {
     let ids =
         data.names.names().iter().filter(|(_, name)| name.source == crate::names::NameSource::Set);
+    let named: Vec<_> = ids.map(|(_, name)| name.sku).collect();
     let parts = data
         .kits
         .recipes()
         .iter()
         .flat_map(|(kit, parts)| parts.iter().map(|(part, _)| part).chain([kit]));
-    let skus = data.stock.iter().map(|(sku, _)| sku).chain(ids.map(|(_, name)| &name.sku));
+    let skus = data.stock.iter().map(|(sku, _)| sku).chain(&named);
     let mut all = skus.map(crate::Id::as_str).chain(parts.map(String::as_str));
-    all.find(|sku| data.current_sku(sku) != *sku)
-        .map_or(Ok(()), |sku| Err(alloc::format!("{sku} was renamed, and is still in use")))
+    let former = all.find(|sku| data.current_sku(sku) != *sku);
+    former.map_or(Ok(()), |sku| Err(alloc::format!("{sku} was renamed, and is still in use")))
 }
 
 /// Reserved units are those that reservations hold (I11).
@@ -181,10 +182,10 @@ fn adds_up<'a>(
         }
     }
     for (sku, stock) in data.stock.iter() {
-        for (location, level) in &stock.levels {
+        for (location, level) in stock.levels.iter() {
             let sum = sums.get(&(sku.as_str(), location.as_str())).copied().unwrap_or_default();
             let sum = if stock.status.is_stockless { 0 } else { sum };
-            let found = quantity(level);
+            let found = quantity(&level);
             if sum != found {
                 return Err(alloc::format!("{sku} at {location}: {found}, {what} add up to {sum}"));
             }
@@ -204,13 +205,13 @@ pub fn exposure_is_covered(data: &Data, sku: &str) -> Result<(), String> {
     else {
         return Ok(());
     };
-    for (location, level) in &stock.levels {
+    for (location, level) in stock.levels.iter() {
         let mut exposed: i64 = 0;
         for holder in core::iter::once(sku.into()).chain(data.kits.containing(sku)) {
             let parts = data.kits.parts(&holder);
             let each = parts.iter().find(|(part, _)| part == sku).map_or(0, |(_, each)| *each);
             let listings = data.stock.get(holder.as_str()).into_iter();
-            let listings = listings.flat_map(|stock| &stock.listings);
+            let listings = listings.flat_map(|stock| stock.listings.packed());
             let here = listings
                 .filter(|(key, listing)| data.sources_of(key, listing) == [location.as_str()]);
             let exposures =
@@ -218,7 +219,7 @@ pub fn exposure_is_covered(data: &Data, sku: &str) -> Result<(), String> {
             let sum: i64 = exposures.sum();
             exposed += sum * each;
         }
-        if exposed > data.covered_at(sku, location) {
+        if exposed > data.covered_at(sku, &location) {
             return Err(alloc::format!(
                 "{sku} at {location}: {exposed} exposed, {} available",
                 level.available()
@@ -262,7 +263,7 @@ pub fn links_are_named(data: &Data) -> Result<(), String> {
         let (entry, name) = (entry.get(), data.names.firm(channel, id));
         let is_live = data.channels.get(channel.as_str()).is_some_and(|of| of.leaving.is_none());
         let is_linked = entry.link == LinkState::Linked && entry.presence == Presence::Listed;
-        let is_named = name.is_some_and(|name| data.stock.get(&name.sku).is_some());
+        let is_named = name.as_ref().is_some_and(|name| data.stock.get(&name.sku).is_some());
         if is_live && is_linked && !is_named && !entry.is_kept() {
             return Err(alloc::format!("{id} of {channel} is linked to {name:?}"));
         }

@@ -131,13 +131,13 @@ impl State {
         }
         let Some(stock) = self.data.stock.get(sku) else { return };
         let mut gone = Vec::new();
-        for (key, listing) in &stock.listings {
-            let (leaving, listing) = (leaving(key.channel()), listing.get());
+        for (key, listing) in stock.listings.iter() {
+            let leaving = leaving(key.channel());
             let leaves = listing.leaves || leaving.is_some();
             let may_sell = listing.is_open() && !self.data.shows_on_hand(key.channel());
             let may_sell = may_sell && !self.data.takes_no_stock(sku);
             if leaving.is_some_and(|known| known.is_abandoned) || leaves && !may_sell {
-                gone.push((key.clone(), Id::from(sku)));
+                gone.push((key, Id::from(sku)));
             }
         }
         for place in gone {
@@ -152,7 +152,7 @@ impl State {
         let mut old = ListingSpec::default();
         self.change_listing(place, |listing| old = core::mem::take(listing).spec);
         self.data.drifts.forget(place);
-        if self.stock_mut(&place.1).listings.remove(&place.0).is_some() {
+        if self.stock_mut(&place.1).listings.remove(&place.0) {
             self.dues.change(place, Times::of(&Listing::default()), Times::default());
         }
         self.forget_ids(place, &old);

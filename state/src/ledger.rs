@@ -10,15 +10,15 @@ use crate::erp::Comparison;
 use crate::limits::{INCOMING_REFERENCES_MAX, LEVEL_MAX};
 use crate::listing::{Class, Listing, ListingKey};
 use crate::skus::{SkuStatus, SkuTexts};
-use crate::{Id, Millis, Packed, SmallMap, limits::QUANTITY_MAX};
+use crate::{Id, Millis, Packed, PackedMap, SmallMap, limits::QUANTITY_MAX};
 
 /// One SKU: its quantities, and its listings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stock {
     /// Quantities by location.
-    pub levels: SmallMap<Id, Level>,
+    pub levels: PackedMap<Id, Level>,
     /// Listings by channel, and by slot where a channel has several.
-    pub listings: SmallMap<ListingKey, Packed<Listing>>,
+    pub listings: PackedMap<ListingKey, Listing>,
     /// Log index of its newest movement, from which the older ones are found; 0 before the first.
     pub newest: u64,
     /// How far below zero requests may take its available units at a location, for backorders and pre-orders.
@@ -43,19 +43,31 @@ impl Stock {
     /// Units that may still be sold, over all locations.
     #[must_use]
     pub fn available(&self) -> i64 {
-        self.levels.values().map(Level::available).fold(0, i64::saturating_add)
+        self.available_by_level().fold(0, i64::saturating_add)
+    }
+
+    fn available_by_level(&self) -> impl Iterator<Item = i64> {
+        self.levels.heads().map(|[on_hand, committed, reserved, escrowed]: [i64; 4]| {
+            Level { on_hand, committed, reserved, escrowed, ..Level::default() }.available()
+        })
     }
 
     /// Returns true if its available units are below zero at some location.
     #[must_use]
     pub fn owes(&self) -> bool {
-        self.levels.values().any(|level| level.available() < 0)
+        self.available_by_level().any(|available| available < 0)
+    }
+
+    /// The levels whose available units are below zero.
+    pub fn owing(&self) -> impl Iterator<Item = (Id, Level)> {
+        let levels = self.owes().then(|| self.levels.iter()).into_iter().flatten();
+        levels.filter(|(_, level)| level.available() < 0)
     }
 
     /// Returns true if all its levels are zero.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.levels.values().all(Level::is_zero)
+        self.levels.values().all(|level| level.is_zero())
     }
 }
 
@@ -321,7 +333,7 @@ impl Stock {
         if !(-LEVEL_MAX..=LEVEL_MAX).contains(&quantity) {
             return Err(BookingRefusal::OutOfBounds);
         }
-        let mut level = self.levels.get(location).cloned().unwrap_or_default();
+        let mut level = self.levels.get(location).unwrap_or_default();
         let reference = reference.unwrap_or_default();
         let mut arrived = 0;
         match kind {
@@ -354,11 +366,11 @@ impl Stock {
         if kind == MovementKind::Transfer {
             let to =
                 to_location.filter(|to| *to != location).ok_or(BookingRefusal::NoDestination)?;
-            let mut destination = self.levels.get(to).cloned().unwrap_or_default();
+            let mut destination = self.levels.get(to).unwrap_or_default();
             announce(&mut destination, reference, quantity)?;
-            self.levels.insert(to.into(), destination);
+            self.levels.insert(to, &destination);
         }
-        self.levels.insert(location.into(), level);
+        self.levels.insert(location, &level);
         Ok(arrived)
     }
 
@@ -366,7 +378,7 @@ impl Stock {
     pub fn unbook(&mut self, movement: &Movement) {
         let Movement { quantity, arrived, .. } = *movement;
         let reference = movement.reference.as_deref().unwrap_or_default();
-        let level = self.levels.entry(movement.location.as_str().into());
+        let mut level = self.levels.entry(movement.location.as_str());
         match movement.kind {
             MovementKind::Hold => level.reserved -= quantity,
             MovementKind::Release => level.reserved += quantity,
@@ -389,12 +401,13 @@ impl Stock {
                 *level.incoming.entry(reference.into()) -= quantity;
             }
             MovementKind::Incoming => {
-                arrive(level, reference, quantity);
+                arrive(&mut level, reference, quantity);
             }
             MovementKind::Transfer => {
                 level.on_hand += quantity;
+                drop(level);
                 let to = movement.to_location.as_deref().unwrap_or_default();
-                arrive(self.levels.entry(to.into()), reference, quantity);
+                arrive(&mut self.levels.entry(to), reference, quantity);
             }
         }
     }

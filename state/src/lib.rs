@@ -37,7 +37,7 @@
 //! | `sums`, `preorders` | selling from several locations; selling ahead of stock |
 //! | `channel`, `setup`, `leaving` | channels: their definition, changes and removal |
 //! | `queue`, `notices`, `attention` | topics for external workers; notices for people; faults of nodes, and what was mailed |
-//! | `data`, `buckets`, `bytes`, `dedup`, `dues`, `few`, `packed` | the replicated data, its containers and derived lists |
+//! | `data`, `buckets`, `bytes`, `dedup`, `dues`, `few`, `packed`, `pieces` | the replicated data, its containers and derived lists |
 //! | `limits`, `tables`, `summaries` | bounds, their use, and what remains of the entries of a full table |
 //! | `invariant`, `versions` | rules that every state keeps, versions of commands |
 #![no_std]
@@ -81,6 +81,7 @@ pub mod order;
 pub mod origin;
 mod owners;
 pub mod packed;
+pub mod pieces;
 pub mod policy;
 mod preorders;
 mod pushes;
@@ -101,7 +102,7 @@ pub mod writers;
 
 pub use command::Command;
 pub use few::SmallMap;
-pub use packed::Packed;
+pub use packed::{Packed, PackedMap, PackedRef};
 /// The name or id of a SKU, a location, a channel or an order. Up to 23 bytes are stored in place; a longer text is
 /// shared by its clones.
 pub use smol_str::SmolStr as Id;

@@ -23,8 +23,9 @@ use crate::queue::lists::QueueLists;
 use crate::reservation::ReservationStatus;
 use crate::restore::Restored;
 use crate::shares::{Overlaps, PendingShares};
+use crate::skus::Barcodes;
 use crate::versions::Feature;
-use crate::{Effects, Id, Millis, NodeId, Packed, Reply};
+use crate::{Effects, Id, Millis, NodeId, Reply};
 
 /// The position of a command in the log, and its cluster time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -131,11 +132,16 @@ impl State {
     /// Restores a state from a snapshot.
     #[must_use]
     pub fn new(data: Data) -> Self {
+        let orders = OrderIndex::of(data.orders.entries());
+        Self::with_order_index(data, || orders)
+    }
+
+    /// The same, for a caller that derives the [index of the orders](OrderIndex::of) on another thread meanwhile.
+    #[must_use]
+    pub fn with_order_index(data: Data, order_index: impl FnOnce() -> OrderIndex) -> Self {
         let mut state = Self { data, ..Self::default() };
         state.data.kits.derive();
-        state.data.derive_skus();
         state.lists = QueueLists::of(&state.data.queue);
-        state.order_index = OrderIndex::of(&state.data);
         state.catalogue = CatalogueIndex::of(&state.data);
         for (id, reservation) in state.data.reservations.entries().iter() {
             match (reservation.status, reservation.escrow) {
@@ -150,17 +156,31 @@ impl State {
         }
         let held = state.data.held.iter();
         state.held_ends = held.map(|(order, hold)| (hold.until, order.clone())).collect();
-        for (sku, stock) in state.data.stock.iter() {
-            if stock.owes() {
-                state.short.insert(sku.clone());
-            }
-            state.overlaps.change(0, stock.overlap);
-            for (key, listing) in &stock.listings {
-                let (place, listing) = ((key.clone(), sku.clone()), listing.get());
-                state.dues.change(&place, Times::default(), Times::of(&listing));
-            }
-        }
+        state.derive_from_stock();
+        state.order_index = order_index();
         state
+    }
+
+    /// Derives the lists of SKUs and listings, the index of barcodes, and the velocities of SKUs.
+    fn derive_from_stock(&mut self) {
+        self.data.barcodes = Barcodes::default();
+        let mut outdated = Vec::new();
+        for (sku, stock) in self.data.stock.iter() {
+            self.data.barcodes.change(sku, "", stock.texts().barcode.text);
+            if stock.owes() {
+                self.short.insert(sku.clone());
+            }
+            self.overlaps.change(0, stock.overlap);
+            let mut velocity = 0_u64;
+            for (key, listing) in stock.listings.iter() {
+                velocity = velocity.wrapping_add(listing.pace.forecast());
+                self.dues.change(&(key, sku.clone()), Times::default(), Times::of(&listing));
+            }
+            outdated.extend((velocity != stock.velocity).then(|| (sku.clone(), velocity)));
+        }
+        for (sku, velocity) in outdated {
+            Arc::make_mut(self.data.stock.entry(sku)).velocity = velocity;
+        }
     }
 
     /// The replicated data.
@@ -569,16 +589,14 @@ impl State {
         change: impl FnOnce(&mut Listing) -> T,
     ) -> Option<T> {
         // If there is no such listing, nothing may be copied or written.
-        self.data.stock.get(&place.1)?.listings.get(&place.0)?;
+        let mut listing = self.data.listing_at(place)?;
         let stock = Arc::make_mut(self.data.stock.get_mut(&place.1)?);
-        let packed = stock.listings.get_mut(&place.0)?;
-        let mut listing = packed.get();
         let before = Times::of(&listing);
         let others = stock.velocity.wrapping_sub(listing.pace.forecast());
         let result = change(&mut listing);
         stock.velocity = others.wrapping_add(listing.pace.forecast());
         let after = Times::of(&listing);
-        *packed = Packed::new(&listing);
+        stock.listings.insert(&place.0, &listing);
         self.dues.change(place, before, after);
         Some(result)
     }
@@ -589,12 +607,11 @@ impl State {
         let cause = cause.unwrap_or(Stale::new(Class::Return, now));
         let Some(stock) = self.data.stock.get(sku) else { return };
         let (mut changes, is_new) = (Vec::new(), self.uses(Feature::Offers));
-        for (key, listing) in &stock.listings {
-            let listing = listing.get();
+        for (key, listing) in stock.listings.iter() {
             let channel = self.data.channels.get(key.channel());
             let pushes = self.data.is_pushed(key.channel(), sku);
             let shadow = channel.is_some_and(|channel| channel.definition.shadow);
-            let allocation = self.data.allocation_of((key, sku), &listing, exposures);
+            let allocation = self.data.allocation_of((&key, sku), &listing, exposures);
             let desired = allocation.map(|allocation| allocation.desired);
             let noted = listing.shadow.map(|(quantity, _)| quantity);
             let current = if shadow { noted } else { listing.expected() };
@@ -609,7 +626,7 @@ impl State {
             let wanted = pushes && (is_retried || listing.fault.is_none() && differs);
             let stale = wanted.then(|| listing.stale.map_or(cause, |stale| stale.and(cause)));
             if stale != listing.stale {
-                changes.push((key.clone(), stale, is_retried));
+                changes.push((key, stale, is_retried));
             }
         }
         for (key, stale, is_retried) in changes {

@@ -138,14 +138,14 @@ impl State {
     ) -> Result<MappingPlan, String> {
         let mut plan = MappingPlan::default();
         // `listings` sets the first listing on each channel that is not leaving.
-        let mut firsts: BTreeSet<&str> = BTreeSet::new();
+        let mut firsts: BTreeSet<Id> = BTreeSet::new();
         let known = self.data.stock.get(sku).into_iter().flat_map(|stock| stock.listings.iter());
         for (key, listing) in known {
-            let leaves = listing.get().leaves;
-            let is_first = !leaves && firsts.insert(key.channel());
+            let leaves = listing.leaves;
+            let is_first = !leaves && firsts.insert(key.channel().into());
             let is_said = if is_first { listings.is_some() } else { more.is_some() };
             if is_said || leaves && listings.is_some() {
-                plan.gone.insert(key.clone());
+                plan.gone.insert(key);
             }
         }
         let mut named: BTreeMap<String, (bool, Vec<ListingSpec>)> = BTreeMap::new();
@@ -196,30 +196,30 @@ impl State {
         abandon: bool,
     ) -> Result<Vec<(Place, ListingSpec)>, String> {
         let known = self.data.listed_on(channel, sku);
-        let known: Vec<(&ListingKey, Listing)> =
+        let known: Vec<(ListingKey, Listing)> =
             known.map(|(key, listing)| (key, listing.get())).collect();
         let mut taken: BTreeSet<ListingKey> = BTreeSet::new();
         let mut found: Vec<Option<ListingKey>> = Vec::new();
         for spec in &specs {
             let same =
                 known.iter().find(|(_, known)| self.is_same_offer(channel, &known.spec, spec));
-            found.push(same.map(|(key, _)| (*key).clone()));
-            taken.extend(same.map(|(key, _)| (*key).clone()));
+            found.push(same.map(|(key, _)| key.clone()));
+            taken.extend(same.map(|(key, _)| key.clone()));
         }
         let first = known.iter().find(|(_, known)| !known.leaves).or(known.first());
         let is_replaced = |first: &Listing| {
             specs.first().is_some_and(|new| self.replaces(channel, sku, new, first, abandon))
         };
         let first =
-            first.filter(|(key, first)| replaces && !taken.contains(*key) && is_replaced(first));
+            first.filter(|(key, first)| replaces && !taken.contains(key) && is_replaced(first));
         if let Some(place) = found.first_mut().filter(|place| place.is_none()) {
-            *place = first.map(|(key, _)| (*key).clone());
+            *place = first.map(|(key, _)| key.clone());
             taken.extend(place.clone());
         }
         let mut puts = Vec::new();
         for (spec, key) in specs.into_iter().zip(found) {
             let is_free = |key: &ListingKey| {
-                !taken.contains(key) && !known.iter().any(|(known, _)| *known == key)
+                !taken.contains(key) && !known.iter().any(|(known, _)| known == key)
             };
             let mut slots = (1..=limits::LISTINGS_ON_CHANNEL_MAX).map(|slot| match slot {
                 1 => ListingKey::first(channel),
@@ -231,7 +231,7 @@ impl State {
                     limits::LISTINGS_ON_CHANNEL_MAX
                 ));
             };
-            let others = known.iter().filter(|(known, _)| **known != key);
+            let others = known.iter().filter(|(known, _)| *known != key);
             let of = others.map(|(_, known)| &known.spec).find(|known| known.sells_for(&spec.id));
             if let Some(of) = of {
                 let (id, of) = (&spec.id, &of.id);
@@ -321,7 +321,7 @@ impl State {
         let (key, sku) = place;
         let listings = &mut self.stock_mut(sku).listings;
         if !listings.contains_key(key) {
-            listings.entry(key.clone());
+            listings.insert(key, &Listing::default());
             self.dues.change(place, Times::default(), Times::of(&Listing::default()));
         }
         let mut old = ListingSpec::default();
@@ -375,14 +375,14 @@ impl State {
         source: NameSource,
     ) -> Option<Id> {
         let listed = (channel.into(), id.into());
-        let before = self.data.names.names().get(&listed).cloned();
+        let before = self.data.names.names().get(channel, id);
         let stays = |name: &NamedSku| {
             name.source == NameSource::Set || name.source == source && name.sku == sku
         };
         if source == NameSource::Linked && before.as_ref().is_some_and(stays) {
             return None;
         }
-        self.data.names.set(listed, sku, source);
+        self.data.names.set(&listed, sku, source);
         if before.as_ref().is_none_or(|name| name.sku != sku || name.source != source) {
             self.note_mapped(channel, id, sku);
         }

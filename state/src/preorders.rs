@@ -37,7 +37,8 @@ impl Data {
     #[must_use]
     pub fn covered_at(&self, part: &str, location: &str) -> i64 {
         let level = self.level(part, location);
-        level.map_or(0, Level::available).saturating_add(self.cover(part, level))
+        let available = level.as_ref().map_or(0, Level::available);
+        available.saturating_add(self.cover(part, level.as_ref()))
     }
 
     /// The units of a stocked SKU that a channel may sell at one of its locations; `None` stands for all channels. A fixed
@@ -50,7 +51,7 @@ impl Data {
         is_first: bool,
     ) -> i64 {
         let level = self.level(part, location);
-        let available = level.map_or(0, Level::available);
+        let available = level.as_ref().map_or(0, Level::available);
         let Some(rules) = self.preorders(part).filter(|_| !location.is_empty()) else {
             return available;
         };
@@ -62,7 +63,7 @@ impl Data {
             Some((_, Preorders::Incoming(share))) => share,
             None => 0,
         };
-        let incoming = i128::from(level.map_or(0, Level::incoming));
+        let incoming = i128::from(level.as_ref().map_or(0, Level::incoming));
         let units =
             available.saturating_add(narrow(incoming * i128::from(share) / i128::from(WHOLE_PPM)));
         // The pre-orders of other channels wait for their own goods, and take none from the other locations of a sum.
@@ -72,18 +73,18 @@ impl Data {
     /// Shortfalls by location: how far the available units are below zero, beyond the pre-orders that are covered.
     #[must_use]
     pub fn shortfalls(&self, sku: &str, stock: &Stock) -> BTreeMap<Id, i64> {
-        let owing = stock.levels.iter().filter(|(_, level)| level.available() < 0);
-        let short = owing
-            .map(|(at, level)| (at.clone(), -level.available() - self.cover(sku, Some(level))));
+        let owing = stock.owing();
+        let short =
+            owing.map(|(at, level)| (at, -level.available() - self.cover(sku, Some(&level))));
         short.filter(|(_, units)| *units > 0).collect()
     }
 
     /// The units of a SKU that were sold ahead of stock and are covered, by location.
     #[must_use]
     pub fn preordered(&self, sku: &str, stock: &Stock) -> BTreeMap<Id, i64> {
-        let owing = stock.levels.iter().filter(|(_, level)| level.available() < 0);
-        let waiting = owing
-            .map(|(at, level)| (at.clone(), self.cover(sku, Some(level)).min(-level.available())));
+        let owing = stock.owing();
+        let waiting =
+            owing.map(|(at, level)| (at, self.cover(sku, Some(&level)).min(-level.available())));
         waiting.filter(|(_, units)| *units > 0).collect()
     }
 

@@ -156,7 +156,7 @@ impl State {
             let booked = stock.book(request.kind, units, &request.location, to, reference);
             booked.map_err(|refusal| refusal.reason().to_string())?;
             if request.kind.changes_on_hand() {
-                stock.levels.entry(request.location.as_str().into()).counted = stamp.index;
+                stock.levels.entry(request.location.as_str()).counted = stamp.index;
             }
             tried.push((sku, stock));
         }
@@ -230,11 +230,12 @@ impl State {
         if self.admit_stock(work, sku).is_err() {
             return;
         }
-        let level = self.stock_mut(sku).levels.entry(location.into());
+        let mut level = self.stock_mut(sku).levels.entry(location);
         if level.counted == 0 {
             level.counted = work.stamp.index;
         }
         level.is_counted |= level.on_hand >= 0;
+        drop(level);
         self.note_counted(work, sku, location);
         self.end_dispute(work, sku, location);
     }

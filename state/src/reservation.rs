@@ -14,14 +14,14 @@ use crate::command::{Confirm, HoldLine, UnitsToHold};
 use crate::dedup::Expiring;
 use crate::escrow::events::Escrowed;
 use crate::kits::Parts;
-use crate::ledger::{Level, MovementKind};
+use crate::ledger::MovementKind;
 use crate::limits::{
     QUANTITY_MAX, RESERVATION_KEEP_MS, RESERVATION_LINES_MAX, RESERVATION_TTL_MAX_MS,
     RESERVATION_TTL_MIN_MS, RESERVATIONS_MAX,
 };
 use crate::machine::{State, Work};
 use crate::reply::{AnsweredRequest, Lacking, RequestRefusal};
-use crate::{Millis, SmallMap};
+use crate::{Millis, PackedMap};
 
 /// Units that are held for somebody.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -212,7 +212,7 @@ impl State {
             let left = |(part, units): &(String, i64)| {
                 let stock = self.data.stock.get(part.as_str());
                 let level = stock.and_then(|stock| stock.levels.get(location.as_str()));
-                let available = level.map_or(0, Level::available);
+                let available = level.map_or(0, |level| level.available());
                 let backorder = stock.map_or(0, |stock| stock.backorder);
                 let place = (part.clone(), location.clone());
                 let taken = taken.get(&place).copied().unwrap_or(0);
@@ -256,7 +256,7 @@ impl State {
         let mut locations = self.data.locations.clone();
         for (part, _) in parts {
             let levels = self.data.stock.get(part.as_str()).map(|stock| &stock.levels);
-            locations.extend(levels.into_iter().flat_map(SmallMap::keys).map(ToString::to_string));
+            locations.extend(levels.into_iter().flat_map(PackedMap::keys).map(String::from));
         }
         let ranked = self.data.locations.len();
         let mut rest = locations.split_off(ranked);

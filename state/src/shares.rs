@@ -83,16 +83,14 @@ impl Data {
         policy: Option<&Policy>,
     ) -> Vec<Vec<SharingListing<'_>>> {
         let mut all = Vec::new();
-        let listings = self.stock.get(sku).map(|stock| &stock.listings);
-        for (key, listing) in listings.into_iter().flatten() {
+        for (key, listing) in self.stock.get(sku).into_iter().flat_map(|of| of.listings.iter()) {
             let Some(channel) = self.channels.get(key.channel()) else { continue };
-            let listing = listing.get();
             let leaving = channel.leaving;
             let is_abandoned = leaving.is_some_and(|leaving| leaving.is_abandoned);
             let sells_nothing = channel.definition.shows_on_hand();
             let is_kept = !is_abandoned && !sells_nothing;
             all.push(SharingListing {
-                key: key.clone(),
+                key,
                 sources: channel.sources_of(&listing),
                 weight: 0,
                 allocated: listing.allocated,

@@ -10,6 +10,7 @@
 //! | any other finished order | the time of its last change | is a dead letter |
 //! | the id of a movement | 16 bits of its content | is a repetition or a conflict |
 
+use alloc::vec::Vec;
 use core::hash::Hash;
 
 use serde::{Deserialize, Serialize};
@@ -22,6 +23,9 @@ use crate::machine::State;
 use crate::order::{LineBefore, Order, OrderLine, OrderPlace, OrderStatus, Removal};
 use crate::versions::Feature;
 use crate::{Key, Millis};
+
+/// A large bucket is searched for expired summaries with one of so many new ones.
+const SWEPT_EVERY: u8 = 32;
 
 /// A time in the upper 48 bits, and a number in the lower 16. It is kept for [`ORDER_KEEP_MS`] after that time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -83,12 +87,19 @@ impl Summaries {
         if self.known.is_empty() { None } else { self.known.get(&subject.hash()).copied() }
     }
 
-    /// Adds a summary, and drops the expired ones of its bucket. A list by time would double the memory.
+    /// Adds a summary. Now and then it drops the expired ones of its bucket: a list by time would double the memory.
     fn put(&mut self, subject: Subject<'_>, summary: Summary, now: Millis) {
         let hash = subject.hash();
-        self.known.retain_beside(&hash, |known| known.time() + ORDER_KEEP_MS >= now);
+        let beside = self.known.beside(&hash);
+        let is_full = self.known.len() >= limits::SUMMARIES_MAX;
+        if is_full || beside.len() < SWEPT_EVERY.into() || hash.is_multiple_of(SWEPT_EVERY.into()) {
+            let expired = beside.iter().filter(|(_, known)| known.time() + ORDER_KEEP_MS < now);
+            for hash in expired.map(|(hash, _)| *hash).collect::<Vec<_>>() {
+                self.known.remove(&hash);
+            }
+        }
         if self.known.len() >= limits::SUMMARIES_MAX {
-            let oldest = self.known.beside(&hash).min_by_key(|(_, known)| *known);
+            let oldest = self.known.beside(&hash).iter().min_by_key(|(_, known)| *known);
             if let Some((oldest, _)) = oldest.copied() {
                 self.known.remove(&oldest);
                 self.forgotten += 1;
@@ -275,6 +286,26 @@ impl State {
             let time = (seen.time + MOVEMENT_ID_KEEP_MS).saturating_sub(ORDER_KEEP_MS);
             let summary = Summary::new(time, content_number(&seen.body));
             summaries.put(Subject::Requested(&key), summary, now);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // Otherwise the table would fill with summaries that nobody needs, and forget those that are.
+    #[test]
+    fn expired_summaries_leave_a_large_bucket() {
+        let bucket =
+            |key: &Key| crate::buckets::bucket_of_hash(hash_of(&Subject::Requested(key).hash()));
+        let mut keys = (0_u128..).map(u128::to_le_bytes).filter(|key| bucket(key) == 0);
+        let mut summaries = Summaries::default();
+        for now in [0, ORDER_KEEP_MS + 1] {
+            for key in keys.by_ref().take(4 * usize::from(SWEPT_EVERY)) {
+                summaries.put(Subject::Requested(&key), Summary::new(now, 0), now);
+            }
+            assert_eq!(summaries.known.len(), 4 * usize::from(SWEPT_EVERY));
         }
     }
 }

@@ -158,7 +158,7 @@ proptest! {
         invariant::committed_is_orders(node.state.data()).map_err(TestCaseError::fail)?;
         let (_, committed, on_hand) = life.facts();
         let stock = node.state.data().stock.get("MUG");
-        let level = stock.map(|stock| stock.levels["main"].clone()).unwrap_or_default();
+        let level = stock.map(|stock| stock.levels.get("main").unwrap()).unwrap_or_default();
         prop_assert_eq!((level.committed, level.on_hand), (committed, on_hand));
     }
 }
@@ -200,6 +200,9 @@ fn what_owes_nothing_leaves_the_room_to_what_does() {
     node.apply(Command::List(vec![("CUP".into(), "shop".into(), spec)]));
     assert_eq!(waiting(&node), 0);
     // The open order that was booked under the SKU in its payload moves too.
-    assert_eq!(node.state.data().stock.get("CUP").unwrap().levels["main"].committed, 3 + 2);
+    assert_eq!(
+        node.state.data().stock.get("CUP").unwrap().levels.get("main").unwrap().committed,
+        3 + 2
+    );
     node.check().unwrap();
 }

@@ -38,7 +38,7 @@ fn quantities(stock: &Stock) -> BTreeMap<String, Level> {
     let levels = stock.levels.iter().filter(|(_, level)| !level.is_zero());
     let quantities =
         |level: &Level| Level { counted: 0, is_counted: false, count: None, ..level.clone() };
-    levels.map(|(at, level)| (at.to_string(), quantities(level))).collect()
+    levels.map(|(at, level)| (at.to_string(), quantities(&level))).collect()
 }
 
 /// A movement that may or may not be possible. There are few locations and references, so that movements meet.

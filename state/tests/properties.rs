@@ -124,7 +124,7 @@ fn quantities(state: &State) -> BTreeMap<String, String> {
     let data = state.data();
     let mut found = BTreeMap::new();
     for (sku, stock) in data.stock.iter() {
-        for (location, level) in &stock.levels {
+        for (location, level) in stock.levels.iter() {
             // `counted` depends on when facts arrived.
             let level = state::ledger::Level { counted: 0, ..level.clone() };
             if level != state::ledger::Level::default() {
@@ -330,6 +330,10 @@ proptest! {
         let stored = bincode::serde::encode_to_vec(&snapshot, bincode::config::standard()).unwrap();
         let (read, _) =
             bincode::serde::decode_from_slice(&stored, bincode::config::standard()).unwrap();
+        let mut joined = snapshot.without_pieces();
+        prop_assert!(joined.stock.is_empty() && joined.orders.entries().is_empty());
+        snapshot.pieces().collect::<Vec<_>>().into_iter().rev().for_each(|piece| joined.add(piece));
+        prop_assert!(joined == snapshot, "the pieces lack something");
 
         let mut straight = before;
         let mut restored = State::new(read);
@@ -439,7 +443,7 @@ fn an_order_lives_as_long_as_it_is_heard_of() {
         node.now += limits::ORDER_KEEP_MS - DAY_MS;
         let now = node.now;
         hear(&mut node, image("1", now, &[("1", Some("MUG"), 2)]));
-        let level = &node.state.data().stock.get("MUG").unwrap().levels["main"];
+        let level = &node.state.data().stock.get("MUG").unwrap().levels.get("main").unwrap();
         assert_eq!(level.committed, 2);
     }
     // An open order is kept however long nothing is heard of it.
@@ -454,7 +458,7 @@ fn an_order_lives_as_long_as_it_is_heard_of() {
     // A fact that is as old as a forgotten order is not applied, and not lost either.
     hear(&mut node, image("1", late, &[("1", Some("MUG"), 2)]));
     let data = node.state.data();
-    assert_eq!(data.stock.get("MUG").unwrap().levels["main"].committed, 0);
+    assert_eq!(data.stock.get("MUG").unwrap().levels.get("main").unwrap().committed, 0);
     let reasons: Vec<_> = data.dead.entries().iter().map(|(_, letter)| &letter.reason).collect();
     assert_eq!(reasons, ["too_old: the order may have been forgotten already"]);
 }
@@ -504,6 +508,6 @@ fn what_is_held_is_let_go_however_late() {
         node.check().unwrap();
     }
     let stock = node.state.data().stock.get("MUG").unwrap();
-    assert_eq!((stock.levels["main"].reserved, stock.available()), (0, 1_000));
+    assert_eq!((stock.levels.get("main").unwrap().reserved, stock.available()), (0, 1_000));
     assert!(node.state.holds().is_empty());
 }

@@ -61,7 +61,7 @@ fn a_failure_of_another_push_does_not_end_the_one_in_flight() {
         1,
         Settled::Failed("gone".into()),
     ));
-    let listing = node.state.data().stock.get("MUG").unwrap().listings["shop"].get();
+    let listing = node.state.data().stock.get("MUG").unwrap().listings.get("shop").unwrap();
     assert_eq!(listing.in_flight.map(|push| push.quantity), Some(9));
     assert_eq!(listing.exposure(), Some(9));
 }
@@ -77,7 +77,7 @@ fn a_listing_with_other_settings_keeps_its_push_in_flight() {
     let settings = [("location_id".to_string(), "2".to_string())].into();
     let spec = ListingSpec { id: "shop/MUG".into(), settings };
     node.apply(Command::List(vec![("MUG".into(), "shop".into(), spec)]));
-    let listing = node.state.data().stock.get("MUG").unwrap().listings["shop"].get();
+    let listing = node.state.data().stock.get("MUG").unwrap().listings.get("shop").unwrap();
     assert_eq!((listing.exposure(), listing.must_read), (Some(9), true));
     assert_eq!(listing.spec.settings["location_id"], "2");
 }
@@ -94,7 +94,7 @@ fn a_reading_of_a_former_listing_is_ignored() {
         let (lane, channel, intent) = (Lane::Urgent, "shop".into(), node.index);
         node.apply(Command::Settle { channel, epoch, lane, intent, calls: 1, outcomes });
         let stock = node.state.data().stock.get("MUG").unwrap();
-        assert_eq!(stock.listings["shop"].get().shown, shown);
+        assert_eq!(stock.listings.get("shop").unwrap().shown, shown);
     }
 }
 
@@ -149,7 +149,8 @@ fn a_channel_may_say_that_it_shows_anything() {
             node.apply(common::intend("shop", epoch, "MUG"));
         }
         let stock = node.state.data().stock.get("MUG").unwrap();
-        let revision = stock.listings["shop"].get().in_flight.map_or(0, |push| push.revision);
+        let revision =
+            stock.listings.get("shop").unwrap().in_flight.map_or(0, |push| push.revision);
         node.apply(common::settle(
             "shop",
             (epoch, node.index),
@@ -158,7 +159,7 @@ fn a_channel_may_say_that_it_shows_anything() {
             Settled::Observed(quantity),
         ));
         node.check().unwrap();
-        let listing = node.state.data().stock.get("MUG").unwrap().listings["shop"].get();
+        let listing = node.state.data().stock.get("MUG").unwrap().listings.get("shop").unwrap();
         assert!(listing.exposure().unwrap() >= 0);
     }
 }
@@ -174,7 +175,7 @@ fn removals_may_add_up_to_more_than_one_request_may_name() {
         node.apply(Command::Segment(segment(1, n, vec![delivery])));
     }
     node.check().unwrap();
-    let level = &node.state.data().stock.get("MUG").unwrap().levels["main"];
+    let level = &node.state.data().stock.get("MUG").unwrap().levels.get("main").unwrap();
     assert_eq!((level.on_hand, level.committed), (9 + 2 * QUANTITY_MAX, QUANTITY_MAX));
 }
 
@@ -279,7 +280,7 @@ fn what_waits_for_a_mapping_stays_listed_however_often_it_is_tried() {
         let spec = ListingSpec { id: "v-1".into(), ..ListingSpec::default() };
         node.apply(Command::List(vec![("CUP".into(), channel.into(), spec)]));
     }
-    let level = &node.state.data().stock.get("CUP").unwrap().levels["main"];
+    let level = &node.state.data().stock.get("CUP").unwrap().levels.get("main").unwrap();
     assert_eq!((level.on_hand, level.committed, listed(&node)), (10, 4, 0));
     node.check().unwrap();
 }
@@ -340,7 +341,7 @@ fn a_push_of_all_that_is_listed_is_no_longer_than_other_commands() {
     let mut node = many();
     let listed = |node: &Node| {
         let stock = node.state.data().stock.iter();
-        stock.filter_map(|(_, stock)| Some(stock.listings.get("shop")?.get())).collect::<Vec<_>>()
+        stock.filter_map(|(_, stock)| stock.listings.get("shop")).collect::<Vec<_>>()
     };
     let to_read = |node: &Node| listed(node).iter().filter(|listing| listing.must_read).count();
     assert_eq!(to_read(&node), 0);
@@ -448,8 +449,9 @@ fn what_a_destroyed_node_had_comes_back_piece_by_piece() {
     ticks(&mut node);
     node.check().unwrap();
     assert_eq!((adopted(&node), node.state.escrowed().len()), (skus.len() + 1, 0));
-    let left =
-        |sku: &String| node.state.data().stock.get(sku.as_str()).unwrap().levels["main"].escrowed;
+    let left = |sku: &String| {
+        node.state.data().stock.get(sku.as_str()).unwrap().levels.get("main").unwrap().escrowed
+    };
     assert_eq!(skus.iter().map(left).sum::<i64>(), 0);
 }
 

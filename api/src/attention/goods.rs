@@ -49,7 +49,7 @@ fn difference(data: &Data, key: &ListingKey, sku: &str, drift: &Drift) -> Attent
     let id = drift.number.to_string();
     AttentionItem {
         reason: level
-            .and_then(|level| Some(erp::cause(level, level.compared_with(key.channel())?))),
+            .and_then(|level| Some(erp::cause(&level, level.compared_with(key.channel())?))),
         channel: Some(key.channel().into()),
         sku: Some(sku.into()),
         location: key.location().map(Into::into),
@@ -154,11 +154,11 @@ fn unsold_locations(found: &mut Findings, data: &Data) {
         return;
     }
     known.extend(data.locations.iter().skip(1).map(String::as_str));
-    let mut unsold = BTreeMap::<&str, UnsoldStock<'_>>::new();
+    let mut unsold = BTreeMap::<state::Id, UnsoldStock<'_>>::new();
     for (sku, stock) in data.stock.iter() {
-        for (location, level) in &stock.levels {
+        for (location, level) in stock.levels.iter() {
             if level.available() > 0 && !known.contains(location.as_str()) {
-                let here = unsold.entry(location.as_str()).or_default();
+                let here = unsold.entry(location).or_default();
                 here.units += i128::from(level.available());
                 here.skus += 1;
                 here.newest = here.newest.max((level.counted, sku.as_str()));
@@ -167,10 +167,10 @@ fn unsold_locations(found: &mut Findings, data: &Data) {
     }
     for (location, UnsoldStock { units, skus, newest: (_, sku) }) in unsold {
         let goods = if skus == 1 { product(data, sku) } else { counted(skus, "SKU") };
-        let (units, name) = (counted(units, "unit"), named(location));
+        let (units, name) = (counted(units, "unit"), named(&location));
         let text = format!("No shop sells from the location {name}, which has {units} of {goods}.");
         let item = item(
-            location,
+            &location,
             None,
             text,
             "If its name is misspelt, book the units at the right location.",

@@ -43,7 +43,7 @@ impl Comparison {
         for (sku, _) in data.stock.iter() {
             for (key, listing) in data.listed_on(name, sku) {
                 let listing = listing.get();
-                all.add(data, channel, (key, sku), &listing);
+                all.add(data, channel, (&key, sku), &listing);
                 let in_catalogue =
                     || rehearsal.state().entry_named(name, &listing.spec.id)?.item.quantity;
                 let sources = channel.sources_of(&listing);

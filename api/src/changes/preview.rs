@@ -165,11 +165,10 @@ struct Sums {
 fn targets(data: &Data, sku: &str) -> BTreeMap<(String, String), Option<i64>> {
     let mut exposures = Exposures::default();
     let listings = data.stock.get(sku).into_iter().flat_map(|stock| stock.listings.iter());
-    let target = |(key, listing): (&ListingKey, &state::Packed<state::listing::Listing>)| {
+    let target = |(key, listing): (ListingKey, state::listing::Listing)| {
         let definition = &data.channels.get(key.channel())?.definition;
-        let listing =
-            Some(listing.get()).filter(|_| definition.pushes || !definition.shows_on_hand())?;
-        let wanted = data.allocation_of((key, sku), &listing, &mut exposures)?.wanted;
+        let listing = Some(listing).filter(|_| definition.pushes || !definition.shows_on_hand())?;
+        let wanted = data.allocation_of((&key, sku), &listing, &mut exposures)?.wanted;
         Some(((key.channel().into(), listing.spec.id), (!listing.leaves).then_some(wanted)))
     };
     listings.filter_map(target).collect()
@@ -191,7 +190,8 @@ impl Sums {
         for (location, level) in
             after.stock.get(sku).into_iter().flat_map(|stock| stock.levels.iter())
         {
-            let former = before.level(sku, location);
+            let former = before.level(sku, &location);
+            let former = former.as_ref();
             let more = level.incoming() - former.map_or(0, Level::incoming);
             self.incoming = self.incoming.saturating_add(more);
             let more = level.committed - former.map_or(0, |of| of.committed);

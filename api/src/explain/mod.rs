@@ -68,17 +68,16 @@ fn of(
     let is_asked_for =
         |listing: &Listing| wanted.is_none_or(|id| listing.spec.ids().any(|known| known == id));
     let listings = data.listed_on(channel, sku).map(|(key, listing)| (key, listing.get()));
-    let mut listings: Vec<(&ListingKey, Listing)> = listings.collect();
+    let mut listings: Vec<(ListingKey, Listing)> = listings.collect();
     listings.sort_by_key(|(_, listing)| (!is_asked_for(listing), listing.leaves));
     let mut listings = listings.into_iter();
     let (key, listing) = listings.next().filter(|(_, of)| is_asked_for(of)).ok_or_else(unlisted)?;
-    let name = key.name(&sku.into());
+    let (name, parts) = (key.name(&sku.into()), data.stocked_parts(sku));
     let allocation = data.allocation(channel, &name).ok_or_else(unlisted)?;
     let sources = known.sources_of(&listing);
     let location = sources.first().map_or("", String::as_str);
-    let parts = data.stocked_parts(sku);
     let others: Vec<Other> =
-        parts.iter().flat_map(|(part, _)| others(data, part, sources, (sku, key))).collect();
+        parts.iter().flat_map(|(part, _)| others(data, part, sources, (sku, &key))).collect();
     let about = ExplainPath {
         data,
         channel,
@@ -92,7 +91,8 @@ fn of(
     let desired = about.allocation.desired;
     let at = |(quantity, time): (i64, u64)| At { quantity, time: rfc3339(time) };
     let (lag_ms, lag_measured) = lag_of(data, channel);
-    let compared = data.level(sku, location).and_then(|level| level.compared_with(channel));
+    let level = data.level(sku, location).unwrap_or_default();
+    let compared = level.compared_with(channel);
     Ok(Explained {
         steps: about.steps(&others),
         not_raised: about.not_raised(&others),
@@ -201,7 +201,7 @@ impl ExplainPath<'_> {
     fn part(&self, part: &str, each: i64) -> KitPart {
         let mut quantities = UnitsByKind::default();
         let levels = self.sources.iter().filter_map(|location| self.data.level(part, location));
-        levels.for_each(|level| quantities.add(&view::units(level)));
+        levels.for_each(|level| quantities.add(&view::units(&level)));
         KitPart { sku: part.into(), each, quantities }
     }
 

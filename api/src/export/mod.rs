@@ -126,10 +126,10 @@ fn write(
             let mut stock: Vec<_> = frozen.data.stock.iter().collect();
             stock.sort_unstable_by_key(|(sku, _)| *sku);
             for (sku, stock) in stock {
-                for (location, level) in &stock.levels {
+                for (location, level) in stock.levels.iter() {
                     rows.put_level(&rows::LevelRow {
                         sku,
-                        location,
+                        location: &location,
                         on_hand: level.on_hand,
                         committed: level.committed,
                         reserved: level.reserved,

@@ -86,7 +86,7 @@ impl Locations {
         reading: &mut Reading,
     ) -> Result<Self, Problem> {
         let usual = crate::locations::usual(data).to_string();
-        let known = crate::locations::known(data).into_iter().map(Into::into).collect();
+        let known = crate::locations::known(data);
         let mut locations = Self { usual, known, named: BTreeMap::new(), new: Vec::new() };
         let wrong = |why: String| Problem::unprocessable("invalid", why);
         if let Some(location) = &query.location {

@@ -286,7 +286,8 @@ impl Pieces {
         let later = self.later.get(&place).into_iter().flatten().filter(is_later);
         let later = later.map(|of| of.units).fold(0, i64::saturating_add);
         let level = data.level(sku, location);
-        let (on_hand, committed) = level.map_or((0, 0), |level| (level.on_hand, level.committed));
+        let (on_hand, committed) =
+            level.as_ref().map_or((0, 0), |level| (level.on_hand, level.committed));
         let now = if is_available {
             units.saturating_add(later).saturating_add(committed).max(0)
         } else {

@@ -19,10 +19,13 @@ use formats::Writer;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-// The path is given because the fuzz targets include this file from another folder.
+// The paths are given because the fuzz targets and a benchmark include this file from other folders.
+#[path = "pieces.rs"]
+mod pieces;
 #[path = "reader.rs"]
 mod reader;
 
+pub use pieces::{decode_pieces, encode_pieces};
 use reader::{BoundedStream, Reading, Source};
 
 /// The first byte of a value that uses nothing of a later format.
@@ -151,30 +154,65 @@ pub fn encode_as<T: Serialize + ?Sized>(
     value: &T,
     to: &mut dyn Write,
 ) -> Result<(), CodecError> {
-    let needed = write(format, value, to)?.needed();
+    let needed = Sink::new(format, Some(to)).encode(format, value)?.needed();
     if needed > format.max(FORMAT) { Err(CodecError::Lossy { format, needed }) } else { Ok(()) }
 }
 
 fn encode_lossy<T: Serialize + ?Sized>(format: u8, value: &T) -> (Vec<u8>, Writer) {
-    let mut bytes = Vec::with_capacity(64);
-    let written = write(format, value, &mut bytes)
-        .expect("derived types can be encoded, and memory takes the bytes");
-    (bytes, written)
+    let mut sink = Sink::new(format, None);
+    let written = sink.encode(format, value);
+    (sink.bytes, written.expect("derived types can be encoded, and memory takes the bytes"))
 }
 
-/// Writes a value without the fields that came after a format. Returns the writer, which knows what was left out.
-fn write<T: Serialize + ?Sized>(
-    format: u8,
-    value: &T,
-    mut to: &mut dyn Write,
-) -> Result<Writer, CodecError> {
-    to.write_all(&[format])?;
-    let writer = Writer::new(format);
-    let written = binary::encode_into_std_write(writer.of(value), &mut to, standard());
-    match written {
-        Ok(_) => Ok(writer),
-        Err(EncodeError::Io { inner, .. }) => Err(CodecError::Io(inner)),
-        Err(error) => Err(CodecError::Unencodable(error)),
+/// The encoder's output. It writes a byte or two at a time, so they are gathered here, and passed to a stream in blocks.
+struct Sink<'a> {
+    bytes: Vec<u8>,
+    stream: Option<&'a mut dyn Write>,
+}
+
+impl<'a> Sink<'a> {
+    const BLOCK_BYTES: usize = 64 << 10;
+
+    fn new(format: u8, stream: Option<&'a mut dyn Write>) -> Self {
+        let mut bytes = Vec::with_capacity(64);
+        bytes.push(format);
+        Self { bytes, stream }
+    }
+
+    /// Writes a value without the fields that came after a format. Returns the writer, which knows what was left out.
+    fn encode<T: Serialize + ?Sized>(
+        &mut self,
+        format: u8,
+        value: &T,
+    ) -> Result<Writer, CodecError> {
+        let writer = Writer::new(format);
+        match binary::encode_into_writer(writer.of(value), &mut *self, standard()) {
+            Ok(()) => Ok(self.pass_on().map(|()| writer)?),
+            Err(EncodeError::Io { inner, .. }) => Err(CodecError::Io(inner)),
+            Err(error) => Err(CodecError::Unencodable(error)),
+        }
+    }
+
+    fn pass_on(&mut self) -> std::io::Result<()> {
+        let Some(stream) = &mut self.stream else { return Ok(()) };
+        stream.write_all(&self.bytes).map(|()| self.bytes.clear())
+    }
+
+    #[cold]
+    fn make_room(&mut self) -> Result<(), EncodeError> {
+        let passed = if self.bytes.len() < Self::BLOCK_BYTES { Ok(()) } else { self.pass_on() };
+        passed.map_err(|inner| EncodeError::Io { inner, index: 0 })
+    }
+}
+
+impl bincode::enc::write::Writer for Sink<'_> {
+    #[inline]
+    fn write(&mut self, bytes: &[u8]) -> Result<(), EncodeError> {
+        if self.bytes.capacity() - self.bytes.len() < bytes.len() {
+            self.make_room()?;
+        }
+        self.bytes.extend_from_slice(bytes);
+        Ok(())
     }
 }
 

@@ -159,15 +159,15 @@ fn measure(data: &Data, sku: &Id, found: &mut Vec<Measured>) {
     else {
         return;
     };
-    let listings = stock.listings.iter().map(|(name, listing)| (name, listing.get().pace));
-    let listings: Vec<(&ListingKey, SalesPace)> = listings.collect();
+    let listings = stock.listings.iter().map(|(name, listing)| (name, listing.pace));
+    let listings: Vec<(ListingKey, SalesPace)> = listings.collect();
     let still = |pace: &SalesPace| (pace.sold, pace.velocity, pace.buffer) == (pace.until, 0, 0);
     if listings.iter().all(|(_, pace)| still(pace)) {
         return;
     }
     let policy = policy_of(&data.policies, sku);
     let half_life = policy.and_then(|policy| policy.half_life_ms).unwrap_or(HALF_LIFE_DEFAULT_MS);
-    let now: Vec<(&ListingKey, SalesPace, u64)> = listings
+    let now: Vec<(ListingKey, SalesPace, u64)> = listings
         .into_iter()
         .map(|(name, pace)| (name, pace, velocity(&pace, data.now, half_life)))
         .collect();

@@ -98,7 +98,7 @@ fn stock(former: &former::StockV1, channels: &BTreeMap<String, Channel>, now: Mi
         } else {
             listing(known, is_counted, now)
         };
-        (ListingKey::first(channel), Packed::new(&converted))
+        (ListingKey::first(channel), converted)
     });
     Stock {
         levels: levels.collect(),

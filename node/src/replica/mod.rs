@@ -341,7 +341,7 @@ impl StateMachine for Replica {
             codec::decode_from(local).map_err(|error| saved::unreadable(&error))?;
         let (state, former) = match SavedState::read(local)? {
             SavedState::Former(data) => (State::default(), Some(FormerState::new(*data))),
-            SavedState::Current(data) => (State::new(*data), None),
+            SavedState::Current(data) => (saved::derive(*data), None),
         };
         let history = self.shelf.take(generation).map_err(|error| Halt(error.to_string()))?;
         Ok(Box::new(move |replica: &mut Self| {

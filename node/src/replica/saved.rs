@@ -4,21 +4,24 @@
 //! | --- | --- |
 //! | the rules of release 0.1 | the state in format 1 |
 //! | the first version | the state in format 2 |
-//! | a later version | an empty state in format 2 that only names the version, then the state in that version's format |
+//! | a later version | an empty state in format 2 that only names the version, then the state in that version's format, with its large maps in pieces at the end |
 //!
 //! Release 0.2 and all later ones read the version in the empty state. So one that is too old tells the operator which
 //! release to install, and not that the snapshot is damaged.
 
-use std::io::{BufReader, BufWriter, Read, Write};
+use std::io::{BufReader, Read, Write};
+use std::panic::resume_unwind;
+use std::sync::{Mutex, PoisonError};
 
 use cluster::Halt;
 use cluster::codec::{self, CodecError};
-use state::Data;
+use state::order::OrderIndex;
 use state::versions::{FIRST, format_of};
+use state::{Data, State};
 
 use super::versions;
 
-/// The codec reads and writes a few bytes at a time. Without a buffer, each would pass all layers of the stream and its checksum.
+/// The codec reads a few bytes at a time. Without a buffer, each would pass all layers of the stream and its checksum.
 const BUFFER_BYTES: usize = 64 << 10;
 
 /// The state in a snapshot, of release 0.1 or of a later one.
@@ -39,29 +42,38 @@ impl SavedState {
         let mut read = || {
             let data: Box<Data> = codec::decode_from(&mut whole).map_err(|e| unreadable(&e))?;
             versions::check_known(data.versions.in_use()).map_err(Halt)?;
-            Ok(data)
+            Ok::<_, Halt>(data)
         };
         let first = read()?;
-        if first.versions.in_use() > FIRST { read() } else { Ok(first) }.map(Self::Current)
+        if first.versions.in_use() <= FIRST {
+            return Ok(Self::Current(first));
+        }
+        let data = Mutex::new(read()?);
+        let add = |piece| data.lock().unwrap_or_else(PoisonError::into_inner).add(piece);
+        codec::decode_pieces(&mut whole, add).map_err(|e| unreadable(&e))?;
+        Ok(Self::Current(data.into_inner().unwrap_or_else(PoisonError::into_inner)))
     }
 
     pub(super) fn write(&self, to: &mut dyn Write) -> Result<(), CodecError> {
-        let mut to = BufWriter::with_capacity(BUFFER_BYTES, to);
-        self.encode(&mut to)?;
-        Ok(to.flush()?)
-    }
-
-    fn encode(&self, to: &mut dyn Write) -> Result<(), CodecError> {
         let data = match self {
             Self::Former(data) => return codec::encode_former(data, to),
             Self::Current(data) => data,
         };
-        let in_use = data.versions.in_use();
-        if in_use > FIRST {
-            codec::encode_into(&Data { versions: data.versions.clone(), ..Data::default() }, to)?;
+        if data.versions.in_use() <= FIRST {
+            return codec::encode_into(data, to);
         }
-        codec::encode_as(format_of(in_use), data, to)
+        let format = format_of(data.versions.in_use());
+        codec::encode_into(&Data { versions: data.versions.clone(), ..Data::default() }, to)?;
+        codec::encode_as(format, &data.without_pieces(), to)?;
+        codec::encode_pieces(format, data.pieces(), to)
     }
+}
+
+/// Derives the lists of a state, on two threads.
+pub(super) fn derive(data: Data) -> State {
+    let orders = data.orders.entries().clone();
+    let index = std::thread::spawn(move || OrderIndex::of(&orders));
+    State::with_order_index(data, || index.join().unwrap_or_else(|panic| resume_unwind(panic)))
 }
 
 pub(super) fn unreadable(error: &CodecError) -> Halt {

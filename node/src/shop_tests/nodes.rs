@@ -97,7 +97,7 @@ impl Log {
         let world = self.world.lock().unwrap();
         let shown = world.state.data().stock.iter().map(|(sku, stock)| {
             let desired = world.state.data().allocation("shop", sku)?.desired;
-            let listing = stock.listings.get("shop")?.get();
+            let listing = stock.listings.get("shop")?;
             let is_quiet = listing.in_flight.is_none() && !listing.must_read;
             (is_quiet && listing.shown == Some(desired)).then(|| (sku.to_string(), desired))
         });

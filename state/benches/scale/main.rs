@@ -14,6 +14,10 @@
 
 #![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 
+// Snapshots are written and read by the code of a node.
+#[path = "../../../cluster/src/codec/mod.rs"]
+#[expect(dead_code, unreachable_pub, reason = "it is a public module of another crate")]
+mod codec;
 mod goods;
 
 use std::collections::BTreeMap;
@@ -22,14 +26,15 @@ use std::fs::File;
 use std::io::{BufReader, BufWriter, Write};
 use std::path::Path;
 use std::process::Command as Process;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use goods::{Goods, LOCATIONS, SHOP, listing, sku};
 use state::channel::Definition;
 use state::command::{Command, ListingSpec, Outcome, Settled};
 use state::limits::{self, DAY_MS};
+use state::order::OrderIndex;
 use state::origin::Lane;
 use state::reply::{Intended, PushStep};
 use state::{Data, Reply, Stamp, State};
@@ -296,7 +301,8 @@ fn shown(took: &[(Duration, Duration)]) -> String {
 /// Writes the state in the encoding of a node's snapshots.
 fn write(data: &Data, file: &Path) -> Fallible<u64> {
     let mut to = BufWriter::new(File::create(file)?);
-    bincode::serde::encode_into_std_write(data, &mut to, bincode::config::standard())?;
+    codec::encode_as(codec::NEWEST_FORMAT, &data.without_pieces(), &mut to)?;
+    codec::encode_pieces(codec::NEWEST_FORMAT, data.pieces(), &mut to)?;
     to.flush()?;
     Ok(to.get_ref().metadata()?.len())
 }
@@ -304,9 +310,14 @@ fn write(data: &Data, file: &Path) -> Fallible<u64> {
 fn read(file: &Path) -> Fallible<()> {
     let began = Instant::now();
     let mut from = BufReader::new(File::open(file)?);
-    let data: Data = bincode::serde::decode_from_std_read(&mut from, bincode::config::standard())?;
+    let data: Mutex<Data> = Mutex::new(codec::decode_from(&mut from)?);
+    let add = |piece| data.lock().unwrap_or_else(PoisonError::into_inner).add(piece);
+    codec::decode_pieces(&mut from, add)?;
+    let data = data.into_inner()?;
     let read = began.elapsed().as_secs_f64();
-    let state = State::new(data);
+    let orders = data.orders.entries().clone();
+    let index = std::thread::spawn(move || OrderIndex::of(&orders));
+    let state = State::with_order_index(data, || index.join().expect("the index is derived"));
     let ready = began.elapsed().as_secs_f64();
     println!("  read in {read:.1} s, ready after {ready:.1} s: {} MiB", mib(rss()?));
     if state.data().stock.is_empty() { Err("nothing was read".into()) } else { Ok(()) }

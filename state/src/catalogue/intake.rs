@@ -109,7 +109,7 @@ impl State {
         for (key, known) in changed {
             let before = Some(&known).filter(|known| known.presence == Presence::Listed);
             self.follow_entry(work, &key, Occasion { before, is_partial: source == Source::Page });
-            if let Some(name) = self.data.names.firm(channel, &key.1).cloned() {
+            if let Some(name) = self.data.names.firm(channel, &key.1) {
                 self.retry_told(work, channel, &key.1, &name.sku);
             }
         }
@@ -184,8 +184,8 @@ impl State {
     /// Ends the listings that have an id, or are below it. Their ids keep their names, for orders that are still to come.
     fn delete(&mut self, work: &mut Work, channel: &str, id: &str) {
         let named = self.entry_named(channel, id).map(|entry| entry.item.spec.id);
-        let mapped = self.data.names.firm(channel, id).into_iter();
-        let mapped = mapped.flat_map(|name| self.data.listed_on(channel, &name.sku));
+        let mapped = self.data.names.firm(channel, id);
+        let mapped = mapped.iter().flat_map(|name| self.data.listed_on(channel, &name.sku));
         let mapped = mapped.map(|(_, listing)| listing.get().spec);
         let mapped = mapped.filter(|spec| !spec.sells_for(id) && spec.ids().any(|own| own == id));
         let below = self

@@ -89,9 +89,9 @@ impl State {
             self.entries_in(EntrySet::Text(channel, text), None).take(limits::SAME_TEXT_MAX);
         let entries = entries.filter(|(_, entry)| entry.get().presence == Presence::Listed);
         let mut skus =
-            entries.map(|((_, id), _)| self.data.names.firm(channel, id).map(|name| &name.sku));
+            entries.map(|((_, id), _)| self.data.names.firm(channel, id).map(|name| name.sku));
         let first = skus.next()??;
-        skus.all(|other| other == Some(first)).then(|| first.as_str().into())
+        skus.all(|other| other.as_ref() == Some(&first)).then(|| first.as_str().into())
     }
 
     /// Makes the SKU that an order is about to make up one without stock, if its listing has no quantity.
@@ -106,7 +106,7 @@ impl State {
     pub(super) fn end_wait(&mut self, work: &mut Work, key: &Listed) {
         let Some(awaited) = self.data.catalogues.awaited.remove(key) else { return };
         let sku = self.linked_by_text(&key.0, &awaited.text).unwrap_or(awaited.text);
-        self.data.names.learn(key.clone(), &sku, 0);
+        self.data.names.learn(key, &sku, 0);
         self.data.names.wake(key);
         if let Some(sku) = self.data.names.resolve(&key.0, Some(&key.1), None) {
             self.note_untracked(work, &key.0, &key.1, &sku);

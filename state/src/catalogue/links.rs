@@ -151,7 +151,7 @@ impl State {
         };
         self.put_entry(key, Some(&entry));
         let below = self.entries_in(EntrySet::Below(&key.0, &key.1), None);
-        let sku = |id: &str| self.data.names.firm(&key.0, id).map(|name| &name.sku);
+        let sku = |id: &str| self.data.names.firm(&key.0, id).map(|name| name.sku);
         let below = below.filter(|(other, _)| *other != key && sku(&other.1) != sku(&key.1));
         let below = below.filter(|(_, other)| other.get().parent() == Some(&key.1));
         // A variation has none below it, so this ends.
@@ -168,13 +168,13 @@ impl State {
         occasion: Occasion<'_>,
     ) -> Result<(), Hindrance> {
         let (channel, id) = (key.0.as_str(), key.1.as_str());
-        let name = self.data.names.firm(channel, id).cloned();
+        let name = self.data.names.firm(channel, id);
         let is_set = name.as_ref().is_some_and(|name| name.source == NameSource::Set);
         let sku = match (name, entry.parent()) {
             (Some(name), _) if is_set => name.sku,
             (_, Some(parent)) => {
                 self.end_listings(work, key);
-                let Some(name) = self.data.names.firm(channel, parent).cloned() else {
+                let Some(name) = self.data.names.firm(channel, parent) else {
                     self.forget_links(key, entry);
                     if !occasion.is_partial && self.entry_named(channel, parent).is_none() {
                         self.want(channel, parent);
@@ -301,12 +301,12 @@ impl State {
 
     /// Removes the listings of an id at once, because it has no quantity any more. Its ids keep their names.
     pub(super) fn end_listings(&mut self, work: &mut Work, key: &Listed) {
-        let Some(name) = self.data.names.firm(&key.0, &key.1).cloned() else { return };
+        let Some(name) = self.data.names.firm(&key.0, &key.1) else { return };
         for place in self.places_of(key) {
             let Some(listing) = self.data.listing_at(&place) else { continue };
             self.drop_listing(&place);
             for id in listing.spec.ids().filter(|_| !listing.leaves) {
-                self.data.names.set((key.0.clone(), id.into()), &name.sku, NameSource::Linked);
+                self.data.names.set(&(key.0.clone(), id.into()), &name.sku, NameSource::Linked);
             }
             work.shares.full.insert(place.1.clone());
             work.touch(&place.1, None);

@@ -15,7 +15,7 @@ impl Data {
         let Some(stock) = self.stock.get(sku).filter(|_| !self.is_archived(sku)) else {
             return false;
         };
-        let was_stocked = |level: &Level| {
+        let was_stocked = |level: Level| {
             level.is_counted
                 || !level.incoming.is_empty()
                 || level.counted > 0 && level.on_hand >= 0

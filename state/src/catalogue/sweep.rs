@@ -96,7 +96,7 @@ impl State {
         let listing = self.data.listing_at(place).filter(|_| self.uses(Feature::Catalogue));
         let Some(spec) = listing.filter(|of| !of.leaves).map(|of| of.spec) else { return };
         let key: Listed = (place.0.channel().into(), spec.id.as_str().into());
-        let Some(name) = self.data.names.firm(&key.0, &key.1).cloned() else { return };
+        let Some(name) = self.data.names.firm(&key.0, &key.1) else { return };
         let mut entry = self.data.catalogues.entries.get(&key).map(Packed::get).unwrap_or_default();
         entry.item.spec.id.clone_from(&spec.id);
         let renamed = self.data.names.renames.last();

@@ -97,7 +97,7 @@ impl State {
         let began = self.data.changes.known.get(&change).map_or(work.stamp.now, |known| known.at);
         let at = row.at.unwrap_or(began).min(work.stamp.now);
         // An earlier count must not take this one back.
-        self.stock_mut(sku).levels.entry(location.into()).count = None;
+        self.stock_mut(sku).levels.entry(location).count = None;
         let booking = Booking {
             reference: Some(alloc::format!("change {change}")),
             reason: Some(COUNTED),
@@ -107,7 +107,7 @@ impl State {
         if *difference != 0
             && let Err(refusal) = self.book_and_hear(work, &booking)
         {
-            self.stock_mut(sku).levels.entry(location.into()).count = former;
+            self.stock_mut(sku).levels.entry(location).count = former;
             return MovementOutcome::Rejected(refusal.reason().into());
         }
         // An undo must bring the former count back. To keep that for each unchanged row of a feed would take all the room.
@@ -118,7 +118,7 @@ impl State {
         }
         self.count_in(work, sku, location);
         let count = LevelCount { index: change, at, is_timed: row.at.is_some() };
-        self.stock_mut(sku).levels.entry(location.into()).count = Some(count);
+        self.stock_mut(sku).levels.entry(location).count = Some(count);
         MovementOutcome::Applied
     }
 
@@ -126,7 +126,7 @@ impl State {
     pub(crate) fn note_single_count(&mut self, work: &Work, sku: &str, location: &str) {
         if self.uses(Feature::Changes) {
             let count = LevelCount { index: work.stamp.index, at: work.stamp.now, is_timed: false };
-            self.stock_mut(sku).levels.entry(location.into()).count = Some(count);
+            self.stock_mut(sku).levels.entry(location).count = Some(count);
         }
     }
 

@@ -210,7 +210,7 @@ impl Data {
                 .get(&(sku.clone(), other.as_str().into()))
                 .cloned()
                 .unwrap_or_default();
-            self.changes.add_singles([reference, sku, other], &mut line);
+            self.changes.add_singles([reference, sku, &other], &mut line);
             (line.total() - line.expected.unwrap_or(0)).max(0)
         });
         surplus.fold(0, i64::saturating_add)
@@ -220,7 +220,7 @@ impl Data {
     #[must_use]
     pub fn incoming(&self, sku: &str, location: &str, reference: &str) -> i64 {
         let level = self.level(sku, location);
-        level.and_then(|level| level.incoming.get(reference)).copied().unwrap_or(0)
+        level.and_then(|level| level.incoming.get(reference).copied()).unwrap_or(0)
     }
 }
 

@@ -284,7 +284,7 @@ impl State {
     fn undo_row(&mut self, work: &mut Work, change: u64, row: UndoRow) -> Result<(), String> {
         match row {
             UndoRow::Count { sku, location, difference, at, former } => {
-                self.stock_mut(&sku).levels.entry(location.as_str().into()).count = None;
+                self.stock_mut(&sku).levels.entry(location.as_str()).count = None;
                 let (kind, cause) = (MovementKind::Adjustment, alloc::format!("undo:{change}"));
                 let booking = Booking {
                     reference: Some(alloc::format!("change {change}")),
@@ -294,7 +294,7 @@ impl State {
                 };
                 let booked =
                     if difference == 0 { Ok(()) } else { self.book_and_hear(work, &booking) };
-                self.stock_mut(&sku).levels.entry(location.as_str().into()).count = former;
+                self.stock_mut(&sku).levels.entry(location.as_str()).count = former;
                 booked.map_err(|refusal| {
                     alloc::format!("{sku:?} at {location}: {}", refusal.reason())
                 })

@@ -132,7 +132,8 @@ impl Data {
 
     /// Returns true if a listing of an ERP is not pushed, because a person must decide on its difference first.
     pub(crate) fn is_disputed(&self, channel: &str, sku: &str, location: &str) -> bool {
-        let compared = self.level(sku, location).and_then(|level| level.compared_with(channel));
+        let level = self.level(sku, location);
+        let compared = level.as_ref().and_then(|level| level.compared_with(channel));
         compared.is_some_and(|compared| compared.is_disputed)
     }
 }
@@ -152,16 +153,17 @@ impl State {
             return level?.compared_with(channel).map(|_| sku.clone());
         }
         let is_opening = known.erp.opening.is_some() && !data.is_counted(&sku, &row.location);
-        let is_news = match level.and_then(|level| Some((level, level.compared_with(channel)?))) {
-            Some((level, compared)) => {
-                (compared.on_hand, compared.units)
-                    != (row.units, row.units.saturating_sub(level.on_hand))
-                    || compared.counted.is_some()
-                    || compared.has_lasted(began)
-                    || compared.is_overruled(&known.erp)
-            }
-            None => level.is_some() || row.units != 0,
-        };
+        let is_news =
+            match level.as_ref().and_then(|level| Some((level, level.compared_with(channel)?))) {
+                Some((level, compared)) => {
+                    (compared.on_hand, compared.units)
+                        != (row.units, row.units.saturating_sub(level.on_hand))
+                        || compared.counted.is_some()
+                        || compared.has_lasted(began)
+                        || compared.is_overruled(&known.erp)
+                }
+                None => level.is_some() || row.units != 0,
+            };
         (is_news || is_opening).then_some(sku)
     }
 
@@ -172,7 +174,7 @@ impl State {
         let (now, location) = (work.stamp.now, row.location.as_str());
         if !self.data.is_comparable(channel, &row.listing, &sku) {
             self.end_dispute(work, &sku, location);
-            self.stock_mut(&sku).levels.entry(location.into()).compared = None;
+            self.stock_mut(&sku).levels.entry(location).compared = None;
             return work.touch(&sku, None);
         }
         let is_opening = known.erp.opening.is_some() && !self.data.is_counted(&sku, location);
@@ -180,31 +182,32 @@ impl State {
         let is_pushed = known.definition.is_told()
             && self.listed_at(&sku, location).iter().any(|(key, _)| key.channel() == channel);
         let erp = known.erp;
-        if self.comparison(channel, &sku, location).is_overruled(&erp) {
+        if self.comparison(channel, &sku, location, |compared| compared.is_overruled(&erp)) {
             self.end_dispute(work, &sku, location);
         }
         let on_hand = row.units.clamp(-LEVEL_MAX, LEVEL_MAX);
         let units = on_hand - self.data.on_hand(&sku, location);
-        let compared = self.comparison(channel, &sku, location);
-        let is_same = compared.units == units && compared.since <= began;
-        compared.on_hand = on_hand;
-        if compared.units != units {
-            compared.is_disputed = units != 0 && (compared.is_disputed || !is_pushed);
-            (compared.units, compared.since, compared.is_listed) = (units, now, false);
-        }
+        let (compared, is_same) = self.comparison(channel, &sku, location, |compared| {
+            let is_same = compared.units == units && compared.since <= began;
+            compared.on_hand = on_hand;
+            if compared.units != units {
+                compared.is_disputed = units != 0 && (compared.is_disputed || !is_pushed);
+                (compared.units, compared.since, compared.is_listed) = (units, now, false);
+            }
+            (compared.clone(), is_same)
+        });
         let place = (ListingKey::of_location(channel, location), Id::from(sku.as_str()));
         match compared.counted {
             Some(at) if is_same => self.take_count(work, &place, location, at),
             Some(at) if now < at + COUNT_POLLS_MS => self.ask_for_poll(channel, now),
             None if is_opening => self.note_count(channel, &sku, location, now),
             None if units == 0 => {
-                compared.others.clear();
+                self.comparison(channel, &sku, location, |compared| compared.others.clear());
                 self.data.drifts.forget(&place);
             }
             None if compared.has_lasted(began) => {
-                compared.is_listed = true;
-                let since = compared.since;
-                self.data.drifts.put(&place, units, since);
+                self.comparison(channel, &sku, location, |compared| compared.is_listed = true);
+                self.data.drifts.put(&place, units, compared.since);
                 let event = NoticeEvent::Drift { channel: channel.to_string(), units };
                 work.noted.push((sku.clone(), event));
             }
@@ -213,33 +216,39 @@ impl State {
         work.touch(&sku, None);
     }
 
-    /// The comparison of a level, to be changed. A new one begins without a difference.
-    fn comparison(&mut self, channel: &str, sku: &str, location: &str) -> &mut Comparison {
+    /// Changes the comparison of a level. A new one begins without a difference.
+    fn comparison<T>(
+        &mut self,
+        channel: &str,
+        sku: &str,
+        location: &str,
+        change: impl FnOnce(&mut Comparison) -> T,
+    ) -> T {
         let since = self.data.now;
-        let level = self.stock_mut(sku).levels.entry(location.into());
+        let mut level = self.stock_mut(sku).levels.entry(location);
         level.compared.take_if(|compared| compared.channel != channel);
         let (channel, on_hand) = (channel.into(), level.on_hand);
         let new = || Comparison { channel, on_hand, since, ..Comparison::default() }.into();
-        level.compared.get_or_insert_with(new)
+        change(level.compared.get_or_insert_with(new))
     }
 
     /// Notes that a SKU was counted in an ERP at a time, so that the ledger takes its quantity.
     pub(crate) fn note_count(&mut self, channel: &str, sku: &str, location: &str, at: Millis) {
         let now = self.data.now;
-        let compared = self.comparison(channel, sku, location);
-        (compared.counted, compared.since) = (compared.counted.max(Some(at.min(now))), now);
+        self.comparison(channel, sku, location, |compared| {
+            (compared.counted, compared.since) = (compared.counted.max(Some(at.min(now))), now);
+        });
         self.ask_for_poll(channel, now);
     }
 
     /// Ends the comparisons of a SKU whose product in an ERP stands for another SKU now. A count that waits goes with it.
     pub(crate) fn pass_comparisons(&mut self, channel: &str, from: &Id, to: &str) {
         let stock = self.data.stock.get(from).filter(|_| self.uses(Feature::Catalogue));
-        let levels = stock.into_iter().flat_map(|stock| &stock.levels);
-        let compared =
-            levels.filter_map(|(at, of)| Some((at.clone(), of.compared_with(channel)?.counted)));
+        let levels = stock.into_iter().flat_map(|stock| stock.levels.iter());
+        let compared = levels.filter_map(|(at, of)| Some((at, of.compared_with(channel)?.counted)));
         for (location, counted) in compared.collect::<Vec<_>>() {
             self.data.drifts.forget(&(ListingKey::of_location(channel, &location), from.clone()));
-            self.stock_mut(from).levels.entry(location.clone()).compared = None;
+            self.stock_mut(from).levels.entry(&location).compared = None;
             if let Some(at) = counted {
                 self.note_count(channel, to, &location, at);
             }
@@ -257,13 +266,15 @@ impl State {
         let (channel, sku) = (place.0.channel(), place.1.as_str());
         let gets_others = |known: &Channel| known.definition.is_told() || known.erp.delivers;
         let gets_others = self.data.channels.get(channel).is_some_and(gets_others);
-        let compared = self.comparison(channel, sku, location);
-        // An ERP's times are whole seconds.
-        compared.others.retain(|other| other.at / 1_000 > at / 1_000 && !gets_others);
-        let later = compared.others_sum().clamp(-LEVEL_MAX, LEVEL_MAX);
-        let quantity = compared.units + later;
-        // The next poll finds what is left of the difference.
-        (compared.units, compared.counted, compared.is_listed) = (0, None, false);
+        let quantity = self.comparison(channel, sku, location, |compared| {
+            // An ERP's times are whole seconds.
+            compared.others.retain(|other| other.at / 1_000 > at / 1_000 && !gets_others);
+            let later = compared.others_sum().clamp(-LEVEL_MAX, LEVEL_MAX);
+            let quantity = compared.units + later;
+            // The next poll finds what is left of the difference.
+            (compared.units, compared.counted, compared.is_listed) = (0, None, false);
+            quantity
+        });
         let booking = Booking {
             kind: MovementKind::Adjustment,
             sku,
@@ -293,12 +304,11 @@ impl State {
 
     /// Notes that the ledger's quantity is the right one, because a person has counted it or says so.
     pub(crate) fn end_dispute(&mut self, work: &mut Work, sku: &str, location: &str) {
-        let compared = self.data.level(sku, location).and_then(|level| level.compared.as_deref());
-        let Some(channel) = compared.filter(|of| of.is_disputed).map(|of| of.channel.clone())
-        else {
+        let compared = self.data.level(sku, location).and_then(|level| level.compared);
+        let Some(channel) = compared.filter(|of| of.is_disputed).map(|of| of.channel) else {
             return;
         };
-        self.comparison(&channel, sku, location).is_disputed = false;
+        self.comparison(&channel, sku, location, |compared| compared.is_disputed = false);
         self.data.drifts.forget(&(ListingKey::of_location(&channel, location), sku.into()));
         work.touch(sku, None);
     }

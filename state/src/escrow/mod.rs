@@ -356,7 +356,7 @@ impl State {
 pub(crate) fn adds_up(data: &Data) -> Result<(), String> {
     for (sku, stock) in data.stock.iter() {
         let shares = data.escrow.skus.get(sku.as_str());
-        for (location, level) in &stock.levels {
+        for (location, level) in stock.levels.iter() {
             let quotas = shares.and_then(|shares| shares.quotas.get(location.as_str()));
             let quotas = quotas.into_iter().flat_map(BTreeMap::values);
             let mut sum = 0;
@@ -367,7 +367,7 @@ pub(crate) fn adds_up(data: &Data) -> Result<(), String> {
                 sum += left;
             }
             let Level { escrowed, .. } = level;
-            if sum != *escrowed {
+            if sum != escrowed {
                 return Err(alloc::format!(
                     "{sku} at {location}: {escrowed} in escrow, quotas add up to {sum}"
                 ));

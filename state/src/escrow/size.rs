@@ -80,13 +80,12 @@ impl Data {
         let holders = self.holders(nodes);
         let mut due = Vec::new();
         for (sku, shares) in self.escrow.skus.iter().filter(|(_, shares)| shares.size.is_on()) {
-            let levels = self.stock.get(sku.as_str()).map(|stock| &stock.levels);
-            for (location, _) in levels.into_iter().flatten() {
+            for location in self.stock.get(sku).into_iter().flat_map(|stock| stock.levels.keys()) {
                 let quotas = shares.quotas.get(location.as_str());
-                if self.grantable(sku, location) < 1 {
+                if self.grantable(sku, &location) < 1 {
                     continue;
                 }
-                for (holder, target) in self.targets(sku, location, &holders) {
+                for (holder, target) in self.targets(sku, &location, &holders) {
                     let left = quotas.and_then(|quotas| quotas.get(&holder)).map_or(0, |q| q.left);
                     if target > 0 && left <= target / 2 {
                         let (sku, location) = (sku.to_string(), location.to_string());

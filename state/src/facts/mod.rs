@@ -172,7 +172,7 @@ impl State {
             Fact::Listed { listing, .. } if self.has_no_sku(cause.channel, listing) => Ok(()),
             Fact::Listed { listing, sku, version } => {
                 let listed = (cause.channel.into(), listing.as_str().into());
-                self.data.names.learn(listed, sku, *version);
+                self.data.names.learn(&listed, sku, *version);
                 self.retry_told(work, cause.channel, listing, sku);
                 Ok(())
             }

@@ -10,6 +10,7 @@ use core::borrow::Borrow;
 use serde::{Deserialize, Serialize};
 
 use crate::Id;
+use crate::packed::TextKey;
 
 /// The character before a slot. A text that contains it is followed by an empty slot, so that no SKU can be taken for a
 /// slot of another.
@@ -66,6 +67,12 @@ impl ListingKey {
     #[must_use]
     pub fn name(&self, sku: &Id) -> Id {
         join(sku, split(&self.0).1)
+    }
+}
+
+impl TextKey for ListingKey {
+    fn of_text(text: &str) -> Self {
+        Self(text.into())
     }
 }
 

@@ -4,11 +4,12 @@
 //! finds.
 
 use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
 use core::ops::Bound;
 
 use super::{DrawnUnits, Order, OrderPlace};
-use crate::buckets::{hash_of, rank_of};
-use crate::data::Data;
+use crate::Packed;
+use crate::buckets::{Buckets, hash_of, rank_of};
 
 /// A set of orders that the index lists.
 #[derive(Clone, Copy, Debug)]
@@ -67,12 +68,17 @@ impl OrderSet<'_> {
 pub struct OrderIndex(BTreeSet<(u64, u64)>);
 
 impl OrderIndex {
-    pub(crate) fn of(data: &Data) -> Self {
-        let entries = data.orders.entries().iter().flat_map(|(place, order)| {
+    /// Derives the index.
+    #[must_use]
+    pub fn of(orders: &Buckets<OrderPlace, Packed<Order>>) -> Self {
+        let entries = orders.iter().flat_map(|(place, order)| {
             let rank = rank_of(place);
             sets(&place.0, &order.get()).into_iter().map(move |set| (set, rank))
         });
-        Self(entries.collect())
+        // The set would sort them with a buffer of the same size.
+        let mut entries: Vec<_> = entries.collect();
+        entries.sort_unstable();
+        Self(entries.into_iter().collect())
     }
 
     /// The ranks of the orders in a set, in ascending order, after a rank.

@@ -87,7 +87,7 @@ impl Data {
         source: &Stock,
         target: &Stock,
     ) -> Result<BTreeMap<ListingKey, ListingKey>, String> {
-        let mut taken: BTreeSet<ListingKey> = target.listings.keys().cloned().collect();
+        let mut taken: BTreeSet<ListingKey> = target.listings.keys().collect();
         let mut keys = BTreeMap::new();
         for key in source.listings.keys() {
             let channel = key.channel();
@@ -135,9 +135,9 @@ impl Data {
             }
         }
         let mut sum = Stock::clone(target);
-        for (location, level) in &source.levels {
-            for (kind, units, reference) in movements_of(level, 1) {
-                let booked = sum.book(kind, units, location, None, reference);
+        for (location, level) in source.levels.iter() {
+            for (kind, units, reference) in movements_of(&level, 1) {
+                let booked = sum.book(kind, units, &location, None, reference);
                 booked.map_err(|refusal| alloc::format!("at {location}: {}", refusal.reason()))?;
             }
         }
@@ -179,7 +179,7 @@ impl State {
         if !plan.is_rename {
             work.shares.full.insert(into.clone());
             // A count of one of them frees the listings of the other that waited for one.
-            for location in self.stock_mut(into).levels.keys().cloned().collect::<Vec<_>>() {
+            for location in self.stock_mut(into).levels.keys().collect::<Vec<_>>() {
                 self.note_counted(work, into, &location);
             }
         }
@@ -257,26 +257,26 @@ impl State {
         work.note(&self.data, into, target);
         let how = if plan.is_rename { "was renamed to" } else { "was merged into" };
         let reason = alloc::format!("{from} {how} {into}");
-        for (location, level) in &source.levels {
+        for (location, level) in source.levels.iter() {
             for (sku, sign) in [(from, -1), (into, 1)] {
-                for (kind, units, reference) in movements_of(level, sign) {
+                for (kind, units, reference) in movements_of(&level, sign) {
                     let booking = Booking {
                         reference: reference.map(ToString::to_string),
                         reason: Some(&reason),
-                        ..Booking::new(work, kind, sku, units, location, CAUSE)
+                        ..Booking::new(work, kind, sku, units, &location, CAUSE)
                     };
                     // The plan has tried it.
                     let _ = self.write_lines(work, &booking);
                 }
             }
-            let sum = self.stock_mut(into).levels.entry(location.clone());
-            if target.levels.contains_key(location) {
+            let mut sum = self.stock_mut(into).levels.entry(&location);
+            if target.levels.contains_key(&location) {
                 sum.is_counted |= level.is_counted;
                 // Only a movement from before both counts is in their sum.
                 sum.count = sum.count.into_iter().chain(level.count).min_by_key(|count| count.at);
-                sum.compared = sum.compared.take().or_else(|| level.compared.clone());
+                sum.compared = sum.compared.take().or(level.compared);
             } else {
-                sum.clone_from(level);
+                *sum = level;
             }
         }
         work.note_merged(from, into, plan.is_rename);
@@ -293,7 +293,7 @@ impl State {
             self.dues.change(&old, none, Times::default());
             // The outcome of a push will come under the old name. So the listing is read, as after a lost answer.
             listing.lose(work.stamp.now);
-            self.stock_mut(into).listings.entry(new.0.clone());
+            self.stock_mut(into).listings.insert(&new.0, &Listing::default());
             self.dues.change(&new, Times::default(), none);
             self.change_listing(&new, |empty| *empty = listing);
         }
@@ -345,7 +345,7 @@ impl State {
         }
         // The new name may match another pattern, and only a split SKU has shares.
         if policy_of(&self.data.policies, into).is_none_or(|policy| policy.mode != Mode::Split) {
-            for key in self.stock_mut(into).listings.keys().cloned().collect::<Vec<_>>() {
+            for key in self.stock_mut(into).listings.keys().collect::<Vec<_>>() {
                 self.change_listing(&(key, into.clone()), |listing| listing.allocated = 0);
             }
         }

@@ -15,14 +15,11 @@ mod stockless;
 mod texts;
 
 use alloc::string::String;
-use alloc::sync::Arc;
-use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
 use crate::Data;
 use crate::catalogue::Description;
-use crate::ledger::Stock;
 use crate::machine::{State, Work};
 use crate::versions::Feature;
 
@@ -59,21 +56,6 @@ impl Data {
     #[must_use]
     pub fn is_archived(&self, sku: &str) -> bool {
         self.stock.get(sku).is_some_and(|stock| stock.status.is_archived)
-    }
-
-    /// Computes the index of barcodes and the velocities of SKUs, which no snapshot holds.
-    pub(crate) fn derive_skus(&mut self) {
-        self.barcodes = Barcodes::default();
-        let mut outdated = Vec::new();
-        for (sku, stock) in self.stock.iter() {
-            self.barcodes.change(sku, "", stock.texts().barcode.text);
-            let velocities = stock.listings.values().map(|listing| listing.get().pace.forecast());
-            let velocity = velocities.fold(0, u64::wrapping_add);
-            outdated.extend((velocity != stock.velocity).then(|| (sku.clone(), velocity)));
-        }
-        for (sku, velocity) in outdated {
-            Arc::<Stock>::make_mut(self.stock.entry(sku)).velocity = velocity;
-        }
     }
 
     /// Refuses a SKU of which nodes may reserve units by themselves.

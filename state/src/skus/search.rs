@@ -6,7 +6,7 @@ use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
 
 use super::texts::barcode_key;
-use crate::ledger::{Level, Stock};
+use crate::ledger::Stock;
 use crate::{Data, Id};
 
 /// The orders of a list. SKUs that are equal by one are sorted by name.
@@ -134,11 +134,11 @@ impl Data {
         let is_kit = !self.kits.recipes().is_empty() && self.kits.components(sku).is_some();
         match location {
             Some(location) if is_kit => self.available(sku, location),
-            Some(location) => stock.levels.get(location).map_or(0, Level::available),
+            Some(location) => stock.levels.get(location).map_or(0, |level| level.available()),
             None if is_kit => {
                 let parts = self.kits.parts(sku);
                 let parts = parts.iter().filter_map(|(part, _)| self.stock.get(part.as_str()));
-                let mut locations: Vec<&Id> = parts.flat_map(|part| part.levels.keys()).collect();
+                let mut locations: Vec<Id> = parts.flat_map(|part| part.levels.keys()).collect();
                 locations.sort_unstable();
                 locations.dedup();
                 locations.iter().map(|at| self.available(sku, at)).fold(0, i64::saturating_add)

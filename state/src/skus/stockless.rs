@@ -62,7 +62,7 @@ impl Data {
     }
 
     fn has_level(&self, sku: &str, is_meant: fn(&Level) -> bool) -> bool {
-        self.stock.get(sku).is_some_and(|stock| stock.levels.values().any(is_meant))
+        self.stock.get(sku).is_some_and(|stock| stock.levels.values().any(|level| is_meant(&level)))
     }
 }
 
@@ -108,19 +108,19 @@ impl State {
         } else {
             (self.owed_units(sku).into_iter().collect(), 1, "the SKU has stock from now on")
         };
-        for (location, level) in &levels {
-            for (kind, quantity, _) in super::merge::movements_of(level, sign) {
-                let booking = Booking::new(work, kind, sku, quantity, location, "sku");
+        for (location, level) in levels.iter() {
+            for (kind, quantity, _) in super::merge::movements_of(&level, sign) {
+                let booking = Booking::new(work, kind, sku, quantity, &location, "sku");
                 // The level goes to 0, or comes from there.
                 let _ = self.write_lines(work, &Booking { reason: Some(reason), ..booking });
             }
             // Without a count, no 0 is pushed to a listing that shows units.
-            let level = self.stock_mut(sku).levels.entry(location.clone());
+            let mut level = self.stock_mut(sku).levels.entry(&location);
             (level.counted, level.is_counted, level.count) = (0, false, None);
         }
         self.stock_mut(sku).status.is_stockless = is_stockless;
         for key in stock.listings.keys() {
-            let place: Place = (key.clone(), sku.into());
+            let place: Place = (key, sku.into());
             self.data.drifts.forget(&place);
             // No reading was made while the SKU had no stock, or none will be.
             self.change_listing(&place, |listing| {

@@ -123,7 +123,7 @@ pub(super) fn barcode_key(barcode: &str) -> &str {
 }
 
 impl Barcodes {
-    pub(super) fn change(&mut self, sku: &Id, before: &str, after: &str) {
+    pub(crate) fn change(&mut self, sku: &Id, before: &str, after: &str) {
         let (before, after) = (barcode_key(before), barcode_key(after));
         if let Some(skus) = self.0.get_mut(before) {
             skus.retain(|known| known != sku);

@@ -23,7 +23,7 @@ use crate::channel::{Channel, Definition};
 use crate::data::Data;
 use crate::limits::{LOCATIONS_MAX, NAME_LEN_MAX, SUM_LOCATIONS_MAX};
 use crate::listing::Listing;
-use crate::{Id, Packed};
+use crate::{Id, PackedRef};
 
 pub(crate) use network::Supplies;
 pub(crate) use placement::Placements;
@@ -88,7 +88,7 @@ impl Channel {
     }
 
     /// A listing as far as it tells its place. It is unpacked only if the channel has several.
-    pub(crate) fn placed(&self, listing: &Packed<Listing>) -> Listing {
+    pub(crate) fn placed(&self, listing: &PackedRef<'_, Listing>) -> Listing {
         if self.places.known.is_empty() { Listing::default() } else { listing.get() }
     }
 

@@ -54,7 +54,7 @@ struct Claim {
 /// A listing that sells from a location of some sum.
 struct Seller<'a> {
     sku: &'a str,
-    key: &'a ListingKey,
+    key: ListingKey,
     channel: &'a Channel,
     listing: Listing,
     sources: &'a [String],
@@ -87,7 +87,6 @@ impl Data {
         let listings = self.stock.get(sku).into_iter().flat_map(|stock| stock.listings.iter());
         listings.filter_map(move |(key, listing)| {
             let channel = self.channels.get(key.channel()).filter(|channel| channel.sells())?;
-            let listing = listing.get();
             let sources = channel.sources_of(&listing);
             self.is_summed(sources).then_some(Seller { sku, key, channel, listing, sources })
         })

@@ -127,10 +127,10 @@ pub fn show(data: &Data, sku: &str) -> String {
         let places: BTreeSet<_> =
             data.stock.iter().flat_map(|(_, stock)| stock.levels.keys()).collect();
         for location in places {
-            writeln!(shown, "{location}: {} available", data.available(sku, location)).unwrap();
+            writeln!(shown, "{location}: {} available", data.available(sku, &location)).unwrap();
         }
     }
-    for (location, level) in &stock.levels {
+    for (location, level) in stock.levels.iter() {
         let state::ledger::Level { on_hand, committed, reserved, escrowed, .. } = level;
         let available = level.available();
         let reserved = match reserved {
@@ -147,7 +147,7 @@ pub fn show(data: &Data, sku: &str) -> String {
         )
         .unwrap();
         let shares = data.escrow.skus().get(sku);
-        let quotas = shares.and_then(|shares| shares.quotas.get(location));
+        let quotas = shares.and_then(|shares| shares.quotas.get(&location));
         for (holder, quota) in quotas.into_iter().flatten() {
             write!(shown, ", {} left to {}.{}", quota.left, holder.node, holder.book).unwrap();
         }
@@ -156,8 +156,8 @@ pub fn show(data: &Data, sku: &str) -> String {
         }
         shown.push('\n');
     }
-    for (key, listing) in &stock.listings {
-        let (channel, listing) = (key.channel(), listing.get());
+    for (key, listing) in stock.listings.iter() {
+        let channel = key.channel();
         let allocation = data.allocation(channel, &key.name(&sku.into())).unwrap();
         let units = |units: Option<i64>| units.map_or("?".to_string(), |units| units.to_string());
         write!(

@@ -302,12 +302,12 @@ impl World {
     }
 
     fn available(&self) -> i64 {
-        self.node.state.data().stock.get(SKU).unwrap().levels["main"].available()
+        self.node.state.data().stock.get(SKU).unwrap().levels.get("main").unwrap().available()
     }
 
     fn listing(&self, at: usize) -> Option<state::listing::Listing> {
         let stock = self.node.state.data().stock.get(sold_as(self.each[at])).unwrap();
-        stock.listings.get(NAMES[at]).map(state::Packed::get)
+        stock.listings.get(NAMES[at])
     }
 
     fn reach(&self, at: usize) -> i64 {

@@ -81,7 +81,9 @@ impl Node {
     }
 
     pub(super) fn listing(&self, n: usize) -> state::listing::Listing {
-        self.look(|state| state.data().stock.get(sku(n).as_str()).unwrap().listings[CHANNEL].get())
+        self.look(|state| {
+            state.data().stock.get(sku(n).as_str()).unwrap().listings.get(CHANNEL).unwrap()
+        })
     }
 
     pub(super) fn channel(&self) -> state::channel::Channel {

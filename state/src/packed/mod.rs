@@ -1,6 +1,10 @@
-//! A value that is stored as bytes.
+//! Values that are stored as bytes.
+
+mod map;
+mod zeros;
 
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 
@@ -8,9 +12,11 @@ use postcard::ser_flavors::Size;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+pub use map::{PackedMap, TextKey, Unpacked};
+
 /// A value that is stored as bytes until it is needed.
 ///
-/// It suits types with millions of values of which few are used at a time: orders, listings. The bytes take a tenth of
+/// It suits types with millions of values of which few are used at a time: orders, entries of catalogues. The bytes take a tenth of
 /// the memory that the value takes, and clones share them. Snapshots and digests contain the value, so its layout in
 /// memory is not replicated.
 pub struct Packed<T> {
@@ -20,27 +26,22 @@ pub struct Packed<T> {
 
 impl<T: Serialize + DeserializeOwned> Packed<T> {
     /// Packs a value.
-    ///
-    /// # Panics
-    /// Never with derived types, which can all be packed; the first test that packs one shows it.
     #[must_use]
     pub fn new(value: &T) -> Self {
-        let bytes = postcard::to_allocvec(value).expect("derived types can be packed");
+        let mut bytes = Vec::with_capacity(256);
+        zeros::append(&mut bytes, value);
         Self { bytes: bytes.into(), value: PhantomData }
     }
 
     /// The value.
-    ///
-    /// # Panics
-    /// Never: only `new` makes the bytes.
     #[must_use]
     pub fn get(&self) -> T {
-        postcard::from_bytes(&self.bytes).expect("what was packed can be unpacked")
+        PackedRef::new(&self.bytes).get()
     }
 
     /// The value as a type of the same layout that borrows its texts.
     pub(crate) fn view<'a, V: Deserialize<'a>>(&'a self) -> Option<V> {
-        postcard::from_bytes(&self.bytes).ok()
+        zeros::decode(&self.bytes).ok()
     }
 
     /// Its size in bytes, in the oldest format that holds it. Rules depend on the size, so a field that a later release
@@ -55,6 +56,27 @@ impl<T: Serialize + DeserializeOwned> Packed<T> {
             }
             format = writer.needed();
         }
+    }
+}
+
+/// A value of a [`PackedMap`] that is not unpacked yet.
+pub struct PackedRef<'a, T> {
+    bytes: &'a [u8],
+    value: PhantomData<fn() -> T>,
+}
+
+impl<'a, T: DeserializeOwned> PackedRef<'a, T> {
+    const fn new(bytes: &'a [u8]) -> Self {
+        Self { bytes, value: PhantomData }
+    }
+
+    /// The value.
+    ///
+    /// # Panics
+    /// Never: only this module makes the bytes.
+    #[must_use]
+    pub fn get(&self) -> T {
+        zeros::decode(self.bytes).expect("what was packed can be unpacked")
     }
 }
 

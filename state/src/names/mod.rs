@@ -3,6 +3,8 @@
 //! An id is *set* by a person, *linked* by the [catalogue](crate::catalogue), or *learned* from a payload that names both
 //! id and SKU. A set or linked id is *firm*. It wins over the SKU in a payload, and that SKU over a learned id.
 
+mod table;
+
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -17,6 +19,8 @@ use crate::notices::NoticeEvent;
 use crate::order::{Order, OrderLine};
 use crate::skus::Renames;
 use crate::{Id, Millis, limits};
+
+pub use table::NameTable;
 
 /// The SKU behind one id of a channel.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,7 +73,7 @@ pub enum Waiter {
 /// All names, and the bookings that wait for one.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Names {
-    known: Buckets<Listed, NamedSku>,
+    pub(crate) known: NameTable,
     waiting: Buckets<Listed, VecDeque<Waiter>>,
     /// Ids that have a name by now, and whose waiters are still being booked.
     ready: Vec<Listed>,
@@ -133,7 +137,7 @@ impl State {
 impl Names {
     /// The names.
     #[must_use]
-    pub const fn names(&self) -> &Buckets<Listed, NamedSku> {
+    pub const fn names(&self) -> &NameTable {
         &self.known
     }
 
@@ -157,22 +161,21 @@ impl Names {
         listing: Option<&str>,
         sku: Option<&str>,
     ) -> Option<String> {
-        let listed = listing.and_then(|id| self.known.get(&(channel.into(), id.into())));
+        let listed = listing.and_then(|id| self.known.get(channel, id));
         // Some channels use their SKUs as ids. Where ids are numbers, a SKU may be the id of another listing by chance.
         let as_id = |text: &str| {
             self.firm(channel, text)
                 .filter(|name| !is_number(text) || name.source == NameSource::Set)
         };
-        let set = listed.filter(|name| name.is_firm()).or_else(|| sku.and_then(as_id));
-        let told = || sku.or_else(|| listed.map(|name| name.sku.as_str()));
-        let sku = set.map(|name| name.sku.as_str()).or_else(|| told().map(|sku| self.stored(sku)));
-        sku.map(ToString::to_string)
+        let set = listed.clone().filter(NamedSku::is_firm).or_else(|| sku.and_then(as_id));
+        let told = || sku.or_else(|| listed.as_ref().map(|name| name.sku.as_str()));
+        set.map(|name| name.sku.into()).or_else(|| told().map(|sku| self.stored(sku).into()))
     }
 
     /// The SKU of an id that is set or linked.
     #[must_use]
-    pub fn firm(&self, channel: &str, id: &str) -> Option<&NamedSku> {
-        self.known.get(&(channel.into(), id.into())).filter(|name| name.is_firm())
+    pub fn firm(&self, channel: &str, id: &str) -> Option<NamedSku> {
+        self.known.get(channel, id).filter(NamedSku::is_firm)
     }
 
     /// The stored SKUs with spaces around them, by their trimmed name.
@@ -190,8 +193,8 @@ impl Names {
     /// Lets all ids of a SKU stand for another.
     pub(crate) fn merge(&mut self, from: &Id, into: &Id) {
         let ids = self.known.iter().filter(|(_, name)| name.sku == *from);
-        for id in ids.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
-            self.known.get_mut(&id).into_iter().for_each(|name| name.sku = into.clone());
+        for (id, name) in ids.collect::<Vec<_>>() {
+            self.known.put(&id, Some(&NamedSku { sku: into.clone(), ..name }));
         }
         self.spaced.get_mut(into).into_iter().for_each(|spaced| spaced.has_twin = true);
         self.spaced.retain(|_, spaced| !spaced.has_twin || spaced.sku != *from);
@@ -199,39 +202,39 @@ impl Names {
 
     /// Returns true if an id stands for this SKU or for none.
     pub(crate) fn is_of(&self, channel: &str, id: &str, sku: &str) -> bool {
-        self.known.get(&(channel.into(), id.into())).is_none_or(|name| name.sku == sku)
+        self.known.get(channel, id).is_none_or(|name| name.sku == sku)
     }
 
     /// Sets or links the SKU of an id.
-    pub(crate) fn set(&mut self, listed: Listed, sku: &str, source: NameSource) {
-        self.put(listed, NamedSku { sku: sku.into(), source });
+    pub(crate) fn set(&mut self, listed: &Listed, sku: &str, source: NameSource) {
+        self.put(listed, &NamedSku { sku: sku.into(), source });
     }
 
     /// Forgets the SKU of an id, if it was this one.
     pub(crate) fn unset(&mut self, listed: &Listed, sku: &str) {
-        if self.known.get(listed).is_some_and(|name| name.sku == sku) {
-            self.known.remove(listed);
+        if self.known.get(&listed.0, &listed.1).is_some_and(|name| name.sku == sku) {
+            self.known.put(listed, None);
             self.ready.retain(|ready| ready != listed);
         }
     }
 
     /// Learns the SKU of an id from a payload. A firm SKU stays. The newer of two payloads wins. If their times are
     /// equal, the greater SKU wins, so that the order of arrival does not matter.
-    pub(crate) fn learn(&mut self, listed: Listed, sku: &str, version: Millis) {
-        let newer = |name: &NamedSku| match name.source {
+    pub(crate) fn learn(&mut self, listed: &Listed, sku: &str, version: Millis) {
+        let newer = |name: NamedSku| match name.source {
             NameSource::Set | NameSource::Linked => false,
             NameSource::Learned(known) => (version, sku) > (known, name.sku.as_str()),
         };
-        let known = self.known.get(&listed);
+        let known = self.known.get(&listed.0, &listed.1);
         let room = self.known.len() < limits::NAMES_MAX;
         if known.map_or(room, newer) {
-            self.put(listed, NamedSku { sku: sku.into(), source: NameSource::Learned(version) });
+            self.put(listed, &NamedSku { sku: sku.into(), source: NameSource::Learned(version) });
         }
     }
 
-    fn put(&mut self, listed: Listed, name: NamedSku) {
-        self.wake(&listed);
-        self.known.insert(listed, name);
+    fn put(&mut self, listed: &Listed, name: &NamedSku) {
+        self.wake(listed);
+        self.known.put(listed, Some(name));
     }
 
     /// Lets the bookings that wait for an id go on.
