@@ -16,9 +16,30 @@ pub(super) fn read(
     bodies: &mut Bodies,
     message: &Message,
 ) -> Result<Option<(Option<String>, Value)>, Problem> {
-    let kept = bodies.get(message.index, message.n);
-    let kept = kept.map_err(|error| Problem::internal(error.to_string()))?;
-    Ok(kept.map(|kept| match kept {
+    Ok(stored(bodies, message)?.map(|kept| parsed(kept, message)))
+}
+
+/// The same, with the body as the text of an answer. A published body is JSON already, and is only checked.
+pub(super) fn read_text(
+    bodies: &mut Bodies,
+    message: &Message,
+) -> Option<(Option<String>, Box<RawValue>)> {
+    let kept = stored(bodies, message).ok()??;
+    if let StoredContent::Message { key, body } = &kept
+        && let Ok(text) = serde_json::from_slice(body)
+    {
+        return Some((key.clone(), text));
+    }
+    let (key, body) = parsed(kept, message);
+    Some((key, written(&body)))
+}
+
+fn stored(bodies: &mut Bodies, message: &Message) -> Result<Option<StoredContent>, Problem> {
+    bodies.get(message.index, message.n).map_err(|error| Problem::internal(error.to_string()))
+}
+
+fn parsed(kept: StoredContent, message: &Message) -> (Option<String>, Value) {
+    match kept {
         StoredContent::Message { key, body } => (key, shown(&body)),
         StoredContent::Notice(notice) => {
             let sku = notice.sku.clone();
@@ -27,7 +48,7 @@ pub(super) fn read(
         }
         StoredContent::Body(body) => (None, shown(&body)),
         StoredContent::Facts(facts) => (None, Value::String(format!("{facts:?}"))),
-    }))
+    }
 }
 
 /// JSON as it is, anything else as text.

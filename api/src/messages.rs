@@ -390,15 +390,14 @@ impl AdminApi {
             (replica.history(), replica.state().data().queue.topic(topic).map(|topic| topic.number))
         };
         let number = number.ok_or_else(|| unknown(topic))?;
-        let mut bodies = history.bodies();
+        let (mut bodies, is_single) = (history.bodies(), leased.len() <= 1);
         let read = move || {
             let messages = leased.into_iter().filter_map(|leased| {
-                let (key, body) =
-                    super::bodies::read(&mut bodies, &leased.message).transpose()?.ok()?;
+                let (key, body) = super::bodies::read_text(&mut bodies, &leased.message)?;
                 Some(LeasedMessage {
                     lease: lease_id(number, &leased.lease),
                     id: message_id(leased.lease.message),
-                    body: super::bodies::written(&body),
+                    body,
                     key,
                     attempts: leased.attempts,
                     enqueued_at: rfc3339(leased.message.time),
@@ -407,6 +406,10 @@ impl AdminApi {
             });
             LeasedMessages { messages: messages.collect() }
         };
+        // One record is read sooner than another thread is woken.
+        if is_single {
+            return Ok(read());
+        }
         let done = tokio::task::spawn_blocking(read).await;
         done.map_err(|error| Problem::internal(error.to_string()))
     }
