@@ -23,15 +23,19 @@ impl SoldInKits {
         self.since_request = 0;
     }
 
-    /// Applies a reading that lacks so many units. Returns those that kits may have taken.
-    pub(super) fn read(&mut self, gone: i64) -> i64 {
+    /// Applies a reading that lacks `gone` units beyond the open sales. Returns those that kits may have taken.
+    ///
+    /// Sales that arrived since the request may have followed the reading. Kits then took the units that they seem to explain.
+    pub(super) fn read(&mut self, gone: i64, sold_since: i64) -> i64 {
         let taken = gone.clamp(0, self.open);
-        self.open = self.since_request.min(self.open - taken);
+        self.open = (self.since_request + sold_since).min(self.open - taken);
         taken
     }
 
-    pub(super) const fn is_empty(self) -> bool {
-        self.open == 0
+    /// The units that no reading has judged yet.
+    #[must_use]
+    pub const fn open(self) -> i64 {
+        self.open
     }
 }
 

@@ -4,7 +4,7 @@
 //!    [missing](Listing::missing) ones. The rest are [open](Open): either the channel took them off after the last
 //!    push, or that push overwrote them. Only a reading can tell, so the listing is read. Times are not compared:
 //!    clocks differ, and an order can be older than the stock that it took. Cancellations, returns, counts and
-//!    transfers are open units too, with their sign.
+//!    transfers are open units too, with their sign. Units that were sold [in kits](SoldInKits) explain nothing for sure.
 //! 2. **A reading is the truth.** It is expected between `shown` less the open sales and `shown` plus the open returns.
 //!    If it is lower, the difference is missing. If it is higher, the surplus explains missing units first, and the
 //!    rest is unexplained.
@@ -216,7 +216,7 @@ impl Listing {
     /// anything else is uncertain.
     pub(crate) fn by_orders(&self) -> Option<i64> {
         let is_known = !self.open.is_empty() && self.unanswered.is_none() && !self.uncounted;
-        let shown = self.shown.filter(|_| is_known)?;
+        let shown = self.shown.filter(|_| is_known && self.in_kits.open() == 0)?;
         Some((shown - self.open.sold + self.open.restocked).max(0))
     }
 
@@ -319,8 +319,8 @@ impl Listing {
     pub(crate) fn confirm(&mut self, push: InFlight, stamp: Stamp) {
         (self.shown, self.must_set) = (Some(push.quantity), false);
         self.open = self.since_request;
-        self.in_kits.read(0);
-        self.must_read = !self.open.is_empty() || !self.in_kits.is_empty();
+        self.in_kits.read(0, 0);
+        self.must_read = !self.open.is_empty() || self.in_kits.open() > 0;
         self.end_unanswered(stamp.now);
         if push.fed {
             // The other lane may have read the listing before the feed set it, so that reading must not count.
