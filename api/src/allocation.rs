@@ -144,14 +144,14 @@ fn warnings(data: &Data) -> Vec<String> {
         let Some(policy) = data.policies.get(n).filter(|policy| policy.mode == Mode::Split) else {
             continue;
         };
-        for (key, listing) in stock.listings.iter() {
+        for (key, listing) in stock.listings.packed() {
             let Some((channel, _)) = data.channels.get_key_value(key.channel()) else { continue };
             let Some(Buffer::Units(units)) = policy.buffers.of(channel) else { continue };
             looked_at += 1;
             if looked_at > LOOKED_AT_MAX {
                 break;
             }
-            let share = listing.allocated;
+            let share = listing.get().allocated;
             if let Some((count, example)) = too_large.get_mut(n).filter(|_| units > share) {
                 *count += 1;
                 example.get_or_insert((channel, sku, units, share));

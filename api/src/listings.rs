@@ -36,7 +36,7 @@ pub(super) async fn list(
         let names = frozen.data.names.names();
         let of_channel =
             |place: &(Id, Id)| channel.as_ref().is_none_or(|channel| place.0 == *channel);
-        let places = names.iter().map(|(place, _)| place).filter(of_channel);
+        let places = names.ids().filter(of_channel);
         let (places, more) = first(places, after, limit);
         let next = places.last().filter(|_| more).map(|(channel, id)| format!("{channel}/{id}"));
         let item = |place: (Id, Id)| {

@@ -120,8 +120,8 @@ impl Forecast {
         let left_ms = days_left.map(|days| days.unsigned_abs().saturating_mul(DAY_MS / 1000));
         let runs_out =
             left_ms.and_then(|left_ms| self.calendar.day(self.now.saturating_add(left_ms)));
-        let (texts, levels) =
-            (stock.texts(), stock.levels.iter().filter(|_| stock.levels.len() > 1));
+        let (texts, has_several) = (stock.texts(), stock.levels.len() > 1);
+        let levels = stock.levels.iter().filter(|_| has_several);
         ReorderLine {
             sku: sku.to_string(),
             name: texts.name.known(),

@@ -180,7 +180,7 @@ impl Connections {
     /// Returns true if a coming opening count may include a SKU. A queue brings orders before their listings are known.
     pub(crate) fn may_count(&self, stock: &Stock) -> bool {
         self.known.values().any(|known| known.stage == Stage::Catalogue)
-            || stock.listings.iter().any(|(key, _)| self.stage(key.channel()) < Stage::Done)
+            || stock.listings.keys().any(|key| self.stage(key.channel()) < Stage::Done)
     }
 
     /// The times after which a poll of a channel must begin.

@@ -71,7 +71,7 @@ impl Stock {
     }
 }
 
-/// The quantities of one SKU at one location, in whole units.
+/// The quantities of one SKU at one location, in whole units. [`Stock`] reads the first four without the rest.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Level {
     /// Units that are physically there.

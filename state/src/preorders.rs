@@ -105,9 +105,10 @@ impl State {
         let (Some(reference), Some(stock)) = (reference, self.data.stock.get(sku)) else { return };
         let mut rest =
             receipt.quantity - work.effects.movements.last().map_or(0, |last| last.arrived);
-        let others = stock.levels.iter().filter(|(at, _)| self.data.arrives_for(sku, location, at));
+        let others =
+            stock.levels.packed().filter(|(at, _)| self.data.arrives_for(sku, location, at));
         let expected =
-            others.filter_map(|(at, level)| Some((at.clone(), *level.incoming.get(reference)?)));
+            others.filter_map(|(at, level)| Some((at, *level.get().incoming.get(reference)?)));
         for (other, expected) in expected.collect::<Vec<_>>() {
             let units = expected.min(rest);
             let booking = Booking {

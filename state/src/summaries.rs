@@ -1,6 +1,6 @@
 //! Summaries: 16 bytes that stand for an entry of a full table, so that it is still recognised.
 //!
-//! A whole order takes about 250 bytes, and 100,000 a day are 18 million in 180 days. So a full table gives up its oldest
+//! A whole order takes about 300 bytes with its key, and 100,000 a day are 18 million in 180 days. So a full table gives up its oldest
 //! finished entries, and never one that is still needed. Summaries are found by a hash of 64 bits: a new entry is taken for
 //! a known one with a chance of 1 in 600,000,000,000.
 //!

@@ -286,8 +286,8 @@ fn add_missing(
     for (sku, stock) in data.stock.iter().filter(|(sku, _)| !unread.contains(sku.as_str())) {
         let stocked = stock
             .levels
-            .iter()
-            .filter(|(at, level)| level.on_hand > 0 && locations.contains(at.as_str()));
+            .packed()
+            .filter(|(at, level)| locations.contains(at.as_str()) && level.get().on_hand > 0);
         for (location, _) in stocked.filter(|(at, _)| !told.contains(&(sku.as_str(), at.as_str())))
         {
             if let Some(cell) = alike.get(&names::loose(sku)).or(rounded.filter(|_| is_long(sku))) {

@@ -224,10 +224,8 @@ impl State {
         for sku in related {
             let parts = self.data.stocked_parts(&sku);
             let stocks = parts.iter().filter_map(|(part, _)| self.data.stock.get(part.as_str()));
-            let short = stocks
-                .flat_map(|stock| stock.levels.iter())
-                .filter(|(_, level)| level.available() < 0);
-            for location in short.map(|(at, _)| at.clone()).collect::<BTreeSet<_>>() {
+            let short = stocks.flat_map(|stock| stock.owing());
+            for location in short.map(|(at, _)| at).collect::<BTreeSet<_>>() {
                 let mut stuck = BTreeSet::new();
                 for waiting in self.movable(&sku, &location) {
                     let sum = (waiting.order.0.clone(), waiting.site.clone());

@@ -25,7 +25,7 @@ pub use table::NameTable;
 /// The SKU behind one id of a channel.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NamedSku {
-    /// The SKU.
+    /// The SKU. It is the first field, which the table searches in place.
     pub sku: Id,
     /// The source of the SKU.
     pub source: NameSource,
@@ -192,8 +192,8 @@ impl Names {
 
     /// Lets all ids of a SKU stand for another.
     pub(crate) fn merge(&mut self, from: &Id, into: &Id) {
-        let ids = self.known.iter().filter(|(_, name)| name.sku == *from);
-        for (id, name) in ids.collect::<Vec<_>>() {
+        for id in self.known.ids_of(from) {
+            let Some(name) = self.known.get(&id.0, &id.1) else { continue };
             self.known.put(&id, Some(&NamedSku { sku: into.clone(), ..name }));
         }
         self.spaced.get_mut(into).into_iter().for_each(|spaced| spaced.has_twin = true);

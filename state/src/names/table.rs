@@ -116,6 +116,20 @@ impl NameTable {
         self.buckets().flat_map(|(_, bucket)| bucket.iter())
     }
 
+    /// The same, without their SKUs.
+    pub fn ids(&self) -> impl Iterator<Item = Listed> {
+        self.groups().flat_map(PackedMap::texts).map(listed)
+    }
+
+    /// The ids of a SKU.
+    pub(crate) fn ids_of(&self, sku: &str) -> Vec<Listed> {
+        self.groups().flat_map(|group| group.keys_of(sku)).map(listed).collect()
+    }
+
+    fn groups(&self) -> impl Iterator<Item = &PackedMap<Id, NamedSku>> {
+        self.buckets().flat_map(|(_, bucket)| bucket.groups.iter())
+    }
+
     /// The buckets that have ids, with their numbers.
     pub(crate) fn buckets(&self) -> impl Iterator<Item = (u128, &NameBucket)> {
         let has_ids = |of: &NameBucket| of.writes > 0 && !of.groups.iter().all(PackedMap::is_empty);

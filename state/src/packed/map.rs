@@ -31,7 +31,7 @@ impl TextKey for crate::Id {
 
 /// A map of a few [packed](super::Packed) values, in the order of their keys, in one allocation.
 ///
-/// A level takes 18 bytes in it, and 144 in a map of structs. A search passes the entries one by one, and a change copies them. So
+/// A level and its name take about 18 bytes in it, and 144 as structs. A search passes the entries one by one, and a change copies them. So
 /// the map suits only small sets: the levels of a SKU, its listings. It is serialised like any map.
 pub struct PackedMap<K, V> {
     /// For each entry its key and its value, each after its length.
@@ -46,8 +46,8 @@ struct RawEntry<'a> {
     range: Range<usize>,
 }
 
-impl RawEntry<'_> {
-    fn text(&self) -> &str {
+impl<'a> RawEntry<'a> {
+    fn text(&self) -> &'a str {
         str::from_utf8(self.key).expect("keys are texts")
     }
 }
@@ -105,6 +105,18 @@ impl<K, V> PackedMap<K, V> {
     /// The values as a type that has only their first fields, and is quicker to unpack.
     pub(crate) fn heads<H: DeserializeOwned>(&self) -> impl Iterator<Item = H> + use<'_, K, V, H> {
         self.raw().map(|entry| PackedRef::new(entry.value).get())
+    }
+
+    /// The keys whose values begin with a text. No value is unpacked.
+    pub(crate) fn keys_of<'a>(&'a self, text: &'a str) -> impl Iterator<Item = &'a str> {
+        let found =
+            self.raw().filter(move |entry| zeros::decode(entry.value) == Ok(text.as_bytes()));
+        found.map(|entry| entry.text())
+    }
+
+    /// The keys in order, in place.
+    pub(crate) fn texts(&self) -> impl Iterator<Item = &str> {
+        self.raw().map(|entry| entry.text())
     }
 
     /// Returns true if there is such a key.
@@ -183,7 +195,7 @@ impl<K: TextKey, V: Serialize + DeserializeOwned> PackedMap<K, V> {
 
     /// The keys in order.
     pub fn keys(&self) -> impl Iterator<Item = K> + use<'_, K, V> {
-        self.packed().map(|(key, _)| key)
+        self.texts().map(K::of_text)
     }
 
     /// The values by key.
