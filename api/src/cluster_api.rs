@@ -92,7 +92,7 @@ pub(super) const DONE: Json<Confirmation> = Json(Confirmation { ok: true });
 
 /// Creates a cluster from this node alone, or with the nodes named.
 ///
-/// The channels and policies in this node's config file become the cluster's.
+/// The channels and policies in the config file of the first leader become the cluster's.
 #[utoipa::path(post, path = "/cluster/init", operation_id = "init_cluster",
     tag = "cluster", params(("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
     request_body(content = Option<Founding>, description = "May be empty"),

@@ -18,7 +18,7 @@ use crate::{Millis, NodeId};
 /// One in this many of a day's calls is kept for sales.
 const CALLS_KEPT_FOR_SALES: u64 = 5;
 
-/// The definition of a channel. Seeded from a node's config file at `init`, and changed through the API after that.
+/// The definition of a channel. Seeded from the first leader's config file, and changed through the API after that.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a question of its own")]
 pub struct Definition {
