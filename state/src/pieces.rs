@@ -19,19 +19,19 @@ use crate::{Data, Id, Key, Packed};
 /// One bucket of a large map.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Piece {
-    /// Of [`Data::stock`].
+    /// Entries of [`Data::stock`].
     Stock(Vec<(Id, Arc<Stock>)>),
-    /// Of [`Data::orders`].
+    /// Entries of [`Data::orders`].
     Orders(Vec<(OrderPlace, Packed<Order>)>),
-    /// Of [`Data::seen`].
+    /// Entries of [`Data::seen`].
     Seen(Vec<(Key, Seen)>),
-    /// Of [`Data::booked`].
+    /// Entries of [`Data::booked`].
     Booked(Vec<(Key, Seen)>),
-    /// Of [`Data::names`].
+    /// Entries of [`Data::names`].
     Names(Vec<(Listed, NamedSku)>),
-    /// Of [`Data::catalogues`].
+    /// Entries of [`Data::catalogues`].
     Catalogue(Vec<(Listed, Packed<CatalogueEntry>)>),
-    /// Of [`Data::summaries`].
+    /// Entries of [`Data::summaries`].
     Summaries(Vec<(u64, Summary)>),
 }
 

@@ -25,7 +25,7 @@ impl SoldInKits {
 
     /// Applies a reading that lacks `gone` units beyond the open sales. Returns those that kits may have taken.
     ///
-    /// Sales that arrived since the request may have followed the reading. Kits then took the units that they seem to explain.
+    /// A sale whose order arrived since the request may have happened after the reading. So that many units of kits stay open.
     pub(super) fn read(&mut self, gone: i64, sold_since: i64) -> i64 {
         let taken = gone.clamp(0, self.open);
         self.open = (self.since_request + sold_since).min(self.open - taken);

@@ -4,7 +4,7 @@
 //!    [missing](Listing::missing) ones. The rest are [open](Open): either the channel took them off after the last
 //!    push, or that push overwrote them. Only a reading can tell, so the listing is read. Times are not compared:
 //!    clocks differ, and an order can be older than the stock that it took. Cancellations, returns, counts and
-//!    transfers are open units too, with their sign. Units that were sold [in kits](SoldInKits) explain nothing for sure.
+//!    transfers are open units too, with their sign. Units that were sold [in kits](SoldInKits) are counted apart.
 //! 2. **A reading is the truth.** It is expected between `shown` less the open sales and `shown` plus the open returns.
 //!    If it is lower, the difference is missing. If it is higher, the surplus explains missing units first, and the
 //!    rest is unexplained.

@@ -14,7 +14,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{PackedRef, zeros};
 
-/// The length byte of a key or a value that is at least so long.
+/// The length byte of a key or a value of 255 bytes or more. The real length follows it.
 const LONG: u8 = u8::MAX;
 
 /// A key that is a text, and is ordered like it.
