@@ -279,8 +279,8 @@ impl State {
         let shows_on_hand = known.definition.shows_on_hand();
         let moved = self.moved_by(channel, booking);
         for (place, units) in moved.iter().filter(|_| !shows_on_hand) {
-            if sign * units < 0 && self.is_in_doubt(booking, place) {
-                self.note_sold_in_kits(place, units.abs(), booking.occurred);
+            if sign * units < 0 && self.is_in_doubt(booking, place, &moved) {
+                self.note_maybe_sold(place, units.abs(), booking.occurred);
             } else {
                 self.note_own_move(place, sign * units, booking.occurred);
             }
@@ -295,7 +295,7 @@ impl State {
         let Some(channel) = booking.channel else { return };
         let moved = self.moved_by(channel, booking);
         for (place, units) in &moved {
-            if self.is_in_doubt(booking, place) {
+            if self.is_in_doubt(booking, place, &moved) {
                 continue;
             }
             let known = self.data.channels.get(channel).zip(self.data.listing_at(place));
@@ -306,9 +306,10 @@ impl State {
         self.note_pace(booking, &moved, u64::saturating_sub);
     }
 
-    /// Returns true for the listing of a component of a sold kit, which the channel may or may not have lowered.
-    fn is_in_doubt(&self, booking: &Booking<'_>, (_, sku): &Place) -> bool {
-        *sku != booking.sku && self.uses(Feature::Offers)
+    /// Returns true for a listing that the channel may or may not have lowered: that of a kit's component, or one of several.
+    fn is_in_doubt(&self, booking: &Booking<'_>, (_, sku): &Place, all: &[(Place, i64)]) -> bool {
+        let has_several = || all.iter().filter(|((_, of), _)| of == sku).nth(1).is_some();
+        (*sku != booking.sku || has_several()) && self.uses(Feature::Offers)
     }
 
     /// Changes the number of sold units from which the velocity of a listing follows.

@@ -190,15 +190,10 @@ impl State {
         self.note_explained(place, units, rest, occurred);
     }
 
-    /// The channel sold units of a listing in kits: it may have taken them off that listing.
-    pub(crate) fn note_sold_in_kits(
-        &mut self,
-        place: &Place,
-        units: i64,
-        occurred: Option<Millis>,
-    ) {
+    /// The channel sold units that it may have taken off a listing.
+    pub(crate) fn note_maybe_sold(&mut self, place: &Place, units: i64, occurred: Option<Millis>) {
         let now = self.data.now;
-        let rest = self.change_listing(place, |listing| listing.sold_in_kits(units, now));
+        let rest = self.change_listing(place, |listing| listing.maybe_sold(units, now));
         self.note_explained(place, -units, -rest.unwrap_or(0), occurred);
     }
 

@@ -106,7 +106,7 @@ fn shown(
             let owed = item
                 .and_then(|of| of.quantity)
                 .filter(|units| *units < 0 && listing.shown == Some(0));
-            let least = least - listing.in_kits.open();
+            let least = least - listing.unsure.open();
             let units = owed.unwrap_or(least + listing.open.restocked + listing.missing());
             lowest
                 .entry(sources.to_vec())

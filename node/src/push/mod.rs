@@ -368,7 +368,7 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
                 let listing = state.data().listing(&self.channel.name, &outcome.sku);
                 state.uses(Feature::Offers)
                     && listing.is_some_and(|of| {
-                        of.in_flight.is_some() || !of.open.is_empty() || of.in_kits.open() > 0
+                        of.in_flight.is_some() || !of.open.is_empty() || of.unsure.open() > 0
                     })
             });
         is_lagged.then(|| task.became(Settled::Lagged))

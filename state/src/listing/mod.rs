@@ -4,7 +4,7 @@
 //!    [missing](Listing::missing) ones. The rest are [open](Open): either the channel took them off after the last
 //!    push, or that push overwrote them. Only a reading can tell, so the listing is read. Times are not compared:
 //!    clocks differ, and an order can be older than the stock that it took. Cancellations, returns, counts and
-//!    transfers are open units too, with their sign. Units that were sold [in kits](SoldInKits) are counted apart.
+//!    transfers are open units too, with their sign. Units that [may have been sold](UnsureSales) there are counted apart.
 //! 2. **A reading is the truth.** It is expected between `shown` less the open sales and `shown` plus the open returns.
 //!    If it is lower, the difference is missing. If it is higher, the surplus explains missing units first, and the
 //!    rest is unexplained.
@@ -26,7 +26,7 @@
 //! | `key` | tells several listings of a SKU on one channel apart |
 //! | `reading` | applies readings, and the sales that explain them |
 //! | `unexplained` | differences that no order has explained yet |
-//! | `in_kits` | components that the channel sold in kits |
+//! | `unsure` | sales that may not have lowered the listing |
 //! | `unseen` | takes back sales that were made at another place |
 //! | `refused` | decides when a listing whose push failed is tried again |
 //! | `writer` | recognises a second program that overwrites a listing |
@@ -34,13 +34,13 @@
 //! | `due` | lists of listings that wait, by time |
 
 mod due;
-mod in_kits;
 mod key;
 mod reading;
 mod refused;
 mod stale;
 mod unexplained;
 mod unseen;
+mod unsure;
 mod writer;
 
 use alloc::string::String;
@@ -53,13 +53,13 @@ use crate::{Millis, Stamp, limits};
 
 pub use due::DueListings;
 pub(crate) use due::{Place, place_of};
-pub use in_kits::SoldInKits;
 pub use key::{ListingKey, sku_of};
 pub use reading::Open;
 pub(crate) use reading::ReadingTerms;
 pub use stale::{Class, Stale};
 pub use unexplained::{Difference, Suspect, Unexplained};
 pub use unseen::UnseenSales;
+pub use unsure::UnsureSales;
 pub use writer::Overwrite;
 
 /// One listing of a SKU on a channel.
@@ -135,9 +135,9 @@ pub struct Listing {
     /// The units that an uncounted listing showed beyond the available ones when its channel was [closed](crate::closing).
     #[serde(with = "formats::since_3")]
     pub uncounted_units: Option<i64>,
-    /// Units that the channel sold in kits since `shown` was requested.
+    /// Units that the channel may have sold here since `shown` was requested.
     #[serde(with = "formats::since_3")]
-    pub in_kits: SoldInKits,
+    pub unsure: UnsureSales,
 }
 
 /// A push that was committed and has no outcome yet.
@@ -216,7 +216,7 @@ impl Listing {
     /// anything else is uncertain.
     pub(crate) fn by_orders(&self) -> Option<i64> {
         let is_known = !self.open.is_empty() && self.unanswered.is_none() && !self.uncounted;
-        let shown = self.shown.filter(|_| is_known && self.in_kits.open() == 0)?;
+        let shown = self.shown.filter(|_| is_known && self.unsure.open() == 0)?;
         Some((shown - self.open.sold + self.open.restocked).max(0))
     }
 
@@ -266,7 +266,7 @@ impl Listing {
     /// answer.
     pub(crate) fn request(&mut self, stamp: Stamp) {
         (self.requested, self.since_request) = (stamp.index, Open::default());
-        self.in_kits.request();
+        self.unsure.request();
         if let Some(push) = &mut self.unanswered {
             push.is_asked_for = push.until <= stamp.now;
         }
@@ -319,8 +319,8 @@ impl Listing {
     pub(crate) fn confirm(&mut self, push: InFlight, stamp: Stamp) {
         (self.shown, self.must_set) = (Some(push.quantity), false);
         self.open = self.since_request;
-        self.in_kits.read(0, 0);
-        self.must_read = !self.open.is_empty() || self.in_kits.open() > 0;
+        self.unsure.read(0, 0);
+        self.must_read = !self.open.is_empty() || self.unsure.open() > 0;
         self.end_unanswered(stamp.now);
         if push.fed {
             // The other lane may have read the listing before the feed set it, so that reading must not count.

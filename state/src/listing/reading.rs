@@ -115,10 +115,10 @@ impl Listing {
             let least = top - self.open.sold - lost;
             seen = (top - lost - quantity).clamp(0, was_open);
             let most = (shown + self.open.restocked).max(push.most);
-            let without_kits = least - self.in_kits.open();
-            let in_kits = self.in_kits.read(least - quantity, since.sold);
-            self.unexplained.doubt(in_kits, now);
-            let found = quantity - quantity.clamp(least - in_kits, most);
+            let without_unsure = least - self.unsure.open();
+            let unsure = self.unsure.read(least - quantity, since.sold);
+            self.unexplained.doubt(unsure, now);
+            let found = quantity - quantity.clamp(least - unsure, most);
             if let Some((_, pushed)) = self.confirmed.filter(|_| found > 0) {
                 // Somebody who changed the listing before the push has changed it again: the surplus is the same units.
                 self.unexplained.forget_surplus(pushed);
@@ -127,7 +127,7 @@ impl Listing {
             if terms.is_wary {
                 // Restocks that arrived after the request may have happened after the reading.
                 let restocked = self.open.restocked - since.restocked;
-                self.unexplained.miss_restock(restocked - (quantity - without_kits).max(0), now);
+                self.unexplained.miss_restock(restocked - (quantity - without_unsure).max(0), now);
             }
             self.open = Open {
                 sold: since.sold.min((quantity - least).max(0)),
@@ -135,14 +135,14 @@ impl Listing {
             };
         } else {
             self.open = since;
-            self.in_kits.read(0, 0);
+            self.unsure.read(0, 0);
         }
         if terms.is_wary {
             self.unseen.close(was_open - seen, self.open.sold, now);
         }
         self.shown = Some(quantity);
         self.observed = Some((quantity, now));
-        self.must_read = !self.open.is_empty() || self.in_kits.open() > 0;
+        self.must_read = !self.open.is_empty() || self.unsure.open() > 0;
         self.end_unanswered(now);
         if let Some(push) = &mut self.unanswered {
             push.is_read = true;
