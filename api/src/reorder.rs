@@ -94,7 +94,8 @@ impl Forecast {
         let (units, sales) =
             (stock.available().saturating_add(incoming), data.daily_sales(sku, stock));
         let demand = sales.saturating_mul(self.days.into()).saturating_add(999_999) / 1_000_000;
-        let wanted = demand.max(stock.low_at.map_or(0, |low_at| low_at.saturating_add(1)));
+        let wanted =
+            demand.max(stock.margins.get().low_at.map_or(0, |low_at| low_at.saturating_add(1)));
         let to_order = wanted.saturating_sub(units).clamp(0, QUANTITY_MAX);
         let days_left = if units > 0 {
             units.saturating_mul(1_000_000_000).checked_div(sales)

@@ -118,8 +118,8 @@ fn look(admin: &AdminApi, sku: &str) -> Option<SkuDefinition> {
         picture,
         no_stock: stock.status.is_stockless.then_some(true),
         archived: stock.status.is_archived.then_some(true),
-        backorder: Some(stock.backorder),
-        low_at: stock.low_at,
+        backorder: Some(stock.margins.get().backorder),
+        low_at: stock.margins.get().low_at,
         escrow: data.escrow.skus().get(sku).map(|shares| quota_limit(shares.size)),
     })
 }

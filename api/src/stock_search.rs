@@ -45,7 +45,7 @@ impl Condition {
         match self {
             Self::Out => available() <= 0 && !data.takes_no_stock(sku),
             Self::Low => {
-                let is_low = stock.low_at.is_some_and(|low_at| available() <= low_at)
+                let is_low = stock.margins.get().low_at.is_some_and(|low_at| available() <= low_at)
                     || data.days_left(sku, stock, None).is_some_and(|days| days < LOW_DAYS);
                 is_low && available() > 0
             }

@@ -113,10 +113,10 @@ impl<K: Clone, V: Clone> Bucket<K, V> {
     }
 }
 
-/// Makes room for one more entry, an eighth at a time: a vector that doubles is a third empty.
+/// Makes room for one more entry. A vector that doubles is a third empty, and the allocator takes most small steps in place.
 pub(crate) fn make_room<T>(entries: &mut Vec<T>) {
     if entries.len() == entries.capacity() {
-        entries.reserve_exact(entries.len() / 8 + 1);
+        entries.reserve_exact(entries.len() / 32 + 1);
     }
 }
 

@@ -1,14 +1,16 @@
 //! Keys that were seen before, kept for a limited time.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::borrow::Borrow;
 use core::hash::Hash;
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::buckets::Buckets;
+use crate::packed::PackedQueue;
 use crate::{Key, Millis, limits};
 
 /// The mark of one delivery, or of one requested movement.
@@ -36,14 +38,14 @@ pub enum KeyMeaning {
 /// A map whose entries expire, the oldest first, a few with each command.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(bound(
-    serialize = "K: Serialize, V: Serialize",
-    deserialize = "K: Ord + Hash + Clone + Deserialize<'de>, V: Clone + Deserialize<'de>"
+    serialize = "K: Serialize + DeserializeOwned, V: Serialize",
+    deserialize = "K: Serialize + DeserializeOwned, V: Clone + Deserialize<'de>"
 ))]
 pub struct Expiring<K: Ord + Hash + Clone, V: Clone> {
     pub(crate) entries: Buckets<K, V>,
     /// Keys by the ten minutes in which they expire, in the order in which they were inserted. So expiry visits only
     /// what is due.
-    due: BTreeMap<u64, Arc<VecDeque<K>>>,
+    due: BTreeMap<u64, Arc<PackedQueue<K>>>,
     evicted: u64,
 }
 
@@ -82,7 +84,7 @@ impl<K: Ord + Hash + Clone, V: Clone> Expiring<K, V> {
 
     /// Keys by the slot in which they expire.
     #[must_use]
-    pub const fn due(&self) -> &BTreeMap<u64, Arc<VecDeque<K>>> {
+    pub const fn due(&self) -> &BTreeMap<u64, Arc<PackedQueue<K>>> {
         &self.due
     }
 
@@ -101,12 +103,14 @@ impl<K: Ord + Hash + Clone, V: Clone> Expiring<K, V> {
         }
         Expiring { entries, due: self.due.clone(), evicted: self.evicted }
     }
+}
 
+impl<K: Ord + Hash + Clone + Serialize + DeserializeOwned, V: Clone> Expiring<K, V> {
     /// Puts a value in until `expires`, dropping the oldest if there are more than `max`, and gives that
     /// back.
     pub fn insert(&mut self, key: K, value: V, expires: Millis, max: usize) -> Option<(K, V)> {
         let dropped = if self.entries.len() >= max { self.evict() } else { None };
-        self.keep_until(key.clone(), expires);
+        self.keep_until(&key, expires);
         self.entries.insert(key, value);
         dropped
     }
@@ -142,7 +146,7 @@ impl<K: Ord + Hash + Clone, V: Clone> Expiring<K, V> {
             }
         }
         for (key, until) in staying {
-            self.keep_until(key, until);
+            self.keep_until(&key, until);
         }
         taken
     }
@@ -152,14 +156,8 @@ impl<K: Ord + Hash + Clone, V: Clone> Expiring<K, V> {
         self.entries.remove(key)
     }
 
-    fn keep_until(&mut self, key: K, expires: Millis) {
-        let slot = self.due.entry(expires / SLOT_MS + 1).or_default();
-        let slot = Arc::make_mut(slot);
-        // Grow by an eighth at a time: a queue that doubles is a third empty.
-        if slot.len() == slot.capacity() {
-            slot.reserve_exact(slot.len() / 8 + 1);
-        }
-        slot.push_back(key);
+    fn keep_until(&mut self, key: &K, expires: Millis) {
+        Arc::make_mut(self.due.entry(expires / SLOT_MS + 1).or_default()).push_back(key);
     }
 
     /// Drops due entries, a bounded number, and returns them. `until` returns how long an entry must stay: one that was
@@ -192,7 +190,7 @@ impl<K: Ord + Hash + Clone, V: Clone> Expiring<K, V> {
             let Some(value) = value else { continue };
             let until = until(value);
             if now.is_some_and(|now| until > now) {
-                self.keep_until(key, until);
+                self.keep_until(&key, until);
             } else if let Some(value) = self.entries.remove(&key) {
                 dropped.push((key, value));
             }

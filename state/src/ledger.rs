@@ -1,6 +1,7 @@
 //! Levels and movements: the quantities at each location, and every change of them.
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 
 use serde::{Deserialize, Serialize};
@@ -9,8 +10,9 @@ use crate::changes::LevelCount;
 use crate::erp::Comparison;
 use crate::limits::{INCOMING_REFERENCES_MAX, LEVEL_MAX};
 use crate::listing::{Class, Listing, ListingKey};
+use crate::packed::Rare;
 use crate::skus::{SkuStatus, SkuTexts};
-use crate::{Id, Millis, Packed, PackedMap, SmallMap, limits::QUANTITY_MAX};
+use crate::{Id, Millis, Packed, PackedMap, limits::QUANTITY_MAX};
 
 /// One SKU: its quantities, and its listings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,10 +23,8 @@ pub struct Stock {
     pub listings: PackedMap<ListingKey, Listing>,
     /// Log index of its newest movement, from which the older ones are found; 0 before the first.
     pub newest: u64,
-    /// How far below zero requests may take its available units at a location, for backorders and pre-orders.
-    pub backorder: i64,
-    /// A notice is given when the available units of all locations together fall to this or below.
-    pub low_at: Option<i64>,
+    /// Settings that most SKUs do not have.
+    pub margins: Rare<Margins>,
     /// Units that may be oversold, as of the last change that concerned the SKU.
     pub overlap: i64,
     /// Its name, barcode and picture.
@@ -37,6 +37,15 @@ pub struct Stock {
     /// day. Derived.
     #[serde(skip)]
     pub velocity: u64,
+}
+
+/// How far the units of a SKU may fall.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Margins {
+    /// How far below zero requests may take its available units at a location, for backorders and pre-orders.
+    pub backorder: i64,
+    /// A notice is given when the available units of all locations together fall to this or below.
+    pub low_at: Option<i64>,
 }
 
 impl Stock {
@@ -83,7 +92,7 @@ pub struct Level {
     /// Set aside in quotas, from which nodes grant reservations by themselves, and not granted yet.
     pub escrowed: i64,
     /// On its way here, by reference.
-    pub incoming: SmallMap<Id, i64>,
+    pub incoming: BTreeMap<Id, i64>,
     /// Log index of the newest movement that changed `on_hand`; 0 before the first.
     pub counted: u64,
     /// True if a person ever stated the quantity on hand: by an adjustment, by a count, or by accepting what a channel
@@ -394,11 +403,11 @@ impl Stock {
             MovementKind::Receipt => {
                 level.on_hand -= quantity;
                 if arrived > 0 {
-                    *level.incoming.entry(reference.into()) += arrived;
+                    *level.incoming.entry(reference.into()).or_default() += arrived;
                 }
             }
             MovementKind::Incoming if quantity < 0 => {
-                *level.incoming.entry(reference.into()) -= quantity;
+                *level.incoming.entry(reference.into()).or_default() -= quantity;
             }
             MovementKind::Incoming => {
                 arrive(&mut level, reference, quantity);
@@ -417,7 +426,7 @@ fn announce(level: &mut Level, reference: &str, quantity: i64) -> Result<(), Boo
     if level.incoming.len() >= INCOMING_REFERENCES_MAX && !level.incoming.contains_key(reference) {
         return Err(BookingRefusal::TooManyIncoming);
     }
-    *level.incoming.entry(reference.into()) += quantity;
+    *level.incoming.entry(reference.into()).or_default() += quantity;
     if level.is_within_bounds() { Ok(()) } else { Err(BookingRefusal::OutOfBounds) }
 }
 

@@ -37,7 +37,7 @@
 //! | `sums`, `preorders` | selling from several locations; selling ahead of stock |
 //! | `channel`, `setup`, `leaving` | channels: their definition, changes and removal |
 //! | `queue`, `notices`, `attention` | topics for external workers; notices for people; faults of nodes, and what was mailed |
-//! | `data`, `buckets`, `bytes`, `dedup`, `dues`, `few`, `packed`, `pieces` | the replicated data, its containers and derived lists |
+//! | `data`, `buckets`, `bytes`, `dedup`, `dues`, `packed`, `pieces`, `ranks` | the replicated data, its containers and derived lists |
 //! | `limits`, `tables`, `summaries` | bounds, their use, and what remains of the entries of a full table |
 //! | `invariant`, `versions` | rules that every state keeps, versions of commands |
 #![no_std]
@@ -65,7 +65,6 @@ mod dues;
 pub mod erp;
 pub mod escrow;
 mod facts;
-pub mod few;
 pub mod held;
 pub mod invariant;
 pub mod kits;
@@ -86,6 +85,7 @@ pub mod policy;
 mod preorders;
 mod pushes;
 pub mod queue;
+mod ranks;
 pub mod reply;
 mod request;
 pub mod reservation;
@@ -101,7 +101,6 @@ pub mod versions;
 pub mod writers;
 
 pub use command::Command;
-pub use few::SmallMap;
 pub use packed::{Packed, PackedMap, PackedRef};
 /// The name or id of a SKU, a location, a channel or an order. Up to 23 bytes are stored in place; a longer text is
 /// shared by its clones.

@@ -54,8 +54,10 @@ impl State {
             return Reply::Rejected(why);
         }
         let stock = self.stock_mut(sku);
-        stock.backorder = settings.backorder.unwrap_or(stock.backorder);
-        stock.low_at = settings.low_at.or(stock.low_at).filter(|mark| *mark >= 0);
+        stock.margins.change(|margins| {
+            margins.backorder = settings.backorder.unwrap_or(margins.backorder);
+            margins.low_at = settings.low_at.or(margins.low_at).filter(|mark| *mark >= 0);
+        });
         if let Some(size) = settings.escrow {
             self.size_escrow(sku, size);
         }

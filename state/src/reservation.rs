@@ -213,7 +213,7 @@ impl State {
                 let stock = self.data.stock.get(part.as_str());
                 let level = stock.and_then(|stock| stock.levels.get(location.as_str()));
                 let available = level.map_or(0, |level| level.available());
-                let backorder = stock.map_or(0, |stock| stock.backorder);
+                let backorder = stock.map_or(0, |stock| stock.margins.get().backorder);
                 let place = (part.clone(), location.clone());
                 let taken = taken.get(&place).copied().unwrap_or(0);
                 available.saturating_add(backorder).saturating_sub(taken).div_euclid(*units)

@@ -60,7 +60,7 @@ impl TracedSkus {
 fn is_oversold(data: &Data, sku: &str, stock: &Stock, is_connecting: bool) -> bool {
     let is_blank = stock.levels.values().all(|level| !level.is_counted && level.on_hand <= 0);
     !(is_blank && is_connecting)
-        && data.shortfalls(sku, stock).values().any(|units| *units > stock.backorder)
+        && data.shortfalls(sku, stock).values().any(|units| *units > stock.margins.get().backorder)
 }
 
 fn oversold_item(data: &Data, history: &History, sku: &str) -> Result<AttentionItem, HistoryError> {
@@ -161,7 +161,7 @@ impl Episode<'_> {
             }
         }
         let sku = data.current_sku(self.sku);
-        if data.stock.get(sku).is_some_and(|stock| units <= stock.backorder) {
+        if data.stock.get(sku).is_some_and(|stock| units <= stock.margins.get().backorder) {
             return Ok(None);
         }
         let id = format!("covered/{}/{}/{sku}", self.began, self.location);

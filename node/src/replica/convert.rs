@@ -18,9 +18,10 @@ use serde::{Deserialize, Deserializer, Serialize};
 use state::buckets::Buckets;
 use state::channel::{Channel, Definition, Places, Reading};
 use state::dedup::Expiring;
-use state::ledger::{Level, Stock};
+use state::ledger::{Level, Margins, Stock};
 use state::listing::{InFlight, Listing, ListingKey, Unanswered, Unexplained};
 use state::order::{Order, OrderLine};
+use state::packed::Rare;
 use state::reply::{BodyToKeep, Confirmed};
 use state::shares::SkuWalk;
 use state::{Data, Effects, Id, Millis, Packed};
@@ -104,8 +105,7 @@ fn stock(former: &former::StockV1, channels: &BTreeMap<String, Channel>, now: Mi
         levels: levels.collect(),
         listings: listings.collect(),
         newest: former.newest,
-        backorder: former.backorder,
-        low_at: former.low_at,
+        margins: Rare::new(Margins { backorder: former.backorder, low_at: former.low_at }),
         overlap: former.overlap,
         ..Stock::default()
     }

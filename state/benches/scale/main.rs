@@ -153,9 +153,17 @@ impl Bench {
 
     /// Receives units of every SKU at every location, and lets the ids of these movements expire.
     fn receive(&mut self) {
-        for command in self.goods.receipts() {
+        for (command, n) in self.goods.receipts().zip(1_u64..) {
             self.apply(command);
+            // A full table would keep summaries of them.
+            if n % 100 == 0 {
+                self.forget_movements();
+            }
         }
+        self.forget_movements();
+    }
+
+    fn forget_movements(&mut self) {
         self.now += limits::MOVEMENT_ID_KEEP_MS + DAY_MS;
         while !self.state.data().booked.entries().is_empty() {
             self.apply(Command::Tick);

@@ -1,17 +1,17 @@
 //! Finds entries, and SKUs that are spelt alike, among millions.
 //!
-//! The index is derived. It holds hashes only, 16 bytes an entry, as the index of orders does.
+//! The index is derived. It holds hashes only, as the index of orders does.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::ops::Bound;
 
 use super::entry::Tie;
 use super::{CatalogueEntry, Hindrance, LinkState, Presence};
 use crate::buckets::{hash_of, rank_of};
 use crate::machine::State;
 use crate::names::Listed;
+use crate::ranks::{Member, RankIndex};
 use crate::{Data, Id, Packed, limits};
 
 /// A set of entries that the index lists. Of two texts, the first is the channel.
@@ -59,10 +59,10 @@ pub struct CatalogueCounts {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CatalogueIndex {
     /// Hashes of sets, each with the ranks of its entries.
-    sets: BTreeSet<(u64, u64)>,
+    sets: RankIndex,
     counts: BTreeMap<Id, CatalogueCounts>,
     /// Hashes of [loose] spellings, each with the ranks of its SKUs. SKUs that are gone may stay.
-    spellings: BTreeSet<(u64, u64)>,
+    spellings: RankIndex,
     /// Ids whose names the current command has changed. Empty between commands.
     pub(super) renamed: BTreeSet<Listed>,
 }
@@ -80,9 +80,8 @@ fn loose(sku: &str) -> String {
     loose
 }
 
-fn ranks(of: &BTreeSet<(u64, u64)>, set: u64, after: Option<u64>) -> impl Iterator<Item = u64> {
-    let first = after.map_or(Bound::Included((set, 0)), |rank| Bound::Excluded((set, rank)));
-    of.range((first, Bound::Included((set, u64::MAX)))).map(|(_, rank)| *rank)
+fn spelling(sku: &str) -> Member {
+    Member { set: hash_of(&loose(sku)), rank: rank_of(sku) }
 }
 
 /// The hashes of the sets to which an entry belongs.
@@ -111,9 +110,8 @@ fn sets(channel: &str, entry: &CatalogueEntry) -> Vec<u64> {
 
 impl CatalogueIndex {
     pub(crate) fn of(data: &Data) -> Self {
-        let spelling = |(sku, _)| (hash_of(&loose(Id::as_str(sku))), rank_of(sku));
-        let mut index =
-            Self { spellings: data.stock.iter().map(spelling).collect(), ..Self::default() };
+        let spellings = data.stock.iter().map(|(sku, _)| spelling(sku)).collect();
+        let mut index = Self { spellings, ..Self::default() };
         for (key, entry) in data.catalogues.entries.iter() {
             index.change(key, None, Some(&entry.get()));
         }
@@ -127,7 +125,7 @@ impl CatalogueIndex {
 
     /// Notes a new SKU.
     pub(crate) fn add_sku(&mut self, sku: &str) {
-        self.spellings.insert((hash_of(&loose(sku)), rank_of(sku)));
+        self.spellings.insert(spelling(sku));
     }
 
     fn change(
@@ -139,10 +137,12 @@ impl CatalogueIndex {
         let rank = rank_of(key);
         let [old, new] =
             [before, after].map(|of| of.map(|of| sets(&key.0, of)).unwrap_or_default());
-        for set in old.iter().filter(|set| !new.contains(set)) {
-            self.sets.remove(&(*set, rank));
+        for &set in old.iter().filter(|set| !new.contains(set)) {
+            self.sets.remove(Member { set, rank });
         }
-        self.sets.extend(new.iter().filter(|set| !old.contains(set)).map(|set| (*set, rank)));
+        for &set in new.iter().filter(|set| !old.contains(set)) {
+            self.sets.insert(Member { set, rank });
+        }
         let change = |count: u64, counts: fn(&CatalogueEntry) -> bool| {
             count + u64::from(after.is_some_and(counts)) - u64::from(before.is_some_and(counts))
         };
@@ -169,13 +169,13 @@ impl State {
         after: Option<u64>,
     ) -> impl Iterator<Item = (&Listed, &Packed<CatalogueEntry>)> + use<'_> {
         let entries = &self.data.catalogues.entries;
-        ranks(&self.catalogue.sets, set.hash(), after).filter_map(|rank| entries.at_rank(rank))
+        self.catalogue.sets.ranks(set.hash(), after).filter_map(|rank| entries.at_rank(rank))
     }
 
     /// The first few entries of a set, without the one that is asked about.
     pub(super) fn others_in(&self, set: EntrySet<'_>, own: &Listed) -> Vec<CatalogueEntry> {
         let (entries, own) = (&self.data.catalogues.entries, rank_of(own));
-        let others = ranks(&self.catalogue.sets, set.hash(), None).filter(|rank| *rank != own);
+        let others = self.catalogue.sets.ranks(set.hash(), None).filter(|rank| *rank != own);
         let others = others.take(limits::SAME_TEXT_MAX).filter_map(|rank| entries.at_rank(rank));
         others.map(|(_, entry)| entry.get()).collect()
     }
@@ -190,7 +190,7 @@ impl State {
 
     /// The SKUs that are spelt like a text, apart from letter case, spaces and leading zeros.
     pub(super) fn skus_spelt_like(&self, text: &str) -> impl Iterator<Item = &Id> + use<'_> {
-        let ranks = ranks(&self.catalogue.spellings, hash_of(&loose(text)), None);
+        let ranks = self.catalogue.spellings.ranks(hash_of(&loose(text)), None);
         ranks.filter_map(|rank| Some(self.data.stock.at_rank(rank)?.0))
     }
 

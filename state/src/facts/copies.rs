@@ -55,7 +55,7 @@ impl State {
         }
         let numbers = core::iter::once(place.1.as_str()).chain(order.name.as_deref());
         let naming: Vec<OrderPlace> = numbers.flat_map(|number| self.naming(number)).collect();
-        for other in naming {
+        for other in naming.into_iter().filter(|(channel, _)| *channel != place.0) {
             let is_copy = self.order(&other).is_some_and(|copy| {
                 let (copy, original) =
                     (Placed { place: &other, order: &copy }, Placed { place, order });

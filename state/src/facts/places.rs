@@ -75,11 +75,13 @@ impl State {
     ) -> Result<(), NotApplied> {
         let known = self.data.channels.get(cause.channel);
         let asks = known.is_some_and(|of| of.definition.fetches && !of.places.known.is_empty());
-        let known = self.data.orders.get(&(cause.channel.into(), order.into())).map(Packed::get);
         let is_assigned = |of: &LinePlaces| !of.assigned.is_empty();
-        let is_known = known.is_some_and(|known| known.places.values().any(is_assigned));
+        let is_known = || {
+            let known = self.data.orders.get(&(cause.channel.into(), order.into()));
+            known.map(Packed::get).is_some_and(|known| known.places.values().any(is_assigned))
+        };
         // Only a fetched order has the places, so no version answers this request.
-        if asks && !is_known { self.reload(work, cause, order, 0) } else { Ok(()) }
+        if asks && !is_known() { self.reload(work, cause, order, 0) } else { Ok(()) }
     }
 
     /// Records from which places the lines of a known order are shipped. Units of a place without a location belong to

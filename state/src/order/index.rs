@@ -1,15 +1,13 @@
 //! Finds orders among millions: the open ones, and those that name the number of another order.
 //!
-//! The index is derived from the orders. It holds hashes only, 16 bytes an entry, so a caller checks each order that it
-//! finds.
+//! The index is derived from the orders. It holds hashes only, so a caller checks each order that it finds.
 
 use alloc::collections::BTreeSet;
-use alloc::vec::Vec;
-use core::ops::Bound;
 
 use super::{DrawnUnits, Order, OrderPlace};
 use crate::Packed;
 use crate::buckets::{Buckets, hash_of, rank_of};
+use crate::ranks::{Member, RankIndex};
 
 /// A set of orders that the index lists.
 #[derive(Clone, Copy, Debug)]
@@ -65,7 +63,7 @@ impl OrderSet<'_> {
 
 /// The index: hashes of sets, each with the [ranks](crate::buckets::Buckets::ranked) of its orders.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct OrderIndex(BTreeSet<(u64, u64)>);
+pub struct OrderIndex(RankIndex);
 
 impl OrderIndex {
     /// Derives the index.
@@ -73,12 +71,9 @@ impl OrderIndex {
     pub fn of(orders: &Buckets<OrderPlace, Packed<Order>>) -> Self {
         let entries = orders.iter().flat_map(|(place, order)| {
             let rank = rank_of(place);
-            sets(&place.0, &order.get()).into_iter().map(move |set| (set, rank))
+            sets(&place.0, &order.get()).into_iter().map(move |set| Member { set, rank })
         });
-        // The set would sort them with a buffer of the same size.
-        let mut entries: Vec<_> = entries.collect();
-        entries.sort_unstable();
-        Self(entries.into_iter().collect())
+        Self(entries.collect())
     }
 
     /// The ranks of the orders in a set, in ascending order, after a rank.
@@ -87,9 +82,7 @@ impl OrderIndex {
         set: OrderSet<'_>,
         after: Option<u64>,
     ) -> impl Iterator<Item = u64> + use<'_> {
-        let set = set.hash();
-        let first = after.map_or(Bound::Included((set, 0)), |rank| Bound::Excluded((set, rank)));
-        self.0.range((first, Bound::Included((set, u64::MAX)))).map(|(_, rank)| *rank)
+        self.0.ranks(set.hash(), after)
     }
 
     /// Notes that an order was added, changed or removed.
@@ -102,10 +95,12 @@ impl OrderIndex {
         let [before, after] =
             [before, after].map(|order| order.map(|of| sets(&place.0, of)).unwrap_or_default());
         let rank = rank_of(place);
-        for set in before.difference(&after) {
-            self.0.remove(&(*set, rank));
+        for &set in before.difference(&after) {
+            self.0.remove(Member { set, rank });
         }
-        self.0.extend(after.difference(&before).map(|set| (*set, rank)));
+        for &set in after.difference(&before) {
+            self.0.insert(Member { set, rank });
+        }
     }
 }
 

@@ -59,7 +59,7 @@ fn append(to: &mut Vec<u8>, key: &str, value: &impl Serialize) {
 }
 
 /// Appends a key or a value after its length: one byte, or [`LONG`] and a `usize`.
-fn append_part(to: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
+pub(super) fn append_part(to: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
     to.push(LONG);
     let start = to.len();
     write(to);
@@ -72,7 +72,7 @@ fn append_part(to: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
 
 /// Splits the first key or value off some bytes.
 #[inline]
-fn split_part(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+pub(super) fn split_part(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     match bytes.split_first()? {
         (&LONG, rest) => {
             let (length, rest) = rest.split_first_chunk()?;

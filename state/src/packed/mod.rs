@@ -1,9 +1,10 @@
 //! Values that are stored as bytes.
 
 mod map;
+mod queue;
+mod rare;
 mod zeros;
 
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
@@ -11,8 +12,11 @@ use core::marker::PhantomData;
 use postcard::ser_flavors::Size;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use triomphe::ThinArc;
 
 pub use map::{PackedMap, TextKey, Unpacked};
+pub use queue::PackedQueue;
+pub use rare::Rare;
 
 /// A value that is stored as bytes until it is needed.
 ///
@@ -20,7 +24,8 @@ pub use map::{PackedMap, TextKey, Unpacked};
 /// the memory that the value takes, and clones share them. Snapshots and digests contain the value, so its layout in
 /// memory is not replicated.
 pub struct Packed<T> {
-    bytes: Arc<[u8]>,
+    /// A pointer of 8 bytes.
+    bytes: ThinArc<(), u8>,
     value: PhantomData<fn() -> T>,
 }
 
@@ -30,18 +35,18 @@ impl<T: Serialize + DeserializeOwned> Packed<T> {
     pub fn new(value: &T) -> Self {
         let mut bytes = Vec::with_capacity(256);
         zeros::append(&mut bytes, value);
-        Self { bytes: bytes.into(), value: PhantomData }
+        Self { bytes: ThinArc::from_header_and_slice((), &bytes), value: PhantomData }
     }
 
     /// The value.
     #[must_use]
     pub fn get(&self) -> T {
-        PackedRef::new(&self.bytes).get()
+        PackedRef::new(&self.bytes.slice).get()
     }
 
     /// The value as a type of the same layout that borrows its texts.
     pub(crate) fn view<'a, V: Deserialize<'a>>(&'a self) -> Option<V> {
-        zeros::decode(&self.bytes).ok()
+        zeros::decode(&self.bytes.slice).ok()
     }
 
     /// Its size in bytes, in the oldest format that holds it. Rules depend on the size, so a field that a later release
@@ -88,13 +93,13 @@ impl<T: Serialize + DeserializeOwned + Default> Default for Packed<T> {
 
 impl<T> Clone for Packed<T> {
     fn clone(&self) -> Self {
-        Self { bytes: Arc::clone(&self.bytes), value: PhantomData }
+        Self { bytes: self.bytes.clone(), value: PhantomData }
     }
 }
 
 impl<T> PartialEq for Packed<T> {
     fn eq(&self, other: &Self) -> bool {
-        self.bytes == other.bytes
+        self.bytes.slice == other.bytes.slice
     }
 }
 

@@ -236,9 +236,11 @@ impl State {
     fn carry_settings(&mut self, work: &mut Work, plan: &MergePlan) {
         let MergePlan { from, into, source, .. } = plan;
         let stock = self.stock_mut(into);
-        stock.low_at = stock.low_at.or(source.low_at);
+        let margins = source.margins.get();
+        stock.margins.change(|own| own.low_at = own.low_at.or(margins.low_at));
         if plan.is_rename {
-            (stock.backorder, stock.status) = (source.backorder, source.status);
+            stock.margins.change(|own| own.backorder = margins.backorder);
+            stock.status = source.status;
         }
         let mut texts = self.data.texts(into);
         for (known, other) in texts.all_mut().into_iter().zip(self.data.texts(from).into_all()) {
