@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ::channels::json::{VALUES_MAX, check_values};
+use ::channels::json::{AnyJson, VALUES_MAX, check_values};
 use axum::RequestPartsExt as _;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, Request};
@@ -51,6 +51,15 @@ impl RequestBody {
     pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, Problem> {
         check_values(&self.0, VALUES_MAX)
             .map_err(|why| Problem::too_large(format!("the body is too large: {why}")))?;
+        self.parse()
+    }
+
+    /// The same, for a type that keeps parts as text. They are checked as if they were read.
+    pub(super) fn json_with_raw<T: DeserializeOwned>(&self) -> Result<T, Problem> {
+        self.json::<AnyJson>().and_then(|AnyJson| self.parse())
+    }
+
+    fn parse<T: DeserializeOwned>(&self) -> Result<T, Problem> {
         serde_json::from_slice(&self.0).map_err(|error| match error.classify() {
             serde_json::error::Category::Data => {
                 Problem::unprocessable("invalid_body", error.to_string())

@@ -44,7 +44,8 @@ pub(super) struct PublishRequest {
 #[serde(deny_unknown_fields)]
 pub(super) struct NewMessage {
     /// Any JSON, up to 256 KiB.
-    body: Value,
+    #[schema(value_type = Value)]
+    body: Box<RawValue>,
     /// Messages with the same key are worked on in order.
     key: Option<String>,
     /// `urgent` or `normal` (the default). Up to eight urgent messages are leased before a normal one.
@@ -87,7 +88,7 @@ pub(super) async fn publish(
     headers: HeaderMap,
     body: RequestBody,
 ) -> Result<Json<Outcomes>, Problem> {
-    let PublishRequest { messages } = body.json()?;
+    let PublishRequest { messages } = body.json_with_raw()?;
     let now = now_ms();
     let checked = messages.into_iter().enumerate().map(|(n, message)| {
         let checked = message.check(&topic, now);
@@ -126,9 +127,13 @@ impl NewMessage {
             return Err("dedup_id: at least one character".into());
         }
         let dedup = self.dedup_id.map(|id| key(format!("dedup\0{topic}\0{id}").as_bytes()));
-        let body = serde_json::to_vec(&self.body).map_err(|why| format!("body: {why}"))?;
-        // Numbers may become longer in JSON than they were received. The limit is checked here so that one message
-        // cannot fail a whole batch of requests.
+        let mut body = String::from(Box::<str>::from(self.body)).into_bytes();
+        if body.len() > MESSAGE_BYTES_MAX {
+            // It may fit without its white space.
+            let tree = serde_json::from_slice::<Value>(&body);
+            body = tree.and_then(|of| serde_json::to_vec(&of)).map_err(|e| format!("body: {e}"))?;
+        }
+        // The limit is checked here, so that one message cannot fail a whole batch of requests.
         if body.len() > MESSAGE_BYTES_MAX {
             return Err(format!("body: {MESSAGE_BYTES_MAX} bytes at the most"));
         }

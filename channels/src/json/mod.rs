@@ -3,9 +3,11 @@
 //! | module | job |
 //! | --- | --- |
 //! | `size` | bounds the memory of a document before it is parsed |
+//! | `any` | checks a document without building it |
 //! | `noise` | finds the JSON between a byte order mark and warnings, or says what came instead |
 //! | `nulls` | reads `null` as an empty list |
 
+mod any;
 mod noise;
 mod nulls;
 mod size;
@@ -15,6 +17,7 @@ use serde::de::Error as _;
 use serde_json::Value;
 use state::limits::{NAME_LEN_MAX, ORDER_LINES_MAX, QUANTITY_MAX};
 
+pub use any::AnyJson;
 pub use noise::{describe, find};
 use nulls::NullAsList;
 pub use size::{VALUES_MAX, check_values, values};
