@@ -46,6 +46,7 @@ type Fallible<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 const CONNECTIONS: usize = 64;
 const ROUNDS: u64 = 3;
 const WEBHOOKS: u32 = 45_000;
+const WARM_UP_BYTES: usize = 34 << 20;
 /// Messages in one batch, and in a round.
 const BATCHES: [(usize, usize); 2] = [(1, 10_000), (100, 50_000)];
 
@@ -141,7 +142,7 @@ impl Figures {
             "[[channel]]\nname = \"bench\"\nkind = \"shopify\"\nsecrets = [\"{SECRET}\"]\n"
         );
         for (count, system) in [(1, ONE), (3, THREE)] {
-            let cluster = Cluster::with_tables(count, &channel).await;
+            let cluster = warm_cluster(count, &channel).await?;
             let urls: Vec<_> = cluster.nodes.iter().map(|node| node.webhook_url("bench")).collect();
             let began = send(&urls, round).await?;
             for node in cluster.nodes.iter().filter(|_| count > 1) {
@@ -158,7 +159,7 @@ impl Figures {
             self.finished(REDIS, server.connections(CONNECTIONS).await?).await?;
         }
         for (count, system) in [(1, ONE), (3, THREE)] {
-            let cluster = Cluster::with_tables(count, "").await;
+            let cluster = warm_cluster(count, "").await?;
             self.finished(system, ours::connections(&cluster, "bench", CONNECTIONS).await?).await?;
         }
         if let Some((_servers, mut connections)) = nats::start(dir.path(), CONNECTIONS).await? {
@@ -190,6 +191,14 @@ impl Figures {
     }
 }
 
+/// Starts a cluster whose memory for new bodies is full. Otherwise a short run would write none to sled.
+async fn warm_cluster(nodes: u64, tables: &str) -> Fallible<Cluster> {
+    let cluster = Cluster::with_tables(nodes, tables).await;
+    let mut all = ours::connections(&cluster, "warm-up", cluster.nodes.len()).await?;
+    publish(&mut all, 100, WARM_UP_BYTES / BODY_BYTES).await?;
+    Ok(cluster)
+}
+
 fn spread(mut values: Vec<f64>, digits: usize) -> String {
     values.sort_by(f64::total_cmp);
     let [least, median, most] = [0, values.len() / 2, values.len() - 1].map(|n| values[n]);
@@ -215,19 +224,11 @@ async fn send(urls: &[String], round: u64) -> Fallible<Instant> {
     }
 }
 
-/// Waits until a node has applied all webhooks. It asks the metrics, because the status hashes the whole state.
+/// Waits until a node has applied all webhooks, of which each publishes one message. The metrics and the status would
+/// take processor time from what is measured.
 async fn applied(node: &Node) -> Fallible<()> {
-    let (deadline, done) = (
-        Instant::now() + Duration::from_secs(120),
-        format!("\nstockraft_deliveries_applied_total {WEBHOOKS}\n"),
-    );
-    let token = format!("Bearer {}", testkit::TOKEN);
-    while !node
-        .api("GET", "/metrics", &[("authorization", &token)], String::new())
-        .await?
-        .text()
-        .contains(&done)
-    {
+    let deadline = Instant::now() + Duration::from_secs(120);
+    while node.call("GET", "/v1/topics/orders.created", None).await?["published"] != WEBHOOKS {
         if Instant::now() > deadline {
             return Err("the webhooks were not applied in time".into());
         }

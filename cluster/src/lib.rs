@@ -108,7 +108,9 @@ pub use config::{
     CLOCK_SKEW_MS_MAX, COMMAND_BYTES_MAX, Clock, ClusterConfig, KeyExchange, PeerTls, Timing,
 };
 pub use error::{ChangeError, InitError, NodeStartError, ProposeError, RestoreError};
-pub use machine::{CommittedCommand, Halt, Snapshot, SnapshotTransfer, StateMachine, Swap};
+pub use machine::{
+    Afterwards, CommittedCommand, Halt, Snapshot, SnapshotTransfer, StateMachine, Swap,
+};
 pub use raft::{ProposalReply, Raft};
 pub use status::{MemberStatus, NodeStatus, PeerFailure, Role};
 pub use transport::dns_name;

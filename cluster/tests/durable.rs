@@ -194,6 +194,34 @@ fn a_batch_is_seen_whole_by_readers() {
     watching.join().unwrap();
 }
 
+// Without a batch, a value of several chunks could be seen in part, or keep chunks of the value before it.
+#[test]
+fn each_value_is_seen_whole_by_readers() {
+    let dir = tempfile::tempdir().unwrap();
+    let db = open(&dir);
+    let write = |change: &dyn Fn(&mut WriteBatch)| {
+        let mut batch = WriteBatch::default();
+        change(&mut batch);
+        db.write_each(batch).unwrap();
+    };
+    for bytes in [10, 50_000, 20_000, 10, 20] {
+        write(&|batch| batch.put(KEY, &noise(bytes)));
+        assert_eq!(db.get(KEY).unwrap().unwrap(), noise(bytes));
+    }
+    std::thread::scope(|scope| {
+        let key = |n: u8| [b'n', n];
+        scope.spawn(move || (0..50).for_each(|n| write(&|of| of.put(&key(n), &noise(50_000)))));
+        for n in 0..50 {
+            while db.get(&key(n)).unwrap().is_none() {}
+        }
+    });
+    write(&|batch| (0..50).for_each(|n| batch.remove(&[b'n', n])));
+    write(&|batch| batch.remove(KEY));
+    db.make_durable().unwrap();
+    drop(db);
+    assert_eq!(raw(&dir).len(), 0);
+}
+
 // One append may hold many megabytes, and all of them must be written.
 #[test]
 fn a_batch_of_many_segments_is_written() {

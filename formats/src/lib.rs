@@ -29,9 +29,16 @@ pub const NEWEST: u8 = 3;
 
 /// The format that added the field or variant with this name, if the name is a mark.
 #[must_use]
+#[inline]
 pub fn since(name: &str) -> Option<u8> {
-    name.strip_prefix("since ")?.split_once(':')?.0.parse().ok()
+    // The compiler works these patterns out for each field.
+    match *name.as_bytes().strip_prefix(b"since ")? {
+        [digit @ b'0'..=b'9', b':', ..] => Some(digit - b'0'),
+        _ => None,
+    }
 }
+
+const _: () = assert!(NEWEST < 10, "a mark has one digit");
 
 /// For a field that format 3 added: `#[serde(with = "formats::since_3")]`.
 pub mod since_3 {

@@ -23,6 +23,7 @@ use node::leader::velocity;
 use node::listen::Listener;
 use node::queue::endpoint::{self, Endpoint};
 use node::replica::agreed::ClusterView as _;
+use node::replica::lull::Lull;
 use node::replica::versions;
 use node::webhook::issuers::Issuers;
 use node::webhook::{self, WebhookServer};
@@ -374,6 +375,7 @@ fn webhooks(admin: &AdminApi, issuers: Arc<Issuers>) -> WebhookServer {
     WebhookServer {
         config: Arc::clone(config),
         intake: intake.publishing(router(config, replica)),
+        lull: Lull::of(replica),
         known: admin.read().known(),
         issuers,
         measures: Arc::clone(measures),

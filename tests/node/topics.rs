@@ -246,6 +246,45 @@ async fn bad_requests_are_named() {
     assert_eq!((&topic["published"], &topic["depth"]["ready"]), (&json!(1), &json!(1)));
 }
 
+// A number of many digits must not be rounded, and a body that no worker could read must not be stored.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_body_is_passed_on_as_it_was_sent() {
+    let cluster = Cluster::start(1, |_| ()).await;
+    let (node, authorization) = (&cluster.nodes[0], format!("Bearer {TOKEN}"));
+    let headers = [("authorization", authorization.as_str())];
+    let sent = r#"{"z": 123456789012345678901234567890, "a": 1.10}"#;
+    let spaced = format!("[1,{}2]", " ".repeat(256 * 1024));
+    let deep = ["[".repeat(200), "]".repeat(200)].concat();
+    for (body, status) in [(sent, 200), (&spaced, 200), (&deep, 400), ("1e999", 400)] {
+        let messages = format!(r#"{{"messages": [{{"body": {body}}}]}}"#);
+        let answer = node.api("POST", "/v1/topics/t/messages", &headers, messages).await.unwrap();
+        assert_eq!(answer.status, status, "{}", answer.text());
+    }
+    let leased = node.send("POST", "/v1/topics/t/lease", Some(&json!({"max": 9}))).await.unwrap();
+    assert!(leased.text().contains(sent), "{}", leased.text());
+    assert_eq!(leased.json()["messages"][1]["body"], json!([1, 2]));
+}
+
+// New bodies are in the log and in memory only. A restart replays the log from the last snapshot.
+#[tokio::test(flavor = "multi_thread")]
+async fn bodies_from_before_and_after_a_snapshot_survive_a_kill() {
+    let mut cluster = Cluster::start(1, |_| ()).await;
+    let node = &mut cluster.nodes[0];
+    let bodies = ["small".to_string(), "large".repeat(20_000), "after".to_string()];
+    for body in &bodies {
+        if body == "after" {
+            node.call("POST", "/cluster/snapshot", None).await.unwrap();
+        }
+        post(node, "/v1/topics/t/messages", &json!({"messages": [{"body": body}]})).await;
+    }
+    node.kill();
+    node.start().await;
+    let leased = until("the node leases", async || {
+        node.call("POST", "/v1/topics/t/lease", Some(&json!({"max": 9}))).await.ok()
+    });
+    assert!(texts(&leased.await) == bodies);
+}
+
 // The death of a worker or of its node must not lose a message, and a finished message must not be delivered again.
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_workers_and_nodes_lose_nothing() {

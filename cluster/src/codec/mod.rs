@@ -13,6 +13,7 @@ use std::marker::PhantomData;
 
 use bincode::config::{Configuration, Limit, standard};
 use bincode::de::read::Reader;
+use bincode::enc::write::SizeWriter;
 use bincode::error::{DecodeError, EncodeError};
 use bincode::serde::{self as binary, OwnedSerdeDecoder};
 use formats::Writer;
@@ -97,13 +98,53 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     bytes
 }
 
-/// Encodes a value that ends with an empty list, with the output of [`encode`] for another list in its place. All formats
-/// must write the other fields of the value alike.
-pub fn encode_with_list<T: Serialize>(value: &T, list: &[u8]) -> Vec<u8> {
-    let head = encode(value);
-    let (format, list) = list.split_at(list.len().min(1));
-    let fields = head.get(1..head.len().saturating_sub(1)).unwrap_or_default();
-    [format, fields, list].concat()
+/// Like [`encode`], but in no older format than this one, so that values of one type can share an [`EncodedList`].
+pub fn encode_from<T: Serialize>(format: u8, value: &T) -> Vec<u8> {
+    let (bytes, written) = encode_lossy(format, value);
+    if written.needed() <= format { bytes } else { encode(value) }
+}
+
+/// The most bytes that [`encode`] gives for a value.
+pub fn size<T: Serialize>(value: &T) -> usize {
+    let mut counter = SizeWriter::default();
+    let written = binary::encode_into_writer(value, &mut counter, standard());
+    written.map_or(usize::MAX, |()| 1 + counter.bytes_written)
+}
+
+/// A list of values that were encoded one by one.
+#[derive(Debug, Default)]
+pub struct EncodedList {
+    format: Option<u8>,
+    count: u64,
+    items: Vec<u8>,
+}
+
+impl EncodedList {
+    /// Returns true if an encoded value has the format of the others.
+    #[must_use]
+    pub fn takes(&self, item: &[u8]) -> bool {
+        self.format.is_none_or(|format| item.first() == Some(&format))
+    }
+
+    /// Appends an encoded value.
+    ///
+    /// # Panics
+    /// If the list does not [take](Self::takes) it.
+    pub fn push(&mut self, item: &[u8]) {
+        assert!(self.takes(item), "a list has one format");
+        self.format = item.first().copied();
+        self.count += 1;
+        self.items.extend_from_slice(item.get(1..).unwrap_or_default());
+    }
+
+    /// Encodes a value that ends with an empty list, with this one in its place. All formats must write the other fields of
+    /// the value alike.
+    pub fn encode_in<T: Serialize>(&self, value: &T) -> Vec<u8> {
+        let (head, count) = (encode(value), encode(&self.count));
+        let fields = head.get(1..head.len().saturating_sub(1)).unwrap_or_default();
+        let count = count.get(1..).unwrap_or_default();
+        [&[self.format.unwrap_or(FORMAT)], fields, count, &self.items].concat()
+    }
 }
 
 /// The value as an older format has it: later fields have their defaults. `None` if it has a later variant.
@@ -171,10 +212,11 @@ struct Sink<'a> {
 }
 
 impl<'a> Sink<'a> {
+    const FIRST_BYTES: usize = 256;
     const BLOCK_BYTES: usize = 64 << 10;
 
     fn new(format: u8, stream: Option<&'a mut dyn Write>) -> Self {
-        let mut bytes = Vec::with_capacity(64);
+        let mut bytes = Vec::with_capacity(Self::FIRST_BYTES);
         bytes.push(format);
         Self { bytes, stream }
     }
@@ -285,6 +327,21 @@ mod tests {
 
     fn line(note: Option<&str>) -> Grown {
         Grown::Line { units: 300, note: note.map(Into::into), sku: "MUG".into() }
+    }
+
+    // The inbox stores and proposes deliveries without encoding them again.
+    #[test]
+    fn a_list_of_encoded_values_is_the_encoded_list() {
+        for (format, count) in [(FORMAT, 1), (FORMAT, 300), (NEWEST_FORMAT, 300)] {
+            let mut values = vec![line(None); count];
+            values.extend((format > FORMAT).then(|| line(Some("late"))));
+            let mut list = EncodedList::default();
+            for value in &values {
+                list.push(&encode_from(format, value));
+            }
+            assert_eq!(list.encode_in(&(7, Vec::<Grown>::new())), encode(&(7, values)));
+            assert_eq!(list.takes(&encode_from(FORMAT, &Grown::Closed)), format > FORMAT);
+        }
     }
 
     // Older nodes could not read a type that has grown, would hash it differently, and their data could not be read.

@@ -99,6 +99,9 @@ pub enum DbError {
 /// A key and its whole value.
 pub type KeyValue = (Vec<u8>, Vec<u8>);
 
+/// A key of sled, and its new chunk. `None` if it is removed.
+type Row = (sled::IVec, Option<sled::IVec>);
+
 /// Writes that become visible, and survive a crash, all together or not at all. Made by `Batch::default()`.
 ///
 /// If a key is written twice, the later write counts.
@@ -227,17 +230,36 @@ impl Db {
     ///
     /// A value that is longer than a record is stored in chunks. The last chunk holds their count and a checksum.
     pub fn write(&self, batch: WriteBatch) -> Result<(), DbError> {
-        let mut rows = sled::Batch::default();
+        let (mut rows, mut bytes) = (Vec::new(), BATCH_BYTES);
+        for (key, value) in batch.0 {
+            bytes += self.change(&mut rows, &key, value.as_deref())?;
+        }
+        self.apply(rows)?;
+        self.0.unsynced.fetch_add(bytes, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Like [`Db::write`], but key by key, in their order: a crash may leave the first ones only. Each value is whole or absent.
+    ///
+    /// For a batch, sled writes to the disk twice, and wakes seven threads each time. Single records wait for the next sync.
+    pub fn write_each(&self, batch: WriteBatch) -> Result<(), DbError> {
+        let (tree, failed) = (&self.0.tree, self.failed("cannot write to"));
         let mut bytes = BATCH_BYTES;
         for (key, value) in batch.0 {
-            bytes += key.len() + value.as_ref().map_or(0, Vec::len);
-            let stored = match value {
-                Some(value) => self.put(&mut rows, &key, &value)?,
-                None => 0,
-            };
-            bytes += self.replace(&mut rows, &key, stored)?;
+            let mut rows = Vec::new();
+            bytes += self.change(&mut rows, &key, value.as_deref())?;
+            if rows.len() > 1 {
+                self.apply(rows)?;
+                continue;
+            }
+            for (row, chunk) in rows {
+                let written = match chunk {
+                    Some(chunk) => tree.insert(row, chunk),
+                    None => tree.remove(row),
+                };
+                written.map_err(&failed)?;
+            }
         }
-        self.0.tree.apply_batch(rows).map_err(self.failed("cannot write to"))?;
         self.0.unsynced.fetch_add(bytes, Ordering::Relaxed);
         Ok(())
     }
@@ -310,14 +332,36 @@ impl Db {
         &self.0.dir
     }
 
-    fn put(&self, rows: &mut sled::Batch, key: &[u8], value: &[u8]) -> Result<u32, DbError> {
+    /// Adds the rows that write or remove a value. Returns the bytes that count as unsynced.
+    fn change(
+        &self,
+        rows: &mut Vec<Row>,
+        key: &[u8],
+        value: Option<&[u8]>,
+    ) -> Result<usize, DbError> {
+        let stored = value.map_or(Ok(0), |value| self.put(rows, key, value))?;
+        Ok(key.len() + value.map_or(0, <[u8]>::len) + self.replace(rows, key, stored)?)
+    }
+
+    fn apply(&self, rows: Vec<Row>) -> Result<(), DbError> {
+        let mut batch = sled::Batch::default();
+        for (row, chunk) in rows {
+            match chunk {
+                Some(chunk) => batch.insert(row, chunk),
+                None => batch.remove(row),
+            }
+        }
+        self.0.tree.apply_batch(batch).map_err(self.failed("cannot write to"))
+    }
+
+    fn put(&self, rows: &mut Vec<Row>, key: &[u8], value: &[u8]) -> Result<u32, DbError> {
         let record_bytes_max = self.0.records.record_bytes_max();
         let too_long = DbError::KeyTooLong { key_bytes: key.len(), record_bytes_max };
         let chunks = chunk::split(key, value, record_bytes_max).ok_or(too_long)?;
         let mut count = 0;
         for (row, bytes) in chunks {
             assert!(row.len() + bytes.len() <= record_bytes_max, "a record above the limit");
-            rows.insert(row, bytes);
+            rows.push((row.into(), Some(bytes.into())));
             count += 1;
         }
         Ok(count)
@@ -325,7 +369,7 @@ impl Db {
 
     /// Removes the chunks of the old value that the `stored` new chunks do not replace. Returns the number of bytes
     /// of the old value: to free that much, sled moves about the same amount of live data.
-    fn replace(&self, rows: &mut sled::Batch, key: &[u8], stored: u32) -> Result<usize, DbError> {
+    fn replace(&self, rows: &mut Vec<Row>, key: &[u8], stored: u32) -> Result<usize, DbError> {
         let first = chunk::row(key, 0);
         // Chunks are numbered without gaps, and most writes replace no value. So looking for chunk 0 is enough.
         if !self.0.tree.contains_key(&first).map_err(self.failed("cannot read"))? {
@@ -336,7 +380,7 @@ impl Db {
             let (row, value) = old.map_err(self.failed("cannot read"))?;
             bytes += value.len();
             if chunk::split_row(&row).is_some_and(|(_, number)| number >= stored) {
-                rows.remove(row);
+                rows.push((row, None));
             }
         }
         Ok(bytes)

@@ -3,8 +3,6 @@
 use std::io::{Read, Write};
 use std::sync::Arc;
 
-use crate::durable::Db;
-
 pub(crate) mod adapter;
 pub(crate) mod files;
 pub(crate) mod shared;
@@ -39,9 +37,8 @@ pub trait StateMachine: Send + Sync + 'static {
     /// Applies entries in order, and returns one reply for each. Raft's own entries are not passed to this function.
     fn apply(&mut self, entries: &[CommittedCommand<'_>]) -> Result<Vec<Vec<u8>>, Halt>;
 
-    /// The database in which `apply` stores the data that is not part of the state. This crate syncs it now and then,
-    /// while others read.
-    fn beside(&self) -> Option<Db> {
+    /// Slow work that follows each `apply`, such as a sync of the data beside the state. Others may read meanwhile.
+    fn afterwards(&self) -> Option<Afterwards> {
         None
     }
 
@@ -58,6 +55,9 @@ pub trait StateMachine: Send + Sync + 'static {
     /// and the transfer form, which has everything that a peer needs. Called once, at the start.
     fn transfer(&self) -> Arc<dyn SnapshotTransfer>;
 }
+
+/// See [`StateMachine::afterwards`].
+pub type Afterwards = Box<dyn FnOnce() -> Result<(), Halt>>;
 
 /// Replaces the current state by one that was read before.
 pub type Swap<M> = Box<dyn FnOnce(&mut M) + Send>;

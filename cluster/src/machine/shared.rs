@@ -31,11 +31,11 @@ impl std::fmt::Debug for TakeOver {
 
 impl<M: StateMachine> SharedMachine for RwLock<M> {
     fn apply(&self, entries: &[CommittedCommand<'_>]) -> Result<Vec<Vec<u8>>, Halt> {
-        let (replies, beside) = {
+        let (replies, afterwards) = {
             let mut machine = self.write().map_err(poisoned)?;
-            (machine.apply(entries)?, machine.beside())
+            (machine.apply(entries)?, machine.afterwards())
         };
-        beside.map_or(Ok(()), |db| db.catch_up()).map_err(|error| Halt(error.to_string()))?;
+        afterwards.map_or(Ok(()), |work| work())?;
         if replies.len() == entries.len() {
             return Ok(replies);
         }

@@ -91,6 +91,17 @@ impl RecordStore for Disk {
         Ok(())
     }
 
+    fn write_each(&self, batch: WriteBatch) -> Result<(), DbError> {
+        batch.into_iter().try_for_each(|(key, value)| {
+            let mut one = WriteBatch::default();
+            match value {
+                Some(value) => one.insert(key, value),
+                None => one.remove(&key),
+            }
+            self.write(one)
+        })
+    }
+
     fn make_durable(&self) -> Result<(), DbError> {
         let fails = self.sim.with(|world| {
             let fails = std::mem::take(&mut world.node(self.node).disk.failing);

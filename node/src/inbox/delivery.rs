@@ -6,7 +6,6 @@ use state::catalogue::CatalogueFact;
 use state::command::{Delivery, Fact};
 use state::erp::ErpFact;
 
-use crate::inbox::writer::size;
 use crate::queue::route::Router;
 use connectors::{hex, key};
 
@@ -67,7 +66,7 @@ pub fn deliver(
         publish: Vec::new(),
     };
     delivery.publish = router.publish(&delivery, raw);
-    if size(&delivery) > DELIVERY_BYTES_MAX {
+    if cluster::codec::size(&delivery) > DELIVERY_BYTES_MAX {
         // It could never be committed, and would block everything behind it.
         let reason = "too_large: what it says is more than can be agreed on at once".to_string();
         delivery.facts = vec![Fact::Dead { reason: reason.clone(), body: kept.to_vec() }];

@@ -4,8 +4,8 @@ use cluster::{codec, durable};
 use state::command::{Delivery, Fact};
 use state::escrow::events::QuotaEvent;
 
-use super::record;
-use super::{BOOK, LANES, MARK, RecordStore, SegmentQueue, StoredSegment, beginnings, decode};
+use super::record::{self, QuotaPosition};
+use super::{BOOK, LANES, MARK, RecordStore, SegmentQueue, StoredSegment, beginning, decode};
 
 /// Reads the segments that an earlier process left. Those after the mark wait for their commit again, and those before
 /// it are kept. A new disk names its quota journal `new`.
@@ -24,12 +24,13 @@ pub(super) fn read<S: RecordStore>(db: &S, new: u64) -> Result<SegmentQueue, dur
         queue.lane_mut(lane).mark = mark;
         queue.next_id = queue.next_id.max(mark + 1);
     }
-    (queue.recorded.book, queue.recorded.issued) = match db.get(BOOK)? {
-        Some(bytes) => {
-            codec::decode(&bytes).map_err(|error| db.corrupt(format!("the book: {error}")))?
-        }
-        None => (new, 0),
-    };
+    QuotaPosition { book: queue.recorded.book, serial: queue.recorded.issued } =
+        match db.get(BOOK)? {
+            Some(bytes) => {
+                codec::decode(&bytes).map_err(|error| db.corrupt(format!("the book: {error}")))?
+            }
+            None => QuotaPosition { book: new, serial: 0 },
+        };
     for found in db.range(&[record::SEGMENT], MARK) {
         let (key, bytes) = found?;
         let no_key = || db.corrupt(format!("{key:02x?} is no number of a segment"));
@@ -53,6 +54,13 @@ pub(super) fn read<S: RecordStore>(db: &S, new: u64) -> Result<SegmentQueue, dur
         });
     }
     Ok(queue)
+}
+
+/// The first 8 bytes of each key, sorted.
+fn beginnings(deliveries: &[Delivery]) -> Box<[u64]> {
+    let mut keys: Box<[u64]> = deliveries.iter().map(|delivery| beginning(&delivery.key)).collect();
+    keys.sort_unstable();
+    keys
 }
 
 /// The quota events of a delivery.

@@ -1,6 +1,6 @@
 //! The inbox: deliveries that this node has answered with 200, on its own disk until the cluster has committed them.
 //!
-//! One thread writes. All deliveries since its last flush become one segment for each lane, written in one batch with
+//! One thread writes. All deliveries since its last flush become one segment for each lane, with
 //! one flush. Only then are the senders answered. Each process start numbers its segments anew, under a random
 //! incarnation. So neither an empty inbox nor a disk that was restored from an older image can reuse a number that the
 //! cluster has seen.
@@ -21,13 +21,14 @@ mod found;
 mod record;
 mod store;
 pub mod submit;
-pub(crate) mod writer;
+mod writer;
 
 use std::collections::VecDeque;
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use cluster::codec::EncodedList;
 use cluster::durable::{self, Db, RecordSize};
 use cluster::{Clock, codec};
 use state::Key;
@@ -40,7 +41,7 @@ use crate::metrics::NodeMetrics;
 use crate::planted::{self, Bug};
 use base::clock;
 
-use record::{SegmentRecord, segment_key};
+use record::{QuotaPosition, SegmentRecord, segment_key};
 pub use store::RecordStore;
 pub(crate) use writer::InboxWriter;
 
@@ -110,7 +111,12 @@ pub struct Inbox<S = Db> {
 
 struct WaitingDelivery {
     lane: Lane,
-    delivery: Delivery,
+    /// The encoded delivery. It is stored and proposed as it is.
+    bytes: Vec<u8>,
+    /// The first 8 bytes of its key.
+    key: u64,
+    /// Its newest quota event.
+    quota: Option<QuotaPosition>,
     answer: Answer,
 }
 
@@ -145,6 +151,8 @@ struct SegmentQueue {
     kept_bytes: u64,
     /// True if segments were committed since the disk last stored the marks.
     mark_changed: bool,
+    /// When it last stored them.
+    marked_ms: u64,
     /// The id of the next segment. It grows over both lanes and all process starts.
     next_id: u64,
     recorded: Recorded,
@@ -187,7 +195,7 @@ struct StoredSegment {
     /// The first 8 bytes of its deliveries' keys, sorted. A search by key so reads no other segment.
     keys: Box<[u64]>,
     /// Its encoded deliveries, while few bytes wait for their commit. Otherwise they are read from the disk.
-    cached: Option<Arc<Vec<u8>>>,
+    cached: Option<Arc<EncodedList>>,
     /// Wakes those who wait for its commit.
     waiters: Vec<oneshot::Sender<()>>,
 }
@@ -197,13 +205,6 @@ impl StoredSegment {
     fn count(&self) -> u64 {
         u64::try_from(self.keys.len()).unwrap_or(0)
     }
-}
-
-/// The first 8 bytes of each key, sorted.
-fn beginnings(deliveries: &[Delivery]) -> Box<[u64]> {
-    let mut keys: Box<[u64]> = deliveries.iter().map(|delivery| beginning(&delivery.key)).collect();
-    keys.sort_unstable();
-    keys
 }
 
 fn beginning(key: &Key) -> u64 {
@@ -311,9 +312,13 @@ impl<S: RecordStore> Inbox<S> {
         delivery: Delivery,
     ) -> Result<oneshot::Receiver<Result<InboxPosition, InboxError>>, InboxError> {
         self.ready()?;
-        let delivery = deferred::fit(delivery, self.version());
+        let version = self.version();
+        let delivery = deferred::fit(delivery, version);
+        let quota = found::quota_events(&delivery).max_by_key(|event| event.serial);
+        let quota = quota.map(|of| QuotaPosition { book: of.holder.book, serial: of.serial });
+        let bytes = codec::encode_from(state::versions::format_of(version), &delivery);
         let (answer, answered) = oneshot::channel();
-        let waiting = WaitingDelivery { lane, delivery, answer };
+        let waiting = WaitingDelivery { lane, bytes, key: beginning(&delivery.key), quota, answer };
         self.writer.try_send(waiting).map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => InboxError::Full,
             mpsc::error::TrySendError::Closed(_) => InboxError::Stopping,
@@ -393,7 +398,7 @@ impl<S: RecordStore> Inbox<S> {
         };
         let cached = self.waiting(place, |segment| (segment.written_ms, segment.cached.clone()));
         if let Some((durable_ms, Some(list))) = cached {
-            return Ok(Some(codec::encode_with_list(&command(durable_ms, Vec::new()), &list)));
+            return Ok(Some(list.encode_in(&command(durable_ms, Vec::new()))));
         }
         Ok(self.read(place)?.map(|of| codec::encode(&command(of.durable_ms, of.deliveries))))
     }
@@ -488,6 +493,11 @@ impl SegmentQueue {
             Lane::Urgent => urgent,
             Lane::Normal => normal,
         }
+    }
+
+    const fn take_id(&mut self) -> u64 {
+        self.next_id += 1;
+        self.next_id - 1
     }
 
     fn keep(&mut self, id: u64, bytes: u64, written_ms: u64) {

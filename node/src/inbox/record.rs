@@ -19,6 +19,15 @@ pub(crate) struct SegmentRecord {
     pub(crate) deliveries: Vec<Delivery>,
 }
 
+/// How far this disk's quota journal has come.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct QuotaPosition {
+    /// The name of the journal.
+    pub(crate) book: u64,
+    /// The serial of its newest event.
+    pub(crate) serial: u64,
+}
+
 pub(crate) fn segment_key(id: u64) -> Vec<u8> {
     [&[SEGMENT][..], &id.to_be_bytes()].concat()
 }

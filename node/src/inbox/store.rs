@@ -7,6 +7,9 @@ pub trait RecordStore: Clone + Send + Sync + 'static {
     /// Writes a whole batch or nothing. It is durable only after [`make_durable`](Self::make_durable).
     fn write(&self, batch: WriteBatch) -> Result<(), DbError>;
 
+    /// Like [`write`](Self::write) and quicker, but a crash may leave only the first keys.
+    fn write_each(&self, batch: WriteBatch) -> Result<(), DbError>;
+
     /// Returns once everything written before survives a power loss. After an error it is unknown what the disk holds,
     /// and the process must end.
     fn make_durable(&self) -> Result<(), DbError>;
@@ -27,6 +30,10 @@ pub trait RecordStore: Clone + Send + Sync + 'static {
 impl RecordStore for Db {
     fn write(&self, batch: WriteBatch) -> Result<(), DbError> {
         self.write(batch)
+    }
+
+    fn write_each(&self, batch: WriteBatch) -> Result<(), DbError> {
+        self.write_each(batch)
     }
 
     fn make_durable(&self) -> Result<(), DbError> {

@@ -17,6 +17,10 @@ impl RecordStore for Counted {
         self.db.write(batch)
     }
 
+    fn write_each(&self, batch: WriteBatch) -> Result<(), DbError> {
+        self.db.write_each(batch)
+    }
+
     fn make_durable(&self) -> Result<(), DbError> {
         self.db.make_durable()
     }

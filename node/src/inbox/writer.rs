@@ -3,19 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::codec;
+use cluster::codec::{self, EncodedList};
 use cluster::durable::{self, WriteBatch};
-use state::command::{Delivery, Fact};
-use state::erp::ErpFact;
-use state::order::{LineImage, OrderTraits};
 use state::origin::Lane;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::record::{SegmentRecord, segment_key};
+use super::record::{QuotaPosition, SegmentRecord, segment_key};
 use super::{
     Answer, BOOK, InboxPosition, InboxShared, LANES, MARK, RecordStore, StoredSegment,
-    WaitingDelivery, beginnings,
+    WaitingDelivery,
 };
 use crate::planted::{self, Bug};
 
@@ -23,15 +20,17 @@ use crate::planted::{self, Bug};
 const SEGMENT_DELIVERIES_MAX: usize = 256;
 /// Most bytes in one segment, not counting its last delivery. A segment must fit into one proposal.
 const SEGMENT_BYTES_MAX: usize = 256 * 1024;
-/// Estimated bytes of a delivery without its facts, of a line without its names, and of a message without its body.
-const DELIVERY_BYTES: usize = 128;
-const LINE_BYTES: usize = 16;
-const MESSAGE_BYTES: usize = 48;
 /// Deliveries stay in memory while fewer bytes than this wait, so that proposing them reads no disk. In a distant
 /// region many small segments always wait for their commit.
 const CACHED_BYTES_MAX: u64 = 4 << 20;
+/// A flush costs as much as several deliveries. So after one of so many, the writer gathers for as long as it took, unless enough wait.
+const BUSY_DELIVERIES: usize = 4;
+const ENOUGH_DELIVERIES: usize = 32;
+const GATHER_MAX: Duration = Duration::from_millis(1);
 /// If nothing else is written for this long, the writer stores the mark of committed segments and removes old ones.
 const IDLE_WRITE: Duration = Duration::from_secs(1);
+/// The least time between two marks of a busy inbox. Each makes the store write the segments beside it again.
+const MARK_PAUSE_MS: u64 = 50;
 /// How often the writer checks for expired segments. Nothing else wakes it when time passes.
 const LOOK: Duration = Duration::from_secs(60);
 
@@ -71,7 +70,12 @@ impl<S: RecordStore> InboxWriter<S> {
                 let Ok(next) = self.waiting.try_recv() else { break };
                 gathered.add(next);
             }
+            let (began, count) = (Instant::now(), gathered.count());
             write_once(&self.shared, gathered)?;
+            if count >= BUSY_DELIVERIES && self.waiting.len() < ENOUGH_DELIVERIES {
+                // The thread has no other task, and tokio's timers are too coarse. A simulated write takes no time.
+                std::thread::sleep(began.elapsed().min(GATHER_MAX));
+            }
         }
         write_once(&self.shared, Gathered::default())
     }
@@ -107,169 +111,76 @@ enum First {
     End,
 }
 
+/// The deliveries of one write.
 #[derive(Default)]
 struct Gathered {
-    lanes: [(Vec<Delivery>, Vec<Answer>); 2],
+    segments: Vec<NewSegment>,
     bytes: usize,
+    /// The newest of their quota events.
+    quota: Option<QuotaPosition>,
+}
+
+/// A segment that is not on the disk yet.
+struct NewSegment {
+    lane: Lane,
+    list: EncodedList,
+    keys: Vec<u64>,
+    answers: Vec<Answer>,
 }
 
 impl Gathered {
-    fn add(&mut self, waiting: WaitingDelivery) {
-        self.bytes += size(&waiting.delivery);
-        let [urgent, normal] = &mut self.lanes;
-        let (deliveries, answers) = match waiting.lane {
-            Lane::Urgent => urgent,
-            Lane::Normal => normal,
-        };
-        deliveries.push(waiting.delivery);
-        answers.push(waiting.answer);
+    fn add(&mut self, WaitingDelivery { lane, bytes, key, quota, answer }: WaitingDelivery) {
+        self.bytes += bytes.len();
+        self.quota = self.quota.into_iter().chain(quota).max_by_key(|quota| quota.serial);
+        let open = self.segments.iter_mut().rfind(|segment| segment.lane == lane);
+        if let Some(segment) = open.filter(|segment| segment.list.takes(&bytes)) {
+            segment.list.push(&bytes);
+            segment.keys.push(key);
+            segment.answers.push(answer);
+            return;
+        }
+        let mut list = EncodedList::default();
+        list.push(&bytes);
+        self.segments.push(NewSegment { lane, list, keys: vec![key], answers: vec![answer] });
+    }
+
+    fn count(&self) -> usize {
+        self.segments.iter().map(|segment| segment.keys.len()).sum()
     }
 
     fn has_room(&self) -> bool {
-        let most = self.lanes.iter().map(|(deliveries, _)| deliveries.len()).max();
+        let most = self.segments.iter().map(|segment| segment.keys.len()).max();
         most < Some(SEGMENT_DELIVERIES_MAX) && self.bytes < SEGMENT_BYTES_MAX
     }
 }
 
-/// Estimates the bytes that a delivery takes in its segment. The estimate is never far too low.
-pub(crate) fn size(delivery: &Delivery) -> usize {
-    let text = |text: &Option<String>| text.as_ref().map_or(0, String::len);
-    let fact = |fact: &Fact| -> usize {
-        match fact {
-            Fact::Dead { reason, body } => reason.len() + body.len(),
-            Fact::Image { lines, traits, .. } => image_size(lines, traits.as_deref()),
-            Fact::Erp(fact) => erp_size(fact),
-            Fact::Catalogue(fact) => cluster::codec::encode(fact).len(),
-            Fact::Remaining { lines, .. } => {
-                lines.iter().map(|of| of.line.len() + LINE_BYTES).sum()
-            }
-            Fact::Removals { lines, .. } => {
-                let names = lines.iter().map(|line| {
-                    line.id.len() + line.line.len() + text(&line.listing) + text(&line.sku)
-                });
-                names.map(|bytes| bytes + LINE_BYTES).sum()
-            }
-            Fact::Listed { listing, sku, .. } => listing.len() + sku.len() + LINE_BYTES,
-            Fact::Shown { listing, sku, location, .. } => {
-                listing.len() + text(sku) + text(location) + LINE_BYTES
-            }
-            Fact::Moved(moved) => {
-                let names = [&moved.listing, &moved.sku, &moved.location, &moved.to_location];
-                let names: usize = names.into_iter().map(text).sum();
-                moved.id.len() + names + text(&moved.reference) + LINE_BYTES
-            }
-            Fact::Reload { order, .. } | Fact::Fetched { order, .. } | Fact::Unplaced { order } => {
-                order.len() + LINE_BYTES
-            }
-            Fact::Held(unpaid) => {
-                unpaid.lines.iter().map(|of| text(&of.listing) + text(&of.sku) + LINE_BYTES).sum()
-            }
-            Fact::Polled { .. } | Fact::Looked { .. } => LINE_BYTES,
-            Fact::Places(places) => {
-                places.iter().map(|(id, place)| id.len() + place.len() + LINE_BYTES).sum()
-            }
-            Fact::Assigned { order, units, .. } => {
-                let units = units.iter().map(|of| of.line.len() + of.place.len() + LINE_BYTES);
-                order.len() + units.sum::<usize>()
-            }
-            Fact::Escrow(event) => event.what.len(),
-        }
-    };
-    let facts: usize = delivery.facts.iter().map(fact).sum();
-    let publish = delivery.publish.iter().map(|(topic, message)| {
-        topic.len() + text(&message.key) + message.body.len() + MESSAGE_BYTES
-    });
-    DELIVERY_BYTES + delivery.raw.len() + facts + publish.sum::<usize>()
-}
-
-fn text(text: Option<&String>) -> usize {
-    text.map_or(0, String::len)
-}
-
-fn image_size(lines: &[LineImage], traits: Option<&OrderTraits>) -> usize {
-    let erp = traits.and_then(|traits| traits.erp.as_ref());
-    let lines = lines.iter().chain(erp.into_iter().flat_map(|erp| &erp.order.ordered));
-    let lines = lines.map(|of| of.id.len() + text(of.listing.as_ref()) + text(of.sku.as_ref()));
-    let originals = traits.into_iter().flat_map(|traits| &traits.originals);
-    let originals = originals.map(|of| of.number.len() + of.source.len());
-    let places = erp.into_iter().flat_map(|erp| {
-        let moves = erp.moves.iter().map(|of| of.id.len() + of.line.len() + of.location.len());
-        moves.chain(erp.locations.iter().map(|of| of.line.len() + of.location.len()))
-    });
-    lines.chain(originals).chain(places).map(|bytes| bytes + LINE_BYTES).sum()
-}
-
-fn erp_size(fact: &ErpFact) -> usize {
-    match fact {
-        ErpFact::Copy { lines, traits, .. } => image_size(lines, Some(traits)),
-        ErpFact::OnHand { rows, .. } => {
-            let rows =
-                rows.iter().map(|of| of.listing.len() + text(of.sku.as_ref()) + of.location.len());
-            rows.map(|bytes| bytes + LINE_BYTES).sum()
-        }
-        ErpFact::Delivers(_) => LINE_BYTES,
-        ErpFact::Delivered(report) => {
-            let lines = report.due.iter().chain(&report.sent);
-            let lines = lines.map(|of| of.sku.len() + of.location.len() + LINE_BYTES);
-            text(report.waits.as_ref()) + LINE_BYTES + lines.sum::<usize>()
-        }
-    }
-}
-
-/// A segment that is ready for the disk.
-struct EncodedSegment {
-    lane: Lane,
-    deliveries: Vec<Delivery>,
-    /// The encoded deliveries. They are proposed as they are.
-    list: Vec<u8>,
-    /// The encoded [`SegmentRecord`].
-    record: Vec<u8>,
-    answers: Vec<Answer>,
-}
-
 fn write_once<S: RecordStore>(
     shared: &InboxShared<S>,
-    gathered: Gathered,
+    Gathered { segments, quota, .. }: Gathered,
 ) -> Result<(), durable::DbError> {
     let now = (shared.clock)();
-    // Encode before locking the queue: every webhook needs that lock.
-    let filled = LANES.into_iter().zip(gathered.lanes).filter(|(_, (d, _))| !d.is_empty());
-    let encoded: Vec<_> = filled
-        .map(|(lane, (deliveries, answers))| {
-            let (list, empty) = (codec::encode(&deliveries), Vec::new());
-            let record = SegmentRecord { lane, written_ms: now, deliveries: empty };
-            let record = codec::encode_with_list(&record, &list);
-            EncodedSegment { lane, deliveries, list, record, answers }
-        })
-        .collect();
-    let mut batch = WriteBatch::default();
-    let events =
-        encoded.iter().flat_map(|segment| &segment.deliveries).flat_map(super::found::quota_events);
-    if let Some(event) = events.max_by_key(|event| event.serial) {
-        batch.put(BOOK, &codec::encode(&(event.holder.book, event.serial)));
+    let (mut batch, mut written) = (WriteBatch::default(), Vec::new());
+    for NewSegment { lane, list, mut keys, answers } in segments {
+        let record = list.encode_in(&SegmentRecord { lane, written_ms: now, deliveries: vec![] });
+        keys.sort_unstable();
+        let segment = StoredSegment {
+            id: shared.queue().take_id(),
+            bytes: u64::try_from(record.len()).unwrap_or(0),
+            written_ms: now,
+            keys: keys.into(),
+            cached: Some(Arc::new(list)),
+            waiters: Vec::new(),
+        };
+        batch.insert(segment_key(segment.id), record);
+        written.push((lane, segment, answers));
     }
-    // The deliveries are freed after the answers.
-    let (mut written, mut spent) = (Vec::new(), Vec::new());
     {
         let mut queue = shared.queue();
-        for EncodedSegment { lane, deliveries, list, record, answers } in encoded {
-            let id = queue.next_id;
-            queue.next_id += 1;
-            batch.put(&segment_key(id), &record);
-            let segment = StoredSegment {
-                id,
-                bytes: u64::try_from(record.len()).unwrap_or(0),
-                written_ms: now,
-                keys: beginnings(&deliveries),
-                cached: Some(Arc::new(list)),
-                waiters: Vec::new(),
-            };
-            written.push((lane, segment, answers));
-            spent.push(deliveries);
-        }
-        if std::mem::take(&mut queue.mark_changed) {
+        let may_wait = !written.is_empty() && now.abs_diff(queue.marked_ms) < MARK_PAUSE_MS;
+        if !may_wait && std::mem::take(&mut queue.mark_changed) {
             let marks = LANES.map(|lane| queue.lane(lane).mark);
             batch.put(MARK, &codec::encode(&marks));
+            queue.marked_ms = now;
         }
         for id in queue.take_expired(now, shared.bounds.keep_ms) {
             batch.remove(&segment_key(id));
@@ -278,7 +189,13 @@ fn write_once<S: RecordStore>(
     if batch.is_empty() {
         return Ok(());
     }
-    shared.db.write(batch)?;
+    if let Some(quota) = quota {
+        // The journal's position must be that of the events on the disk.
+        batch.put(BOOK, &codec::encode(&quota));
+        shared.db.write(batch)?;
+    } else {
+        shared.db.write_each(batch)?;
+    }
     if !planted::has(Bug::SkipFlush) {
         let synced = shared.db.make_durable();
         if !planted::has(Bug::SyncErrorIgnored) {

@@ -11,11 +11,13 @@ use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
-use cluster::durable::{Db, WriteBatch, sync_dir};
-use cluster::{CommittedCommand, Halt, Snapshot, SnapshotTransfer, StateMachine, Swap, codec};
+use cluster::durable::{WriteBatch, sync_dir};
+use cluster::{
+    Afterwards, CommittedCommand, Halt, Snapshot, SnapshotTransfer, StateMachine, Swap, codec,
+};
 use serde::{Deserialize, Serialize};
 use state::{Command, Data, Effects, Stamp, State};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use crate::metrics::NodeMetrics;
 use digest::Digester;
@@ -28,6 +30,7 @@ pub mod audit;
 mod convert;
 pub mod digest;
 pub mod history;
+pub mod lull;
 mod replay;
 mod saved;
 mod trail;
@@ -56,6 +59,8 @@ pub struct Replica {
     digester: Arc<Mutex<Digester>>,
     measures: Arc<NodeMetrics>,
     changed: watch::Sender<u64>,
+    /// Notified when the lock is free again after `apply`.
+    unlocked: Arc<Notify>,
     known: watch::Sender<Known>,
     checkpoint: watch::Sender<Option<Arc<Frozen>>>,
 }
@@ -124,6 +129,7 @@ impl Replica {
             digester: Arc::default(),
             measures,
             changed: watch::Sender::new(0),
+            unlocked: Arc::default(),
             known: watch::Sender::new(None),
             checkpoint: watch::Sender::new(None),
         })
@@ -223,9 +229,9 @@ impl Replica {
         batch: &mut WriteBatch,
     ) {
         let index = entry.index;
-        history::put_bodies(batch, index, &effects.bodies);
         self.measures.applied(&effects, now);
-        let Effects { movements, arrived: received, durable_ms, .. } = effects;
+        let Effects { bodies, movements, arrived: received, durable_ms, .. } = effects;
+        self.history().put_bodies(index, bodies);
         history::put_arrivals(batch, index, &Arrivals { durable_ms, received });
         history::put_movements(batch, &mut self.chain, index, movements);
         self.index = index;
@@ -310,7 +316,6 @@ impl StateMachine for Replica {
             }
         }
         let history = self.history();
-        // The dropped bodies may belong to these entries, so write first.
         let written = history.write(batch).and_then(|()| history.drop_bodies(dropped));
         written.map_err(|error| Halt(error.to_string()))?;
         trail::shown(self.state.data(), &history, &confirmed);
@@ -322,8 +327,12 @@ impl StateMachine for Replica {
         Ok(replies)
     }
 
-    fn beside(&self) -> Option<Db> {
-        Some(self.history().db())
+    fn afterwards(&self) -> Option<Afterwards> {
+        let (history, unlocked) = (self.history(), Arc::clone(&self.unlocked));
+        Some(Box::new(move || {
+            unlocked.notify_waiters();
+            history.catch_up().map_err(|error| Halt(error.to_string()))
+        }))
     }
 
     fn snapshot(&self) -> Box<dyn Snapshot> {

@@ -24,6 +24,7 @@ use crate::listen;
 use crate::listen::Caller;
 use crate::metrics::NodeMetrics;
 use crate::replica::Known;
+use crate::replica::lull::Lull;
 use crate::webhook::issuers::Issuers;
 use crate::webhook::keyring::KeyLookup;
 use base::clock;
@@ -44,6 +45,8 @@ pub struct WebhookServer {
     pub config: Arc<Config>,
     /// Makes deliveries durable.
     pub intake: Intake,
+    /// Precedes the router's look at the replica.
+    pub lull: Lull,
     /// The channels that the cluster knows.
     pub known: watch::Receiver<Known>,
     /// Fetches and caches the public keys that some channels sign with.
@@ -142,6 +145,7 @@ impl WebhookServer {
         };
         // The headers share the connection's buffer, which is used again only once they are gone.
         drop(head);
+        self.lull.wait().await;
         let router = self.intake.router();
         match deliver(router, &channel.name, parsed, body, received_ms) {
             WebhookAction::Ignored(why) => Ok(ignored(&why)),

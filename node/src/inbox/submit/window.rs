@@ -26,6 +26,9 @@ const CALM_TRIPS: u64 = 4;
 const GROUPS: u32 = 32;
 /// The least time between two groups of a busy inbox. Each group costs a sync of the log and some fifteen wake-ups, on each node.
 const GROUP_TIME_MIN: Duration = Duration::from_millis(4);
+/// Above this rate, some 1,500 orders a second, the time between two groups grows up to its limit.
+const CROWDED_BYTES_A_MS: u64 = 1_200;
+const GROUP_TIME_MAX: Duration = Duration::from_millis(12);
 /// An inbox is busy after a group of so many bytes: about ten orders.
 const BUSY_BYTES: u64 = 8 << 10;
 
@@ -90,7 +93,10 @@ impl ProposalWindow {
 
     /// Until when to gather segments after a proposal, so that they are proposed together.
     pub(super) fn gathers_until(&self, now: Instant) -> Instant {
-        (now + self.pause().max(GROUP_TIME_MIN)).max(self.paced_until.unwrap_or(now))
+        // A backlog is not held back.
+        let by_size = if self.has_room(now) { self.grouped / CROWDED_BYTES_A_MS } else { 0 };
+        let pause = Duration::from_millis(by_size).clamp(GROUP_TIME_MIN, GROUP_TIME_MAX);
+        (now + self.pause().max(pause)).max(self.paced_until.unwrap_or(now))
     }
 
     /// The time between two groups of proposals: a small part of the time of a commit. Zero if the trip itself is short.
@@ -294,6 +300,19 @@ mod tests {
         cluster.run(20);
         let (reached, _) = cluster.run(20);
         assert!(reached[0] > (8 << 20) / 10 * 9, "{reached:?}");
+    }
+
+    // A sale must not wait longer at usual rates, and a backlog must not be slowed.
+    #[test]
+    fn only_a_crowd_is_gathered_for_longer() {
+        let now = Instant::now();
+        for (bytes, time) in
+            [(4_000, GROUP_TIME_MIN), (30_000, GROUP_TIME_MAX), (BYTES_FIRST, GROUP_TIME_MIN)]
+        {
+            let mut window = ProposalWindow::new();
+            window.propose(bytes, now);
+            assert_eq!(window.gathers_until(now) - now, time, "{bytes}");
+        }
     }
 
     // Measurements from before a failure may be those of another leader.

@@ -3,12 +3,17 @@
 //! The bodies of one log entry are stored together, several in a record. They arrive together, most are read together,
 //! and a record for each would cost the store more than the body itself. A second, small record says which bodies of a
 //! record are still needed. Once none is, both are deleted. Once few are, the record is written again with only those.
+//!
+//! New records stay in memory until the next snapshot, or until they are too many: see `recent`.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use cluster::codec;
-use cluster::durable::WriteBatch;
+use cluster::durable::{Db, WriteBatch};
 use serde::{Deserialize, Serialize};
 use state::reply::{BodyToKeep, StoredContent};
 
+use super::recent::{BodyPlace, Dropped, RecentBodies, RecentRecord, Together};
 use super::{BODIES, History, HistoryError, NEEDED};
 
 /// Most bytes of the bodies in one record, unless a single one is larger. This much is read to find one of them.
@@ -22,9 +27,35 @@ const WRITTEN_AGAIN_BELOW: u32 = 4;
 /// Records written or removed at once when bodies are dropped. A deleted topic has very many, and synced data are safe
 /// only while little is written without a sync.
 const DROPPED_AT_ONCE: usize = 64;
+/// Most bytes of bodies that are in memory only.
+pub(super) const RECENT_BYTES_MAX: usize = 32 << 20;
+/// Most records, and most of their bytes, that are moved to the store at once.
+const STORED_RECORDS_MAX: usize = 128;
+const STORED_BYTES_MAX: usize = 1 << 20;
 
-/// The bodies of a record, by number.
-type Together = Vec<(u32, StoredContent)>;
+/// What the clones of a history share about its bodies.
+#[derive(Debug)]
+pub(super) struct BodyStore {
+    recent: Mutex<RecentBodies>,
+    /// The store has no bodies of later log entries. It is locked while bodies are stored or dropped.
+    stored_through: Mutex<u64>,
+}
+
+impl BodyStore {
+    pub(super) fn of(db: &Db) -> Self {
+        let last = |kind| match db.last(&[kind], &[kind + 1]) {
+            Ok(last) => last.and_then(|(key, _)| key.get(1..)?.first_chunk().copied()),
+            // The reader of a damaged record reports it.
+            Err(_) => Some([u8::MAX; 8]),
+        };
+        let through = last(BODIES).max(last(NEEDED)).map_or(0, u64::from_be_bytes);
+        Self { recent: Mutex::default(), stored_through: through.into() }
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// The bodies of a record that are still needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,6 +86,10 @@ impl Bodies {
         if let Some(kept) = self.last.as_ref().and_then(found) {
             return Ok(Some(kept));
         }
+        // A record leaves the memory only once it is in the store.
+        if let Some(kept) = lock(&self.history.bodies.recent).get((index, n)) {
+            return Ok(Some(kept.clone()));
+        }
         let Some((_, together)) = self.history.record::<Together>(BODIES, index, n)? else {
             return Ok(None);
         };
@@ -72,9 +107,89 @@ impl History {
         Bodies { history: self.clone(), last: None }
     }
 
+    /// Keeps the bodies of an entry. They are numbered in their order.
+    pub fn put_bodies(&self, index: u64, bodies: Vec<BodyToKeep>) {
+        let (mut recent, mut bodies) = (lock(&self.bodies.recent), bodies.into_iter());
+        while let Some(first) = bodies.as_slice().first().map(|body| body.n) {
+            let mut bytes = 0;
+            let fits = |body: &&BodyToKeep| {
+                bytes += body.kept.len() + OVERHEAD;
+                body.n == first || (bytes <= RECORD_BYTES_MAX && body.n - first < RECORD_BODIES_MAX)
+            };
+            let count = bodies.as_slice().iter().take_while(fits).count();
+            let together: Together =
+                bodies.by_ref().take(count).map(|of| (of.n, of.kept)).collect();
+            let last = together.last().map_or(first, |(n, _)| *n);
+            recent.insert((index, last), RecentRecord { first, together });
+        }
+    }
+
+    /// Moves the oldest bodies to the store, until the memory has at most so many bytes of those that are there now.
+    pub(super) fn store_bodies(&self, bytes_max: usize) -> Result<(), HistoryError> {
+        let recent = || lock(&self.bodies.recent);
+        let newest = recent().iter().next_back().map(|(place, _)| *place);
+        while recent().bytes() > bytes_max {
+            let places = self.begin_records(newest)?;
+            if places.is_empty() {
+                break;
+            }
+            for place in places {
+                let writing = lock(&self.bodies.stored_through);
+                let batch = recent().record(place).map(|record| record_batch(place, record));
+                self.write(batch.unwrap_or_default())?;
+                recent().remove(place);
+                drop(writing);
+                self.db.catch_up()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Chooses the oldest records in memory, and writes the large ones without their bodies. sled copies the records of a page
+    /// when it splits that, so it would write each body three times. Records that replace others split no page.
+    fn begin_records(&self, newest: Option<BodyPlace>) -> Result<Vec<BodyPlace>, HistoryError> {
+        let mut stored_through = lock(&self.bodies.stored_through);
+        let (mut batch, mut places, mut bytes) = (WriteBatch::default(), Vec::new(), 0);
+        for (&(index, last), record) in lock(&self.bodies.recent).iter().take(STORED_RECORDS_MAX) {
+            if Some((index, last)) > newest || bytes >= STORED_BYTES_MAX {
+                break;
+            }
+            if record.bytes() > RECORD_BYTES_MAX / 4 {
+                batch.insert(key(BODIES, index, last), codec::encode(&Together::new()));
+            }
+            *stored_through = index.max(*stored_through);
+            bytes += record.bytes();
+            places.push((index, last));
+        }
+        self.write(batch).map(|()| places)
+    }
+
     /// Drops bodies that are no longer needed, given by log index and number. Those that are already gone are skipped,
     /// so that an entry can be replayed.
     pub fn drop_bodies(&self, mut dropped: Vec<(u64, u32)>) -> Result<(), HistoryError> {
+        if dropped.is_empty() {
+            return Ok(());
+        }
+        let (stored_through, mut ended) = (lock(&self.bodies.stored_through), Vec::new());
+        let mut recent = lock(&self.bodies.recent);
+        dropped.retain(|place| match recent.drop_body(*place) {
+            Dropped::Elsewhere => true,
+            Dropped::Part => false,
+            Dropped::Record(place) => {
+                // After a replay, the store may have the record too.
+                ended.extend((place.0 <= *stored_through).then_some(place));
+                false
+            }
+        });
+        drop(recent);
+        for places in ended.chunks(DROPPED_AT_ONCE) {
+            let mut batch = WriteBatch::default();
+            for place in places {
+                remove_record(&mut batch, *place);
+            }
+            self.write(batch)?;
+            self.db.catch_up()?;
+        }
         dropped.sort_unstable();
         let mut batch = WriteBatch::default();
         let mut rest = dropped.as_slice();
@@ -108,8 +223,7 @@ impl History {
     ) -> Result<(), HistoryError> {
         let left = needed.bits.count_ones();
         if left == 0 {
-            batch.remove(&key(NEEDED, index, last));
-            batch.remove(&key(BODIES, index, last));
+            remove_record(batch, (index, last));
             return Ok(());
         }
         let few = left * WRITTEN_AGAIN_BELOW <= needed.count;
@@ -146,26 +260,21 @@ impl Needed {
     }
 }
 
-/// Adds the bodies of an entry to a batch. They are numbered in their order.
-pub fn put_bodies(batch: &mut WriteBatch, index: u64, bodies: &[BodyToKeep]) {
-    let mut rest = bodies;
-    while let Some(first) = rest.first().map(|body| body.n) {
-        let mut bytes = 0;
-        let fits = |body: &&BodyToKeep| {
-            bytes += body.kept.len() + OVERHEAD;
-            body.n == first || (bytes <= RECORD_BYTES_MAX && body.n - first < RECORD_BODIES_MAX)
-        };
-        let (together, behind) = rest.split_at(rest.iter().take_while(fits).count());
-        rest = behind;
-        let Some(last) = together.last().map(|body| body.n) else { return };
-        let record: Vec<(u32, &StoredContent)> =
-            together.iter().map(|body| (body.n, &body.kept)).collect();
-        let count = last - first + 1;
-        let bits = u64::MAX >> (RECORD_BODIES_MAX - count);
-        let needed = Needed { first, count, bits };
-        batch.insert(key(BODIES, index, last), codec::encode(&record));
-        batch.put(&key(NEEDED, index, last), &codec::encode(&needed));
+fn record_batch((index, last): BodyPlace, record: &RecentRecord) -> WriteBatch {
+    let mut needed = Needed { first: record.first, count: 0, bits: 0 };
+    for (n, _) in &record.together {
+        needed = Needed { count: needed.count + 1, bits: needed.bits | needed.bit(*n), ..needed };
     }
+    let mut batch = WriteBatch::default();
+    batch.insert(key(BODIES, index, last), codec::encode(&record.together));
+    batch.insert(key(NEEDED, index, last), codec::encode(&needed));
+    batch
+}
+
+/// Removes a record. The bodies go first, by the order of the keys, so a replay after a crash finds the rest.
+fn remove_record(batch: &mut WriteBatch, (index, last): BodyPlace) {
+    batch.remove(&key(BODIES, index, last));
+    batch.remove(&key(NEEDED, index, last));
 }
 
 /// The key of a record of bodies. It ends with the number of the last one, so a search for any of them finds this as
@@ -192,13 +301,12 @@ mod tests {
     }
 
     fn put(history: &History, index: u64, bodies: &[BodyToKeep]) {
-        let mut batch = WriteBatch::default();
-        put_bodies(&mut batch, index, bodies);
-        history.write(batch).unwrap();
+        history.put_bodies(index, bodies.to_vec());
+        history.store_bodies(0).unwrap();
     }
 
     fn records(history: &History) -> usize {
-        history.db.range(&[0], &[u8::MAX]).count()
+        history.db.range(&[0], &[u8::MAX]).count() + lock(&history.bodies.recent).bytes()
     }
 
     proptest! {
@@ -212,13 +320,17 @@ mod tests {
                 prop_oneof![6 => 0..400usize, 3 => 400..9_000usize, 1 => 9_000..80_000usize], 1..150), 1..4),
             seed in any::<u64>(),
             at_once in 1..40usize,
+            is_replayed in any::<bool>(),
         ) {
             let dir = tempdir().unwrap();
             let history = History::open(dir.path()).unwrap();
             let mut needed = BTreeMap::new();
             for (sizes, index) in entries.iter().zip(7u64..) {
                 let bodies = of_entry(sizes);
-                put(&history, index, &bodies);
+                if is_replayed {
+                    put(&history, index, &bodies);
+                }
+                history.put_bodies(index, bodies.clone());
                 needed.extend(bodies.into_iter().map(|body| ((index, body.n), body.kept)));
             }
             let mut order: Vec<(u64, u32)> = needed.keys().copied().collect();
@@ -236,6 +348,10 @@ mod tests {
                 history.drop_bodies(dropped.to_vec()).unwrap();
                 // A replayed entry drops them again.
                 history.drop_bodies(dropped.to_vec()).unwrap();
+                if round % 5 == 2 {
+                    let bytes = lock(&history.bodies.recent).bytes();
+                    history.store_bodies(bytes.saturating_sub(1)).unwrap();
+                }
                 if round % 4 == 0 {
                     let mut reader = history.bodies();
                     for (place, kept) in &needed {
@@ -247,6 +363,30 @@ mod tests {
             prop_assert_eq!(records(&history), 0);
             prop_assert_eq!(history.bodies().get(all[0].0, all[0].1).unwrap(), None);
         }
+    }
+
+    // Bodies that are needed must be stored before the log is purged.
+    #[test]
+    fn bodies_are_stored_for_a_snapshot_or_when_they_are_too_many() {
+        let dir = tempdir().unwrap();
+        let history = History::open(dir.path()).unwrap();
+        let stored = |history: &History| history.db.range(&[BODIES], &[BODIES + 1]).count();
+        (1..=3).for_each(|index| history.put_bodies(index, of_entry(&[100])));
+        history.drop_bodies(vec![(2, 0)]).unwrap();
+        history.catch_up().unwrap();
+        assert_eq!(stored(&history), 0);
+        history.make_durable().unwrap();
+        assert_eq!(stored(&history), 2);
+        (4..=20).for_each(|index| history.put_bodies(index, of_entry(&[RECENT_BYTES_MAX / 16])));
+        history.catch_up().unwrap();
+        assert_eq!(stored(&history), 4);
+
+        // A replay after a restart drops in memory what the store has too.
+        drop(history);
+        let history = History::open(dir.path()).unwrap();
+        history.put_bodies(5, of_entry(&[RECENT_BYTES_MAX / 16]));
+        history.drop_bodies(vec![(5, 0)]).unwrap();
+        assert_eq!(stored(&history), 3);
     }
 
     // One body that nobody finishes would keep all others in its record on the disk.

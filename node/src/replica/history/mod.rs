@@ -9,6 +9,7 @@
 
 use std::io::{Read, Write};
 use std::path::Path;
+use std::sync::Arc;
 
 use cluster::codec;
 use cluster::durable::{self, Db, RecordSize, WriteBatch};
@@ -17,12 +18,12 @@ use sha2::{Digest, Sha256};
 use state::Key;
 use state::ledger::Movement;
 
-pub use bodies::{Bodies, put_bodies};
-
+pub use bodies::Bodies;
 pub use names::SkuHistory;
 
 mod bodies;
 mod names;
+mod recent;
 
 /// A SHA-256.
 pub type Hash = [u8; 32];
@@ -56,6 +57,7 @@ pub struct Arrivals {
 #[derive(Clone, Debug)]
 pub struct History {
     db: Db,
+    bodies: Arc<bodies::BodyStore>,
 }
 
 /// Why the history failed.
@@ -78,23 +80,26 @@ type Framed = Option<(Vec<u8>, Vec<u8>)>;
 impl History {
     /// Opens or creates the history in a directory.
     pub fn open(dir: &Path) -> Result<Self, HistoryError> {
-        Ok(Self { db: Db::open(dir, RecordSize::Medium)? })
+        let db = Db::open(dir, RecordSize::Medium)?;
+        Ok(Self { bodies: Arc::new(bodies::BodyStore::of(&db)), db })
     }
 
-    /// The store of the history.
-    #[must_use]
-    pub fn db(&self) -> Db {
-        self.db.clone()
-    }
-
-    /// Writes the records of entries. They are durable only after [`make_durable`](Self::make_durable).
+    /// Writes the records of entries. They are durable only after [`make_durable`](Self::make_durable). A crash may leave a
+    /// part of them, and the replay writes the rest.
     pub fn write(&self, batch: WriteBatch) -> Result<(), HistoryError> {
-        if batch.is_empty() { Ok(()) } else { Ok(self.db.write(batch)?) }
+        if batch.is_empty() { Ok(()) } else { Ok(self.db.write_each(batch)?) }
     }
 
     /// Makes everything written so far survive a power loss.
     pub fn make_durable(&self) -> Result<(), HistoryError> {
+        self.store_bodies(0)?;
         Ok(self.db.make_durable()?)
+    }
+
+    /// Follows writes: stores the bodies for which the memory has no room, and syncs if the store needs that.
+    pub fn catch_up(&self) -> Result<(), HistoryError> {
+        self.store_bodies(bodies::RECENT_BYTES_MAX)?;
+        Ok(self.db.catch_up()?)
     }
 
     /// The movements of one entry.
@@ -191,7 +196,7 @@ impl History {
         })
     }
 
-    /// Streams all records through a log index to another node.
+    /// Streams all durable records through a log index to another node.
     pub fn export(&self, through: u64, to: &mut dyn Write) -> Result<(), HistoryError> {
         // Bodies can be deleted during the export. Export the `NEEDED` markers before the records: a record that
         // arrives without its marker would never be deleted by the receiver.
