@@ -63,7 +63,7 @@ fn writes_a_history() {
     let put = |range: std::ops::Range<u32>| {
         let mut batch = WriteBatch::default();
         range.map(record).for_each(|(key, value)| batch.put(&key, &value));
-        db.write(batch)
+        db.write_each(batch)
     };
     put(0..HISTORY).unwrap();
     db.make_durable().unwrap();
@@ -72,7 +72,7 @@ fn writes_a_history() {
         let mut old = WriteBatch::default();
         let first = n.saturating_sub(500).max(HISTORY);
         (first..(first + 100).min(n)).for_each(|n| old.remove(&n.to_be_bytes()));
-        if put(n..n + 100).and_then(|()| db.write(old)).and_then(|()| db.catch_up()).is_err() {
+        if put(n..n + 100).and_then(|()| db.write_each(old)).and_then(|()| db.catch_up()).is_err() {
             return;
         }
         // Nobody reads the output to its end.
@@ -94,7 +94,7 @@ fn removes_bodies() {
             batch.put(&key, &value);
             let bodies = BODIES / HISTORY;
             (n * bodies..(n + 1) * bodies).for_each(|n| batch.put(&body(n), &[7; BODY_BYTES]));
-            if db.write(batch).and_then(|()| db.catch_up()).is_err() {
+            if db.write_each(batch).and_then(|()| db.catch_up()).is_err() {
                 return;
             }
         }
@@ -105,7 +105,7 @@ fn removes_bodies() {
         for n in (0..BODIES).step_by(256) {
             let mut batch = WriteBatch::default();
             (n..(n + 256).min(BODIES)).for_each(|n| batch.remove(&body(n)));
-            if db.write(batch).and_then(|()| db.catch_up()).is_err() {
+            if db.write_each(batch).and_then(|()| db.catch_up()).is_err() {
                 return;
             }
             let _ = writeln!(std::io::stdout(), "removed {n}");

@@ -21,7 +21,7 @@ pub(super) struct NewSchedule {
     cron: String,
     #[serde(flatten)]
     #[schema(value_type = Object)]
-    message: NewMessage,
+    message: serde_json::Map<String, serde_json::Value>,
 }
 
 /// The members of [`Schedule`].
@@ -41,6 +41,9 @@ pub(super) async fn put(
     body: RequestBody,
 ) -> Result<Json<TopicDetails>, Problem> {
     let NewSchedule { cron, message } = body.json_of(&SCHEDULE)?;
+    // Serde cannot keep the body of a flattened part as text.
+    let message: NewMessage = serde_json::from_value(message.into())
+        .map_err(|error| Problem::unprocessable("invalid_body", error.to_string()))?;
     let invalid = |why: String| Problem::unprocessable("invalid", why);
     let now = now_ms();
     let next = cron::next(&cron, now).map_err(|why| invalid(format!("cron: {why}")))?;

@@ -5,6 +5,9 @@ use serde_json::Value;
 
 pub(crate) fn any(input: &[u8]) {
     assert!(!json::describe(input).contains(char::is_control));
+    if serde_json::from_slice::<Value>(input).is_ok() {
+        assert!(serde_json::from_slice::<json::AnyJson>(input).is_ok());
+    }
     let Some(found) = json::find(input) else { return };
     let found = input.get(found).expect("it lies within the input");
     assert_eq!(json::find(found), Some(0..found.len()));

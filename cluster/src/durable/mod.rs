@@ -102,7 +102,7 @@ pub type KeyValue = (Vec<u8>, Vec<u8>);
 /// A key of sled, and its new chunk. `None` if it is removed.
 type Row = (sled::IVec, Option<sled::IVec>);
 
-/// Writes that become visible, and survive a crash, all together or not at all. Made by `Batch::default()`.
+/// Values to write and keys to remove. Made by `Batch::default()`.
 ///
 /// If a key is written twice, the later write counts.
 #[derive(Debug, Default, Clone)]
@@ -172,7 +172,7 @@ impl fmt::Debug for SyncObserver {
 
 /// A database in a directory of its own. Cheap to clone; all clones are the same database.
 ///
-/// One thread writes at a time. Any number of threads may read meanwhile. All keys of one keyspace have the same
+/// One thread at a time writes a key. Any number of threads may read meanwhile. All keys of one keyspace have the same
 /// length, and no key is a prefix of another.
 #[derive(Debug, Clone)]
 pub struct Db(Arc<DbInner>);

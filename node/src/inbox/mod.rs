@@ -1,9 +1,8 @@
 //! The inbox: deliveries that this node has answered with 200, on its own disk until the cluster has committed them.
 //!
-//! One thread writes. All deliveries since its last flush become one segment for each lane, with
-//! one flush. Only then are the senders answered. Each process start numbers its segments anew, under a random
-//! incarnation. So neither an empty inbox nor a disk that was restored from an older image can reuse a number that the
-//! cluster has seen.
+//! One thread writes. All deliveries since its last flush become one segment for each lane and format, with one flush. Only
+//! then are the senders answered. Each process start numbers its segments anew, under a random incarnation. So neither an
+//! empty inbox nor a disk that was restored from an older image can reuse a number that the cluster has seen.
 //!
 //! | modules | job |
 //! | --- | --- |
@@ -151,7 +150,7 @@ struct SegmentQueue {
     kept_bytes: u64,
     /// True if segments were committed since the disk last stored the marks.
     mark_changed: bool,
-    /// When it last stored them.
+    /// When the marks were last stored.
     marked_ms: u64,
     /// The id of the next segment. It grows over both lanes and all process starts.
     next_id: u64,

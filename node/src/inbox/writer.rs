@@ -23,13 +23,15 @@ const SEGMENT_BYTES_MAX: usize = 256 * 1024;
 /// Deliveries stay in memory while fewer bytes than this wait, so that proposing them reads no disk. In a distant
 /// region many small segments always wait for their commit.
 const CACHED_BYTES_MAX: u64 = 4 << 20;
-/// A flush costs as much as several deliveries. So after one of so many, the writer gathers for as long as it took, unless enough wait.
+/// A flush costs as much as several deliveries. So after a write of this many, the writer pauses as long as the write took.
 const BUSY_DELIVERIES: usize = 4;
+/// There is no pause if this many wait.
 const ENOUGH_DELIVERIES: usize = 32;
+/// The longest pause.
 const GATHER_MAX: Duration = Duration::from_millis(1);
 /// If nothing else is written for this long, the writer stores the mark of committed segments and removes old ones.
 const IDLE_WRITE: Duration = Duration::from_secs(1);
-/// The least time between two marks of a busy inbox. Each makes the store write the segments beside it again.
+/// The least time between two marks of a busy inbox. A mark makes sled write the segments beside it again.
 const MARK_PAUSE_MS: u64 = 50;
 /// How often the writer checks for expired segments. Nothing else wakes it when time passes.
 const LOOK: Duration = Duration::from_secs(60);

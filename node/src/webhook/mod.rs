@@ -45,7 +45,7 @@ pub struct WebhookServer {
     pub config: Arc<Config>,
     /// Makes deliveries durable.
     pub intake: Intake,
-    /// Precedes the router's look at the replica.
+    /// Waits until the router can read the replica without blocking.
     pub lull: Lull,
     /// The channels that the cluster knows.
     pub known: watch::Receiver<Known>,

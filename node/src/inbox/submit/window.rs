@@ -27,7 +27,7 @@ const GROUPS: u32 = 32;
 /// The least time between two groups of a busy inbox. Each group costs a sync of the log and some fifteen wake-ups, on each node.
 const GROUP_TIME_MIN: Duration = Duration::from_millis(4);
 /// Above this rate, some 1,500 orders a second, the time between two groups grows up to its limit.
-const CROWDED_BYTES_A_MS: u64 = 1_200;
+const CROWDED_BYTES_PER_MS: u64 = 1_200;
 const GROUP_TIME_MAX: Duration = Duration::from_millis(12);
 /// An inbox is busy after a group of so many bytes: about ten orders.
 const BUSY_BYTES: u64 = 8 << 10;
@@ -94,7 +94,7 @@ impl ProposalWindow {
     /// Until when to gather segments after a proposal, so that they are proposed together.
     pub(super) fn gathers_until(&self, now: Instant) -> Instant {
         // A backlog is not held back.
-        let by_size = if self.has_room(now) { self.grouped / CROWDED_BYTES_A_MS } else { 0 };
+        let by_size = if self.has_room(now) { self.grouped / CROWDED_BYTES_PER_MS } else { 0 };
         let pause = Duration::from_millis(by_size).clamp(GROUP_TIME_MIN, GROUP_TIME_MAX);
         (now + self.pause().max(pause)).max(self.paced_until.unwrap_or(now))
     }

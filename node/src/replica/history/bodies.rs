@@ -389,6 +389,27 @@ mod tests {
         assert_eq!(stored(&history), 3);
     }
 
+    // A kill may leave records without their bodies. The replay must fill or remove them.
+    #[test]
+    fn records_that_were_only_begun_are_replayed() {
+        let dir = tempdir().unwrap();
+        let replay =
+            |history: &History| (1..=2).for_each(|n| history.put_bodies(n, of_entry(&[5_000])));
+        let history = History::open(dir.path()).unwrap();
+        replay(&history);
+        history.begin_records(Some((2, 0))).unwrap();
+        history.db.make_durable().unwrap();
+        drop(history);
+        let history = History::open(dir.path()).unwrap();
+        assert_eq!(records(&history), 2);
+        replay(&history);
+        history.drop_bodies(vec![(2, 0)]).unwrap();
+        history.make_durable().unwrap();
+        assert_eq!(history.bodies().get(1, 0).unwrap(), Some(body(0, 5_000).kept));
+        history.drop_bodies(vec![(1, 0)]).unwrap();
+        assert_eq!(records(&history), 0);
+    }
+
     // One body that nobody finishes would keep all others in its record on the disk.
     #[test]
     fn the_last_of_many_does_not_keep_the_rest() {

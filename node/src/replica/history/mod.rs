@@ -196,7 +196,7 @@ impl History {
         })
     }
 
-    /// Streams all durable records through a log index to another node.
+    /// Streams all records through the index of a snapshot to another node. Later bodies may be in memory only.
     pub fn export(&self, through: u64, to: &mut dyn Write) -> Result<(), HistoryError> {
         // Bodies can be deleted during the export. Export the `NEEDED` markers before the records: a record that
         // arrives without its marker would never be deleted by the receiver.
