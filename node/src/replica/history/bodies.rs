@@ -13,7 +13,7 @@ use cluster::durable::{Db, WriteBatch};
 use serde::{Deserialize, Serialize};
 use state::reply::{BodyToKeep, StoredContent};
 
-use super::recent::{BodyPlace, Dropped, RecentBodies, RecentRecord, Together};
+use super::recent::{BodyPlace, RecentBodies, RecentRecord, Together};
 use super::{BODIES, History, HistoryError, NEEDED};
 
 /// Most bytes of the bodies in one record, unless a single one is larger. This much is read to find one of them.
@@ -59,13 +59,13 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// The bodies of a record that are still needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Needed {
+pub(super) struct Needed {
     /// The number of the body that the lowest bit stands for.
     first: u32,
     /// Bodies in the record, needed or not.
     count: u32,
     /// A bit for each body: 1 while it is needed.
-    bits: u64,
+    pub(super) bits: u64,
 }
 
 /// Reads bodies one after the other. Those in the same record are fetched once.
@@ -120,7 +120,9 @@ impl History {
             let together: Together =
                 bodies.by_ref().take(count).map(|of| (of.n, of.kept)).collect();
             let last = together.last().map_or(first, |(n, _)| *n);
-            recent.insert((index, last), RecentRecord { first, together });
+            let count = last - first + 1;
+            let needed = Needed { first, count, bits: u64::MAX >> (RECORD_BODIES_MAX - count) };
+            recent.insert((index, last), RecentRecord { needed, together });
         }
     }
 
@@ -170,18 +172,10 @@ impl History {
         if dropped.is_empty() {
             return Ok(());
         }
-        let (stored_through, mut ended) = (lock(&self.bodies.stored_through), Vec::new());
-        let mut recent = lock(&self.bodies.recent);
-        dropped.retain(|place| match recent.drop_body(*place) {
-            Dropped::Elsewhere => true,
-            Dropped::Part => false,
-            Dropped::Record(place) => {
-                // After a replay, the store may have the record too.
-                ended.extend((place.0 <= *stored_through).then_some(place));
-                false
-            }
-        });
-        drop(recent);
+        let stored_through = lock(&self.bodies.stored_through);
+        let mut ended = lock(&self.bodies.recent).drop_bodies(&mut dropped);
+        // After a replay, the store may have these records too.
+        ended.retain(|(index, _)| *index <= *stored_through);
         for places in ended.chunks(DROPPED_AT_ONCE) {
             let mut batch = WriteBatch::default();
             for place in places {
@@ -221,18 +215,16 @@ impl History {
         (index, last): (u64, u32),
         needed: Needed,
     ) -> Result<(), HistoryError> {
-        let left = needed.bits.count_ones();
-        if left == 0 {
+        if needed.bits == 0 {
             remove_record(batch, (index, last));
             return Ok(());
         }
-        let few = left * WRITTEN_AGAIN_BELOW <= needed.count;
+        let few = needed.is_few();
         let record = if few { self.record::<Together>(BODIES, index, last)? } else { None };
         let mut needed = needed;
         if let Some((_, mut together)) = record {
-            together.retain(|(n, _)| needed.bits & needed.bit(*n) != 0);
+            needed.reduce(&mut together);
             batch.put(&key(BODIES, index, last), &codec::encode(&together));
-            needed.count = left;
         }
         batch.put(&key(NEEDED, index, last), &codec::encode(&needed));
         Ok(())
@@ -255,19 +247,27 @@ impl History {
 
 impl Needed {
     /// The bit of a body; 0 if the body is in another record.
-    fn bit(self, n: u32) -> u64 {
+    pub(super) fn bit(self, n: u32) -> u64 {
         n.checked_sub(self.first).and_then(|place| 1u64.checked_shl(place)).unwrap_or(0)
+    }
+
+    /// Returns true if the record is worth [reducing](Self::reduce).
+    pub(super) const fn is_few(self) -> bool {
+        self.bits.count_ones() * WRITTEN_AGAIN_BELOW <= self.count
+    }
+
+    /// Takes the bodies that are not needed out of the record.
+    pub(super) fn reduce(&mut self, together: &mut Together) {
+        together.retain(|(n, _)| self.bits & self.bit(*n) != 0);
+        together.shrink_to_fit();
+        self.count = self.bits.count_ones();
     }
 }
 
 fn record_batch((index, last): BodyPlace, record: &RecentRecord) -> WriteBatch {
-    let mut needed = Needed { first: record.first, count: 0, bits: 0 };
-    for (n, _) in &record.together {
-        needed = Needed { count: needed.count + 1, bits: needed.bits | needed.bit(*n), ..needed };
-    }
     let mut batch = WriteBatch::default();
     batch.insert(key(BODIES, index, last), codec::encode(&record.together));
-    batch.insert(key(NEEDED, index, last), codec::encode(&needed));
+    batch.insert(key(NEEDED, index, last), codec::encode(&record.needed));
     batch
 }
 

@@ -2,9 +2,11 @@
 //!
 //! Their log entries are durable, and a replay makes them again. Workers read them here, and they go to the store in large batches.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use state::reply::StoredContent;
+
+use super::bodies::Needed;
 
 /// The bodies of a record, by number.
 pub(super) type Together = Vec<(u32, StoredContent)>;
@@ -14,9 +16,7 @@ pub(super) type BodyPlace = (u64, u32);
 /// A record in memory.
 #[derive(Debug)]
 pub(super) struct RecentRecord {
-    /// The number of its first body, needed or not.
-    pub(super) first: u32,
-    /// The bodies that are needed.
+    pub(super) needed: Needed,
     pub(super) together: Together,
 }
 
@@ -31,16 +31,6 @@ impl RecentRecord {
 pub(super) struct RecentBodies {
     records: BTreeMap<BodyPlace, RecentRecord>,
     bytes: usize,
-}
-
-/// The result of dropping a body.
-pub(super) enum Dropped {
-    /// Its record is not in memory.
-    Elsewhere,
-    /// Other bodies of its record are needed.
-    Part,
-    /// It was the last one of the record with this place.
-    Record(BodyPlace),
 }
 
 fn size((_, body): &(u32, StoredContent)) -> usize {
@@ -76,21 +66,30 @@ impl RecentBodies {
         record.together.iter().find(|(number, _)| *number == n).map(|(_, body)| body)
     }
 
-    pub(super) fn drop_body(&mut self, (index, n): BodyPlace) -> Dropped {
-        let found = self.records.range_mut((index, n)..=(index, u32::MAX)).next();
-        let Some((&place, record)) = found.filter(|(_, record)| record.first <= n) else {
-            return Dropped::Elsewhere;
-        };
-        if let Some(at) = record.together.iter().position(|(number, _)| *number == n) {
-            self.bytes -= size(&record.together.remove(at));
+    /// Drops those of some bodies that are in memory, by the rules of the store, and leaves the others in the list. Returns the
+    /// records that are gone.
+    pub(super) fn drop_bodies(&mut self, dropped: &mut Vec<BodyPlace>) -> Vec<BodyPlace> {
+        let mut changed = BTreeSet::new();
+        dropped.retain(|&(index, n)| {
+            let found = self.records.range_mut((index, n)..=(index, u32::MAX)).next();
+            let found = found.filter(|(_, record)| record.needed.bit(n) != 0);
+            let Some((place, record)) = found else { return true };
+            record.needed.bits &= !record.needed.bit(n);
+            changed.insert(*place);
+            false
+        });
+        let mut gone = Vec::new();
+        for place in changed {
+            let Some(record) = self.records.get_mut(&place) else { continue };
+            if record.needed.bits == 0 {
+                self.remove(place);
+                gone.push(place);
+            } else if record.needed.is_few() {
+                self.bytes -= record.bytes();
+                record.needed.reduce(&mut record.together);
+                self.bytes += record.bytes();
+            }
         }
-        if record.together.len() < record.together.capacity() / 4 {
-            record.together.shrink_to_fit();
-        }
-        if !record.together.is_empty() {
-            return Dropped::Part;
-        }
-        self.records.remove(&place);
-        Dropped::Record(place)
+        gone
     }
 }
