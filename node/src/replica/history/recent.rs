@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cluster::codec;
 use state::reply::StoredContent;
 
 use super::bodies::Needed;
@@ -34,7 +35,10 @@ pub(super) struct RecentBodies {
 }
 
 fn size((_, body): &(u32, StoredContent)) -> usize {
-    size_of::<(u32, StoredContent)>() + body.len()
+    // The length of facts is a flat rate.
+    let bytes =
+        if matches!(body, StoredContent::Facts(_)) { codec::size(body) } else { body.len() };
+    size_of::<(u32, StoredContent)>() + bytes
 }
 
 impl RecentBodies {
