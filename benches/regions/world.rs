@@ -17,6 +17,8 @@ use crate::probe::{Change, Probe};
 pub(crate) const PLACES: usize = 4;
 /// Connections of the marketplaces of one region.
 const CONNECTIONS: usize = 64;
+/// Fewer than a node takes by default.
+const CONNECTIONS_MAX: usize = 4_000;
 /// The duration of the steady load in seconds.
 const STEADY_S: usize = 10;
 /// How long commits of the other regions are measured without load.
@@ -157,8 +159,8 @@ impl<'a> Regions<'a> {
         self.lead(2).await?;
         let a_second = usize::try_from(per_second)?;
         // Each connection waits for a commit. With fewer connections, a slow second would delay all that follow.
-        let plan =
-            LoadPlan { connections: CONNECTIONS.max(a_second), per_second: Some(per_second) };
+        let connections = a_second.clamp(CONNECTIONS, CONNECTIONS_MAX);
+        let plan = LoadPlan { connections, per_second: Some(per_second) };
         // Warm up first: the connections between the nodes are new to this leader, and slow at first.
         self.send(2, a_second * 3, plan).await?;
         let report = self.send(2, a_second * STEADY_S, plan).await?;
