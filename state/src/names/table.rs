@@ -14,8 +14,8 @@ use super::{Listed, NamedSku};
 use crate::buckets::{BUCKETS, bucket_of_hash, hash_of};
 use crate::{Id, PackedMap};
 
-/// Groups of a bucket. With two million ids, a search passes those of one group: 15.
-const GROUPS: usize = 32;
+/// Groups of a bucket. With two million ids, a search passes those of one group: 30.
+const GROUPS: usize = 16;
 
 /// Ids of channels, with their SKUs.
 #[derive(Clone)]

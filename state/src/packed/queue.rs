@@ -45,9 +45,9 @@ impl<T> PackedQueue<T> {
 
 impl<T: Serialize + DeserializeOwned> PackedQueue<T> {
     pub(crate) fn push_back(&mut self, value: &T) {
-        // Grow by an eighth at a time: a vector that doubles is a third empty.
+        // Grow in small steps: a vector that doubles is a third empty.
         if self.bytes.capacity() - self.bytes.len() < VALUE_BYTES {
-            self.bytes.reserve_exact(self.bytes.len() / 8 + VALUE_BYTES);
+            self.bytes.reserve_exact(self.bytes.len() / 32 + VALUE_BYTES);
         }
         append_part(&mut self.bytes, |to| zeros::append(to, value));
         self.len += 1;
