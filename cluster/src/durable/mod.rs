@@ -574,7 +574,9 @@ pub fn sync_dir(dir: &Path) -> io::Result<()> {
 /// go on would be to report data as stored that is not there. Data that was durable before is untouched, and the node
 /// reads it when it starts again.
 pub fn halt(what: &str, error: &dyn std::error::Error) -> ! {
-    eprintln!("stockraft stops: {what}: {error}");
+    use std::io::Write as _;
+    // `eprintln!` would panic if nobody reads, and a test harness would swallow its line.
+    let _ = writeln!(io::stderr(), "stockraft stops: {what}: {error}");
     std::process::exit(HALT_EXIT_CODE)
 }
 

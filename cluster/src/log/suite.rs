@@ -2,13 +2,13 @@
 //! because openraft's types do not leave this crate.
 
 use std::io::{Read, Write};
-use std::sync::{Arc, RwLock};
+use std::sync::{Arc, Mutex, RwLock};
 
 use openraft::testing::log::{StoreBuilder, Suite};
 use tempfile::TempDir;
 use tokio::sync::watch;
 
-use super::RaftLog;
+use super::{Closed, RaftLog};
 use crate::machine::adapter::RaftAdapter;
 use crate::machine::files::Files;
 use crate::machine::{CommittedCommand, Halt, Snapshot, SnapshotTransfer, StateMachine, Swap};
@@ -52,21 +52,24 @@ impl SnapshotTransfer for Nothing {
 
 struct SuiteBuilder {
     has_files: bool,
+    /// A log's thread that still purges would end the process if the suite removed its directory.
+    opened: Arc<Mutex<Vec<(Closed, TempDir)>>>,
 }
 
-impl StoreBuilder<TypeConfig, RaftLog, RaftAdapter, TempDir> for SuiteBuilder {
+impl StoreBuilder<TypeConfig, RaftLog, RaftAdapter> for SuiteBuilder {
     async fn build(
         &self,
-    ) -> Result<(TempDir, RaftLog, RaftAdapter), openraft::StorageError<TypeConfig>> {
+    ) -> Result<((), RaftLog, RaftAdapter), openraft::StorageError<TypeConfig>> {
         let dir = tempfile::tempdir().unwrap();
-        let (log, _) = RaftLog::open(&dir.path().join("log"), 1).unwrap();
+        let (log, closed) = RaftLog::open(&dir.path().join("log"), 1).unwrap();
         if self.has_files {
             log.mover().run().await.unwrap();
         }
         let files = Arc::new(Files::open(&dir.path().join("snapshots")).unwrap());
         let (progress, _) = watch::channel(crate::machine::adapter::AppliedProgress::default());
         let adapter = RaftAdapter::new(Arc::new(RwLock::new(Nothing)), files, progress);
-        Ok((dir, log, adapter))
+        self.opened.lock().unwrap().push((closed, dir));
+        Ok(((), log, adapter))
     }
 }
 
@@ -75,7 +78,12 @@ impl StoreBuilder<TypeConfig, RaftLog, RaftAdapter, TempDir> for SuiteBuilder {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_suite_of_openraft_passes() {
     for has_files in [false, true] {
-        Suite::test_all(SuiteBuilder { has_files }).await.unwrap();
+        let opened = Arc::default();
+        Suite::test_all(SuiteBuilder { has_files, opened: Arc::clone(&opened) }).await.unwrap();
+        let opened = std::mem::take(&mut *opened.lock().unwrap());
+        for (closed, _dir) in opened {
+            closed.wait().await;
+        }
     }
 }
 
