@@ -242,6 +242,23 @@ fn a_batch_of_many_segments_is_written() {
     assert!(db.blobs_empty());
 }
 
+// A writer that counted on a snapshot's unfinished sync would write twice what is safe without one.
+#[test]
+fn only_a_finished_sync_lets_a_writer_go_on() {
+    let dir = tempfile::tempdir().unwrap();
+    let [data, away] = ["data", "away"].map(|name| dir.path().join(name));
+    let db = open(&dir);
+    put(&db, KEY, &noise(100_000));
+    // Without its directory, a sync fails at its last step. That stands for one that still runs.
+    std::fs::rename(&data, &away).unwrap();
+    db.make_durable().unwrap_err();
+    db.catch_up().unwrap_err();
+    std::fs::rename(&away, &data).unwrap();
+    db.catch_up().unwrap();
+    std::fs::rename(&data, &away).unwrap();
+    db.catch_up().unwrap();
+}
+
 // Two processes in one directory would overwrite each other's pages.
 #[test]
 fn a_directory_in_use_is_refused_by_name() {

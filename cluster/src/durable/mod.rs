@@ -186,8 +186,10 @@ struct DbInner {
     file: File,
     /// When the directory last changed. It must be synced again after a change.
     dir_changed: Mutex<Option<SystemTime>>,
-    /// Bytes written and removed since the last sync. Sled writes up to seven times as many to the disk.
-    unsynced: AtomicUsize,
+    /// Bytes written and removed so far. Sled writes up to seven times as many to the disk.
+    written: AtomicUsize,
+    /// Those of them that a finished sync covers. A sync that another thread has only begun protects nothing.
+    synced: AtomicUsize,
     /// Receives the duration of each sync.
     on_sync: OnceLock<SyncObserver>,
     /// Holds the lock on the directory. The field is last, so that it is released last.
@@ -213,7 +215,8 @@ impl Db {
             dir: dir.to_owned(),
             file,
             dir_changed: Mutex::new(None),
-            unsynced: AtomicUsize::new(0),
+            written: AtomicUsize::new(0),
+            synced: AtomicUsize::new(0),
             on_sync: OnceLock::new(),
             _lock: lock,
         })))
@@ -235,7 +238,7 @@ impl Db {
             bytes += self.change(&mut rows, &key, value.as_deref())?;
         }
         self.apply(rows)?;
-        self.0.unsynced.fetch_add(bytes, Ordering::Relaxed);
+        self.0.written.fetch_add(bytes, Ordering::Release);
         Ok(())
     }
 
@@ -260,7 +263,7 @@ impl Db {
                 written.map_err(&failed)?;
             }
         }
-        self.0.unsynced.fetch_add(bytes, Ordering::Relaxed);
+        self.0.written.fetch_add(bytes, Ordering::Release);
         Ok(())
     }
 
@@ -268,7 +271,9 @@ impl Db {
     /// destroy even data that was durable before.
     pub fn catch_up(&self) -> Result<(), DbError> {
         let most = self.0.records.segment_bytes() / UNSYNCED_PER_SEGMENT;
-        if self.0.unsynced.load(Ordering::Relaxed) > most { self.make_durable() } else { Ok(()) }
+        let [synced, written] =
+            [&self.0.synced, &self.0.written].map(|of| of.load(Ordering::Acquire));
+        if written - synced > most { self.make_durable() } else { Ok(()) }
     }
 
     /// Returns once everything written before the call survives a power loss.
@@ -280,16 +285,17 @@ impl Db {
     }
 
     fn sync(&self) -> Result<(), DbError> {
-        self.0.unsynced.store(0, Ordering::Relaxed);
+        let written = self.0.written.load(Ordering::Acquire);
         #[allow(clippy::disallowed_methods, reason = "this is the function that does it right")]
         self.0.tree.flush().map_err(self.failed("cannot flush"))?;
         sync_data(&self.0.file)
             .map_err(|source| DbError::io("cannot sync", &self.0.dir, source))?;
-        if cfg!(debug_assertions) && SKIPS_FDATASYNC.load(Ordering::SeqCst) {
-            return Ok(());
+        if !(cfg!(debug_assertions) && SKIPS_FDATASYNC.load(Ordering::SeqCst)) {
+            self.sync_dir_if_changed()
+                .map_err(|source| DbError::io("cannot sync the directory", &self.0.dir, source))?;
         }
-        self.sync_dir_if_changed()
-            .map_err(|source| DbError::io("cannot sync the directory", &self.0.dir, source))
+        self.0.synced.fetch_max(written, Ordering::Release);
+        Ok(())
     }
 
     /// Reads the whole value under `key`, and checks its chunk count and its checksum.
