@@ -13,7 +13,7 @@ use state::escrow::events::{QuotaEvent, QuotaEventKind, QuotaReservation};
 use state::escrow::{Holder, QuotaGrant, Size};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, HOUR_MS, LEVEL_MAX, MINUTE_MS, QUANTITY_MAX, SECOND_MS};
-use state::order::Removal;
+use state::order::{LineImage, Removal};
 use state::origin::{Lane, Origin};
 use state::policy::{Buffer, Each, Preorders, Weights};
 use state::reservation::ReservedLine;
@@ -80,7 +80,8 @@ fn pause(taste: Taste) -> BoxedStrategy<Millis> {
 
 fn fact(taste: Taste) -> BoxedStrategy<Fact> {
     let sku = prop_oneof![5 => name(taste, &SKUS).prop_map(Some), 1 => Just(None)];
-    let removal = select(vec![Removal::Cancelled, Removal::Returned, Removal::NoRestock]);
+    let removal =
+        select(vec![Removal::Cancelled, Removal::Returned, Removal::NoRestock, Removal::Fulfilled]);
     // A line keeps its SKU for good. Its number decides which, unless the payload names none.
     let parts = (
         name(taste, &["1", "2", "3"]),
@@ -89,7 +90,7 @@ fn fact(taste: Taste) -> BoxedStrategy<Fact> {
         units(taste),
         sku,
         removal,
-        0..11u8,
+        0..13u8,
     );
     let others = parts.prop_map(|(order, line, version, quantity, sku, removal, which)| {
         let sku = sku.as_deref();
@@ -100,7 +101,16 @@ fn fact(taste: Taste) -> BoxedStrategy<Fact> {
                 let id = format!("{line} {quantity} {removal:?}");
                 super::refund(&order, version, (&id, &line, sku), quantity, removal)
             }
-            _ => super::image(&order, version, &[(&line, sku, quantity), ("9", sku, 1)]),
+            3 | 4 => super::image(&order, version, &[(&line, sku, quantity), ("9", sku, 1)]),
+            // Half of the line is shipped, or all of it and half is back.
+            _ => {
+                let (fulfilled, returned) =
+                    if which == 11 { (quantity / 2, 0) } else { (quantity, quantity / 2) };
+                let sku = sku.map(Into::into);
+                let line =
+                    LineImage { id: line, sku, quantity, fulfilled, returned, listing: None };
+                super::image_of(&order, version, which == 12, vec![line])
+            }
         }
     });
     prop_oneof![4 => others, 1 => catalogue()].boxed()
