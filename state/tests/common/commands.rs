@@ -499,9 +499,15 @@ fn command(taste: Taste) -> BoxedStrategy<Command> {
     .boxed()
 }
 
-/// Commands with the pauses before them.
+/// Commands with the pauses before them. The first receives most SKUs: without stock, nearly all holds would be refused.
 pub fn commands(taste: Taste, most: usize) -> impl Strategy<Value = Vec<(Millis, Command)>> {
-    proptest::collection::vec((pause(taste), command(taste)), 1..most)
+    let stocked = proptest::sample::subsequence(SKUS.to_vec(), 1..=SKUS.len());
+    let later = proptest::collection::vec((pause(taste), command(taste)), 1..most);
+    (stocked, 1..40i64, later).prop_map(|(stocked, units, later)| {
+        let receipt = |sku| super::request(sku, MovementKind::Receipt, sku, units);
+        let opening = super::movements(stocked.into_iter().map(receipt).collect());
+        [(0, opening)].into_iter().chain(later).collect()
+    })
 }
 
 /// A node with channels, ready for random commands.
