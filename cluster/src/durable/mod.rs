@@ -18,7 +18,7 @@ use std::fmt::{self, Write as _};
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -187,9 +187,9 @@ struct DbInner {
     /// When the directory last changed. It must be synced again after a change.
     dir_changed: Mutex<Option<SystemTime>>,
     /// Bytes written and removed so far. Sled writes up to seven times as many to the disk.
-    written: AtomicUsize,
+    written: AtomicU64,
     /// Those of them that a finished sync covers. A sync that another thread has only begun protects nothing.
-    synced: AtomicUsize,
+    synced: AtomicU64,
     /// Receives the duration of each sync.
     on_sync: OnceLock<SyncObserver>,
     /// Holds the lock on the directory. The field is last, so that it is released last.
@@ -215,8 +215,8 @@ impl Db {
             dir: dir.to_owned(),
             file,
             dir_changed: Mutex::new(None),
-            written: AtomicUsize::new(0),
-            synced: AtomicUsize::new(0),
+            written: AtomicU64::new(0),
+            synced: AtomicU64::new(0),
             on_sync: OnceLock::new(),
             _lock: lock,
         })))
@@ -238,7 +238,7 @@ impl Db {
             bytes += self.change(&mut rows, &key, value.as_deref())?;
         }
         self.apply(rows)?;
-        self.0.written.fetch_add(bytes, Ordering::Release);
+        self.0.written.fetch_add(wide(bytes), Ordering::Release);
         Ok(())
     }
 
@@ -263,14 +263,14 @@ impl Db {
                 written.map_err(&failed)?;
             }
         }
-        self.0.written.fetch_add(bytes, Ordering::Release);
+        self.0.written.fetch_add(wide(bytes), Ordering::Release);
         Ok(())
     }
 
     /// Syncs the database if too much was written and removed since the last sync. Otherwise a power loss could
     /// destroy even data that was durable before.
     pub fn catch_up(&self) -> Result<(), DbError> {
-        let most = self.0.records.segment_bytes() / UNSYNCED_PER_SEGMENT;
+        let most = wide(self.0.records.segment_bytes() / UNSYNCED_PER_SEGMENT);
         let [synced, written] =
             [&self.0.synced, &self.0.written].map(|of| of.load(Ordering::Acquire));
         if written - synced > most { self.make_durable() } else { Ok(()) }
@@ -591,6 +591,10 @@ pub const HALT_EXIT_CODE: i32 = 74;
 
 /// Set by the test that cuts the power, which must then fail. Release builds ignore it.
 static SKIPS_FDATASYNC: AtomicBool = AtomicBool::new(false);
+
+fn wide(number: usize) -> u64 {
+    u64::try_from(number).unwrap_or(u64::MAX)
+}
 
 /// Plants a bug in builds with debug assertions: from now on [`Db::make_durable`] flushes but does not sync.
 pub fn plant_skip_fdatasync() {

@@ -23,7 +23,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use super::{DbError, KeyValue, WriteBatch, create_dir, sync_data, sync_dir};
+use super::{DbError, KeyValue, WriteBatch, create_dir, sync_data, sync_dir, wide};
 
 /// The name of a file ends with this. Another layout needs another ending.
 const ENDING: &str = ".frames";
@@ -364,10 +364,6 @@ fn numbers(dir: &Path) -> io::Result<Vec<u64>> {
         numbers.extend(number);
     }
     Ok(numbers)
-}
-
-fn wide(number: usize) -> u64 {
-    u64::try_from(number).unwrap_or(u64::MAX)
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
