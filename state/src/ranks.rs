@@ -10,7 +10,7 @@ use crate::buckets::make_room;
 
 /// A chunk with so many members is split.
 const CHUNK_MEMBERS_MAX: usize = 240;
-// Counts, and their sum, fit into a byte.
+// A chunk stores and adds the sizes of its sets as `u8`.
 const _: () = assert!(CHUNK_MEMBERS_MAX < 256);
 
 /// One member of one set.
@@ -25,16 +25,16 @@ pub(crate) struct Member {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RankIndex(BTreeMap<Member, Chunk>);
 
-/// Members in ascending order.
+/// Members in ascending order, with each set stored once.
 #[derive(Clone, Debug, Default)]
 struct Chunk {
     sets: Vec<u64>,
-    /// How many of the ranks belong to each set.
+    /// The number of ranks in each set.
     counts: Vec<u8>,
     ranks: Vec<u64>,
 }
 
-/// Where a set is in a chunk, or would be.
+/// The position of a set in a chunk. For a missing set, it is the position at which to insert it.
 struct SetPlace {
     index: usize,
     ranks: Range<usize>,
@@ -183,7 +183,7 @@ mod tests {
             let mut index: RankIndex = first.iter().copied().collect();
             let mut wanted: BTreeSet<Member> = first.into_iter().collect();
             for (Member { set, rank }, count, adds) in steps {
-                // Half of the steps begin with the set, so that a removal can end a small one.
+                // Half of the steps begin at rank 0, so that removals can empty a small set.
                 let rank = if count % 2 == 0 { 0 } else { rank };
                 for member in (rank..rank + count).map(|rank| Member { set, rank }) {
                     if adds {

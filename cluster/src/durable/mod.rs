@@ -188,7 +188,7 @@ struct DbInner {
     dir_changed: Mutex<Option<SystemTime>>,
     /// Bytes written and removed so far. Sled writes up to seven times as many to the disk.
     written: AtomicU64,
-    /// Those of them that a finished sync covers. A sync that another thread has only begun protects nothing.
+    /// The part of `written` that is durable. It rises when a sync ends, not when it begins.
     synced: AtomicU64,
     /// Receives the duration of each sync.
     on_sync: OnceLock<SyncObserver>,

@@ -499,7 +499,7 @@ fn command(taste: Taste) -> BoxedStrategy<Command> {
     .boxed()
 }
 
-/// Commands with the pauses before them. The first receives most SKUs: without stock, nearly all holds would be refused.
+/// Commands with the pauses before them. The first books opening stock, without which nearly all holds are refused.
 pub fn commands(taste: Taste, most: usize) -> impl Strategy<Value = Vec<(Millis, Command)>> {
     let stocked = proptest::sample::subsequence(SKUS.to_vec(), 1..=SKUS.len());
     let later = proptest::collection::vec((pause(taste), command(taste)), 1..most);
