@@ -1,4 +1,4 @@
-//! Stores records in append-only files, for data that are removed in the order in which they came. Each record is written once,
+//! Stores records in append-only files, for data that are removed in the order in which they came. Each byte is written once,
 //! where sled writes it four to seven times. All keys are in memory.
 //!
 //! A file is a sequence of frames, and a frame is one batch. Numbers are little-endian.
@@ -10,8 +10,6 @@
 //!
 //! `synced` is the number of the file's bytes that were durable when the frame was written. It tells damage from a write that a
 //! power loss has cut off: a frame that cannot be read is damaged if a later frame says that it was durable.
-//!
-//! The newest file may end with zeros, which later frames replace. A sync of a file that has not grown takes half the time.
 //!
 //! A file is removed once it is the oldest and none of its values is current.
 
@@ -31,9 +29,6 @@ const HEAD_BYTES: usize = 24;
 /// A file is full when it has a quarter of the current bytes, within these bounds. So little room is wasted.
 const FILE_BYTES_MIN: u64 = 256 << 10;
 const FILE_BYTES_MAX: u64 = 32 << 20;
-/// The zeros that are written at once, after a frame that is much shorter.
-static ZEROS: [u8; 128 << 10] = [0; 128 << 10];
-const SHORT_FRAME_BYTES: usize = 32 << 10;
 
 /// The files in a directory. One thread writes at a time, and any number may read meanwhile.
 #[derive(Debug)]
@@ -64,10 +59,7 @@ struct ValuePlace {
 struct NewestFile {
     file: File,
     number: u64,
-    /// The end of its frames.
     end: u64,
-    /// The end of its zeros.
-    filled: u64,
     synced: u64,
 }
 
@@ -106,7 +98,7 @@ impl Journal {
         let end = wide(end);
         file.set_len(end).and_then(|()| file.sync_all()).map_err(failed)?;
         sync_dir(dir).map_err(failed)?;
-        let newest = NewestFile { file, number: last, end, filled: end, synced: end };
+        let newest = NewestFile { file, number: last, end, synced: end };
         Ok(Self { dir: dir.to_owned(), lasting, index: index.into(), newest: newest.into() })
     }
 
@@ -124,17 +116,17 @@ impl Journal {
         let mut newest = lock(&self.newest);
         let current: u64 = lock(&self.index).current.values().sum();
         if newest.end >= (current / 4).clamp(FILE_BYTES_MIN, FILE_BYTES_MAX) {
-            newest.file.set_len(newest.end).and_then(|()| newest.sync()).map_err(failed)?;
+            newest.sync().map_err(failed)?;
             *newest = NewestFile::create(&self.dir, newest.number + 1).map_err(failed)?;
             lock(&self.index).current.insert(newest.number, 0);
             self.repeat_lasting(&mut batch)?;
         }
         let frame = frame(&batch, newest.end, newest.synced)?;
-        let offset = newest.end;
-        newest.append(&frame).map_err(failed)?;
+        newest.file.write_all_at(&frame, newest.end).map_err(failed)?;
         let body = frame.get(HEAD_BYTES..).unwrap_or_default();
-        let changes = changes(body, newest.number, offset + wide(HEAD_BYTES));
+        let changes = changes(body, newest.number, newest.end + wide(HEAD_BYTES));
         lock(&self.index).apply(changes.unwrap_or_default());
+        newest.end += wide(frame.len());
         Ok(())
     }
 
@@ -194,8 +186,7 @@ impl Drop for Journal {
     fn drop(&mut self) {
         let newest = lock(&self.newest);
         if let Ok(frame) = frame(&WriteBatch::default(), newest.end, newest.synced) {
-            let written = newest.file.write_all_at(&frame, newest.end);
-            let _ = written.and_then(|()| newest.file.set_len(newest.end + wide(frame.len())));
+            let _ = newest.file.write_all_at(&frame, newest.end);
         }
     }
 }
@@ -204,20 +195,7 @@ impl NewestFile {
     fn create(dir: &Path, number: u64) -> io::Result<Self> {
         let file = File::create_new(dir.join(name(number)))?;
         sync_dir(dir)?;
-        Ok(Self { file, number, end: 0, filled: 0, synced: 0 })
-    }
-
-    fn append(&mut self, frame: &[u8]) -> io::Result<()> {
-        self.file.write_all_at(frame, self.end)?;
-        self.end += wide(frame.len());
-        // A full disk may still have room for frames.
-        if self.end > self.filled
-            && frame.len() < SHORT_FRAME_BYTES
-            && self.file.write_all_at(&ZEROS, self.end).is_ok()
-        {
-            self.filled = self.end + wide(ZEROS.len());
-        }
-        Ok(())
+        Ok(Self { file, number, end: 0, synced: 0 })
     }
 
     fn sync(&mut self) -> io::Result<()> {
@@ -334,8 +312,7 @@ fn changes(body: &[u8], file: u64, offset: u64) -> Option<Vec<Change>> {
 
 /// Returns true if a later frame says that the byte at this offset was durable.
 fn was_durable(bytes: &[u8], offset: usize) -> bool {
-    let last = bytes.iter().rposition(|byte| *byte != 0).unwrap_or(0);
-    let mut later = (offset + 1..last).filter_map(|at| FrameHead::at(bytes, at));
+    let mut later = (offset + 1..bytes.len()).filter_map(|at| FrameHead::at(bytes, at));
     later.any(|head| head.synced > wide(offset))
 }
 

@@ -16,22 +16,18 @@ fn all(journal: &Journal) -> Vec<KeyValue> {
     std::iter::successors(first, next).collect()
 }
 
-/// The bytes of a file with two durable records and two that are not, as a kill leaves them. Also returns how many are durable.
+/// The bytes of a file with two durable records and two that are not, as a kill leaves it. Also returns how many are durable.
 fn written(dir: &Path) -> (Vec<u8>, usize) {
     let journal = Journal::create(dir, LASTING).unwrap();
     for key in [b"a", b"b"] {
         put(&journal, key, b"durable");
         journal.make_durable().unwrap();
     }
-    let end = || usize::try_from(lock(&journal.newest).end).unwrap();
-    let durable = end();
+    let durable = fs::read(dir.join(name(0))).unwrap().len();
     for key in [b"c", b"d"] {
         put(&journal, key, b"written");
     }
-    let mut bytes = fs::read(dir.join(name(0))).unwrap();
-    let zeros = bytes.split_off(end());
-    assert!(!zeros.is_empty() && zeros.iter().all(|byte| *byte == 0));
-    (bytes, durable)
+    (fs::read(dir.join(name(0))).unwrap(), durable)
 }
 
 fn reopened(dir: &Path, bytes: &[u8]) -> Result<Journal, DbError> {
@@ -111,18 +107,6 @@ fn old_files_go_and_lasting_keys_stay() {
     assert!(refusal().contains("cannot be read from byte"), "{}", refusal());
     fs::remove_file(second).unwrap();
     assert!(refusal().contains("is missing"), "{}", refusal());
-}
-
-// Zeros at the end of an older file would pass for damage.
-#[test]
-fn only_the_newest_file_ends_with_zeros() {
-    let home = tempfile::tempdir().unwrap();
-    let dir = home.path().join("a");
-    let journal = Journal::create(&dir, LASTING).unwrap();
-    (0..40_u8).for_each(|n| put(&journal, &[n], &[n; 10_000]));
-    std::mem::forget(journal);
-    assert_eq!(numbers(&dir).unwrap().len(), 2);
-    assert_eq!(all(&Journal::open(&dir, LASTING).unwrap()).len(), 40);
 }
 
 // Every later release must read these bytes.
