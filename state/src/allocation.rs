@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use crate::channel::Channel;
 use crate::data::Data;
-use crate::ledger::Level;
+use crate::ledger::{Level, LevelUnits};
 use crate::listing::{Listing, ListingKey};
 pub use crate::policy::{Mode, Policy, policy_of};
 use crate::shares::portion;
@@ -125,8 +125,8 @@ impl Data {
         self.scarcest(sku, |part| self.available_part(part, location))
     }
 
-    fn available_part(&self, part: &str, location: &str) -> i64 {
-        self.level(part, location).map_or(0, |level| level.available())
+    pub(crate) fn available_part(&self, part: &str, location: &str) -> i64 {
+        self.units(part, location).map_or(0, LevelUnits::available)
     }
 
     /// The units of a SKU that a channel may sell from some locations: the available ones, and pre-orders.
@@ -187,9 +187,13 @@ impl Data {
         self.stock.get(sku)?.levels.get(location)
     }
 
+    fn units(&self, sku: &str, location: &str) -> Option<LevelUnits> {
+        self.stock.get(sku)?.levels.head(location)
+    }
+
     /// Units of a SKU on hand at a location, sold or not; 0 for a kit.
     pub(crate) fn on_hand(&self, sku: &str, location: &str) -> i64 {
-        self.level(sku, location).map_or(0, |level| level.on_hand)
+        self.units(sku, location).map_or(0, |units| units.on_hand)
     }
 
     /// Returns true if a channel shows the stock on hand, as an ERP does.

@@ -4,7 +4,7 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use crate::ledger::{Booker, BookingRefusal, Movement, MovementKind, Stock};
+use crate::ledger::{Booker, BookingRefusal, Level, Movement, MovementKind, Stock};
 use crate::listing::{Listing, ListingKey, Place, Stale};
 use crate::machine::{State, Work};
 use crate::notices::SkuBefore;
@@ -82,37 +82,41 @@ impl<'a> Booking<'a> {
         let Booking { kind, location, .. } = *self;
         let stamp = work.stamp;
         let reference = self.reference.as_deref();
-        let arrived = stock.book(kind, quantity, location, self.to_location, reference)?;
-        let previous = core::mem::replace(&mut stock.newest, stamp.index);
-        let mut level = stock.levels.entry(location);
-        if kind.changes_on_hand() {
-            level.counted = stamp.index;
-        }
-        if let Some((compared, sign)) = level.compared.as_mut().zip(kind.on_hand_sign())
-            && self.channel != Some(&compared.channel)
-            && !work.is_sale_in_erp
-        {
-            compared.note_other(self.occurred.unwrap_or(stamp.now), sign * quantity);
-        }
-        Ok(Movement {
-            time: stamp.now,
-            kind,
-            sku: sku.into(),
-            quantity,
-            location: location.into(),
-            to_location: self.to_location.map(Into::into),
-            channel: self.channel.map(Into::into),
-            cause: self.cause.into(),
-            reference: self.reference.clone(),
-            reason: self.reason.map(Into::into),
-            occurred: self.occurred,
-            on_hand: level.on_hand,
-            available: level.available(),
-            previous,
-            kit: (!self.parts.is_empty()).then(|| (self.sku.to_string(), self.quantity)),
-            arrived,
-            booked_by,
-        })
+        let previous = stock.newest;
+        let line = |level: &mut Level, arrived| {
+            if kind.changes_on_hand() {
+                level.counted = stamp.index;
+            }
+            if let Some((compared, sign)) = level.compared.as_mut().zip(kind.on_hand_sign())
+                && self.channel != Some(&compared.channel)
+                && !work.is_sale_in_erp
+            {
+                compared.note_other(self.occurred.unwrap_or(stamp.now), sign * quantity);
+            }
+            Movement {
+                time: stamp.now,
+                kind,
+                sku: sku.into(),
+                quantity,
+                location: location.into(),
+                to_location: self.to_location.map(Into::into),
+                channel: self.channel.map(Into::into),
+                cause: self.cause.into(),
+                reference: self.reference.clone(),
+                reason: self.reason.map(Into::into),
+                occurred: self.occurred,
+                on_hand: level.on_hand,
+                available: level.available(),
+                previous,
+                kit: (!self.parts.is_empty()).then(|| (self.sku.to_string(), self.quantity)),
+                arrived,
+                booked_by,
+            }
+        };
+        let movement =
+            stock.book_then(kind, quantity, (location, self.to_location), reference, line)?;
+        stock.newest = stamp.index;
+        Ok(movement)
     }
 
     /// Adds one of its lines to the results of the command.
@@ -201,6 +205,9 @@ impl State {
         let Some(stock) = self.data.stock.get(sku).filter(|_| self.uses(Feature::Erp)) else {
             return;
         };
+        if stock.units().all(|units| units.committed >= 0) {
+            return;
+        }
         let short = stock.levels.iter().filter(|(_, level)| level.committed < 0);
         for (location, quantity) in short.map(|(at, of)| (at, -of.committed)).collect::<Vec<_>>() {
             let booking = Booking {
@@ -278,15 +285,28 @@ impl State {
         };
         let shows_on_hand = known.definition.shows_on_hand();
         let moved = self.moved_by(channel, booking);
-        for (place, units) in moved.iter().filter(|_| !shows_on_hand) {
-            if sign * units < 0 && self.is_in_doubt(booking, place, &moved) {
-                self.note_maybe_sold(place, units.abs(), booking.occurred);
-            } else {
-                self.note_own_move(place, sign * units, booking.occurred);
+        let paced = paced(booking, &moved).filter(|_| booking.kind == MovementKind::Sale);
+        let now = self.data.now;
+        for (place, units) in &moved {
+            let (units, is_paced) = (sign * units, paced == Some(place));
+            if shows_on_hand && !is_paced {
+                continue;
             }
-        }
-        if booking.kind == MovementKind::Sale {
-            self.note_pace(booking, &moved, u64::saturating_add);
+            let is_in_doubt = units < 0 && self.is_in_doubt(booking, place, &moved);
+            // One change for both, because each unpacks the listing and packs it again.
+            let rest = self.change_listing(place, |listing| {
+                if is_paced {
+                    listing.pace.sold = listing.pace.sold.saturating_add(sold(booking));
+                }
+                match (shows_on_hand, is_in_doubt) {
+                    (true, _) => None,
+                    (false, true) => Some(-listing.maybe_sold(-units, now)),
+                    (false, false) => Some(listing.moved(units, now)),
+                }
+            });
+            if let Some(rest) = rest.flatten() {
+                self.note_explained(place, units, rest, booking.occurred);
+            }
         }
     }
 
@@ -303,29 +323,17 @@ impl State {
             let (terms, now) = (self.reading_terms(known, &listing), self.data.now);
             self.change_listing(place, |listing| listing.was_not_sold(*units, terms, now));
         }
-        self.note_pace(booking, &moved, u64::saturating_sub);
+        if let Some(place) = paced(booking, &moved) {
+            self.change_listing(place, |listing| {
+                listing.pace.sold = listing.pace.sold.saturating_sub(sold(booking));
+            });
+        }
     }
 
     /// Returns true for a listing that the channel may or may not have lowered: that of a kit's component, or one of several.
     fn is_in_doubt(&self, booking: &Booking<'_>, (_, sku): &Place, all: &[(Place, i64)]) -> bool {
         let has_several = || all.iter().filter(|((_, of), _)| of == sku).nth(1).is_some();
         (*sku != booking.sku || has_several()) && self.uses(Feature::Offers)
-    }
-
-    /// Changes the number of sold units from which the velocity of a listing follows.
-    fn note_pace(
-        &mut self,
-        booking: &Booking<'_>,
-        moved: &[(Place, i64)],
-        change: fn(u64, u64) -> u64,
-    ) {
-        let own = moved.iter().find(|((_, sku), _)| *sku == booking.sku);
-        if let Some((place, units)) = own {
-            let units = u64::try_from(*units).unwrap_or(0);
-            self.change_listing(place, |listing| {
-                listing.pace.sold = change(listing.pace.sold, units);
-            });
-        }
     }
 
     /// The listings that the channel may lower itself, and by how many units. Units that it sold at another
@@ -373,4 +381,13 @@ impl State {
         }
         found.into_iter().map(|(key, ..)| (key, sku.into())).collect()
     }
+}
+
+/// The listing whose velocity follows a sale: the first one of the sold SKU.
+fn paced<'a>(booking: &Booking<'_>, moved: &'a [(Place, i64)]) -> Option<&'a Place> {
+    moved.iter().map(|(place, _)| place).find(|(_, sku)| *sku == booking.sku)
+}
+
+fn sold(booking: &Booking<'_>) -> u64 {
+    u64::try_from(booking.quantity).unwrap_or(0)
 }

@@ -190,15 +190,14 @@ impl State {
         self.note_explained(place, units, rest, occurred);
     }
 
-    /// The channel sold units that it may have taken off a listing.
-    pub(crate) fn note_maybe_sold(&mut self, place: &Place, units: i64, occurred: Option<Millis>) {
-        let now = self.data.now;
-        let rest = self.change_listing(place, |listing| listing.maybe_sold(units, now));
-        self.note_explained(place, -units, -rest.unwrap_or(0), occurred);
-    }
-
     /// Explains a drift by the `rest` of moved units, which explained no difference of their listing.
-    fn note_explained(&mut self, place: &Place, units: i64, rest: i64, occurred: Option<Millis>) {
+    pub(crate) fn note_explained(
+        &mut self,
+        place: &Place,
+        units: i64,
+        rest: i64,
+        occurred: Option<Millis>,
+    ) {
         let now = self.data.now;
         self.data.drifts.explain(place, rest, occurred);
         if units < rest

@@ -52,19 +52,18 @@ impl Stock {
     /// Units that may still be sold, over all locations.
     #[must_use]
     pub fn available(&self) -> i64 {
-        self.available_by_level().fold(0, i64::saturating_add)
+        self.units().map(LevelUnits::available).fold(0, i64::saturating_add)
     }
 
-    fn available_by_level(&self) -> impl Iterator<Item = i64> {
-        self.levels.heads().map(|[on_hand, committed, reserved, escrowed]: [i64; 4]| {
-            Level { on_hand, committed, reserved, escrowed, ..Level::default() }.available()
-        })
+    /// The units at each location, in the order of the locations.
+    pub(crate) fn units(&self) -> impl Iterator<Item = LevelUnits> {
+        self.levels.heads()
     }
 
     /// Returns true if its available units are below zero at some location.
     #[must_use]
     pub fn owes(&self) -> bool {
-        self.available_by_level().any(|available| available < 0)
+        self.units().any(|units| units.available() < 0)
     }
 
     /// The levels whose available units are below zero.
@@ -80,7 +79,23 @@ impl Stock {
     }
 }
 
-/// The quantities of one SKU at one location, in whole units. [`Stock`] reads the first four without the rest.
+/// The first four fields of a [`Level`]. They are read in place, without unpacking the rest.
+#[derive(Clone, Copy, Deserialize)]
+pub(crate) struct LevelUnits {
+    pub(crate) on_hand: i64,
+    pub(crate) committed: i64,
+    reserved: i64,
+    escrowed: i64,
+}
+
+impl LevelUnits {
+    pub(crate) const fn available(self) -> i64 {
+        // Each is within ±LEVEL_MAX, so this cannot wrap.
+        self.on_hand - self.committed - self.reserved - self.escrowed
+    }
+}
+
+/// The quantities of one SKU at one location, in whole units. The first four fields must stay those of `LevelUnits`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Level {
     /// Units that are physically there.
@@ -110,8 +125,8 @@ impl Level {
     /// Units that may still be sold: on hand less committed, reserved and escrowed. Below zero it is a shortfall.
     #[must_use]
     pub const fn available(&self) -> i64 {
-        // Each is within ±LEVEL_MAX, so this cannot wrap.
-        self.on_hand - self.committed - self.reserved - self.escrowed
+        let Self { on_hand, committed, reserved, escrowed, .. } = *self;
+        LevelUnits { on_hand, committed, reserved, escrowed }.available()
     }
 
     /// Incoming units of all references.
@@ -335,6 +350,18 @@ impl Stock {
         to_location: Option<&str>,
         reference: Option<&str>,
     ) -> Result<i64, BookingRefusal> {
+        self.book_then(kind, quantity, (location, to_location), reference, |_, arrived| arrived)
+    }
+
+    /// Like [`book`](Self::book). `then` gets the level after the movement, and the units that arrived, before the level is packed.
+    pub(crate) fn book_then<T>(
+        &mut self,
+        kind: MovementKind,
+        quantity: i64,
+        (location, to_location): (&str, Option<&str>),
+        reference: Option<&str>,
+        then: impl FnOnce(&mut Level, i64) -> T,
+    ) -> Result<T, BookingRefusal> {
         let may_be_negative = matches!(kind, MovementKind::Adjustment | MovementKind::Incoming);
         if quantity == 0 || (quantity < 0 && !may_be_negative) {
             return Err(BookingRefusal::Quantity);
@@ -379,8 +406,9 @@ impl Stock {
             announce(&mut destination, reference, quantity)?;
             self.levels.insert(to, &destination);
         }
+        let result = then(&mut level, arrived);
         self.levels.insert(location, &level);
-        Ok(arrived)
+        Ok(result)
     }
 
     /// Reverts a movement. The newest movement must be reverted first.

@@ -589,7 +589,17 @@ impl State {
         change: impl FnOnce(&mut Listing) -> T,
     ) -> Option<T> {
         // If there is no such listing, nothing may be copied or written.
-        let mut listing = self.data.listing_at(place)?;
+        let listing = self.data.listing_at(place)?;
+        self.change_unpacked(place, listing, change)
+    }
+
+    /// The same, for a caller that has the listing as it is stored.
+    fn change_unpacked<T>(
+        &mut self,
+        place: &Place,
+        mut listing: Listing,
+        change: impl FnOnce(&mut Listing) -> T,
+    ) -> Option<T> {
         let stock = Arc::make_mut(self.data.stock.get_mut(&place.1)?);
         let before = Times::of(&listing);
         let others = stock.velocity.wrapping_sub(listing.pace.forecast());
@@ -626,11 +636,11 @@ impl State {
             let wanted = pushes && (is_retried || listing.fault.is_none() && differs);
             let stale = wanted.then(|| listing.stale.map_or(cause, |stale| stale.and(cause)));
             if stale != listing.stale {
-                changes.push((key, stale, is_retried));
+                changes.push((key, listing, stale, is_retried));
             }
         }
-        for (key, stale, is_retried) in changes {
-            self.change_listing(&(key, sku.into()), |listing| {
+        for (key, listing, stale, is_retried) in changes {
+            self.change_unpacked(&(key, sku.into()), listing, |listing| {
                 listing.stale = stale;
                 if is_retried {
                     listing.retry();

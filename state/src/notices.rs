@@ -111,7 +111,7 @@ pub(crate) struct SkuBefore {
 
 impl SkuBefore {
     pub(crate) fn of(data: &Data, sku: &str, stock: &Stock) -> Self {
-        let is_blank = stock.levels.iter().all(|(_, of)| !of.is_counted && of.on_hand <= 0);
+        let is_blank = stock.levels.values().all(|of| !of.is_counted && of.on_hand <= 0);
         Self { available: stock.available(), short: data.shortfalls(sku, stock), is_blank }
     }
 }

@@ -36,9 +36,8 @@ impl Data {
     /// The units of a stocked SKU that can be sold at a location without a shortfall.
     #[must_use]
     pub fn covered_at(&self, part: &str, location: &str) -> i64 {
-        let level = self.level(part, location);
-        let available = level.as_ref().map_or(0, Level::available);
-        available.saturating_add(self.cover(part, level.as_ref()))
+        let level = self.preorders(part).and_then(|_| self.level(part, location));
+        self.available_part(part, location).saturating_add(self.cover(part, level.as_ref()))
     }
 
     /// The units of a stocked SKU that a channel may sell at one of its locations; `None` stands for all channels. A fixed
@@ -50,8 +49,7 @@ impl Data {
         location: &str,
         is_first: bool,
     ) -> i64 {
-        let level = self.level(part, location);
-        let available = level.as_ref().map_or(0, Level::available);
+        let available = self.available_part(part, location);
         let Some(rules) = self.preorders(part).filter(|_| !location.is_empty()) else {
             return available;
         };
@@ -63,7 +61,7 @@ impl Data {
             Some((_, Preorders::Incoming(share))) => share,
             None => 0,
         };
-        let incoming = i128::from(level.as_ref().map_or(0, Level::incoming));
+        let incoming = i128::from(self.level(part, location).map_or(0, |level| level.incoming()));
         let units =
             available.saturating_add(narrow(incoming * i128::from(share) / i128::from(WHOLE_PPM)));
         // The pre-orders of other channels wait for their own goods, and take none from the other locations of a sum.

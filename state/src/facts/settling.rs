@@ -134,8 +134,7 @@ impl State {
                 line.waits = moves;
                 continue;
             }
-            let (reference, at) =
-                (alloc::format!("{}/{id}", place.1), happened.unwrap_or(line.version));
+            let (reference, at) = ([&place.1, "/", id].concat(), happened.unwrap_or(line.version));
             let to_book = LineToBook { cause, reference, whole, at, is_before };
             let mut places = order.places.remove(id).unwrap_or_default();
             let wanted = places.wanted(line, line.due(whole));

@@ -107,6 +107,11 @@ impl<K, V> PackedMap<K, V> {
         self.raw().map(|entry| PackedRef::new(entry.value).get())
     }
 
+    /// The same for the value of one key.
+    pub(crate) fn head<H: DeserializeOwned>(&self, key: &str) -> Option<H> {
+        self.find(key).map(|entry| PackedRef::new(entry.value).get())
+    }
+
     /// The keys whose values begin with a text. No value is unpacked.
     pub(crate) fn keys_of<'a>(&'a self, text: &'a str) -> impl Iterator<Item = &'a str> {
         let found =
@@ -158,7 +163,7 @@ impl<K: TextKey, V: Serialize + DeserializeOwned> PackedMap<K, V> {
     /// The value of a key.
     #[must_use]
     pub fn get(&self, key: &(impl Borrow<str> + ?Sized)) -> Option<V> {
-        self.find(key.borrow()).map(|entry| PackedRef::new(entry.value).get())
+        self.head(key.borrow())
     }
 
     /// Sets the value of a key. Returns true if the key is new.
