@@ -56,6 +56,24 @@ fn a_write_that_was_cut_off_is_removed() {
     }
 }
 
+// After a failed sync, the kernel may hold bytes that it takes for written. A sync alone would not bring them to the disk.
+#[test]
+#[cfg(target_os = "linux")]
+fn bytes_that_may_not_be_durable_are_written_again() {
+    let written_by_thread = || {
+        let counters = fs::read_to_string("/proc/thread-self/io").unwrap();
+        let bytes = counters.lines().find_map(|line| line.strip_prefix("wchar: "));
+        bytes.unwrap().parse::<usize>().unwrap()
+    };
+    let home = tempfile::tempdir().unwrap();
+    let (dir, (bytes, durable)) = (home.path().join("a"), written(&home.path().join("a")));
+    fs::write(dir.join(name(0)), &bytes).unwrap();
+    let before = written_by_thread();
+    let _journal = Journal::open(&dir, LASTING).unwrap();
+    assert_eq!(written_by_thread() - before, bytes.len() - durable);
+    assert_eq!(fs::read(dir.join(name(0))).unwrap(), bytes);
+}
+
 // If damage passed for a cut, a node would forget votes and entries that it has confirmed.
 #[test]
 fn damage_to_durable_bytes_is_named() {
