@@ -123,7 +123,9 @@ test("a file of 50 MB is previewed and booked", async () => {
   const rows = Array.from({ length: 500 }, (_, row) => `BIG-${row},3,${"x".repeat(row < 100 ? 1 : 125_000)}`);
   await second.goto("changes");
   await second.getByLabel("Upload a file").setInputFiles(file("large.csv", `sku,on_hand,remark\n${rows.join("\n")}\n`));
-  await second.getByRole("button", { name: "Book it" }).click({ timeout: 180_000 });
+  const patience = { timeout: 180_000 };
+  await second.getByRole("button", { name: "Book it" }).click(patience);
+  await second.getByText("Booked:").first().waitFor(patience);
   await sees(second, "Booked: 500 quantities up by 1500 units");
   await second.close();
 });

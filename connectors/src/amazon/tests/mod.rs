@@ -443,7 +443,11 @@ async fn outcomes_are_true_and_in_order() {
     .await;
     let places: Vec<OfferAddress> = ["A", "B", "C", "D"].map(|sku| row(sku, 0).place).to_vec();
     let (mut confirmed, mut failed, mut unknown) = (0, 0, 0);
-    for quantity in 1..=48 {
+    for quantity in 1..=1_000 {
+        // Which call meets a fault depends on timing, so the test goes on until it has seen each outcome.
+        if quantity > 48 && confirmed > 5 && failed > 0 && unknown > 0 {
+            break;
+        }
         let from = shown(&client, &places).await;
         let rows: Vec<QuantityRow> = places
             .iter()
