@@ -94,11 +94,10 @@ fn plant(file: &str, copy: &Path) {
         assert!(end <= free, "another bug stands in this place of {file}: {right}");
         let either = format!("if crate::planted({number}) {{ {wrong} }} else {{ {right} }}");
         source.replace_range(place..end, &either);
-        // A function that calls `planted` cannot be const.
-        let function = source[..place].rfind("fn ").unwrap();
-        if source[..function].ends_with("const ") {
-            source.replace_range(function - "const ".len()..function, "      ");
-        }
+        // A function that calls `planted` cannot be const, nor can one of the same name that calls it.
+        let function = &source[source[..place].rfind("fn ").unwrap()..];
+        let head = &function[..=function.find('(').unwrap()];
+        source = source.replace(&format!("const {head}"), &format!("      {head}"));
         free = place;
     }
     fs::write(copy, source).unwrap();
