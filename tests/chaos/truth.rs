@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use marketplace::{Oversell, ShopKind};
 use oracle::{Judge, JudgedItem, SellingChannel, SharingPolicy, WrongOffer};
-use testkit::book::lines_of;
 use testkit::{Node, PATIENCE};
 
 use crate::shops::Shop;
@@ -32,7 +31,7 @@ pub(crate) async fn check_oversold(world: &World, node: &Node) -> i64 {
     }
     let oversold = i64::try_from(world.warehouse.oversold_units()).unwrap();
     let sold: i64 = world.warehouse.bins().values().map(|bin| bin.sold).sum();
-    let excused = put_back_by_walmart(world, node, &oversells).await;
+    let excused = put_back_by_walmart(world, &oversells);
     println!("  sold twice because Walmart put shipped units back on sale: {excused}");
     assert!(
         (oversold - excused) * 1_000_000 <= sold * OVERSOLD_PPM,
@@ -41,25 +40,15 @@ pub(crate) async fn check_oversold(world: &World, node: &Node) -> i64 {
     oversold
 }
 
-/// The oversold units that no cluster can prevent: Walmart sells shipped units again until its next push, and a fault can
-/// delay that push (docs/channels/walmart.md). These are the units that would not be oversold if those shipped since
-/// the last push still existed.
-async fn put_back_by_walmart(world: &World, node: &Node, oversells: &[Oversell]) -> i64 {
+/// Counts the oversold units that Walmart caused. It puts shipped units back on sale until its next push
+/// (docs/channels/walmart.md). Each such unit explains one unit of the warehouse's shortfall.
+fn put_back_by_walmart(world: &World, oversells: &[Oversell]) -> i64 {
     let walmart = world.stores.iter().find(|store| store.options().kind == ShopKind::Walmart);
     let (walmart, mut excused) = (walmart.unwrap(), 0);
-    let time = |ms: i64| base::clock::rfc3339(ms.try_into().unwrap());
     for Oversell { sku, at_ms, units, units_before, .. } in oversells {
         let pushes = walmart.pushes().into_iter().filter(|push| push.applied && push.sku == *sku);
         let since = pushes.map(|push| push.at_ms).filter(|ms| ms < at_ms).max().unwrap_or(0);
-        let unpushed = time(since)..=time(*at_ms);
-        let lines = lines_of(node, sku).await.into_iter();
-        let shipped: i64 = lines
-            .filter(|line| line["kind"] == "fulfilment" && line["channel"] == walmart.name())
-            .filter(|line| {
-                line["occurred_at"].as_str().is_some_and(|at| unpushed.contains(&at.to_owned()))
-            })
-            .map(|line| line["quantity"].as_i64().unwrap())
-            .sum();
+        let shipped = walmart.shipped_within(sku, &(since..=*at_ms));
         excused += (shipped + units_before.min(&0)).clamp(0, i64::try_from(*units).unwrap());
     }
     excused
