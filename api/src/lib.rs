@@ -87,7 +87,6 @@ use axum::middleware;
 use axum::response::Response;
 use cluster::{ProposeError, Raft, codec};
 use hyper::Request;
-use hyper::body::Incoming;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::service::TowerToHyperService;
 use state::{Command, Reply};
@@ -100,7 +99,7 @@ use config::{Config, Scope};
 use node::credentials::Vault;
 use node::escrow::Escrow;
 use node::inbox::Inbox;
-use node::listen;
+use node::listen::{self, ClientBody};
 use node::metrics::NodeMetrics;
 use node::queue::client::TopicsClient;
 use node::replica::agreed::{ClusterMember, ClusterView as _};
@@ -460,7 +459,7 @@ impl Api {
         Self { admin, router, recording: recorded::Recording::wanted() }
     }
 
-    async fn answer(self, mut request: Request<Incoming>) -> Result<Response, Infallible> {
+    async fn answer(self, mut request: Request<ClientBody>) -> Result<Response, Infallible> {
         let Some(work) = workers::WorkRequest::admit(&self.admin, &mut request) else {
             return TowerToHyperService::new(self.router).call(request).await;
         };

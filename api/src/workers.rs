@@ -6,12 +6,11 @@ use axum::body::Body;
 use axum::extract::{DefaultBodyLimit, FromRequest as _, Request, State};
 use axum::http::Method;
 use axum::response::{IntoResponse as _, Response};
-use hyper::body::Incoming;
 
 use super::extract::{Path, RequestBody};
 use super::{AdminApi, BODY_BYTES_MAX, access, messages};
 use config::Scope;
-use node::listen::Caller;
+use node::listen::{Caller, ClientBody};
 
 /// A request that may be carried out.
 pub(super) struct WorkRequest {
@@ -28,7 +27,7 @@ enum Verb {
 
 impl WorkRequest {
     /// Admits a request to publish, lease or ack, if it has a plain address and a token that may write.
-    pub(super) fn admit(admin: &AdminApi, request: &mut Request<Incoming>) -> Option<Self> {
+    pub(super) fn admit(admin: &AdminApi, request: &mut Request<ClientBody>) -> Option<Self> {
         let (topic, verb) = request.uri().path().strip_prefix("/v1/topics/")?.split_once('/')?;
         let verb = match verb {
             "messages" => Verb::Publish,
@@ -48,7 +47,7 @@ impl WorkRequest {
     }
 
     /// Answers the request as its route does.
-    pub(super) async fn answer(self, admin: AdminApi, request: Request<Incoming>) -> Response {
+    pub(super) async fn answer(self, admin: AdminApi, request: Request<ClientBody>) -> Response {
         let mut request = request.map(Body::new);
         let headers = std::mem::take(request.headers_mut());
         DefaultBodyLimit::max(BODY_BYTES_MAX).apply(&mut request);

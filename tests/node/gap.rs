@@ -4,7 +4,7 @@ use serde_json::json;
 use testkit::book::{Book, Traffic};
 use testkit::http::Http;
 use testkit::orders::Webhook;
-use testkit::{Cluster, PATIENCE, steady};
+use testkit::{Cluster, PATIENCE, patient, steady};
 
 // Several segments of one inbox are in flight at once. When the leader changes, the first may fail and a later one
 // succeed. A node that stored only the highest committed number would then forget the first.
@@ -45,7 +45,11 @@ async fn leadership_that_moves_all_the_time_loses_nothing() {
 // operation this should not happen.
 #[tokio::test(flavor = "multi_thread")]
 async fn while_nothing_is_wrong_no_segment_is_proposed_twice() {
-    let cluster = Cluster::start(3, steady).await;
+    let cluster = Cluster::start(3, |node| {
+        steady(node);
+        patient(node);
+    })
+    .await;
     let n = (cluster.leader().await + 1) % 3;
     let last_log = async || {
         cluster.settle().await;
@@ -57,8 +61,8 @@ async fn while_nothing_is_wrong_no_segment_is_proposed_twice() {
     let letter = |n| Webhook::new("orders/create", format!("large-{n}"), vec![b'x'; 260 * 1024]);
     let letters: Vec<Webhook> = (0..60).map(letter).collect();
     let http = Http::patient(PATIENCE);
-    let sent = letters.iter().map(|letter| letter.taken(&http, cluster.nodes[n].public()));
-    let answers = futures::future::join_all(sent).await;
+    let sent = letters.iter().map(|letter| letter.send(&http, cluster.nodes[n].public()));
+    let answers = futures::future::try_join_all(sent).await.unwrap();
     assert!(answers.iter().all(|answer| answer.status == 202));
     let (entries, accepted) = last_log().await;
     let (entries, accepted) = (entries - entries_before, accepted - accepted_before);

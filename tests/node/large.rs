@@ -13,7 +13,7 @@ use state::origin::Lane;
 use state::queue::ask::Publish;
 use testkit::http::Http;
 use testkit::orders::{self, Webhook};
-use testkit::{CHANNEL, Cluster, PATIENCE, until};
+use testkit::{CHANNEL, Cluster, PATIENCE, patient, until};
 
 /// An order with this many lines, each as large as possible.
 fn large(order: u64, lines: usize) -> Webhook {
@@ -31,15 +31,15 @@ fn large(order: u64, lines: usize) -> Webhook {
 // above the limit would never be committed, and everything behind it would wait for ever.
 #[tokio::test(flavor = "multi_thread")]
 async fn many_large_orders_at_once_are_all_agreed_on() {
-    let cluster = Cluster::start(1, |_| ()).await;
+    let cluster = Cluster::start(1, patient).await;
     let node = &cluster.nodes[0];
     // The most lines that an order may have, and the most that a body can hold.
     let webhooks = (1..=30).map(|n| large(n, if n % 3 == 0 { 950 } else { 3_400 }));
     let webhooks: Vec<Webhook> = webhooks.collect();
     let http = Http::patient(PATIENCE);
-    let sent = webhooks.iter().map(|webhook| webhook.taken(&http, node.public()));
-    let answers = futures::future::join_all(sent);
-    for (n, answer) in (1..).zip(answers.await) {
+    let sent = webhooks.iter().map(|webhook| webhook.send(&http, node.public()));
+    let answers = futures::future::try_join_all(sent);
+    for (n, answer) in (1..).zip(answers.await.unwrap()) {
         // Orders with too many lines are kept as dead letters.
         let expected = if n % 3 == 0 { 200 } else { 202 };
         assert_eq!(answer.status, expected, "{}", answer.text());

@@ -272,3 +272,32 @@ async fn a_node_that_cannot_keep_anything_tells_all_to_come_back() {
     }
     assert_eq!(accepted(node).await, 0);
 }
+
+// A sender or a proxy that keeps its connections would send its next request into one that the node has closed.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_answer_before_the_end_of_the_body_says_that_the_connection_closes() {
+    let (cluster, _issuer) = start().await;
+    let node = &cluster.nodes[0];
+    let webhooks = format!("/webhooks/{}", SENDERS[0].name);
+    for (door, path, status) in [
+        (node.public(), webhooks.as_str(), 408),
+        (node.public(), "/webhooks/nowhere", 404),
+        (node.admin(), "/healthz", 405),
+    ] {
+        let half = format!("POST {path} HTTP/1.1\r\nhost: x\r\ncontent-length: 2\r\n\r\n[");
+        let (answered, said) = raw::send(door.0.port(), half.as_bytes()).await;
+        assert_eq!(answered, status, "{said}");
+        assert!(said.contains("\r\nconnection: close\r\n"), "{said}");
+    }
+    // Requests that were read to their end keep the connection, with any form of body.
+    let head = format!("POST {webhooks} HTTP/1.1\r\nhost: x\r\n");
+    let requests = [
+        "content-length: 2\r\n\r\n[]",
+        "transfer-encoding: chunked\r\n\r\n2\r\n[]\r\n0\r\n\r\n",
+        "\r\n",
+        "connection: close\r\n\r\n",
+    ];
+    let requests = requests.map(|rest| format!("{head}{rest}")).concat();
+    let (_, said) = raw::send(node.ports[0], requests.as_bytes()).await;
+    assert_eq!(said.matches("HTTP/1.1 401").count(), 4, "{said}");
+}

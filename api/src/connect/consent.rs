@@ -9,9 +9,9 @@ use axum::extract::State;
 use config::{ChannelKind, ChannelSettings};
 use connectors::connect::{self, ConsentReturn};
 use http_body_util::{BodyExt as _, Limited};
-use hyper::body::Incoming;
 use hyper::{Method, Request, StatusCode};
 use model::connect::{ConnectRequest, ConsentPage, ConsentState, PastedConsent};
+use node::listen::ClientBody;
 use node::webhook::CONSENTS;
 use serde_json::{Value, json};
 use state::Command;
@@ -96,7 +96,7 @@ pub(super) async fn pasted(
 }
 
 /// Takes the result that a shop posts to the public listener.
-pub(crate) async fn posted(admin: AdminApi, request: Request<Incoming>) -> (StatusCode, Value) {
+pub(crate) async fn posted(admin: AdminApi, request: Request<ClientBody>) -> (StatusCode, Value) {
     let path = request.uri().path().strip_prefix(CONSENTS).and_then(|rest| rest.split_once('/'));
     let awaited = path.filter(|_| request.method() == Method::POST).and_then(|(name, state)| {
         let draft = draft(&admin, name).ok()?;

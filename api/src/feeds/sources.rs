@@ -9,7 +9,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cluster::Role;
 use http_body_util::Full;
-use hyper::body::Incoming;
 use hyper::header::{AUTHORIZATION, HeaderName, LAST_MODIFIED, LOCATION, USER_AGENT};
 use hyper::{Method, Request, StatusCode, Uri};
 use percent_encoding::percent_decode_str;
@@ -25,7 +24,7 @@ use crate::{AdminApi, Problem};
 use base::clock::{now_ms, rfc3339};
 use base::http::{https, root};
 use model::changes::StockImportQuery;
-use node::listen::Caller;
+use node::listen::{Caller, ClientBody};
 use node::webhook::{FEEDS, FeedUploads};
 
 /// How often the leader looks for a feed that is due.
@@ -53,7 +52,7 @@ pub fn uploads(admin: AdminApi) -> FeedUploads {
 
 async fn take_upload(
     admin: &AdminApi,
-    request: Request<Incoming>,
+    request: Request<ClientBody>,
 ) -> Result<(StatusCode, Value), Problem> {
     let (head, body) = request.into_parts();
     let path = head.uri.path().strip_prefix(FEEDS).and_then(|path| path.split_once('/'));

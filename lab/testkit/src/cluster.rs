@@ -69,6 +69,11 @@ pub const fn steady(node: &mut Node) {
     node.timing_ms = Some([1_500, 6_000]);
 }
 
+/// Lets a node wait long for the bodies of webhooks: a busy machine needs time for tens of megabytes at once.
+pub fn patient(node: &mut Node) {
+    node.more += "[ingest]\nrequest_timeout = \"10m\"\n";
+}
+
 /// Founds a cluster of running nodes, and waits until each is ready.
 pub async fn found(nodes: &[&Node]) {
     try_found(nodes).await.unwrap();

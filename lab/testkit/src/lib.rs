@@ -43,7 +43,7 @@ mod testing;
 pub mod told;
 pub mod wan;
 
-pub use cluster::{Cluster, agree, found, steady};
+pub use cluster::{Cluster, agree, found, patient, steady};
 pub use node::{Node, StartError, Token, leader_of, try_found};
 pub use testing::{
     CHANNEL, PATIENCE, READER, SECRET, TOKEN, WRITER, path_with_program, ports, program, random,

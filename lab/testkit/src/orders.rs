@@ -54,17 +54,6 @@ impl Webhook {
         let path = format!("/webhooks/{CHANNEL}");
         http.request(to, "POST", &path, &headers, self.body.clone()).await
     }
-
-    /// Repeats the webhook until it arrives within the node's timeout: a busy machine needs time for tens of
-    /// megabytes at once.
-    pub async fn taken(&self, http: &Http, to: Door) -> Answer {
-        loop {
-            let answer = self.send(http, to).await.unwrap();
-            if answer.status != 408 {
-                return answer;
-            }
-        }
-    }
 }
 
 fn line(order: u64, sku: &str, quantity: u32) -> LineItem {

@@ -1,6 +1,7 @@
 //! A listener with limits on connections, on what a client may leave unfinished, and on the time that stopping takes.
-//! `room` decides which connection closes when there are too many.
+//! `room` decides which connection closes when there are too many. `body` announces a close after an early answer.
 
+mod body;
 pub(crate) mod room;
 
 use std::io;
@@ -10,6 +11,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use futures::TryFutureExt as _;
 use hyper::Request;
 use hyper::body::{Body, Incoming};
 use hyper::http::Extensions;
@@ -25,6 +27,8 @@ use tokio_util::task::TaskTracker;
 
 use crate::listen::room::{Guest, SharedCapacity};
 use crate::tls::ListenerTls;
+pub use body::ClientBody;
+use body::Unread;
 
 /// Most bytes of request line and headers together. Beyond it, hyper answers 431.
 const HEAD_BYTES_MAX: usize = 32 * 1024;
@@ -165,7 +169,7 @@ pub async fn serve<S, B>(
     service: S,
     stop: CancellationToken,
 ) where
-    S: HttpService<Incoming, ResBody = B> + Clone + Send + 'static,
+    S: HttpService<ClientBody, ResBody = B> + Clone + Send + 'static,
     S::Future: Send + 'static,
     S::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
     B: Body + Send + 'static,
@@ -183,10 +187,11 @@ pub async fn serve<S, B>(
         let (gone, leaves) = (cut.child_token(), stop.child_token());
         let guest = Arc::new(room.enter(gone.clone()));
         let caller = Caller { guest, address, leaves: leaves.clone() };
-        let service = service.clone();
+        let (service, unread) = (service.clone(), Unread::default());
         let service = service_fn(move |mut request: Request<Incoming>| {
             request.extensions_mut().insert(caller.clone());
-            service.clone().call(request)
+            let (request, unread) = (request.map(|body| unread.follow(body)), unread.clone());
+            service.clone().call(request).map_ok(move |answer| unread.announce(answer))
         });
         let tls = listener.tls.clone();
         let connection = async move {
@@ -266,7 +271,7 @@ mod tests {
         const LARGE: usize = 64 << 20;
         let listener = on(([127, 0, 0, 1], 0).into(), ListenerTls::default()).unwrap();
         let address = listener.socket.local_addr().unwrap();
-        let service = service_fn(|_: Request<Incoming>| async {
+        let service = service_fn(|_: Request<ClientBody>| async {
             Ok::<_, Infallible>(Response::new(Full::new(Bytes::from(vec![b'x'; LARGE]))))
         });
         tokio::spawn(serve("a test", listener, 1, service, CancellationToken::new()));

@@ -5,10 +5,11 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use http_body_util::BodyExt as _;
-use hyper::body::{Body as _, Bytes, Incoming};
+use hyper::body::{Body as _, Bytes};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::CancellationToken;
 
+use crate::listen::ClientBody;
 use crate::listen::room::{Guest, SharedCapacity};
 
 /// Memory that each body may take without waiting for room. Most webhooks are smaller.
@@ -35,14 +36,14 @@ pub(super) enum BodyError {
 }
 
 /// Reads a body of at most `most` bytes.
-pub(super) async fn read(body: Incoming, most: usize) -> Result<WholeBody, BodyError> {
+pub(super) async fn read(body: ClientBody, most: usize) -> Result<WholeBody, BodyError> {
     let gone = CancellationToken::new();
     let read = gone.run_until_cancelled(collect(body, most, &gone)).await;
     read.unwrap_or(Err(BodyError::NoRoom))
 }
 
 async fn collect(
-    mut body: Incoming,
+    mut body: ClientBody,
     most: usize,
     gone: &CancellationToken,
 ) -> Result<WholeBody, BodyError> {

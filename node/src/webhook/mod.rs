@@ -9,7 +9,7 @@ use channels::signature::{self, Scheme, SignatureVerdict};
 use channels::{Parsed, site};
 use futures::future::BoxFuture;
 use http_body_util::Full;
-use hyper::body::{Body, Incoming};
+use hyper::body::Body;
 use hyper::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, RETRY_AFTER};
 use hyper::http::request::Parts;
 use hyper::service::service_fn;
@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use crate::inbox::accept::Intake;
 use crate::inbox::delivery::{WebhookAction, deliver};
 use crate::listen;
-use crate::listen::Caller;
+use crate::listen::{Caller, ClientBody};
 use crate::metrics::NodeMetrics;
 use crate::replica::Known;
 use crate::replica::lull::Lull;
@@ -57,7 +57,7 @@ pub struct WebhookServer {
 
 /// Answers the requests below [`FEEDS`] and [`CONSENTS`].
 pub type FeedUploads =
-    Arc<dyn Fn(Request<Incoming>) -> BoxFuture<'static, (StatusCode, Value)> + Send + Sync>;
+    Arc<dyn Fn(Request<ClientBody>) -> BoxFuture<'static, (StatusCode, Value)> + Send + Sync>;
 /// The beginning of the addresses to which feeds send their files.
 pub const FEEDS: &str = "/feeds/";
 /// The beginning of the addresses to which shops post the keys that a seller has granted.
@@ -72,7 +72,7 @@ pub async fn serve(
 ) {
     let wanted = server.borrow().config.ingest.max_connections;
     let connections_max = listen::room("webhooks", wanted, 2);
-    let service = service_fn(move |request: Request<Incoming>| {
+    let service = service_fn(move |request: Request<ClientBody>| {
         let server = Arc::clone(&server.borrow());
         let is_other =
             [FEEDS, CONSENTS].iter().any(|start| request.uri().path().starts_with(start));
@@ -91,7 +91,7 @@ pub async fn serve(
 type Answer = (StatusCode, Value);
 
 impl WebhookServer {
-    async fn answer(&self, request: Request<Incoming>) -> Response<Full<Bytes>> {
+    async fn answer(&self, request: Request<ClientBody>) -> Response<Full<Bytes>> {
         let began = Instant::now();
         if request.uri().path() == "/healthz" {
             return respond((StatusCode::OK, json!({ "ok": true })));
@@ -109,7 +109,7 @@ impl WebhookServer {
     }
 
     /// Checks a webhook. Senders may rely on the order of the checks.
-    async fn webhook(&self, request: Request<Incoming>) -> Result<Answer, Answer> {
+    async fn webhook(&self, request: Request<ClientBody>) -> Result<Answer, Answer> {
         let received_ms = clock::now_ms();
         let nothing = || refuse(StatusCode::NOT_FOUND, "there is nothing here");
         let name = channel_name(request.uri()).ok_or_else(nothing)?.to_string();
@@ -177,7 +177,7 @@ impl WebhookServer {
     }
 
     /// Reads the body. Refuses one that is too large, too slow or compressed.
-    async fn body(&self, head: &Parts, body: Incoming) -> Result<body::WholeBody, Answer> {
+    async fn body(&self, head: &Parts, body: ClientBody) -> Result<body::WholeBody, Answer> {
         let max_body = self.config.ingest.max_body.as_len();
         let too_large =
             || refuse(StatusCode::PAYLOAD_TOO_LARGE, &format!("the limit is {max_body} bytes"));
