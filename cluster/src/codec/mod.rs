@@ -17,8 +17,8 @@ use bincode::enc::write::SizeWriter;
 use bincode::error::{DecodeError, EncodeError};
 use bincode::serde::{self as binary, OwnedSerdeDecoder};
 use formats::Writer;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 // The paths are given because the fuzz targets and a benchmark include this file from other folders.
 #[path = "pieces.rs"]
@@ -40,6 +40,9 @@ pub const FORMER_FORMAT: u8 = 1;
 ///
 /// The claim is checked before anything is allocated, so that a few hostile bytes cannot exhaust the memory.
 pub const LIMIT: usize = 64 * 1024 * 1024;
+
+/// The room with which the encoder's output begins.
+const FIRST_BYTES: usize = 256;
 
 /// Why bytes could not be decoded, or a value not encoded.
 #[derive(Debug, thiserror::Error)]
@@ -87,10 +90,19 @@ pub enum CodecError {
 /// If the type has no encoding: a sequence whose length serde does not know beforehand, or a `Serialize` that fails
 /// by itself. Derived types never do this. So it is a bug, which the first test that encodes the type finds.
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
-    let (mut bytes, written) = encode_lossy(NEWEST_FORMAT, value);
+    encode_with_room(value, FIRST_BYTES)
+}
+
+/// Like [`encode`], for a value that consists mostly of bodies. It is measured first, because a buffer that grows copies them again.
+pub fn encode_sized<T: Serialize>(value: &T) -> Vec<u8> {
+    encode_with_room(value, size(value))
+}
+
+fn encode_with_room<T: Serialize + ?Sized>(value: &T, room: usize) -> Vec<u8> {
+    let (mut bytes, written) = encode_lossy(NEWEST_FORMAT, value, room);
     if written.needed() < written.marked() {
         // Some fields have their defaults, and are left out.
-        return encode_lossy(written.needed(), value).0;
+        return encode_lossy(written.needed(), value, bytes.len()).0;
     }
     if let Some(format) = bytes.first_mut() {
         *format = written.needed();
@@ -100,7 +112,7 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
 
 /// Like [`encode`], but in no older format than this one, so that values of one type can share an [`EncodedList`].
 pub fn encode_from<T: Serialize>(format: u8, value: &T) -> Vec<u8> {
-    let (bytes, written) = encode_lossy(format, value);
+    let (bytes, written) = encode_lossy(format, value, FIRST_BYTES);
     if written.needed() <= format { bytes } else { encode(value) }
 }
 
@@ -149,7 +161,7 @@ impl EncodedList {
 
 /// The value as an older format has it: later fields have their defaults. `None` if it has a later variant.
 pub fn downgrade<T: Serialize + DeserializeOwned>(format: u8, value: T) -> Option<T> {
-    let (bytes, written) = encode_lossy(format, &value);
+    let (bytes, written) = encode_lossy(format, &value, FIRST_BYTES);
     if written.needed() <= format {
         return Some(value);
     }
@@ -164,7 +176,8 @@ pub fn format_of(bytes: &[u8]) -> Result<u8, CodecError> {
 }
 
 /// Decodes the output of [`encode`]. All of `bytes` must be used, and the value may not claim more than [`LIMIT`].
-pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
+/// The value may borrow its texts from `bytes`.
+pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, CodecError> {
     let (&format, rest) = bytes.split_first().ok_or(CodecError::Empty)?;
     check_format(format)?;
     let seed = Reading { inner: PhantomData, source: &Source { format, stream: None } };
@@ -195,12 +208,12 @@ pub fn encode_as<T: Serialize + ?Sized>(
     value: &T,
     to: &mut dyn Write,
 ) -> Result<(), CodecError> {
-    let needed = Sink::new(format, Some(to)).encode(format, value)?.needed();
+    let needed = Sink::new(format, FIRST_BYTES, Some(to)).encode(format, value)?.needed();
     if needed > format.max(FORMAT) { Err(CodecError::Lossy { format, needed }) } else { Ok(()) }
 }
 
-fn encode_lossy<T: Serialize + ?Sized>(format: u8, value: &T) -> (Vec<u8>, Writer) {
-    let mut sink = Sink::new(format, None);
+fn encode_lossy<T: Serialize + ?Sized>(format: u8, value: &T, room: usize) -> (Vec<u8>, Writer) {
+    let mut sink = Sink::new(format, room, None);
     let written = sink.encode(format, value);
     (sink.bytes, written.expect("derived types can be encoded, and memory takes the bytes"))
 }
@@ -212,11 +225,10 @@ struct Sink<'a> {
 }
 
 impl<'a> Sink<'a> {
-    const FIRST_BYTES: usize = 256;
     const BLOCK_BYTES: usize = 64 << 10;
 
-    fn new(format: u8, stream: Option<&'a mut dyn Write>) -> Self {
-        let mut bytes = Vec::with_capacity(Self::FIRST_BYTES);
+    fn new(format: u8, room: usize, stream: Option<&'a mut dyn Write>) -> Self {
+        let mut bytes = Vec::with_capacity(room);
         bytes.push(format);
         Self { bytes, stream }
     }
@@ -341,6 +353,17 @@ mod tests {
             }
             assert_eq!(list.encode_in(&(7, Vec::<Grown>::new())), encode(&(7, values)));
             assert_eq!(list.takes(&encode_from(FORMAT, &Grown::Closed)), format > FORMAT);
+        }
+    }
+
+    // Spare room would stay in memory with each entry at the end of the log.
+    #[test]
+    fn a_sized_value_has_the_same_bytes_and_no_spare_room() {
+        let bodies = vec!["x".repeat(1_000); 33];
+        let sized = encode_sized(&bodies);
+        assert_eq!((sized.capacity(), &sized), (sized.len(), &encode(&bodies)));
+        for value in [line(None), line(Some("chipped"))] {
+            assert_eq!(encode_sized(&value), encode(&value));
         }
     }
 

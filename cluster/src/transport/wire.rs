@@ -65,7 +65,7 @@ pub(crate) async fn receive_within<T: DeserializeOwned>(
 }
 
 pub(crate) fn frame<T: Serialize>(message: &T) -> Bytes {
-    codec::encode(message).into()
+    codec::encode_sized(message).into()
 }
 
 pub(crate) fn read<T: DeserializeOwned>(frame: &[u8]) -> io::Result<T> {

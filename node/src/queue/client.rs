@@ -222,7 +222,8 @@ async fn propose(
 ) {
     let (asks, answers): (Vec<QueueRequest>, Vec<_>) =
         batch.into_iter().map(|waiting| (waiting.ask, waiting.answer)).unzip();
-    let proposed = agreed.propose(&Command::Queue(asks), AGREEMENT).await;
+    let command = codec::encode_sized(&Command::Queue(asks));
+    let proposed = agreed.propose_encoded(command, AGREEMENT).await;
     drop(permit);
     let replied = proposed.map_err(|error| NoQueueAnswer::Proposal(Arc::new(error)));
     let replied = replied.and_then(|reply| match codec::decode(&reply.bytes) {

@@ -266,7 +266,7 @@ impl Needed {
 
 fn record_batch((index, last): BodyPlace, record: &RecentRecord) -> WriteBatch {
     let mut batch = WriteBatch::default();
-    batch.insert(key(BODIES, index, last), codec::encode(&record.together));
+    batch.insert(key(BODIES, index, last), codec::encode_sized(&record.together));
     batch.insert(key(NEEDED, index, last), codec::encode(&record.needed));
     batch
 }
