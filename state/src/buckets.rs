@@ -150,6 +150,10 @@ impl<K: Ord + Hash + Clone, V: Clone> Buckets<K, V> {
         K: Borrow<Q>,
         Q: Ord + Hash + ?Sized,
     {
+        // Each order line is looked up in several maps that most shops leave empty: kits, renames, summaries.
+        if self.is_empty() {
+            return None;
+        }
         let hash = hash_of(key);
         let entries = &self.buckets.get(bucket_of_hash(hash))?.entries;
         entries.sorted.get(entries.find(key, hash)?).map(|(_, value)| value)
