@@ -1,12 +1,12 @@
 //! The replicated state: applying commands is deterministic and never fails, whatever the log contains.
 
-use state::command::Command;
+use state::command::{Command, InPlace};
 use state::{Millis, Stamp, State, invariant};
 
 use crate::codec;
 
-/// Decodes commands with their times like log entries, and applies them on two nodes. One of the nodes is restored
-/// from a snapshot after each command.
+/// Decodes commands with their times like log entries, and applies them on two nodes. One of the nodes reads segments in
+/// place, and is restored from a snapshot after each command.
 pub(crate) fn command(input: &[u8]) {
     let Ok(log) = codec::decode::<Vec<(Millis, Command)>>(input) else { return };
     let bytes = codec::encode(&log);
@@ -15,8 +15,14 @@ pub(crate) fn command(input: &[u8]) {
     let (mut one, mut other) = (State::default(), State::default());
     for (index, (now, command)) in (1..).zip(log) {
         let stamp = Stamp { index, now };
-        let (reply, _) = one.apply(stamp, command.clone());
-        assert_eq!(reply, other.apply(stamp, command).0, "two nodes answer differently");
+        let result = if matches!(command, Command::Segment(_)) {
+            let entry = codec::encode(&command);
+            let InPlace::Segment(segment) = codec::decode(&entry).expect("it was encoded here");
+            other.apply_in_place(stamp, segment)
+        } else {
+            other.apply(stamp, command.clone())
+        };
+        assert_eq!(one.apply(stamp, command), result, "two nodes answer differently");
         let snapshot = codec::encode(other.data());
         other = State::new(codec::decode(&snapshot).expect("it was encoded here"));
         assert_eq!(one.data(), other.data(), "two nodes differ");

@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use crate::allocation::Exposures;
 use crate::catalogue::CatalogueIndex;
 use crate::channel::Channel;
-use crate::command::{CheckReport, Command};
+use crate::command::{CheckReport, Command, Segment};
 use crate::connections::Stage;
 use crate::data::Data;
 use crate::dues::{Dues, ListingCounts, Times};
@@ -347,6 +347,22 @@ impl State {
 
     /// Applies a command. The same commands with the same stamps give the same state everywhere.
     pub fn apply(&mut self, stamp: Stamp, command: Command) -> (Reply, Effects) {
+        let mut work = self.begin_work(stamp);
+        let reply = self.carry_out(&mut work, command);
+        self.settle_what_follows(&mut work);
+        (reply, work.effects)
+    }
+
+    /// Applies a [`Command::Segment`] that was read [in place](crate::command::InPlace).
+    pub fn apply_in_place(&mut self, stamp: Stamp, segment: Segment<&str>) -> (Reply, Effects) {
+        let mut work = self.begin_work(stamp);
+        let reply = self.segment(&mut work, segment);
+        self.settle_what_follows(&mut work);
+        (reply, work.effects)
+    }
+
+    /// Begins a command: advances the time, and ends what has expired.
+    fn begin_work(&mut self, stamp: Stamp) -> Work {
         let now = stamp.now.max(self.data.now).min(limits::TIME_MAX);
         let stamp = Stamp { now, ..stamp };
         self.data.now = now;
@@ -370,9 +386,7 @@ impl State {
             site: None,
         };
         self.expire(&mut work);
-        let reply = self.carry_out(&mut work, command);
-        self.settle_what_follows(&mut work);
-        (reply, work.effects)
+        work
     }
 
     pub(crate) fn carry_out(&mut self, work: &mut Work, mut command: Command) -> Reply {

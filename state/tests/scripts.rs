@@ -83,7 +83,7 @@ macro_rules! scripts {
 }
 
 scripts! {
-    a_copy_in_an_erp a_copy_of_an_order a_count_at_the_channel a_kit_and_its_parts a_lost_webhook a_reading_that_lags a_refused_number a_restock_that_hides_a_sale a_restore a_sale_between_reading_and_setting a_second_writer
+    a_copy_in_an_erp a_copy_of_an_order a_count_at_the_channel a_kit_and_its_parts a_lost_webhook a_reading_that_lags a_refused_number a_report_from_before_a_rename a_restock_that_hides_a_sale a_restore a_sale_between_reading_and_setting a_second_writer
     a_sku_is_renamed
     a_sku_without_stock a_sum_and_its_places a_sum_in_an_erp a_sum_is_split a_sum_of_locations
     an_answer_that_is_lost an_edit_by_hand an_erp_is_compared an_erp_of_release_0_2 an_opening_count an_order_older_than_its_stock an_order_that_is_not_paid_yet an_order_that_moves_and_hides_a_sale an_order_that_names_no_listing cancellations closed_channels counts dead_letters deliveries drifts escrow escrow_and_shares feeds fulfilment going_live held_units kits

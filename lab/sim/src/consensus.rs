@@ -22,6 +22,7 @@ use super::world::{NODES, Sim, World};
 use super::{names, workers};
 use base::task;
 use node::replica::agreed::ClusterView;
+use node::replica::command::LoggedCommand;
 use node::replica::history::Hash;
 
 /// Replicas are compared as a whole at every entry whose index is a multiple of this.
@@ -206,7 +207,9 @@ impl World {
             _ => None,
         };
         let asks = if let Command::Queue(asks) = &meant { asks.clone() } else { Vec::new() };
-        let (reply, effects) = self.log.head.apply(Stamp { index, now: at_ms }, meant);
+        // The nodes read segments in place, and must get the same result.
+        let (reply, effects) =
+            self.log.head.apply(Stamp { index, now: at_ms }, LoggedCommand::Other(meant));
         self.tally.reach(names::of_reply(&reply));
         if let Some((channel, node)) =
             claim.filter(|_| matches!(reply, state::Reply::Claimed { .. }))

@@ -3,8 +3,9 @@
 use std::sync::{Arc, OnceLock};
 
 use cluster::codec;
-use state::{Command, Data, Effects, Reply, Stamp, State};
+use state::{Data, Effects, Reply, Stamp, State};
 
+use node::replica::command::LoggedCommand;
 use node::replica::digest::Digester;
 use node::replica::history::{self, Hash};
 
@@ -41,8 +42,8 @@ pub(super) struct SimReplica {
 }
 
 impl SimReplica {
-    pub(super) fn apply(&mut self, stamp: Stamp, command: Command) -> (Reply, Effects) {
-        let (reply, effects) = self.state.apply(stamp, command);
+    pub(super) fn apply(&mut self, stamp: Stamp, command: LoggedCommand<'_>) -> (Reply, Effects) {
+        let (reply, effects) = command.apply(&mut self.state, stamp);
         for movement in &effects.movements {
             self.chain = history::link(&self.chain, movement);
         }
@@ -52,7 +53,7 @@ impl SimReplica {
 
     /// Applies an entry that was applied elsewhere before. The error says how the result differs.
     pub(super) fn follow(&mut self, entry: &SimEntry) -> Result<(), String> {
-        let command = codec::decode(&entry.command).map_err(|error| error.to_string())?;
+        let command = LoggedCommand::read(&entry.command).map_err(|error| error.to_string())?;
         let (reply, _) = self.apply(Stamp { index: entry.index, now: entry.at_ms }, command);
         if codec::encode(&reply) != *entry.reply {
             return Err(format!("entry {} was answered {reply:?}", entry.index));

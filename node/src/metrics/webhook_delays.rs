@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, PoisonError};
 
 use state::Millis;
-use state::command::{Delivery, Fact};
+use state::command::{Delivery, Fact, Text};
 use state::limits::{DAY_MS, MINUTE_MS, SECOND_MS, WINDOW_SALE_MS};
 
 /// A later webhook leaves no time to push its sale within the window.
@@ -76,10 +76,10 @@ impl WebhookDelays {
     }
 
     /// Measures the webhooks among committed deliveries.
-    pub fn committed(&self, deliveries: &[Delivery]) {
+    pub fn committed(&self, deliveries: &[Delivery<impl Text>]) {
         let mut channels = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for delivery in deliveries.iter().filter(|delivery| !delivery.topic.starts_with("poll/")) {
-            if let Some(channel) = channels.get_mut(&delivery.channel) {
+            if let Some(channel) = channels.get_mut(&*delivery.channel) {
                 channel.received(delivery);
             }
         }
@@ -106,22 +106,21 @@ impl WebhookDelays {
 }
 
 impl ChannelDelays {
-    fn received(&mut self, delivery: &Delivery) {
+    fn received<T: Text>(&mut self, delivery: &Delivery<T>) {
         let now = delivery.received_ms;
         let changed = delivery.facts.iter().find_map(|fact| match fact {
-            Fact::Image { order, version, .. } | Fact::Reload { order, version } => {
-                Some((order, *version))
-            }
+            Fact::Image { order, version, .. } => Some((&**order, *version)),
+            Fact::Reload { order, version } => Some((order, *version)),
             _ => None,
         });
         let Some((order, version)) = changed else {
-            let is_dead = |fact: &Fact| matches!(fact, Fact::Dead { .. });
+            let is_dead = |fact: &Fact<T>| matches!(fact, Fact::Dead { .. });
             self.unreadable += u64::from(delivery.facts.iter().any(is_dead));
             return;
         };
         // Some webhooks have no time, and some are about an order that last changed long ago.
         let age = Some(now.saturating_sub(version)).filter(|age| *age < DAY_MS);
-        let position = self.awaited.iter().position(|sale| sale.order == *order);
+        let position = self.awaited.iter().position(|sale| sale.order == order);
         let found = position.and_then(|position| self.awaited.remove(position));
         if let Some(delay) = age.max(found.map(|sale| now.saturating_sub(sale.at))) {
             self.sample(Some(delay), now);

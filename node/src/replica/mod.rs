@@ -20,6 +20,7 @@ use state::{Command, Data, Effects, Stamp, State};
 use tokio::sync::{Notify, watch};
 
 use crate::metrics::NodeMetrics;
+use command::LoggedCommand;
 use digest::Digester;
 use history::{Arrivals, Hash, History};
 use replay::FormerState;
@@ -27,6 +28,7 @@ use saved::SavedState;
 
 pub mod agreed;
 pub mod audit;
+pub mod command;
 mod convert;
 pub mod digest;
 pub mod history;
@@ -290,20 +292,20 @@ impl StateMachine for Replica {
                 continue;
             }
             self.end_former_rules(entry.index);
-            let command = codec::decode(entry.command).map_err(|e| unreadable(entry, &e))?;
-            if let Command::UseVersion(version) = command {
+            let command = LoggedCommand::read(entry.command).map_err(|e| unreadable(entry, &e))?;
+            if let LoggedCommand::Other(Command::UseVersion(version)) = command {
                 versions::check_known(version).map_err(Halt)?;
                 tracing::info!(
                     version,
                     "all members know these commands: they are used from now on"
                 );
             }
-            if let Command::Segment(segment) = &command {
+            if let LoggedCommand::Segment(segment) = &command {
                 self.measures.webhook_delays.committed(&segment.deliveries);
             }
             let stamp = Stamp { index: entry.index, now: entry.at_ms };
-            let is_checkpoint = matches!(command, Command::Checkpoint);
-            let (reply, mut effects) = self.state.apply(stamp, command);
+            let is_checkpoint = matches!(command, LoggedCommand::Other(Command::Checkpoint));
+            let (reply, mut effects) = command.apply(&mut self.state, stamp);
             replies.push(codec::encode(&reply));
             dropped.append(&mut effects.dropped);
             if has_trail {

@@ -2,9 +2,10 @@
 //! variant needs a mark of its format: see [`formats`].
 //!
 //! `movements` has movements of stock. `change` has the other changes that a client can request under an
-//! `Idempotency-Key`.
+//! `Idempotency-Key`. `in_place` reads segments without copying their texts.
 
 mod change;
+mod in_place;
 mod movements;
 
 use alloc::boxed::Box;
@@ -33,6 +34,7 @@ use crate::velocity::Measured;
 use crate::{Key, Millis, NodeId};
 
 pub use change::RequestedChange;
+pub use in_place::{InPlace, Text};
 pub use movements::{MovementRequest, Movements, StockCount, StockMove};
 
 /// One entry of the log.
@@ -412,9 +414,9 @@ pub struct CheckReport {
     pub fault: Option<String>,
 }
 
-/// Deliveries that were made durable together, in the order of their acceptance.
+/// Deliveries that were made durable together, in the order of their acceptance. `T` is the type of their [`Text`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Segment {
+pub struct Segment<T = String> {
     /// The inbox.
     pub origin: Origin,
     /// Its lane.
@@ -424,46 +426,46 @@ pub struct Segment {
     /// When it was made durable, by the clock of the node.
     pub durable_ms: Millis,
     /// The deliveries.
-    pub deliveries: Vec<Delivery>,
+    pub deliveries: Vec<Delivery<T>>,
 }
 
 /// One authentic delivery, parsed: a webhook, a message of a channel's queue, or an answer to a poll.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Delivery {
+pub struct Delivery<T = String> {
     /// Hash of `id`.
     pub key: Key,
     /// Hash of the content. The same key with other content is a conflict.
     pub body: Key,
     /// `{channel}:{sender's id}`, the name under which people find it.
-    pub id: String,
+    pub id: T,
     /// The channel that it came from.
-    pub channel: String,
+    pub channel: T,
     /// The sender's name for its kind.
-    pub topic: String,
+    pub topic: T,
     /// When the accepting node received it, by that node's clock.
     pub received_ms: Millis,
     /// The facts in it.
-    pub facts: Vec<Fact>,
+    pub facts: Vec<Fact<T>>,
     /// The body as it was received, if a line in it may have to wait for a mapping; otherwise empty.
     #[serde(with = "crate::bytes")]
     pub raw: Vec<u8>,
     /// Messages to publish in the same step, by topic.
-    pub publish: Vec<(String, Publish)>,
+    pub publish: Vec<(T, Publish)>,
 }
 
 /// An event that a channel reports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Fact {
+pub enum Fact<T = String> {
     /// Lines of an order as the channel shows them.
     Image {
         /// The channel's id of the order.
-        order: String,
+        order: T,
         /// Grows with each change of the order: the channel's own time of change, in milliseconds.
         version: u64,
         /// True if these are all lines of the order. Lines that are not named were taken out.
         whole: bool,
         /// Its lines, without those that take no stock.
-        lines: Vec<LineImage>,
+        lines: Vec<LineImage<T>>,
         /// What else the channel says about the order.
         #[serde(with = "formats::since_3")]
         traits: Option<Box<OrderTraits>>,
@@ -489,9 +491,9 @@ pub enum Fact {
     /// The channel's id of an item belongs to this SKU. Learned from a payload that names both.
     Listed {
         /// The channel's id.
-        listing: String,
+        listing: T,
         /// The SKU, as the channel spells it.
-        sku: String,
+        sku: T,
         /// When, by the channel's clock. The newest wins.
         version: u64,
     },

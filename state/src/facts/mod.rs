@@ -23,7 +23,7 @@ mod settling;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use crate::command::{Delivery, Fact, Letter, ListingSpec, Segment};
+use crate::command::{Delivery, Fact, Letter, ListingSpec, Segment, Text};
 use crate::data::{DeadLetter, Reload};
 use crate::dedup::{KeyMeaning, Seen};
 use crate::erp::ErpFact;
@@ -77,12 +77,13 @@ impl From<&str> for NotApplied {
 }
 
 impl State {
-    pub(crate) fn segment(&mut self, work: &mut Work, segment: Segment) -> Reply {
+    pub(crate) fn segment(&mut self, work: &mut Work, mut segment: Segment<impl Text>) -> Reply {
         match self.data.origins.take(segment.origin, segment.lane, segment.sequence) {
             SequenceVerdict::Past => return Reply::Applied,
             SequenceVerdict::Gap(expected) => return Reply::Gap { expected },
             SequenceVerdict::Next => {}
         }
+        self.data.names.renames.update_segment(&mut segment);
         work.effects.durable_ms = segment.durable_ms;
         for delivery in segment.deliveries {
             self.delivery(work, delivery);
@@ -90,7 +91,7 @@ impl State {
         Reply::Applied
     }
 
-    fn delivery(&mut self, work: &mut Work, mut delivery: Delivery) {
+    fn delivery(&mut self, work: &mut Work, mut delivery: Delivery<impl Text>) {
         let facts = core::mem::take(&mut delivery.facts);
         let publish = core::mem::take(&mut delivery.publish);
         let raw = core::mem::take(&mut delivery.raw);
@@ -102,7 +103,7 @@ impl State {
             }
             KeyMeaning::Conflict => {
                 let reason = "conflict: the same delivery id came with another body";
-                self.bury(work, &delivery, reason.into(), kept(raw, facts));
+                self.bury(work, &delivery, reason.into(), kept(raw, &facts));
                 return;
             }
         }
@@ -110,7 +111,7 @@ impl State {
         work.places.clear();
         work.former_order = None;
         work.effects.arrived.push((delivery.key, delivery.received_ms));
-        let channel = self.data.channels.get(&delivery.channel);
+        let channel = self.data.channels.get(&*delivery.channel);
         let window = channel
             .map_or(limits::DEDUP_WINDOW_DEFAULT_MS, |known| known.definition.dedup_window_ms)
             .min(limits::DEDUP_WINDOW_MAX_MS);
@@ -123,7 +124,7 @@ impl State {
             let Some(reason) = held.err().and_then(NotApplied::reason) else { continue };
             let kept = match fact {
                 Fact::Dead { body, .. } => StoredContent::Body(body),
-                understood => kept(raw.clone(), alloc::vec![understood]),
+                understood => kept(raw.clone(), &[understood]),
             };
             self.bury(work, &delivery, reason, kept);
         }
@@ -134,11 +135,11 @@ impl State {
         }
     }
 
-    fn fact(
+    fn fact<T: Text>(
         &mut self,
         work: &mut Work,
-        (delivery, letter): (&Delivery, Place),
-        fact: &Fact,
+        (delivery, letter): (&Delivery<T>, Place),
+        fact: &Fact<T>,
     ) -> Result<(), NotApplied> {
         let cause = Cause {
             channel: &delivery.channel,
@@ -171,7 +172,7 @@ impl State {
             }
             Fact::Listed { listing, .. } if self.has_no_sku(cause.channel, listing) => Ok(()),
             Fact::Listed { listing, sku, version } => {
-                let listed = (cause.channel.into(), listing.as_str().into());
+                let listed = (cause.channel.into(), (**listing).into());
                 self.data.names.learn(&listed, sku, *version);
                 self.retry_told(work, cause.channel, listing, sku);
                 Ok(())
@@ -319,14 +320,20 @@ impl State {
     }
 
     /// Lists a dead letter. The node keeps its body outside the state.
-    fn bury(&mut self, work: &mut Work, delivery: &Delivery, reason: String, kept: StoredContent) {
+    fn bury(
+        &mut self,
+        work: &mut Work,
+        delivery: &Delivery<impl Text>,
+        reason: String,
+        kept: StoredContent,
+    ) {
         let now = work.stamp.now;
         let place = next_letter(work);
         let letter = DeadLetter {
             reason,
-            channel: delivery.channel.clone(),
-            topic: delivery.topic.clone(),
-            delivery: delivery.id.clone(),
+            channel: delivery.channel.to_string(),
+            topic: delivery.topic.to_string(),
+            delivery: delivery.id.to_string(),
             received: delivery.received_ms,
             time: now,
             attempts: 1,
@@ -408,6 +415,10 @@ fn next_letter(work: &Work) -> Place {
     (work.stamp.index, u32::try_from(work.effects.bodies.len()).unwrap_or(u32::MAX))
 }
 
-fn kept(raw: Vec<u8>, facts: Vec<Fact>) -> StoredContent {
-    if raw.is_empty() { StoredContent::Facts(facts) } else { StoredContent::Body(raw) }
+fn kept(raw: Vec<u8>, facts: &[Fact<impl Text>]) -> StoredContent {
+    if raw.is_empty() {
+        StoredContent::Facts(facts.iter().map(Fact::owned).collect())
+    } else {
+        StoredContent::Body(raw)
+    }
 }

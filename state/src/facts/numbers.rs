@@ -3,6 +3,7 @@
 use alloc::string::{String, ToString};
 
 use crate::Packed;
+use crate::command::Text;
 use crate::machine::{State, Work};
 use crate::order::{LineImage, Order, OrderPlace, OrderSet, OrderTraits};
 
@@ -22,13 +23,13 @@ impl Order {
     /// Returns true if an image with the order's number is of another order. Without both keys, the image must be of an
     /// order that was placed after this one's last change, and that has other goods or follows a shipment: a person can
     /// also edit the date of an order.
-    fn is_other(&self, key: u64, placed: u64, lines: &[LineImage]) -> bool {
+    fn is_other(&self, key: u64, placed: u64, lines: &[LineImage<impl Text>]) -> bool {
         if key != 0 && self.key != 0 {
             return key != self.key;
         }
         let has_other_goods = lines.iter().any(|image| {
-            let known = self.lines.get(&image.id).and_then(|line| line.listing.as_ref());
-            known.zip(image.listing.as_ref()).is_some_and(|(known, named)| known != named)
+            let known = self.lines.get(&*image.id).and_then(|line| line.listing.as_ref());
+            known.zip(image.listing.as_deref()).is_some_and(|(known, named)| known != named)
         });
         let was_shipped = self.lines.values().any(|line| line.fulfilled > line.returned);
         placed > self.version() && (has_other_goods || was_shipped && key != 0)
@@ -51,7 +52,7 @@ impl State {
         place: OrderPlace,
         version: u64,
         traits: &OrderTraits,
-        lines: &[LineImage],
+        lines: &[LineImage<impl Text>],
     ) -> Identified {
         let known = traits.key.and_then(|key| Some((key, self.order(&place)?)));
         let Some((key, known)) = known.filter(|(key, of)| of.is_other(*key, traits.placed, lines))

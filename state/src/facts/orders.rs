@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use super::numbers::Identified;
 use super::{Cause, NotApplied, next_letter};
 use crate::Packed;
+use crate::command::Text;
 use crate::limits;
 use crate::machine::{State, Work};
 use crate::order::{LineImage, Order, OrderLine, OrderPlace, OrderTraits, Removal, RemovalLine};
@@ -21,16 +22,16 @@ const CHANGED_TOO_LATE: &str = "too_old: the order was finished, and only its nu
 
 impl State {
     /// Merges an image of an order.
-    pub(super) fn image(
+    pub(super) fn image<T: Text>(
         &mut self,
         work: &mut Work,
         cause: Cause<'_>,
         (order, version, whole): (&str, u64, bool),
-        lines: &[LineImage],
+        lines: &[LineImage<T>],
         traits: Option<&OrderTraits>,
     ) -> Result<(), NotApplied> {
         let in_range = |units: i64| (0..=limits::QUANTITY_MAX).contains(&units);
-        let is_good = |line: &LineImage| {
+        let is_good = |line: &LineImage<T>| {
             in_range(line.quantity) && in_range(line.fulfilled) && in_range(line.returned)
         };
         if !lines.iter().all(is_good) {
@@ -42,18 +43,18 @@ impl State {
         let Identified { place, displaced } =
             self.identify(numbered, version, traits.unwrap_or(&none), lines);
         work.former_order = (place.1 != order).then(|| (order.into(), place.1.clone()));
-        let ids = lines.iter().map(|line| line.id.as_str());
+        let ids = lines.iter().map(|line| &*line.id);
         self.data.summaries.give_way(&place, ids, traits.map_or(0, |of| of.placed));
         let named: Vec<Named<'_>> = lines
             .iter()
-            .map(|line| (line.id.as_str(), line.listing.as_deref(), line.sku.as_deref()))
+            .map(|line| (&*line.id, line.listing.as_deref(), line.sku.as_deref()))
             .collect();
         let mut known = self.open_order(work, &place, version, &named)?;
         let version = version.max(1);
         let (is_before, is_new) = (known.is_before(version), known.version() == 0);
         let is_newest = version >= known.version();
         for image in lines {
-            let Some(line) = known.lines.get_mut(&image.id) else { continue };
+            let Some(line) = known.lines.get_mut(&*image.id) else { continue };
             line.merge(version, image);
         }
         if let Some(traits) = traits {
@@ -67,7 +68,7 @@ impl State {
         if is_before {
             known.was_so_before(version, whole, lines);
         }
-        let mut changed: BTreeSet<String> = lines.iter().map(|line| line.id.clone()).collect();
+        let mut changed: BTreeSet<String> = lines.iter().map(|line| line.id.to_string()).collect();
         if whole && (is_before || version > known.whole) || known.erp.is_some() {
             // Lines that the image does not name were taken out.
             changed.extend(known.lines.keys().cloned());

@@ -29,6 +29,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use crate::command::Text;
 use crate::erp::{ErpOrder, OrderDelivery};
 use crate::kits::{Kits, Parts};
 use crate::ledger::MovementKind;
@@ -47,13 +48,13 @@ pub type OrderPlace = (Id, Id);
 
 /// One line of an order's image.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LineImage {
+pub struct LineImage<T = String> {
     /// The channel's id of the line.
-    pub id: String,
+    pub id: T,
     /// The channel's id of the item (a variant, a product), if it has one besides the SKU.
-    pub listing: Option<String>,
+    pub listing: Option<T>,
     /// The SKU, if the payload names one.
-    pub sku: Option<String>,
+    pub sku: Option<T>,
     /// Ordered units, without those that an edit took out; 0 once the whole order is cancelled.
     pub quantity: i64,
     /// Units shipped so far, if the image itself says so; otherwise 0.
@@ -258,7 +259,7 @@ impl Order {
         &mut self,
         version: u64,
         traits: &OrderTraits,
-        lines: &[LineImage],
+        lines: &[LineImage<impl Text>],
         is_new: bool,
         now: Millis,
     ) {
@@ -269,7 +270,7 @@ impl Order {
         // A shop that deletes its imported orders gets nothing back.
         let status = if self.is_history { OrderStatus::Discarded } else { traits.status };
         for image in lines {
-            if let Some(line) = self.lines.get_mut(&image.id) {
+            if let Some(line) = self.lines.get_mut(&*image.id) {
                 line.merge_status(version, status);
                 if traits.status != OrderStatus::Discarded {
                     line.undiscarded = line.undiscarded.max((version, image.quantity));
@@ -287,9 +288,14 @@ impl Order {
     }
 
     /// Merges an image from before [`Order::since`].
-    pub(crate) fn was_so_before(&mut self, version: u64, whole: bool, lines: &[LineImage]) {
+    pub(crate) fn was_so_before(
+        &mut self,
+        version: u64,
+        whole: bool,
+        lines: &[LineImage<impl Text>],
+    ) {
         for image in lines {
-            let Some(OrderLine { before, .. }) = self.lines.get_mut(&image.id) else { continue };
+            let Some(OrderLine { before, .. }) = self.lines.get_mut(&*image.id) else { continue };
             before.ordered = before.ordered.max((version, image.quantity));
             before.fulfilled = before.fulfilled.max(image.fulfilled);
             before.returned = before.returned.max(image.returned);
@@ -357,7 +363,7 @@ impl OrderLine {
 
     /// Merges an image, if it is newer. If two images have the same version, the larger quantity wins, so that the
     /// order of arrival does not matter.
-    pub fn merge(&mut self, version: u64, image: &LineImage) {
+    pub fn merge(&mut self, version: u64, image: &LineImage<impl Text>) {
         if (version, image.quantity) > (self.version, self.quantity) {
             (self.version, self.quantity) = (version, image.quantity);
         }

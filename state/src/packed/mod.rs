@@ -64,6 +64,13 @@ impl<T: Serialize + DeserializeOwned> Packed<T> {
     }
 }
 
+/// Copies a value into a type of the same layout.
+pub(crate) fn convert<T: DeserializeOwned>(value: &impl Serialize) -> T {
+    let mut bytes = Vec::new();
+    zeros::append(&mut bytes, value);
+    PackedRef::new(&bytes).get()
+}
+
 /// A value of a [`PackedMap`] that is not unpacked yet.
 pub struct PackedRef<'a, T> {
     bytes: &'a [u8],

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::buckets::Buckets;
 use crate::changes::{ChangeRows, ChangeStep};
-use crate::command::{ApiRequest, Command, Fact};
+use crate::command::{ApiRequest, Command, Fact, Segment};
 use crate::data::Visitor;
 use crate::erp::DeliveryLine;
 use crate::escrow::events::QuotaEventKind;
@@ -30,7 +30,7 @@ pub struct Renames {
     former: Buckets<Id, Vec<FormerSku>>,
     /// Log index of the newest rename; 0 before the first.
     last: u64,
-    pub(super) count: usize,
+    pub(crate) count: usize,
 }
 
 /// A name that was given up.
@@ -160,7 +160,7 @@ impl Renames {
     }
 
     /// Replaces the former names in a command, which may have been proposed before a rename. It must not make a SKU
-    /// under such a name. The facts of channels are [resolved](crate::names::Names::resolve) later.
+    /// under such a name. Segments have [`update_segment`](Self::update_segment).
     pub(crate) fn update(&self, command: &mut Command) {
         if self.last == 0 {
             return;
@@ -203,23 +203,29 @@ impl Renames {
                 | ChangeRows::Quantities { .. }
                 | ChangeRows::Live { .. } => {}
             },
-            Command::Segment(segment) => {
-                for fact in segment.deliveries.iter_mut().flat_map(|delivery| &mut delivery.facts) {
-                    match fact {
-                        Fact::Escrow(event) => {
-                            if let QuotaEventKind::Held(held) = &mut event.what {
-                                held.lines.iter_mut().for_each(|line| update(&mut line.sku));
-                            }
-                        }
-                        Fact::Erp(crate::erp::ErpFact::Delivered(report)) => {
-                            change_lines(&mut report.due, update);
-                            change_lines(&mut report.sent, update);
-                        }
-                        _ => {}
+            _ => {}
+        }
+    }
+
+    /// The same for the facts that nodes make. Those of channels are [resolved](crate::names::Names::resolve) later.
+    pub(crate) fn update_segment<T>(&self, segment: &mut Segment<T>) {
+        if self.last == 0 {
+            return;
+        }
+        let update = |sku: &mut String| *sku = self.current(sku).into();
+        for fact in segment.deliveries.iter_mut().flat_map(|delivery| &mut delivery.facts) {
+            match fact {
+                Fact::Escrow(event) => {
+                    if let QuotaEventKind::Held(held) = &mut event.what {
+                        held.lines.iter_mut().for_each(|line| update(&mut line.sku));
                     }
                 }
+                Fact::Erp(crate::erp::ErpFact::Delivered(report)) => {
+                    change_lines(&mut report.due, update);
+                    change_lines(&mut report.sent, update);
+                }
+                _ => {}
             }
-            _ => {}
         }
     }
 }

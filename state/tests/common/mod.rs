@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 use state::allocation::{Mode, Policy};
 use state::channel::Definition;
 use state::command::{
-    ApiRequest, Command, Delivery, Fact, ListingSpec, MovementRequest, Movements, Outcome, Segment,
-    Settled, SkuSettings, StockCount,
+    ApiRequest, Command, Delivery, Fact, InPlace, ListingSpec, MovementRequest, Movements, Outcome,
+    Segment, Settled, SkuSettings, StockCount,
 };
 use state::ledger::MovementKind;
 use state::limits::DAY_MS;
@@ -78,7 +78,16 @@ impl Node {
         self.index += 1;
         let stamp = Stamp { index: self.index, now: self.now };
         self.log.push((stamp, command.clone()));
-        let (reply, effects) = self.state.apply(stamp, command);
+        let (reply, effects) = if matches!(command, Command::Segment(_)) {
+            // A node reads segments in place.
+            let standard = bincode::config::standard();
+            let entry = bincode::serde::encode_to_vec(command, standard).unwrap();
+            let (InPlace::Segment(segment), _) =
+                bincode::serde::borrow_decode_from_slice(&entry, standard).unwrap();
+            self.state.apply_in_place(stamp, segment)
+        } else {
+            self.state.apply(stamp, command)
+        };
         self.movements.extend(effects.movements.iter().cloned());
         (reply, effects)
     }
