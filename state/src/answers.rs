@@ -10,7 +10,7 @@ use crate::data::Visitor;
 use crate::dedup::Expiring;
 use crate::limits::{ANSWER_BYTES_MAX, ANSWER_KEEP_MS, ANSWERS_MAX, TOPIC_ANSWERS_MAX};
 use crate::queue::ask::QueueRequestKind;
-use crate::tables::TableUse;
+use crate::tables::{LimitUse, TableUse};
 use crate::{Key, Millis, Packed, Reply};
 
 /// The first answer to an idempotency key.
@@ -126,6 +126,17 @@ impl FirstAnswers {
         [
             TableUse::of("idempotency_keys", &self.requests.answers, ANSWERS_MAX, effect),
             TableUse::of("topic_idempotency_keys", &self.topics.answers, TOPIC_ANSWERS_MAX, effect),
+        ]
+    }
+
+    /// The use of the other limits on answers.
+    pub(crate) fn limits(&self) -> [LimitUse; 4] {
+        let Self { requests, topics, leases } = self;
+        [
+            LimitUse::new("answer_bytes", requests.bytes, ANSWER_BYTES_MAX),
+            LimitUse::new("topic_answer_bytes", topics.bytes, ANSWER_BYTES_MAX),
+            LimitUse::new("lease_answer_bytes", leases.bytes, ANSWER_BYTES_MAX),
+            LimitUse::new("lease_answers", leases.answers.entries().len(), TOPIC_ANSWERS_MAX),
         ]
     }
 

@@ -1,10 +1,11 @@
-//! How full the tables of the state are.
+//! How full the tables of the state are, and how much of its other limits is used.
 
 use core::hash::Hash;
 
 use crate::dedup::Expiring;
 use crate::limits;
 use crate::machine::State;
+use crate::queue::{Group, Topic};
 
 /// The behaviour of a full table when an entry is added.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +68,55 @@ impl TableUse {
     }
 }
 
+/// The use of a limit that needs no alert: usual work may reach it, or a refusal or a dead letter tells of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LimitUse {
+    /// The limit's name in metrics.
+    pub name: &'static str,
+    /// The entries or bytes in use. For a limit of each topic or group, those of the fullest.
+    pub used: i64,
+    /// The limit.
+    pub max: i64,
+}
+
+impl LimitUse {
+    pub(crate) fn new<N: TryInto<i64>>(name: &'static str, used: N, max: N) -> Self {
+        let [used, max] = [used, max].map(|number| number.try_into().unwrap_or(i64::MAX));
+        Self { name, used, max }
+    }
+}
+
 impl State {
+    /// The limits besides those of the [tables](Self::tables).
+    pub fn limits(&self) -> impl Iterator<Item = LimitUse> {
+        let (data, of) = (&self.data, LimitUse::new::<usize>);
+        let topic = |used: &dyn Fn(&Topic) -> usize| {
+            data.queue.topics.values().map(|topic| used(topic)).max().unwrap_or(0)
+        };
+        let group = |used: fn(&Group) -> usize| {
+            topic(&|topic| topic.groups.values().map(used).max().unwrap_or(0))
+        };
+        let all = [
+            of("changes", data.changes.known().len(), limits::CHANGES_MAX),
+            LimitUse::new("undo_bytes", data.changes.bytes, limits::UNDO_BYTES_MAX),
+            of("notices", data.notices.entries().len(), limits::NOTICES_MAX),
+            of("unmapped_lines", data.names.waiters, limits::WAITING_MAX),
+            of("orders_to_fetch", data.reloads.len(), limits::RELOADS_MAX),
+            of("listings_to_fetch", data.catalogues.wanted.len(), limits::WANTED_LISTINGS_MAX),
+            of("awaited_listings", data.catalogues.awaited.len(), limits::AWAITED_LISTINGS_MAX),
+            of("listing_ids", data.names.known.len(), limits::NAMES_MAX),
+            of("renames", data.names.renames.count, limits::RENAMES_MAX),
+            of("policies", data.policies.len(), limits::POLICIES_MAX),
+            of("locations", data.locations.len(), limits::LOCATIONS_MAX),
+            of("topic_groups", topic(&|of| of.everybody().count()), limits::GROUPS_MAX),
+            of("topic_schedules", topic(&|of| of.schedules.len()), limits::SCHEDULES_MAX),
+            of("group_dead_letters", group(|of| of.dead.len()), limits::GIVEN_UP_MAX),
+            of("group_unfinished", group(|of| of.held.len()), limits::HELD_MAX),
+            of("group_limited_keys", group(|of| of.closed_keys.len()), limits::CLOSED_KEYS_MAX),
+        ];
+        all.into_iter().chain(data.answers.limits())
+    }
+
     /// The tables whose limit can make a quantity wrong, hide a fault, or stop work.
     #[must_use]
     pub fn tables(&self) -> [TableUse; 19] {

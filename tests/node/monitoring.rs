@@ -283,3 +283,32 @@ async fn alerts_and_dashboard_name_metrics_that_there_are() {
         .ends(0, "");
     }
 }
+
+// A limit without a gauge is reached without a warning. One without a row in the manual leaves open what happens then.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_limits_of_the_manual_are_those_with_gauges() {
+    let cluster = Cluster::start(1, |_| ()).await;
+    let node = &cluster.nodes[0];
+    for (topic, group) in [("jobs", "pack"), ("jobs", "bill"), ("mails", "send")] {
+        let (messages, lease) = (json!({ "messages": [{ "body": 1 }] }), json!({ "group": group }));
+        for (verb, body) in [("messages", messages), ("lease", lease)] {
+            assert_eq!(node.post(&format!("/v1/topics/{topic}/{verb}"), &body).await.status, 200);
+        }
+    }
+    let metrics = metrics(node).await;
+    for gauge in [
+        "used{limit=\"topic_groups\"} 2",
+        "max{limit=\"topic_groups\"} 32",
+        "used{limit=\"group_unfinished\"} 1",
+    ] {
+        assert!(metrics.contains(&format!("\nstockraft_limit_{gauge}\n")), "{gauge}: {metrics}");
+    }
+    let families = ["stockraft_table_entries{", "stockraft_limit_used{"];
+    let lines = metrics.lines().filter(|line| families.iter().any(|of| line.starts_with(of)));
+    let gauged: BTreeSet<_> = lines.filter_map(|line| line.split('"').nth(1)).collect();
+    let page = include_str!("../../docs/use/guarantees.md");
+    let sizes = page.split("\n#").find(|section| section.starts_with("## Sizes")).unwrap();
+    let names = sizes.lines().filter_map(|row| row.strip_prefix("| `")?.split_once("` |"));
+    let listed: BTreeSet<_> = names.flat_map(|(names, _)| names.split("`; `")).collect();
+    assert_eq!(gauged, listed);
+}

@@ -26,6 +26,12 @@ struct OfTable {
     table: &'static str,
 }
 
+/// A limit as a label.
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct OfLimit {
+    limit: &'static str,
+}
+
 /// Gauges of the ledger for operators. Counted when somebody asks.
 #[derive(Default)]
 pub(super) struct LedgerMetrics {
@@ -45,6 +51,8 @@ pub(super) struct LedgerMetrics {
     keys_evicted: Gauge<i64, AtomicI64>,
     /// Deliveries that could not be applied, and that nobody has looked at.
     dead_letters: Gauge<i64, AtomicI64>,
+    limit_used: Family<OfLimit, Gauge>,
+    limit_max: Family<OfLimit, Gauge>,
     table_entries: Family<OfTable, Gauge>,
     table_limit: Family<OfTable, Gauge>,
     table_forgotten: Family<OfTable, Gauge>,
@@ -98,6 +106,11 @@ impl LedgerMetrics {
             self.table_forgotten
                 .get_or_create(&label)
                 .set(i64::try_from(table.forgotten).unwrap_or(i64::MAX));
+        }
+        for limit in state.limits() {
+            let label = OfLimit { limit: limit.name };
+            self.limit_used.get_or_create(&label).set(limit.used);
+            self.limit_max.get_or_create(&label).set(limit.max);
         }
         // The gauges of a removed channel go, and its alerts with them.
         self.waits.clear();
@@ -166,12 +179,8 @@ impl LedgerMetrics {
             to.register(name, help, gauge.clone());
         }
         for (name, help, family) in [
-            (
-                "table_entries",
-                "Entries in a table that forgets its oldest when it is full",
-                &self.table_entries,
-            ),
-            ("table_entries_limit", "Entries at which a table begins to forget", &self.table_limit),
+            ("table_entries", "Entries in a table", &self.table_entries),
+            ("table_entries_limit", "Entries at which a table is full", &self.table_limit),
             (
                 "table_entries_forgotten",
                 "Entries that a table has forgotten early",
@@ -180,6 +189,12 @@ impl LedgerMetrics {
         ] {
             to.register(name, help, family.clone());
         }
+        to.register(
+            "limit_used",
+            "Entries or bytes that count towards a limit",
+            self.limit_used.clone(),
+        );
+        to.register("limit_max", "Entries or bytes that a limit allows", self.limit_max.clone());
         for (name, help, family) in self.of_channels() {
             to.register(name, help, family.clone());
         }

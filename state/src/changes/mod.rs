@@ -234,7 +234,7 @@ pub struct Changes {
     /// What the pieces did, by change and number.
     pieces: Buckets<(u64, u32), Packed<Vec<UndoRow>>>,
     /// The size of all pieces.
-    bytes: u64,
+    pub(crate) bytes: u64,
     /// Changes whose undo is not finished.
     undoing: BTreeSet<u64>,
     pub(crate) receipts: Expiring<Id, Packed<Receipt>>,

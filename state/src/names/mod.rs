@@ -78,7 +78,7 @@ pub struct Names {
     /// Ids that have a name by now, and whose waiters are still being booked.
     ready: Vec<Listed>,
     /// The number of all waiting bookings.
-    waiters: usize,
+    pub(crate) waiters: usize,
     /// SKUs with spaces around them, which releases up to 0.2 have stored, by their trimmed name.
     #[serde(with = "formats::since_3")]
     spaced: BTreeMap<Id, SpacedSku>,
