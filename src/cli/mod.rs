@@ -214,7 +214,7 @@ enum CliCommand {
 /// How to reach a node.
 #[derive(Args)]
 struct NodeAddress {
-    /// URL of a node's admin listener. Of several, with commas between them, the first that is ready is asked.
+    /// URL of a node's admin listener. Of several, with commas between them, the first that reaches a leader is asked.
     #[arg(
         long,
         env = "STOCKRAFT_NODE",
