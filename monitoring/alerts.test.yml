@@ -208,6 +208,14 @@ tests:
       - { series: 'stockraft_table_entries{instance="a",table="summaries"}', values: 95x70 }
       - { series: 'stockraft_table_entries_limit{instance="a",table="summaries"}', values: 100x70 }
     promql_expr_test: [{ expr: *firing , eval_time: 10m, exp_samples: [{ labels: '{alertname="StockraftTableFilling"}', value: 1 }] }]
+  - name: a group has started nearly as many messages as it may, and usual work has filled the list of changes
+    interval: 1m
+    input_series:
+      - { series: 'stockraft_limit_used{instance="a",limit="group_unfinished"}', values: 95x70 }
+      - { series: 'stockraft_limit_max{instance="a",limit="group_unfinished"}', values: 100x70 }
+      - { series: 'stockraft_limit_used{instance="a",limit="changes"}', values: 100x70 }
+      - { series: 'stockraft_limit_max{instance="a",limit="changes"}', values: 100x70 }
+    promql_expr_test: [{ expr: *firing , eval_time: 10m, exp_samples: [{ labels: '{alertname="StockraftLimitNear"}', value: 1 }] }]
   - name: a table that keeps summaries is full
     interval: 1m
     input_series:

@@ -164,6 +164,12 @@ groups:
         expr: max by (table) (stockraft_table_entries_forgotten) > max by (table) (min_over_time(stockraft_table_entries_forgotten[1h]))
         labels: { severity: critical }
         annotations: { summary: "The table {{ $labels.table }} is full, and forgets its oldest entries" }
+      # These limits stop work, and no caller gets an error.
+      - alert: StockraftLimitNear
+        expr: max by (limit) (stockraft_limit_used{limit=~"listing_ids|group_unfinished|group_limited_keys"} / stockraft_limit_max) >= 0.9
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $value | humanizePercentage }} of the limit {{ $labels.limit }} is used" }
       - alert: StockraftQueueStuck
         expr: max by (topic, group) (stockraft_topic_oldest_seconds) > 900
         for: 5m

@@ -68,12 +68,12 @@ impl TableUse {
     }
 }
 
-/// The use of a limit that needs no alert: usual work may reach it, or a refusal or a dead letter tells of it.
+/// The use of a limit that is no item for a person: usual work may reach it, or a refusal or a dead letter tells of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LimitUse {
     /// The limit's name in metrics.
     pub name: &'static str,
-    /// The entries or bytes in use. For a limit of each topic or group, those of the fullest.
+    /// The entries or bytes in use. For a limit of each topic, group or recipient, those of the fullest.
     pub used: i64,
     /// The limit.
     pub max: i64,
@@ -96,6 +96,7 @@ impl State {
         let group = |used: fn(&Group) -> usize| {
             topic(&|topic| topic.groups.values().map(used).max().unwrap_or(0))
         };
+        let sent = data.attention.recipients.values().map(|recipient| recipient.sent.len());
         let all = [
             of("changes", data.changes.known().len(), limits::CHANGES_MAX),
             LimitUse::new("undo_bytes", data.changes.bytes, limits::UNDO_BYTES_MAX),
@@ -108,6 +109,9 @@ impl State {
             of("renames", data.names.renames.count, limits::RENAMES_MAX),
             of("policies", data.policies.len(), limits::POLICIES_MAX),
             of("locations", data.locations.len(), limits::LOCATIONS_MAX),
+            of("quota_journals", data.escrow.holders().len(), limits::BOOKS_MAX),
+            of("sent_items", sent.max().unwrap_or(0), limits::SENT_ITEMS_MAX),
+            of("topic_paused_keys", topic(&|of| of.paused_keys.len()), limits::PAUSED_KEYS_MAX),
             of("topic_groups", topic(&|of| of.everybody().count()), limits::GROUPS_MAX),
             of("topic_schedules", topic(&|of| of.schedules.len()), limits::SCHEDULES_MAX),
             of("group_dead_letters", group(|of| of.dead.len()), limits::GIVEN_UP_MAX),

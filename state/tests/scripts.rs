@@ -27,8 +27,8 @@
 //! * `version 1` begins with the rules of release 0.2, and `version 2` leaves them; `close CHANNEL ORDER shipped`; in a delivery, `copy 7 v1 of=NUMBER
 //!   L1=MUG*2` is an order that names the number of another;
 //! * of an ERP, in a delivery: `sale` (see `common/erp.rs`), `on-hand v1s MUG*20` for a poll that began then, and
-//!   `delivers`. `opening CHANNEL` and `overrule CHANNEL` decide on all its stock; `delivered ERP CHANNEL ORDER` reports a
-//!   delivery as done, and `deliveries` lists those that are due;
+//!   `delivers`. `opening CHANNEL` and `overrule CHANNEL` decide on all its stock; `delivered ERP CHANNEL ORDER [as=SKU]`
+//!   reports a delivery as done, and `deliveries` lists those that are due;
 //! * of a catalogue: `linking`, `unlink`, `catalogue`, and facts (see `common/catalogue.rs`). `L1=MUG?11*2` is a line that
 //!   names a SKU and a listing;
 //! * `reserve`, `sell`, `release`, `extend`; `escrow`, `grant`, `destroyed`, and `at HOLDER` with its report;
@@ -241,8 +241,9 @@ impl Player {
             ["looked", channel, ago] => {
                 self.report(channel, Fact::Looked { began: self.node.now - duration(ago) })
             }
-            ["delivered", erp, channel, order] => {
-                self.report(erp, common::erp::delivered(self.node.state.data(), channel, order))
+            ["delivered", erp, channel, order, ref rest @ ..] if rest.len() < 2 => {
+                let data = self.node.state.data();
+                self.report(erp, common::erp::delivered(data, channel, order, option(rest, "as")))
             }
             ["restore", ref polled @ ..] => self.restore(polled),
             ["version", version] => self.switch(version.parse().unwrap()),

@@ -66,10 +66,13 @@ pub fn sale(order: &str, version: Millis, words: &[&str]) -> Fact {
     }
 }
 
-/// The report that all due units of an order's delivery were carried out.
-pub fn delivered(data: &Data, channel: &str, order: &str) -> Fact {
+/// The report that all due units of an order's delivery were carried out. Its lines may name their SKU by a former name.
+pub fn delivered(data: &Data, channel: &str, order: &str, former: Option<&str>) -> Fact {
     let known = data.orders.get(&(channel.into(), order.into())).unwrap().get();
-    let due = known.delivery.map(|delivery| delivery.due).unwrap_or_default();
+    let mut due = known.delivery.map(|delivery| delivery.due).unwrap_or_default();
+    if let Some(former) = former {
+        due.iter_mut().for_each(|line| line.sku = former.into());
+    }
     let (channel, order, sent) = (channel.into(), order.into(), due.clone());
     Fact::Erp(ErpFact::Delivered(DeliveryReport { channel, order, due, sent, waits: None }))
 }
