@@ -118,7 +118,7 @@ impl Raft {
 
         let (progress, applied) = watch::channel(AppliedProgress::default());
         let transfer = machine.transfer().map_err(|halt| NodeStartError::Restore(halt.0))?;
-        let adapter = RaftAdapter::new(Arc::clone(&machine), Arc::clone(&files), progress);
+        let adapter = RaftAdapter::new(Arc::clone(&machine), Arc::clone(&files), progress)?;
         let installer = Installer::new(machine, Arc::clone(&transfer), Arc::clone(&files));
         let stop = CancellationToken::new();
         let peers = Arc::new(peers(&config, tls.clone(), &stop));

@@ -69,7 +69,7 @@ impl StoreBuilder<TypeConfig, RaftLog, RaftAdapter> for SuiteBuilder {
         let (progress, _) = watch::channel(crate::machine::adapter::AppliedProgress::default());
         let adapter = RaftAdapter::new(Arc::new(RwLock::new(Nothing)), files, progress);
         self.opened.lock().unwrap().push((closed, dir));
-        Ok(((), log, adapter))
+        Ok(((), log, adapter.unwrap()))
     }
 }
 

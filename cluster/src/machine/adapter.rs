@@ -3,15 +3,15 @@
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::{OptionalSend, alias};
 use tokio::sync::watch;
 
+use super::applier::{Applier, Stamped};
 use super::files::{Files, Prepared, SnapshotHeader, StoredSnapshot};
 use super::shared::{SharedMachine, TakeOver};
-use super::{CommittedCommand, Halt, Snapshot};
+use super::{Halt, Snapshot};
 use crate::types::{Blob, LogId, Payload, SnapshotMeta, StoredMembership, TypeConfig};
 
 /// The most entries that are applied under one lock.
@@ -38,6 +38,7 @@ pub(crate) struct AppliedProgress {
 
 pub(crate) struct RaftAdapter {
     machine: Arc<dyn SharedMachine>,
+    applier: Applier,
     files: Arc<Files>,
     applied: Option<LogId>,
     members: StoredMembership,
@@ -53,9 +54,9 @@ impl RaftAdapter {
         machine: Arc<dyn SharedMachine>,
         files: Arc<Files>,
         progress: watch::Sender<AppliedProgress>,
-    ) -> Self {
-        let members = StoredMembership::default();
-        Self { machine, files, applied: None, members, progress, deferred: false }
+    ) -> io::Result<Self> {
+        let (applier, members) = (Applier::start()?, StoredMembership::default());
+        Ok(Self { machine, applier, files, applied: None, members, progress, deferred: false })
     }
 
     fn header(&self) -> SnapshotHeader {
@@ -66,7 +67,7 @@ impl RaftAdapter {
         }
     }
 
-    /// Applies one batch on a thread that may block, then sends the replies.
+    /// Applies one batch, then sends the replies.
     async fn apply_batch(&mut self, batch: EntryBatch) -> io::Result<()> {
         let EntryBatch { mut commands, waiting, last, members, .. } = batch;
         let mut at_ms = self.progress.borrow().at_ms;
@@ -77,12 +78,7 @@ impl RaftAdapter {
         let replies = if commands.is_empty() {
             Vec::new()
         } else {
-            let machine = Arc::clone(&self.machine);
-            blocking(move || {
-                let entries: Vec<_> = commands.iter().map(Stamped::entry).collect();
-                machine.apply(&entries)
-            })
-            .await?
+            self.applier.apply(Arc::clone(&self.machine), commands).await?
         };
         self.applied = last.or(self.applied);
         self.members = members.unwrap_or_else(|| self.members.clone());
@@ -96,18 +92,6 @@ impl RaftAdapter {
             }
         }
         Ok(())
-    }
-}
-
-struct Stamped {
-    index: u64,
-    at_ms: u64,
-    bytes: Bytes,
-}
-
-impl Stamped {
-    fn entry(&self) -> CommittedCommand<'_> {
-        CommittedCommand { index: self.index, at_ms: self.at_ms, command: &self.bytes }
     }
 }
 

@@ -4,6 +4,7 @@ use std::io::{Read, Write};
 use std::sync::Arc;
 
 pub(crate) mod adapter;
+mod applier;
 pub(crate) mod files;
 pub(crate) mod shared;
 
