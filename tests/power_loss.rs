@@ -7,9 +7,10 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use cluster::durable::{Db, DbError, RecordSize, WriteBatch};
+use serde_json::json;
 use testkit::book::Book;
 use testkit::power::{assert_no_blobs, disk, lose_power, move_to};
-use testkit::{Node, found, random, unlocked};
+use testkit::{Node, found, random, unlocked, until};
 
 /// The number of power cuts in a test: `POWER_CUTS`, or `usual`.
 fn cuts(usual: usize) -> usize {
@@ -37,6 +38,57 @@ async fn what_was_answered_survives_and_the_node_opens() {
     book.check(&nodes[0]).await;
     println!("{:?}", book.totals());
     drop(nodes);
+}
+
+// Bodies that do not fit into the memory go to the history after their answer. The power fails meanwhile. The first
+// bodies are behind a snapshot, so no replay brings them back, and the removal of their neighbours frees room between them.
+#[tokio::test(flavor = "multi_thread")]
+async fn messages_survive_while_their_bodies_are_moved() {
+    /// These make a megabyte. The memory holds 32.
+    const BATCH: usize = 40;
+    let body = |n: usize| format!("{n:05}").repeat(5_000);
+    let publish = async |node: &Node, topic: &str, first: usize| {
+        let messages: Vec<_> = (first..first + BATCH).map(|n| json!({ "body": body(n) })).collect();
+        let path = format!("/v1/topics/{topic}/messages");
+        assert_eq!(node.post(&path, &json!({ "messages": messages })).await.status, 200);
+        first + BATCH
+    };
+    let Some(mut disk) = disk(512) else { return };
+    let home = tempfile::tempdir().unwrap();
+    let mut node = Node::new(1, home.path().join("node"));
+    move_to(&mut node, &disk);
+    node.start().await;
+    found(&[&node]).await;
+    let mut sent = 0;
+    for _ in 0..6 {
+        publish(&node, "removed", 0).await;
+        sent = publish(&node, "t", sent).await;
+    }
+    node.call("POST", "/cluster/snapshot", None).await.unwrap();
+    node.call("DELETE", "/v1/topics/removed", None).await.unwrap();
+    // The replay fills the memory again, so the second round needs few batches.
+    for batches in [36, 3] {
+        for _ in 0..batches {
+            sent = publish(&node, "t", sent).await;
+        }
+        disk.cut();
+        node.kill();
+        disk.restore();
+        node.start().await;
+        until("the node leads", async || node.try_get("/readyz?leader").await).await;
+    }
+    let mut leased = 0;
+    while leased < sent {
+        let wanted = json!({ "max": 200, "lease_s": 600 });
+        let answer = node.post("/v1/topics/t/lease", &wanted).await.json();
+        let messages = answer["messages"].as_array().unwrap();
+        assert!(!messages.is_empty(), "{leased} of {sent} messages are there");
+        for message in messages {
+            assert!(message["body"] == body(leased), "message {leased} is lost or changed");
+            leased += 1;
+        }
+    }
+    assert_no_blobs(&node.data_dir);
 }
 
 /// The number of records that the other process syncs first, about as many as in a history. Then it writes more until

@@ -4,9 +4,9 @@
 //! and a record for each would cost the store more than the body itself. A second, small record says which bodies of a
 //! record are still needed. Once none is, both are deleted. Once few are, the record is written again with only those.
 //!
-//! New records stay in memory until the next snapshot, or until they are too many: see `recent`.
+//! New records stay in memory until the next snapshot, or until they are too many: see `recent` and `mover`.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use cluster::codec;
 use cluster::durable::{Db, WriteBatch};
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use state::reply::{BodyToKeep, StoredContent};
 
 use super::recent::{BodyPlace, RecentBodies, RecentRecord, Together};
-use super::{BODIES, History, HistoryError, NEEDED};
+use super::{BODIES, History, HistoryError, NEEDED, lock};
 
 /// Most bytes of the bodies in one record, unless a single one is larger. This much is read to find one of them.
 const RECORD_BYTES_MAX: usize = 8 << 10;
@@ -27,8 +27,6 @@ const WRITTEN_AGAIN_BELOW: u32 = 4;
 /// Records written or removed at once when bodies are dropped. A deleted topic has very many, and synced data are safe
 /// only while little is written without a sync.
 const DROPPED_AT_ONCE: usize = 64;
-/// Most bytes of bodies that are in memory only.
-pub(super) const RECENT_BYTES_MAX: usize = 32 << 20;
 /// Most records, and most of their bytes, that are moved to the store at once.
 const STORED_RECORDS_MAX: usize = 128;
 const STORED_BYTES_MAX: usize = 1 << 20;
@@ -51,10 +49,6 @@ impl BodyStore {
         let through = last(BODIES).max(last(NEEDED)).map_or(0, u64::from_be_bytes);
         Self { recent: Mutex::default(), stored_through: through.into() }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The bodies of a record that are still needed.
@@ -126,34 +120,47 @@ impl History {
         }
     }
 
-    /// Moves the oldest bodies to the store, until the memory has at most so many bytes of those that are there now.
-    pub(super) fn store_bodies(&self, bytes_max: usize) -> Result<(), HistoryError> {
-        let recent = || lock(&self.bodies.recent);
-        let newest = recent().iter().next_back().map(|(place, _)| *place);
-        while recent().bytes() > bytes_max {
-            let places = self.begin_records(newest)?;
-            if places.is_empty() {
-                break;
-            }
-            for place in places {
-                let writing = lock(&self.bodies.stored_through);
-                let batch = recent().record(place).map(|record| record_batch(place, record));
-                self.write(batch.unwrap_or_default())?;
-                recent().remove(place);
-                drop(writing);
-                self.db.catch_up()?;
-            }
-        }
+    /// The bytes of the bodies that are in memory only.
+    pub(super) fn recent_bytes(&self) -> usize {
+        lock(&self.bodies.recent).bytes()
+    }
+
+    /// Moves all bodies that are in memory now to the store.
+    pub(super) fn store_bodies(&self) -> Result<(), HistoryError> {
+        let newest = lock(&self.bodies.recent).iter().next_back().map(|(place, _)| *place);
+        while let Some(through) = newest
+            && self.store_group(through)?
+        {}
         Ok(())
+    }
+
+    /// Moves one group of the oldest bodies to the store.
+    pub(super) fn store_oldest_bodies(&self) -> Result<(), HistoryError> {
+        self.store_group((u64::MAX, u32::MAX)).map(drop)
+    }
+
+    /// Moves a group of the oldest records through a place to the store. Returns false if the memory has none.
+    fn store_group(&self, through: BodyPlace) -> Result<bool, HistoryError> {
+        let recent = || lock(&self.bodies.recent);
+        let places = self.begin_records(through)?;
+        for &place in &places {
+            let writing = lock(&self.bodies.stored_through);
+            let batch = recent().record(place).map(|record| record_batch(place, record));
+            self.db.write_each(batch.unwrap_or_default())?;
+            recent().remove(place);
+            drop(writing);
+            self.db.catch_up()?;
+        }
+        Ok(!places.is_empty())
     }
 
     /// Chooses the oldest records in memory, and writes the large ones without their bodies. sled copies the records of a page
     /// when it splits that, so it would write each body three times. Records that replace others split no page.
-    fn begin_records(&self, newest: Option<BodyPlace>) -> Result<Vec<BodyPlace>, HistoryError> {
+    fn begin_records(&self, through: BodyPlace) -> Result<Vec<BodyPlace>, HistoryError> {
         let mut stored_through = lock(&self.bodies.stored_through);
         let (mut batch, mut places, mut bytes) = (WriteBatch::default(), Vec::new(), 0);
         for (&(index, last), record) in lock(&self.bodies.recent).iter().take(STORED_RECORDS_MAX) {
-            if Some((index, last)) > newest || bytes >= STORED_BYTES_MAX {
+            if (index, last) > through || bytes >= STORED_BYTES_MAX {
                 break;
             }
             if record.bytes() > RECORD_BYTES_MAX / 4 {
@@ -163,7 +170,8 @@ impl History {
             bytes += record.bytes();
             places.push((index, last));
         }
-        self.write(batch).map(|()| places)
+        self.db.write_each(batch)?;
+        Ok(places)
     }
 
     /// Drops bodies that are no longer needed, given by log index and number. Those that are already gone are skipped,
@@ -302,18 +310,18 @@ mod tests {
 
     fn put(history: &History, index: u64, bodies: &[BodyToKeep]) {
         history.put_bodies(index, bodies.to_vec());
-        history.store_bodies(0).unwrap();
+        history.store_bodies().unwrap();
     }
 
     fn records(history: &History) -> usize {
-        history.db.range(&[0], &[u8::MAX]).count() + lock(&history.bodies.recent).bytes()
+        history.db.range(&[0], &[u8::MAX]).count() + history.recent_bytes()
     }
 
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(32))]
 
         // A message whose body is deleted with its neighbours cannot be worked on. A body that is never deleted fills
-        // the disk. This must hold for all sizes, orders and combinations.
+        // the disk. This must hold for all sizes, orders and combinations, and while the mover runs.
         #[test]
         fn what_is_needed_stays_and_nothing_else(
             entries in proptest::collection::vec(proptest::collection::vec(
@@ -345,12 +353,16 @@ mod tests {
                 for place in dropped {
                     needed.remove(place);
                 }
-                history.drop_bodies(dropped.to_vec()).unwrap();
+                std::thread::scope(|scope| {
+                    if round % 7 == 3 {
+                        scope.spawn(|| history.store_oldest_bodies().unwrap());
+                    }
+                    history.drop_bodies(dropped.to_vec()).unwrap();
+                });
                 // A replayed entry drops them again.
                 history.drop_bodies(dropped.to_vec()).unwrap();
                 if round % 5 == 2 {
-                    let bytes = lock(&history.bodies.recent).bytes();
-                    history.store_bodies(bytes.saturating_sub(1)).unwrap();
+                    history.store_group(dropped[0]).unwrap();
                 }
                 if round % 4 == 0 {
                     let mut reader = history.bodies();
@@ -367,7 +379,7 @@ mod tests {
 
     // Bodies that are needed must be stored before the log is purged.
     #[test]
-    fn bodies_are_stored_for_a_snapshot_or_when_they_are_too_many() {
+    fn bodies_are_stored_for_a_snapshot() {
         let dir = tempdir().unwrap();
         let history = History::open(dir.path()).unwrap();
         let stored = |history: &History| history.db.range(&[BODIES], &[BODIES + 1]).count();
@@ -377,16 +389,13 @@ mod tests {
         assert_eq!(stored(&history), 0);
         history.make_durable().unwrap();
         assert_eq!(stored(&history), 2);
-        (4..=20).for_each(|index| history.put_bodies(index, of_entry(&[RECENT_BYTES_MAX / 16])));
-        history.catch_up().unwrap();
-        assert_eq!(stored(&history), 4);
 
         // A replay after a restart drops in memory what the store has too.
         drop(history);
         let history = History::open(dir.path()).unwrap();
-        history.put_bodies(5, of_entry(&[RECENT_BYTES_MAX / 16]));
-        history.drop_bodies(vec![(5, 0)]).unwrap();
-        assert_eq!(stored(&history), 3);
+        history.put_bodies(3, of_entry(&[100]));
+        history.drop_bodies(vec![(3, 0)]).unwrap();
+        assert_eq!(stored(&history), 1);
     }
 
     // A kill may leave records without their bodies. The replay must fill or remove them.
@@ -397,7 +406,7 @@ mod tests {
             |history: &History| (1..=2).for_each(|n| history.put_bodies(n, of_entry(&[5_000])));
         let history = History::open(dir.path()).unwrap();
         replay(&history);
-        history.begin_records(Some((2, 0))).unwrap();
+        history.begin_records((2, 0)).unwrap();
         history.db.make_durable().unwrap();
         drop(history);
         let history = History::open(dir.path()).unwrap();

@@ -9,7 +9,8 @@
 
 use std::io::{Read, Write};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use cluster::codec;
 use cluster::durable::{self, Db, RecordSize, WriteBatch};
@@ -22,6 +23,7 @@ pub use bodies::Bodies;
 pub use names::SkuHistory;
 
 mod bodies;
+mod mover;
 mod names;
 mod recent;
 
@@ -58,6 +60,9 @@ pub struct Arrivals {
 pub struct History {
     db: Db,
     bodies: Arc<bodies::BodyStore>,
+    mover: Arc<mover::BodyMover>,
+    /// True from a [`write`](Self::write) until the next [`catch_up`](Self::catch_up).
+    has_written: Arc<AtomicBool>,
 }
 
 /// Why the history failed.
@@ -72,6 +77,9 @@ pub enum HistoryError {
     /// A stream ended too soon or failed.
     #[error("the stream of a history: {0}")]
     Stream(#[from] std::io::Error),
+    /// Bodies could not be moved to the store, now or earlier.
+    #[error(transparent)]
+    Move(Arc<HistoryError>),
 }
 
 /// One record in a stream to another node; `None` at the end.
@@ -81,25 +89,35 @@ impl History {
     /// Opens or creates the history in a directory.
     pub fn open(dir: &Path) -> Result<Self, HistoryError> {
         let db = Db::open(dir, RecordSize::Medium)?;
-        Ok(Self { bodies: Arc::new(bodies::BodyStore::of(&db)), db })
+        let bodies = Arc::new(bodies::BodyStore::of(&db));
+        Ok(Self { db, bodies, mover: Arc::default(), has_written: Arc::default() })
     }
 
     /// Writes the records of entries. They are durable only after [`make_durable`](Self::make_durable). A crash may leave a
     /// part of them, and the replay writes the rest.
     pub fn write(&self, batch: WriteBatch) -> Result<(), HistoryError> {
-        if batch.is_empty() { Ok(()) } else { Ok(self.db.write_each(batch)?) }
+        if !batch.is_empty() {
+            self.has_written.store(true, Ordering::Relaxed);
+            self.db.write_each(batch)?;
+        }
+        Ok(())
     }
 
     /// Makes everything written so far survive a power loss.
     pub fn make_durable(&self) -> Result<(), HistoryError> {
-        self.store_bodies(0)?;
-        Ok(self.db.make_durable()?)
+        self.store_bodies()?;
+        self.db.make_durable()?;
+        // If the mover's sync has failed, this one proves nothing.
+        self.mover.finish()
     }
 
-    /// Follows writes: stores the bodies for which the memory has no room, and syncs if the store needs that.
+    /// Follows writes: syncs if the store needs that, and makes room for more bodies in the memory.
     pub fn catch_up(&self) -> Result<(), HistoryError> {
-        self.store_bodies(bodies::RECENT_BYTES_MAX)?;
-        Ok(self.db.catch_up()?)
+        // The mover syncs its own writes.
+        if self.has_written.swap(false, Ordering::Relaxed) {
+            self.db.catch_up()?;
+        }
+        self.mover.make_room(self)
     }
 
     /// The movements of one entry.
@@ -266,6 +284,10 @@ pub fn link(previous: &Hash, movement: &Movement) -> Hash {
     let fields = encoded.get(1..).unwrap_or_default();
     let hash = Sha256::new().chain_update(previous).chain_update([CHAIN_FORMAT]);
     hash.chain_update(fields).finalize().into()
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn movements_key(index: u64) -> Vec<u8> {
