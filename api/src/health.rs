@@ -156,6 +156,7 @@ pub(super) async fn metrics(
         status: admin.raft.status(),
         tls: &admin.tls,
         is_ready: obstacles(&admin, false).is_empty(),
+        inbox: admin.inbox.limit(),
         attention: groups
             .map(|groups| groups.into_iter().map(|group| (group.kind, group.total)).collect()),
     };

@@ -68,7 +68,7 @@ impl TableUse {
     }
 }
 
-/// The use of a limit that is no item for a person: usual work may reach it, or a refusal or a dead letter tells of it.
+/// The use of a limit that is not that of a [table](TableUse). Usual work may reach most of these, so few have an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LimitUse {
     /// The limit's name in metrics.
@@ -80,7 +80,8 @@ pub struct LimitUse {
 }
 
 impl LimitUse {
-    pub(crate) fn new<N: TryInto<i64>>(name: &'static str, used: N, max: N) -> Self {
+    /// A number that does not fit counts as the largest.
+    pub fn new<N: TryInto<i64>>(name: &'static str, used: N, max: N) -> Self {
         let [used, max] = [used, max].map(|number| number.try_into().unwrap_or(i64::MAX));
         Self { name, used, max }
     }
@@ -118,7 +119,18 @@ impl State {
             of("group_unfinished", group(|of| of.held.len()), limits::HELD_MAX),
             of("group_limited_keys", group(|of| of.closed_keys.len()), limits::CLOSED_KEYS_MAX),
         ];
-        all.into_iter().chain(data.answers.limits())
+        // Each topic sets these limits for itself.
+        let fullest = |name, of: fn(&Topic) -> [u64; 2]| {
+            let share = |[used, max]: &[u64; 2]| used.saturating_mul(1_000) / max.max(&1);
+            let fullest = data.queue.topics.values().map(|topic| of(topic)).max_by_key(share);
+            let [used, max] = fullest.unwrap_or_default();
+            LimitUse::new(name, used, max)
+        };
+        let of_topics = [
+            fullest("topic_messages", |of| [of.depth(), of.settings.messages_max]),
+            fullest("topic_bytes", |of| [of.bytes, of.settings.bytes_max]),
+        ];
+        all.into_iter().chain(of_topics).chain(data.answers.limits())
     }
 
     /// The tables whose limit can make a quantity wrong, hide a fault, or stop work.

@@ -289,6 +289,7 @@ async fn alerts_and_dashboard_name_metrics_that_there_are() {
 async fn the_limits_of_the_manual_are_those_with_gauges() {
     let cluster = Cluster::start(1, |_| ()).await;
     let node = &cluster.nodes[0];
+    node.call("PUT", "/v1/topics/mails", Some(&json!({ "messages_max": 4 }))).await.unwrap();
     for (topic, group) in [("jobs", "pack"), ("jobs", "bill"), ("mails", "send")] {
         let (messages, lease) = (json!({ "messages": [{ "body": 1 }] }), json!({ "group": group }));
         for (verb, body) in [("messages", messages), ("lease", lease)] {
@@ -300,6 +301,9 @@ async fn the_limits_of_the_manual_are_those_with_gauges() {
         "used{limit=\"topic_groups\"} 2",
         "max{limit=\"topic_groups\"} 32",
         "used{limit=\"group_unfinished\"} 1",
+        "used{limit=\"topic_messages\"} 1",
+        "max{limit=\"topic_messages\"} 4",
+        "max{limit=\"inbox_bytes\"} 1073741824",
     ] {
         assert!(metrics.contains(&format!("\nstockraft_limit_{gauge}\n")), "{gauge}: {metrics}");
     }

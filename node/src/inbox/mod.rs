@@ -34,6 +34,7 @@ use state::Key;
 use state::command::{Command, Delivery, Segment};
 use state::escrow::events::QuotaEvent;
 use state::origin::{Lane, Origin};
+use state::tables::LimitUse;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::metrics::NodeMetrics;
@@ -323,6 +324,13 @@ impl<S: RecordStore> Inbox<S> {
             mpsc::error::TrySendError::Closed(_) => InboxError::Stopping,
         })?;
         Ok(answered)
+    }
+
+    /// The bytes that wait for their commit, and their limit.
+    #[must_use]
+    pub fn limit(&self) -> LimitUse {
+        let waiting = self.shared.queue().waiting_bytes;
+        LimitUse::new("inbox_bytes", waiting, self.shared.bounds.waiting_bytes)
     }
 
     /// Returns an error if no delivery could be accepted now.

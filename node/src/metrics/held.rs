@@ -8,6 +8,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use state::channel::Channel;
 use state::limits::SECOND_MS;
+use state::tables::LimitUse;
 use state::{Millis, State};
 
 use super::topics::TopicMetrics;
@@ -108,9 +109,7 @@ impl LedgerMetrics {
                 .set(i64::try_from(table.forgotten).unwrap_or(i64::MAX));
         }
         for limit in state.limits() {
-            let label = OfLimit { limit: limit.name };
-            self.limit_used.get_or_create(&label).set(limit.used);
-            self.limit_max.get_or_create(&label).set(limit.max);
+            self.set_limit(limit);
         }
         // The gauges of a removed channel go, and its alerts with them.
         self.waits.clear();
@@ -140,6 +139,13 @@ impl LedgerMetrics {
                 set(&self.spent, usize::try_from(channel.spent(now)).unwrap_or(usize::MAX));
             }
         }
+    }
+
+    /// Sets the gauges of a limit.
+    pub(super) fn set_limit(&self, limit: LimitUse) {
+        let label = OfLimit { limit: limit.name };
+        self.limit_used.get_or_create(&label).set(limit.used);
+        self.limit_max.get_or_create(&label).set(limit.max);
     }
 
     pub(super) fn register(&self, to: &mut Registry) {

@@ -84,6 +84,8 @@ pub struct Scrape<'a> {
     pub tls: &'a NodeTls,
     /// True if `/readyz` answers 200.
     pub is_ready: bool,
+    /// How full its inbox is.
+    pub inbox: state::tables::LimitUse,
     /// The number of things that wait for a person, by kind; `None` keeps the former numbers.
     pub attention: Option<BTreeMap<String, usize>>,
 }
@@ -385,6 +387,7 @@ impl NodeMetrics {
             self.held.count(state);
             self.count_channels(state);
         });
+        self.held.set_limit(scrape.inbox);
         self.members.count(&scrape.status);
         self.fitness.count(scrape);
         let mut written = String::new();

@@ -71,7 +71,9 @@ pub fn delivered(data: &Data, channel: &str, order: &str, former: Option<&str>) 
     let known = data.orders.get(&(channel.into(), order.into())).unwrap().get();
     let mut due = known.delivery.map(|delivery| delivery.due).unwrap_or_default();
     if let Some(former) = former {
-        due.iter_mut().for_each(|line| line.sku = former.into());
+        for line in &mut due {
+            line.sku = former.into();
+        }
     }
     let (channel, order, sent) = (channel.into(), order.into(), due.clone());
     Fact::Erp(ErpFact::Delivered(DeliveryReport { channel, order, due, sent, waits: None }))
