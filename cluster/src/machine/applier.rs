@@ -1,7 +1,7 @@
 //! The thread that applies commands.
 //!
-//! The threads of tokio's pool would take turns. The allocator has a heap for each, so the state would be spread over all
-//! these heaps, and most of its memory would be freed by another thread than the one that took it.
+//! One thread is faster than tokio's pool, whose threads take turns. The allocator has a heap for each thread, so one thread
+//! keeps the state in one heap.
 
 use std::io;
 use std::sync::{Arc, mpsc};
@@ -25,7 +25,7 @@ impl Stamped {
     }
 }
 
-/// Commands for the thread. It holds the machine only while it applies them, so that it does not keep that of a stopped node.
+/// A batch for the thread. Each job brings the machine, so that the idle thread does not keep it alive.
 struct ApplyJob {
     machine: Arc<dyn SharedMachine>,
     commands: Vec<Stamped>,

@@ -139,7 +139,7 @@ impl History {
         self.store_group((u64::MAX, u32::MAX)).map(drop)
     }
 
-    /// Moves a group of the oldest records through a place to the store. Returns false if the memory has none.
+    /// Moves one group of the oldest records to the store, none later than `through`. Returns false if there was none.
     fn store_group(&self, through: BodyPlace) -> Result<bool, HistoryError> {
         let recent = || lock(&self.bodies.recent);
         let places = self.begin_records(through)?;

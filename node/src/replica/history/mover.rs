@@ -2,7 +2,7 @@
 //! the store themselves may still wait for a sync.
 //!
 //! The thread ends after one group of records. If it fails, every later call fails, because a later sync may succeed without
-//! the data. Nobody calls for a history that a snapshot has replaced, so its errors are ignored.
+//! the data. Errors of a history that a snapshot has replaced are ignored.
 
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
