@@ -2,8 +2,8 @@
 CARGO ?= cargo
 # How long each fuzz target runs.
 SECONDS ?= 60
-# The fuzz targets are a workspace of their own; see fuzz/src/lib.rs.
-FUZZ = --manifest-path fuzz/Cargo.toml
+# The fuzz targets are a workspace of their own; see tests/fuzz/src/lib.rs.
+FUZZ = --manifest-path tests/fuzz/Cargo.toml
 FUZZ_DIR = $(or $(CARGO_TARGET_DIR),target)/fuzz
 
 # Most tests wait for sockets and clocks: more of them at once than there are processors.
@@ -19,7 +19,7 @@ cluster: ## the same cluster without customers and without a killed node, to try
 
 package: ## a Debian package and a tarball in target/package, and the optimised binary with its symbols beside it
 	$(CARGO) build --release --locked --bin stockraft
-	packaging/build $(or $(CARGO_TARGET_DIR),target)/release/stockraft target/package
+	deploy/package/build $(or $(CARGO_TARGET_DIR),target)/release/stockraft target/package
 
 test: ## everything that is promised; root, mount and ip are needed where disks and networks fail
 	CARGO="$(CARGO)" tests/run
@@ -47,7 +47,7 @@ conventions: ## format and licences
 	$(CARGO) fmt --all --check
 	$(CARGO) fmt $(FUZZ) --check
 	@if $(CARGO) deny --version >/dev/null 2>&1; then $(CARGO) deny --locked check bans licenses sources && \
-	$(CARGO) deny --locked --manifest-path fuzz/Cargo.toml check bans licenses sources; \
+	$(CARGO) deny --locked --manifest-path tests/fuzz/Cargo.toml check bans licenses sources; \
 	else echo "skipped: cargo deny is not installed, so licences and sources were not checked"; fi
 
 fix: ## formats, and applies what clippy can mend
@@ -95,10 +95,10 @@ bench-import: ## a file of new SKUs: its preview, import and undo, and the memor
 	$(CARGO) bench --locked --bench import -- $(SIZE)
 
 fuzz: ## any bytes for every parser, every signature, the agreed state, frames and what is stored: `make fuzz SECONDS=5`; needs a C++ compiler
-	SEED=$(SEED) fuzz/run $(SECONDS)
+	SEED=$(SEED) tests/fuzz/run $(SECONDS)
 
 fuzz-build: ## builds them, and runs nothing
-	fuzz/run 0
+	tests/fuzz/run 0
 
 fuzz-corpus: ## where `make fuzz` begins, made anew of the samples and vectors
 	$(CARGO) run $(FUZZ) --target-dir $(FUZZ_DIR) --locked --bin seeds

@@ -10,7 +10,7 @@
 
 #![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 
-#[path = "../state/benches/scale/goods.rs"]
+#[path = "../src/state/benches/scale/goods.rs"]
 mod goods;
 
 use std::error::Error;

@@ -197,7 +197,8 @@ fn every_channel() -> Fallible<()> {
     let scheme = Scheme::github(&[SECRET])?;
     for (kind, sample, (name, topic), understand) in kinds {
         let root = env!("CARGO_MANIFEST_DIR");
-        let body = std::fs::read(format!("{root}/channels/tests/samples/{kind}/{sample}.json"))?;
+        let body =
+            std::fs::read(format!("{root}/src/channels/tests/samples/{kind}/{sample}.json"))?;
         let mac = || -> Fallible<_> {
             let mac = Hmac::<Sha256>::new_from_slice(SECRET.as_bytes())?;
             Ok(mac.chain_update(&body).finalize().into_bytes())

@@ -1,6 +1,6 @@
 //! The command line. Exit codes: 0 success, 1 the operation failed, 2 wrong usage or config.
 //!
-//! Each command has a file of its name; `demo` and `sim` are in `lab/`, `kit` is in `sku`, `join` in `setup`,
+//! Each command has a file of its name; `demo` and `sim` are in `src/lab/`, `kit` is in `sku`, `join` in `setup`,
 //! `completions` in `manual`, parts of `cluster` in `backup` and `key`, and parts of `channel` in `connect`, `manage` and
 //! `live`. `ask` sends requests to a
 //! node, in the types of the crate `model`, and `output` prints the answers. `import` sends files.

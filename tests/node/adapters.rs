@@ -1,4 +1,4 @@
-//! Promise: any shop can be connected by a page that its owner writes. `examples/adapter.py` is an example, and the
+//! Promise: any shop can be connected by a page that its owner writes. `deploy/examples/adapter.py` is an example, and the
 //! channel's status reports errors of such a page.
 
 use std::convert::Infallible;
@@ -31,7 +31,7 @@ struct Shop {
 impl Shop {
     /// Starts the adapter. Its webhooks go to this port of the machine.
     fn start(&mut self, node: u16) {
-        let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/adapter.py");
+        let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy/examples/adapter.py");
         let mut command = Command::new("python3");
         command.arg(example).arg(self.port.to_string()).arg(&self.database).arg("MUG");
         command.env("ADAPTER_SECRET", SECRET);

@@ -138,7 +138,7 @@ async fn each_alert_fires_for_its_cause() {
     if skip::lacks(&["promtool"]) {
         return;
     }
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("monitoring");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy/monitoring");
     run(Command::new("promtool").args(["check", "rules", "alerts.yml"]).current_dir(&folder))
         .ends(0, "SUCCESS");
     run(Command::new("promtool").args(["test", "rules", "alerts.test.yml"]).current_dir(&folder))
@@ -263,7 +263,7 @@ async fn alerts_and_dashboard_name_metrics_that_there_are() {
     let group = json!({ "group": "printers", "max": 1 });
     node.post("/v1/topics/labels/lease", &group).await;
 
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("monitoring");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy/monitoring");
     let used =
         ["alerts.yml", "grafana.json"].map(|file| fs::read_to_string(folder.join(file)).unwrap());
     let mut missing = names(&used.concat());

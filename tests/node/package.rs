@@ -17,7 +17,7 @@ async fn the_package_has_the_program_its_unit_and_its_manual() {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
-    let mut build = Command::new(format!("{ROOT}/packaging/build"));
+    let mut build = Command::new(format!("{ROOT}/deploy/package/build"));
     // To compress an unoptimised binary well would take a minute.
     build.arg(program()).arg(dir.path()).env("DPKG_DEB_COMPRESSOR_TYPE", "none").env("GZIP", "-1");
     let made = run(&mut build).ends(0, "-linux.tar.gz");

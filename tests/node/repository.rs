@@ -80,7 +80,7 @@ fn the_crates_of_the_product_do_not_depend_on_the_lab() {
     ]);
     let tree = String::from_utf8(cargo.current_dir(ROOT).output().unwrap().stdout).unwrap();
     assert!(tree.contains("stockraft-node") && tree.contains("stockraft-state"), "{tree}");
-    assert!(!tree.contains(&format!("{ROOT}/lab/")), "{tree}");
+    assert!(!tree.contains(&format!("{ROOT}/src/lab/")), "{tree}");
 }
 
 /// A parser that is fuzzed with other versions of its dependencies is not the parser that ships.
@@ -93,11 +93,11 @@ fn what_is_fuzzed_is_what_ships() {
         let packages = lock["package"].as_array().unwrap().iter();
         packages.map(|package| (text(package, "name"), text(package, "version"))).collect()
     };
-    let (shipped, fuzzed) = (packages("Cargo.lock"), packages("fuzz/Cargo.lock"));
+    let (shipped, fuzzed) = (packages("Cargo.lock"), packages("tests/fuzz/Cargo.lock"));
     let names: BTreeSet<&str> = shipped.iter().map(|(name, _)| name.as_str()).collect();
     let differ: Vec<_> =
         fuzzed.difference(&shipped).filter(|(name, _)| names.contains(name.as_str())).collect();
-    assert!(differ.is_empty(), "fuzz/Cargo.lock has other versions: {differ:?}");
+    assert!(differ.is_empty(), "tests/fuzz/Cargo.lock has other versions: {differ:?}");
     assert!(fuzzed.intersection(&shipped).count() > 50, "the locks were not read");
 }
 

@@ -52,7 +52,7 @@ async fn each_command_of_the_runbooks_works() {
 // An alert without a runbook is switched off by the operator whom it woke.
 #[test]
 fn each_alert_has_a_runbook() {
-    let alerts = include_str!("../../monitoring/alerts.yml").lines();
+    let alerts = include_str!("../../deploy/monitoring/alerts.yml").lines();
     let alerts: Vec<&str> =
         alerts.filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
     assert!(alerts.len() > 10, "{alerts:?}");

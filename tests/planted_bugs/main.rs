@@ -53,10 +53,7 @@ fn workspace() -> PathBuf {
     // Files that were moved or deleted since the last run must not stay in the copy.
     let _ = fs::remove_dir_all(&to);
     let manifest = fs::read_to_string(root.join("Cargo.toml")).unwrap();
-    let parsed: toml::Table = manifest.parse().unwrap();
-    let members = parsed["workspace"]["members"].as_array().unwrap().iter();
-    let folders = members.filter_map(|member| member.as_str()?.split('/').next());
-    for folder in folders.chain(["src", "tests", "benches"]).collect::<BTreeSet<_>>() {
+    for folder in ["src", "cluster", "tests", "benches"] {
         copy(&root.join(folder), &to.join(folder));
     }
     fs::copy(root.join("Cargo.lock"), to.join("Cargo.lock")).unwrap();
@@ -68,9 +65,9 @@ fn workspace() -> PathBuf {
     for file in BUGS.iter().map(|bug| bug.file).collect::<BTreeSet<_>>() {
         plant(file, &to.join(file));
     }
-    let libs = BUGS.iter().filter_map(|bug| bug.file.split_once("/src/")).map(|(member, _)| member);
+    let libs = BUGS.iter().filter_map(|bug| bug.file.split('/').nth(1));
     for member in libs.collect::<BTreeSet<_>>() {
-        let lib = to.join(member).join("src/lib.rs");
+        let lib = to.join("src").join(member).join("lib.rs");
         let mut lib = OpenOptions::new().append(true).open(lib).unwrap();
         lib.write_all(SWITCH.as_bytes()).unwrap();
     }

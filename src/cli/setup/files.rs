@@ -14,7 +14,7 @@ use server::FirstStart;
 
 /// The config that the package installs. It may be replaced while nobody has changed it. No release may change it: dpkg
 /// would stop each upgrade, and offer to put it back.
-const PACKAGED: &str = include_str!("../../../packaging/node.toml");
+const PACKAGED: &str = include_str!("../../../deploy/package/node.toml");
 const CA: &str = "ca.pem";
 const CA_KEY: &str = "ca.key";
 /// The variables for commands, as a shell reads them.

@@ -1,0 +1,175 @@
+#!/usr/bin/env python3
+"""An adapter: the page through which stockraft reads and sets the quantities of any shop, and asks for its orders.
+
+It is also a small shop of its own, which keeps products and orders in SQLite. To connect your shop, write
+`set_quantity`, `get_quantity`, `list_changes` and `find_listings` anew, and send its orders as `tell_orders` does.
+docs/channels/generic.md has the protocol.
+
+    export ADAPTER_SECRET=whsec_...                  # `secrets` of the channel in the node's config
+    export ADAPTER_WEBHOOKS=http://127.0.0.1:8080/webhooks/webshop
+    python3 deploy/examples/adapter.py 9100 webshop.db MUG-01 TEE-M
+    curl http://127.0.0.1:9100/                      # what customers can buy
+    curl http://127.0.0.1:9100/buy -d '{"sku": "MUG-01", "quantity": 2}'
+"""
+import base64
+import hashlib
+import hmac
+import json
+import os
+import sqlite3
+import sys
+import threading
+import time
+import urllib.request
+from contextlib import closing
+from datetime import datetime, timezone
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+KEY = base64.b64decode(os.environ["ADAPTER_SECRET"].removeprefix("whsec_"))
+WEBHOOKS = os.environ["ADAPTER_WEBHOOKS"]
+PORT, DATABASE, SKUS = int(sys.argv[1]), sys.argv[2], sys.argv[3:]
+PAGE = 100
+BODY_BYTES_MAX = 1 << 20
+
+
+def database():
+    return closing(sqlite3.connect(DATABASE, timeout=5, isolation_level=None))
+
+
+def now():
+    """UTC with milliseconds, as stockraft writes `since`: such times sort as text."""
+    return datetime.now(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+
+
+def signature(message_id, seconds, body):
+    signed = f"{message_id}.{seconds}.".encode() + body
+    return "v1," + base64.b64encode(hmac.new(KEY, signed, hashlib.sha256).digest()).decode()
+
+
+def is_signed(headers, body):
+    message_id, seconds = headers.get("webhook-id", ""), headers.get("webhook-timestamp", "")
+    is_fresh = seconds.isdecimal() and abs(time.time() - int(seconds)) < 300
+    expected = signature(message_id, seconds, body).encode()
+    given = headers.get("webhook-signature", "").encode().split()
+    return is_fresh and any(hmac.compare_digest(expected, code) for code in given)
+
+
+def set_quantity(shop, row):
+    """Sets a quantity only in place of the one that stockraft knows: a sale meanwhile must not be overwritten."""
+    change = "UPDATE products SET units = ? WHERE sku = ? AND units = ?"
+    if shop.execute(change, (row["quantity"], row["listing"], row["shown"])).rowcount:
+        return {"sku": row["sku"], "status": "done"}
+    found = get_quantity(shop, row)
+    return {"status": "differs", **found}
+
+
+def get_quantity(shop, row):
+    found = shop.execute("SELECT units FROM products WHERE sku = ?", (row["listing"],)).fetchone()
+    return {"sku": row["sku"], "shown": found[0]} if found else {"sku": row["sku"], "status": "not_found"}
+
+
+def list_changes(shop, data):
+    """Orders since a time, the oldest change first. A page begins after the last order of the page before."""
+    changed, after = (data.get("page") or data["since"] + " 0").split()
+    query = "SELECT id, sku, quantity, changed FROM orders WHERE (changed, id) > (?, ?) ORDER BY changed, id LIMIT ?"
+    found = shop.execute(query, (changed, int(after), PAGE)).fetchall()
+    following = f"{found[-1][3]} {found[-1][0]}" if len(found) == PAGE else None
+    return {"deliveries": [delivery(order) for order in found], "next": following}
+
+
+def find_listings(shop, condition, value):
+    """The catalogue, which is optional. The id of a listing is its SKU in this shop."""
+    found = shop.execute(f"SELECT sku, units FROM products WHERE {condition} ORDER BY sku LIMIT ?", (value, PAGE))
+    listings = [{"listing": sku, "sku": sku, "quantity": units, "tracked": True} for sku, units in found]
+    return {"listings": listings, "next": listings[-1]["sku"] if len(listings) == PAGE else None}
+
+
+def delivery(order):
+    number, sku, quantity, changed = order
+    lines = [{"id": "1", "sku": sku, "quantity": quantity}]
+    return {"type": "order.created", "timestamp": changed, "data": {"order": str(number), "lines": lines}}
+
+
+def buy(shop, basket):
+    """A customer buys: the shop takes the units off what it shows, and keeps the order."""
+    sku, quantity = basket["sku"], int(basket["quantity"])
+    take = "UPDATE products SET units = units - ? WHERE sku = ? AND units >= ?"
+    if quantity < 1 or not shop.execute(take, (quantity, sku, quantity)).rowcount:
+        return {"error": "there are not so many"}
+    order = "INSERT INTO orders (sku, quantity, changed) VALUES (?, ?, ?)"
+    return {"order": shop.execute(order, (sku, quantity, now())).lastrowid}
+
+
+def tell_orders():
+    """Sends each order until a node has taken it. If this process dies, it goes on after its next start."""
+    while True:
+        time.sleep(0.1)
+        try:
+            with database() as shop:
+                untold = "SELECT id, sku, quantity, changed FROM orders WHERE NOT told ORDER BY id"
+                for order in shop.execute(untold).fetchall():
+                    body, message_id = json.dumps(delivery(order)).encode(), f"order-{order[0]}"
+                    seconds = str(int(time.time()))
+                    headers = {"content-type": "application/json", "webhook-id": message_id,
+                               "webhook-timestamp": seconds, "webhook-signature": signature(message_id, seconds, body)}
+                    urllib.request.urlopen(urllib.request.Request(WEBHOOKS, body, headers), timeout=10).close()
+                    shop.execute("UPDATE orders SET told = 1 WHERE id = ?", (order[0],))
+        except (OSError, sqlite3.Error) as error:
+            print("orders are told later:", error, flush=True)
+            time.sleep(1)
+
+
+def respond(shop, path, asked):
+    if path == "/buy":
+        return 200, buy(shop, asked)
+    kind, data = asked["type"], asked["data"]
+    if kind == "quantities.set":
+        return 200, {"rows": [set_quantity(shop, row) for row in data["rows"]]}
+    if kind == "quantities.get":
+        return 200, {"rows": [get_quantity(shop, row) for row in data["rows"]]}
+    if kind == "changes.list":
+        return 200, list_changes(shop, data)
+    if kind == "catalogue.list":
+        return 200, find_listings(shop, "sku > ?", data.get("page") or "")
+    if kind == "catalogue.get":
+        found = find_listings(shop, "sku = ?", data["id"])
+        return 200, found if found["listings"] else {"deleted": data["id"]}
+    return 400, {"error": f"the type {kind} is unknown"}
+
+
+class Page(BaseHTTPRequestHandler):
+    def do_POST(self):
+        body = self.rfile.read(min(int(self.headers.get("content-length", 0)), BODY_BYTES_MAX))
+        if self.path not in ("/buy", "/stockraft"):
+            return self.answer(404, {"error": "there is no such page"})
+        if self.path == "/stockraft" and not is_signed(self.headers, body):
+            return self.answer(401, {"error": "the signature is wrong"})
+        try:
+            with database() as shop:
+                shop.execute("BEGIN IMMEDIATE")
+                status, said = respond(shop, self.path, json.loads(body))
+                shop.execute("COMMIT")
+        except (KeyError, TypeError, ValueError) as error:
+            status, said = 400, {"error": f"the request is not understood: {error!r}"}
+        return self.answer(status, said)
+
+    def do_GET(self):
+        with database() as shop:
+            self.answer(200, dict(shop.execute("SELECT sku, units FROM products ORDER BY sku").fetchall()))
+
+    def answer(self, status, said):
+        body = json.dumps(said).encode()
+        self.send_response(status)
+        self.send_header("content-type", "application/json")
+        self.send_header("content-length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+
+with database() as new:
+    new.execute("CREATE TABLE IF NOT EXISTS products (sku TEXT PRIMARY KEY, units INTEGER NOT NULL DEFAULT 0)")
+    new.execute("CREATE TABLE IF NOT EXISTS orders (id INTEGER PRIMARY KEY AUTOINCREMENT, sku TEXT NOT NULL,"
+                " quantity INTEGER NOT NULL, changed TEXT NOT NULL, told INTEGER NOT NULL DEFAULT 0)")
+    new.executemany("INSERT OR IGNORE INTO products (sku) VALUES (?)", [(sku,) for sku in SKUS])
+threading.Thread(target=tell_orders, daemon=True).start()
+ThreadingHTTPServer(("127.0.0.1", PORT), Page).serve_forever()

@@ -1,5 +1,0 @@
-//! Stands in for the crate `base`: the same clock, and an [`http`] that replaces the network.
-
-#[path = "../../../base/src/clock.rs"]
-pub mod clock;
-pub mod http;

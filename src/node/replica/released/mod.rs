@@ -1,0 +1,201 @@
+//! Replays logs of earlier releases, and compares the results with those that the release itself gave.
+//!
+//! A failure here means that this build would differ from a node of that release in the same cluster, or from its own
+//! earlier self after a restart. Never pin the logs again to mend it: make the change depend on the version in use.
+
+mod make;
+mod pinned;
+
+use std::collections::{HashMap, HashSet};
+use std::hash::{BuildHasher, RandomState};
+use std::mem::discriminant;
+use std::path::Path;
+
+use cluster::{StateMachine, codec};
+use state::command::{ApiRequest, Fact};
+use state::queue::ask::{QueueAnswer, QueueRequestKind};
+use state::reply::AnsweredRequest;
+use state::{Command, Reply};
+
+use pinned::{PinnedEntry, PinnedLog, Player};
+
+/// The most restarts of a replica within one log, and the fewest entries between two of them.
+const RESTARTS_MAX: usize = 8;
+const RESTART_EVERY_MIN: usize = 32;
+
+fn logs(release: &str) -> Vec<PinnedLog> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released").join(release);
+    let mut gzip = std::process::Command::new("gzip");
+    let unpacked = gzip.arg("-dc").arg(folder.join("logs.gz")).output().unwrap();
+    assert!(unpacked.status.success(), "{}", String::from_utf8_lossy(&unpacked.stderr));
+    pinned::parse(str::from_utf8(&unpacked.stdout).unwrap())
+}
+
+/// Applies an entry, and compares the pinned results for which `is_wanted` returns true.
+fn replay(player: &mut Player, log: &PinnedLog, entry: &PinnedEntry, is_wanted: fn(&str) -> bool) {
+    player.apply(entry);
+    for (name, hash) in entry.results.iter().filter(|(name, _)| is_wanted(name)) {
+        assert!(
+            player.result(name) == *hash,
+            "`{name}` differs at entry {} of the log `{}`\ncommand: {:?}\nreply: {:?}",
+            entry.index,
+            log.name,
+            codec::decode::<Command>(&entry.command),
+            codec::decode::<Reply>(&player.reply),
+        );
+    }
+}
+
+fn restore(player: &mut Player, mut snapshot: &[u8]) {
+    let swap = player.replica.restore(&mut snapshot).unwrap();
+    swap(&mut player.replica);
+}
+
+/// Starts a replica again from its own snapshot.
+fn restart(player: &mut Player, log: &PinnedLog) {
+    let running = player.replica.freeze();
+    restore(player, &player.snapshot());
+    let is_same = player.replica.freeze().data == running.data;
+    assert!(is_same, "the snapshot loses data at entry {} of `{}`", running.index, log.name);
+}
+
+/// A new replica that has installed the snapshot of `sender`.
+fn joined(sender: &Player, log: &PinnedLog) -> Player {
+    let mut receiver = Player::new();
+    let mut local = Vec::new();
+    receiver.replica.transfer().import(&mut sender.export().as_slice(), &mut local).unwrap();
+    restore(&mut receiver, &local);
+    let is_same = receiver.replica.freeze().data == sender.replica.freeze().data;
+    assert!(is_same, "the snapshot in the middle of `{}` loses data", log.name);
+    receiver
+}
+
+// During an upgrade, nodes of both releases apply the same entries. One other byte, and they differ for good.
+#[test]
+fn logs_of_release_0_2_give_the_same_replies_digests_and_snapshots() {
+    for log in logs("0.2") {
+        let mut player = Player::new();
+        for entry in &log.entries {
+            replay(&mut player, &log, entry, |_| true);
+        }
+    }
+}
+
+// Format 2 has no room for a new field. If a rule sets one before the cluster uses the new version, a node that
+// restarts loses it, and no digest shows that.
+#[test]
+fn snapshots_within_logs_of_release_0_2_lose_nothing() {
+    // The bytes of a snapshot name the generation of the history, which grows with an installation.
+    let is_wanted = |name: &str| !matches!(name, "snapshot" | "export");
+    for log in logs("0.2") {
+        let mut player = Player::new();
+        let restart_every = RESTART_EVERY_MIN.max(log.entries.len() / RESTARTS_MAX);
+        for (n, entry) in (1..).zip(&log.entries) {
+            replay(&mut player, &log, entry, is_wanted);
+            if n == log.entries.len() / 2 {
+                player = joined(&player, &log);
+            } else if n % restart_every == 0 || n == log.entries.len() {
+                restart(&mut player, &log);
+            }
+        }
+    }
+}
+
+/// The variants that occurred, by the name of their enum.
+#[derive(Default)]
+struct Variants {
+    hasher: RandomState,
+    found: HashMap<&'static str, HashSet<u64>>,
+}
+
+impl Variants {
+    fn note<T>(&mut self, name: &'static str, value: &T) {
+        self.found.entry(name).or_default().insert(self.hasher.hash_one(discriminant(value)));
+    }
+
+    /// Notes a command and its parts, unless the command was refused.
+    fn note_command(&mut self, command: &Command, reply: &Reply) {
+        match reply {
+            Reply::Rejected(_) | Reply::Fenced | Reply::Gap { .. } | Reply::KeyReused => return,
+            Reply::Answered { answer, .. } => {
+                if matches!(answer, AnsweredRequest::Refused(_) | AnsweredRequest::Changed(Err(_)))
+                {
+                    return;
+                }
+            }
+            _ => {}
+        }
+        self.note("commands", command);
+        match (command, reply) {
+            (Command::Segment(segment), _) => {
+                for fact in segment.deliveries.iter().flat_map(|delivery| &delivery.facts) {
+                    self.note("facts", fact);
+                    if let Fact::Escrow(event) = fact {
+                        self.note("quota events", &event.what);
+                    }
+                }
+            }
+            (Command::Request { asked, .. }, _) => {
+                self.note("requests", asked);
+                if let ApiRequest::Change(change) = asked {
+                    self.note("changes", change);
+                }
+            }
+            (Command::Settle { outcomes, .. }, _) => {
+                for outcome in outcomes {
+                    self.note("outcomes", &outcome.result);
+                }
+            }
+            (Command::Queue(requests), Reply::Queue(answers)) => {
+                let answered = requests.iter().zip(answers);
+                for (request, _) in
+                    answered.filter(|(_, to)| !matches!(to, QueueAnswer::Refused(_)))
+                {
+                    self.note("queue requests", &request.what);
+                    if let QueueRequestKind::Begin { from, .. } = &request.what {
+                        self.note("starts of groups", from);
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+// A command that no log has, or that is always refused, could change unnoticed.
+#[test]
+fn logs_of_release_0_2_have_every_command_and_fact() {
+    let mut variants = Variants::default();
+    for log in logs("0.2") {
+        let mut state = state::State::default();
+        for entry in &log.entries {
+            let command: Command = codec::decode(&entry.command).unwrap();
+            let stamp = state::Stamp { index: entry.index, now: entry.at_ms };
+            let (reply, effects) = state.apply(stamp, command.clone());
+            variants.note_command(&command, &reply);
+            for movement in &effects.movements {
+                variants.note("kinds of movement", &movement.kind);
+            }
+        }
+    }
+    let counts = variants.found.iter().map(|(name, found)| (*name, found.len()));
+    let of_release = [
+        ("commands", 31),
+        ("facts", 14),
+        ("quota events", 7),
+        ("requests", 7),
+        ("changes", 8),
+        ("outcomes", 5),
+        ("queue requests", 18),
+        ("starts of groups", 4),
+        ("kinds of movement", 12),
+    ];
+    assert_eq!(counts.collect::<HashMap<_, _>>(), of_release.into());
+}
+
+#[test]
+#[ignore = "it pins a new release"]
+fn pin_recorded_logs() {
+    let path = |name| std::env::var_os(name).expect("see tests/released/README.md");
+    make::pin(path("RECORDED").as_ref(), path("PINNED").as_ref());
+}
