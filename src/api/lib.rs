@@ -18,74 +18,27 @@
 //! | `propose`, `view`, `problem` | shared: proposals, JSON, errors |
 #![forbid(unsafe_code)]
 
-mod access;
-mod allocation;
 pub mod attention;
-mod backup;
-mod bodies;
-mod calendar;
-mod catalogue;
 mod changes;
 mod channels;
-mod cluster_api;
-mod connect;
-mod dead_letters;
-mod deliveries;
-mod delivery_status;
-mod describe;
-mod doctor;
-mod drifts;
-mod erp;
-mod examples;
-mod explain;
-mod export;
-mod extract;
+mod cluster;
 pub mod feeds;
-mod health;
+mod http;
 pub mod imports;
-mod joining;
-mod lifecycle;
-mod listings;
-mod locations;
-mod manage;
-mod messages;
-mod movements;
-mod notices;
-mod order_directory;
-mod order_way;
+mod openapi;
 mod orders;
-mod pages;
-mod parameters;
-mod places;
-mod preorders;
-mod problem;
-mod propose;
-mod pushes;
-mod recorded;
-mod reorder;
-mod reservations;
-mod route;
-mod schedules;
-mod shortfalls;
-mod skus;
+mod queue;
 mod stock;
-mod stock_at;
-mod stock_days;
-mod stock_search;
-mod topics;
-mod verify;
-mod view;
-mod workers;
 
 use std::convert::Infallible;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, PoisonError, RwLockReadGuard};
 use std::time::Duration;
 
+use ::cluster::{ProposeError, Raft, codec};
 use axum::Router;
 use axum::middleware;
 use axum::response::Response;
-use cluster::{ProposeError, Raft, codec};
 use hyper::Request;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::service::TowerToHyperService;
@@ -94,8 +47,9 @@ use tokio::sync::{Mutex, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::router::OpenApiRouter;
 
-use self::route::routes;
+use self::http::route::routes;
 use config::{Config, Scope};
+use http::problem::Problem;
 use node::credentials::Vault;
 use node::escrow::Escrow;
 use node::inbox::Inbox;
@@ -107,8 +61,7 @@ use node::replica::history::History;
 use node::replica::{Frozen, Replica, Shared};
 use node::tls::NodeTls;
 use node::webhook::{CONSENTS, FeedUploads};
-pub use order_directory::OrderDirectory;
-use problem::Problem;
+pub use orders::directory::OrderDirectory;
 
 /// Timeout of a commit that a request waits for.
 const AGREEMENT: Duration = Duration::from_secs(5);
@@ -304,91 +257,91 @@ fn reading() -> OpenApiRouter<AdminApi> {
         .routes(routes!(stock::get))
         .routes(routes!(stock::list))
         .routes(routes!(stock::movements))
-        .routes(routes!(stock_days::get))
-        .routes(routes!(reorder::list))
-        .routes(routes!(export::reorder::export))
-        .routes(routes!(shortfalls::list))
-        .routes(routes!(preorders::list))
-        .routes(routes!(notices::list))
+        .routes(routes!(stock::days::get))
+        .routes(routes!(stock::reorder::list))
+        .routes(routes!(stock::export::reorder::export))
+        .routes(routes!(stock::shortfalls::list))
+        .routes(routes!(stock::preorders::list))
+        .routes(routes!(attention::notices::list))
         .routes(routes!(attention::list))
-        .routes(routes!(locations::get))
-        .routes(routes!(export::export))
+        .routes(routes!(stock::locations::get))
+        .routes(routes!(stock::export::export))
         .routes(routes!(orders::list))
-        .routes(routes!(deliveries::order))
-        .routes(routes!(order_way::get))
-        .routes(routes!(delivery_status::get))
-        .routes(routes!(topics::list))
-        .routes(routes!(topics::get))
-        .routes(routes!(dead_letters::messages))
-        .routes(routes!(dead_letters::dead))
-        .merge(pushes::questions())
-        .merge(drifts::questions())
-        .merge(allocation::reads())
+        .routes(routes!(orders::deliveries::order))
+        .routes(routes!(orders::timeline::get))
+        .routes(routes!(orders::delivery_status::get))
+        .routes(routes!(queue::topics::list))
+        .routes(routes!(queue::topics::get))
+        .routes(routes!(queue::dead_letters::messages))
+        .routes(routes!(queue::dead_letters::dead))
+        .merge(channels::pushes::questions())
+        .merge(channels::drifts::questions())
+        .merge(channels::allocation::reads())
         .routes(routes!(changes::list))
         .routes(routes!(changes::get))
         .routes(routes!(imports::receipt))
         .routes(routes!(imports::receipts))
         .routes(routes!(feeds::list))
         .routes(routes!(feeds::get))
-        .routes(routes!(skus::get))
-        .routes(routes!(lifecycle::kits))
-        .routes(routes!(places::get))
-        .routes(routes!(reservations::get))
-        .routes(routes!(reservations::list))
-        .routes(routes!(listings::list))
-        .routes(routes!(catalogue::get))
-        .routes(routes!(catalogue::list))
-        .merge(connect::reading())
-        .routes(routes!(access::token))
-        .routes(routes!(cluster_api::status))
-        .routes(routes!(doctor::health))
-        .routes(routes!(backup::status))
-        .routes(routes!(health::metrics))
+        .routes(routes!(stock::skus::get))
+        .routes(routes!(stock::lifecycle::kits))
+        .routes(routes!(channels::places::get))
+        .routes(routes!(stock::reservations::get))
+        .routes(routes!(stock::reservations::list))
+        .routes(routes!(channels::listings::list))
+        .routes(routes!(channels::catalogue::get))
+        .routes(routes!(channels::catalogue::list))
+        .merge(channels::connect::reading())
+        .routes(routes!(http::access::token))
+        .routes(routes!(cluster::members::status))
+        .routes(routes!(cluster::doctor::health))
+        .routes(routes!(cluster::backup::status))
+        .routes(routes!(cluster::health::metrics))
 }
 
 fn writing() -> OpenApiRouter<AdminApi> {
     OpenApiRouter::new()
-        .routes(routes!(movements::post))
+        .routes(routes!(stock::movements::post))
         .routes(routes!(orders::close))
-        .routes(routes!(reservations::post))
-        .routes(routes!(reservations::confirm))
-        .routes(routes!(reservations::release))
-        .routes(routes!(reservations::extend))
-        .routes(routes!(messages::publish))
-        .routes(routes!(messages::lease))
-        .routes(routes!(messages::ack))
-        .routes(routes!(messages::nack))
-        .routes(routes!(messages::extend))
-        .routes(routes!(dead_letters::redrive))
-        .routes(routes!(dead_letters::forget))
-        .routes(routes!(dead_letters::remove))
-        .routes(routes!(topics::pause))
-        .routes(routes!(topics::resume))
-        .routes(routes!(topics::begin))
-        .routes(routes!(schedules::put))
-        .routes(routes!(schedules::delete))
-        .routes(routes!(skus::put))
-        .routes(routes!(lifecycle::rename))
-        .routes(routes!(lifecycle::merge))
-        .routes(routes!(lifecycle::archive))
-        .routes(routes!(lifecycle::unarchive))
+        .routes(routes!(stock::reservations::post))
+        .routes(routes!(stock::reservations::confirm))
+        .routes(routes!(stock::reservations::release))
+        .routes(routes!(stock::reservations::extend))
+        .routes(routes!(queue::messages::publish))
+        .routes(routes!(queue::messages::lease))
+        .routes(routes!(queue::messages::ack))
+        .routes(routes!(queue::messages::nack))
+        .routes(routes!(queue::messages::extend))
+        .routes(routes!(queue::dead_letters::redrive))
+        .routes(routes!(queue::dead_letters::forget))
+        .routes(routes!(queue::dead_letters::remove))
+        .routes(routes!(queue::topics::pause))
+        .routes(routes!(queue::topics::resume))
+        .routes(routes!(queue::topics::begin))
+        .routes(routes!(queue::schedules::put))
+        .routes(routes!(queue::schedules::delete))
+        .routes(routes!(stock::skus::put))
+        .routes(routes!(stock::lifecycle::rename))
+        .routes(routes!(stock::lifecycle::merge))
+        .routes(routes!(stock::lifecycle::archive))
+        .routes(routes!(stock::lifecycle::unarchive))
         .routes(routes!(imports::skus))
         .routes(routes!(imports::kits))
-        .routes(routes!(locations::put))
-        .routes(routes!(places::put))
-        .routes(routes!(listings::post))
-        .routes(routes!(catalogue::put))
-        .routes(routes!(catalogue::read))
-        .routes(routes!(catalogue::unlink))
+        .routes(routes!(stock::locations::put))
+        .routes(routes!(channels::places::put))
+        .routes(routes!(channels::listings::post))
+        .routes(routes!(channels::catalogue::put))
+        .routes(routes!(channels::catalogue::read))
+        .routes(routes!(channels::catalogue::unlink))
         .routes(routes!(imports::link))
-        .merge(pushes::operations())
-        .merge(drifts::operations())
-        .merge(allocation::writes())
+        .merge(channels::pushes::operations())
+        .merge(channels::drifts::operations())
+        .merge(channels::allocation::writes())
         .routes(routes!(imports::layout))
         .routes(routes!(imports::stock))
         .routes(routes!(imports::receive))
         .routes(routes!(imports::listings))
-        .routes(routes!(connect::opening::post))
+        .routes(routes!(channels::connect::opening::post))
         .routes(routes!(changes::undo))
         .routes(routes!(feeds::send))
         .routes(routes!(feeds::accept))
@@ -398,46 +351,46 @@ fn writing() -> OpenApiRouter<AdminApi> {
 
 fn operating() -> OpenApiRouter<AdminApi> {
     OpenApiRouter::new()
-        .routes(routes!(topics::put))
-        .routes(routes!(topics::delete))
-        .routes(routes!(topics::disband))
+        .routes(routes!(queue::topics::put))
+        .routes(routes!(queue::topics::delete))
+        .routes(routes!(queue::topics::disband))
         .routes(routes!(feeds::put))
         .routes(routes!(feeds::delete))
-        .merge(connect::operating())
-        .routes(routes!(verify::verify))
-        .routes(routes!(cluster_api::init))
-        .routes(routes!(cluster_api::add))
-        .routes(routes!(joining::invite))
-        .routes(routes!(cluster_api::recover))
-        .routes(routes!(cluster_api::promote))
-        .routes(routes!(cluster_api::demote))
-        .routes(routes!(cluster_api::remove))
-        .routes(routes!(cluster_api::former_disk_destroyed))
-        .routes(routes!(cluster_api::transfer))
-        .routes(routes!(cluster_api::snapshot))
-        .routes(routes!(backup::backup))
-        .routes(routes!(backup::restore))
+        .merge(channels::connect::operating())
+        .routes(routes!(cluster::verify::verify))
+        .routes(routes!(cluster::members::init))
+        .routes(routes!(cluster::members::add))
+        .routes(routes!(cluster::joining::invite))
+        .routes(routes!(cluster::members::recover))
+        .routes(routes!(cluster::members::promote))
+        .routes(routes!(cluster::members::demote))
+        .routes(routes!(cluster::members::remove))
+        .routes(routes!(cluster::members::former_disk_destroyed))
+        .routes(routes!(cluster::members::transfer))
+        .routes(routes!(cluster::members::snapshot))
+        .routes(routes!(cluster::backup::backup))
+        .routes(routes!(cluster::backup::restore))
 }
 
 /// The operations that need no token.
 fn open() -> OpenApiRouter<AdminApi> {
     OpenApiRouter::new()
-        .routes(routes!(health::healthz))
-        .routes(routes!(health::readyz))
-        .routes(routes!(joining::join))
-        .routes(routes!(pages::openapi))
-        .routes(routes!(pages::docs))
-        .routes(routes!(pages::dashboard))
+        .routes(routes!(cluster::health::healthz))
+        .routes(routes!(cluster::health::readyz))
+        .routes(routes!(cluster::joining::join))
+        .routes(routes!(openapi::openapi))
+        .routes(routes!(openapi::docs))
+        .routes(routes!(openapi::dashboard))
 }
 
 fn router(admin: &AdminApi) -> (Router<AdminApi>, utoipa::openapi::OpenApi) {
-    let mut all = OpenApiRouter::with_openapi(describe::base());
+    let mut all = OpenApiRouter::with_openapi(openapi::describe::base());
     for (mut group, scope) in routes() {
-        describe::complete(group.get_openapi_mut(), scope);
+        openapi::describe::complete(group.get_openapi_mut(), scope);
         if let Some(scope) = scope {
-            let known = parameters::of(group.get_openapi());
-            let state = Arc::new(access::Guard { admin: admin.clone(), scope, known });
-            group = group.layer(middleware::from_fn_with_state(state, access::check));
+            let known = http::parameters::of(group.get_openapi());
+            let state = Arc::new(http::access::Guard { admin: admin.clone(), scope, known });
+            group = group.layer(middleware::from_fn_with_state(state, http::access::check));
         }
         all = all.merge(group);
     }
@@ -449,21 +402,21 @@ fn router(admin: &AdminApi) -> (Router<AdminApi>, utoipa::openapi::OpenApi) {
 pub struct Api {
     admin: AdminApi,
     router: Router,
-    recording: Option<recorded::Recording>,
+    recording: Option<openapi::recorded::Recording>,
 }
 
 impl Api {
     /// The API of a node. `router` has the [routes](routed) of `admin`, and may have more.
     #[must_use]
     pub fn new(admin: AdminApi, router: Router) -> Self {
-        Self { admin, router, recording: recorded::Recording::wanted() }
+        Self { admin, router, recording: openapi::recorded::Recording::wanted() }
     }
 
     async fn answer(self, mut request: Request<ClientBody>) -> Result<Response, Infallible> {
-        let Some(work) = workers::WorkRequest::admit(&self.admin, &mut request) else {
+        let Some(work) = queue::workers::WorkRequest::admit(&self.admin, &mut request) else {
             return TowerToHyperService::new(self.router).call(request).await;
         };
-        let recording = self.recording.map(|file| (file, recorded::asked(&request)));
+        let recording = self.recording.map(|file| (file, openapi::recorded::asked(&request)));
         let answer = work.answer(self.admin, request).await;
         Ok(match recording {
             Some((file, asked)) => file.note(&asked, answer).await,
@@ -477,12 +430,12 @@ pub fn routed(admin: AdminApi) -> Router {
     let (router, api) = router(&admin);
     let api = Arc::new(api);
     let router = router
-        .fallback(problem::not_found)
-        .method_not_allowed_fallback(problem::method_not_allowed)
+        .fallback(http::problem::not_found)
+        .method_not_allowed_fallback(http::problem::method_not_allowed)
         .layer(axum::Extension(Arc::clone(&api)))
         .layer(axum::extract::DefaultBodyLimit::max(BODY_BYTES_MAX))
         .with_state(admin);
-    recorded::around(router, &api)
+    openapi::recorded::around(router, &api)
 }
 
 /// Answers the requests to the public listener that are no webhooks.
@@ -491,7 +444,7 @@ pub fn public(admin: AdminApi) -> FeedUploads {
     let uploads = feeds::uploads(admin.clone());
     Arc::new(move |request| {
         if request.uri().path().starts_with(CONSENTS) {
-            Box::pin(connect::consent::posted(admin.clone(), request))
+            Box::pin(channels::connect::consent::posted(admin.clone(), request))
         } else {
             uploads(request)
         }
@@ -514,12 +467,12 @@ mod tests {
     use super::*;
 
     fn description() -> Value {
-        let mut all = OpenApiRouter::<AdminApi>::with_openapi(describe::base());
+        let mut all = OpenApiRouter::<AdminApi>::with_openapi(openapi::describe::base());
         for (mut group, scope) in routes() {
-            describe::complete(group.get_openapi_mut(), scope);
+            openapi::describe::complete(group.get_openapi_mut(), scope);
             all = all.merge(group);
         }
-        serde_json::to_value(examples::added(all.into_openapi())).unwrap()
+        serde_json::to_value(openapi::examples::added(all.into_openapi())).unwrap()
     }
 
     fn references<'a>(value: &'a Value, found: &mut Vec<&'a str>) {

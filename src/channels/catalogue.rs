@@ -2,8 +2,8 @@
 //!
 //! Texts for people are cut to their limits, because an odd name must not keep a listing out. Ids and SKUs are never cut.
 
-use state::catalogue::{Description, Product};
 use state::limits::{BARCODE_LEN_MAX, NAME_LEN_MAX, PICTURE_LEN_MAX};
+use state::links::catalogue::{Description, Product};
 
 /// One page of a catalogue.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

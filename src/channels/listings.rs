@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use state::catalogue::{CatalogueItem, Product};
 use state::command::ListingSpec;
 use state::limits::NAME_LEN_MAX;
+use state::links::catalogue::{CatalogueItem, Product};
 
 use crate::catalogue::CataloguePage;
 use crate::json;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::io::{BufRead, Read as _, Take};
 
-use state::catalogue::CatalogueItem;
+use state::links::catalogue::CatalogueItem;
 
 use crate::catalogue::CataloguePage;
 use crate::listings::{alone, named_by_sku};
@@ -86,7 +86,7 @@ impl ListingReport {
             let heading = report.decode(heading).unwrap_or_default().to_lowercase();
             // Some languages follow the English heading in brackets.
             let heading = heading.split(" (").next().unwrap_or_default();
-            report.columns.entry(state::names::trimmed(heading).into()).or_insert(position);
+            report.columns.entry(state::links::names::trimmed(heading).into()).or_insert(position);
         }
         if report.column(layout.sku).is_none() && !report.is_done {
             return Err("the report has no column of SKUs".into());

@@ -7,38 +7,17 @@
 
 mod ask;
 mod attention;
-mod backup;
-mod catalogue;
-mod cert;
-mod change;
 mod channel;
-mod check;
-mod cluster_command;
-mod connect;
-mod doctor;
-mod drift;
-mod erp;
-mod export;
-mod feed;
+mod cluster;
 mod import;
-mod key;
-mod live;
 mod logging;
-mod manage;
 mod manual;
 mod order;
 mod output;
-mod plan;
-mod policy;
 mod queue;
-mod reorder;
-mod reservation;
 mod serve;
-mod setup;
 mod sim_marketplace;
-mod sku;
 mod stock;
-mod workbook;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -72,12 +51,12 @@ enum CliCommand {
     #[command(
         after_help = "Example:\n  stockraft setup --region eu --host eu.example.net --domain eu.example.net"
     )]
-    Setup(setup::SetupArgs),
+    Setup(cluster::setup::SetupArgs),
     /// Makes this machine a node of a cluster, with a token of `cluster invite`.
     #[command(
         after_help = "Example:\n  stockraft join stockraft-join.aHR0… --region us --host us.example.net"
     )]
-    Join(setup::JoinArgs),
+    Join(cluster::setup::JoinArgs),
     /// Asks all nodes, and gives one verdict with reasons and cures. Exit code 1 if there is a fault.
     #[command(
         after_help = "Example:\n  stockraft doctor --node https://eu.example.net:8081,https://us.example.net:8081"
@@ -121,7 +100,7 @@ enum CliCommand {
     #[command(after_help = "Example:\n  stockraft cluster status --node http://127.0.0.1:8081")]
     Cluster {
         #[command(subcommand)]
-        command: cluster_command::ClusterCommand,
+        command: cluster::ClusterCommand,
     },
     /// Lists everything that waits for a person, with its cure.
     #[command(after_help = "Example:\n  stockraft attention")]
@@ -136,31 +115,31 @@ enum CliCommand {
     #[command(after_help = "Example:\n  stockraft sku rename MUG-01 MUG-BLUE")]
     Sku {
         #[command(subcommand)]
-        command: sku::SkuCommand,
+        command: stock::sku::SkuCommand,
     },
     /// Lists and sets kits: SKUs that consist of others.
     #[command(after_help = "Example:\n  stockraft kit set TEA-SET MUG-01=2 POT")]
     Kit {
         #[command(subcommand)]
-        command: sku::KitCommand,
+        command: stock::sku::KitCommand,
     },
     /// Lists and undoes imports, receipts, mappings and new policies.
     #[command(after_help = "Example:\n  stockraft change undo last")]
     Change {
         #[command(subcommand)]
-        command: change::ChangeCommand,
+        command: import::change::ChangeCommand,
     },
     /// Takes the levels that a warehouse or a supplier sends again and again.
     #[command(after_help = "Example:\n  stockraft feed list")]
     Feed {
         #[command(subcommand)]
-        command: feed::FeedCommand,
+        command: import::feed::FeedCommand,
     },
     /// Shows and sets how much of the stock each channel may show.
     #[command(after_help = "Example:\n  stockraft policy set --channel ebay --keep-back 2")]
     Policy {
         #[command(subcommand)]
-        command: policy::PolicyCommand,
+        command: channel::policy::PolicyCommand,
     },
     /// Turns a workbook into text. A node runs this by itself.
     #[command(name = api::imports::WORKBOOK_COMMAND, hide = true, after_help = "Example:\n  stockraft read-workbook < stock.xlsx")]
@@ -177,7 +156,7 @@ enum CliCommand {
     )]
     Reservation {
         #[command(subcommand)]
-        command: reservation::ReservationCommand,
+        command: stock::reservation::ReservationCommand,
     },
     /// Shows topics and messages, tries dead letters again, and pauses topics.
     #[command(after_help = "Example:\n  stockraft queue dlq orders.created")]
@@ -195,19 +174,19 @@ enum CliCommand {
     #[command(after_help = "Example:\n  stockraft drift list")]
     Drift {
         #[command(subcommand)]
-        command: drift::DriftCommand,
+        command: channel::drift::DriftCommand,
     },
     /// Computes the buffer for a risk, what it saves and what it costs.
     #[command(after_help = "Example:\n  stockraft plan --sku MUG-01 --lag 15m --risk 0.1%\n  \
                             stockraft plan --velocity 20 --channels 3 --lag 5s --stock 500")]
-    Plan(plan::PlanArgs),
+    Plan(channel::plan::PlanArgs),
     /// Creates the cluster's own certificate authority and the nodes' certificates.
     #[command(
         after_help = "Example:\n  stockraft cert ca && stockraft cert node --id 1 --host eu.example.net"
     )]
     Cert {
         #[command(subcommand)]
-        command: cert::CertCommand,
+        command: cluster::cert::CertCommand,
     },
 }
 
@@ -276,31 +255,31 @@ async fn run(command: CliCommand) -> Result<(), CommandError> {
         }
         CliCommand::Sim(options) => simulate(options).await,
         CliCommand::SimMarketplace(options) => Box::pin(sim_marketplace::run(options)).await,
-        CliCommand::Check { config } => check::run(&config),
-        CliCommand::Setup(args) => Box::pin(setup::setup(args)).await,
-        CliCommand::Join(args) => Box::pin(setup::join(args)).await,
-        CliCommand::Doctor(target) => doctor::run(&target).await,
+        CliCommand::Check { config } => cluster::check::run(&config),
+        CliCommand::Setup(args) => Box::pin(cluster::setup::setup(args)).await,
+        CliCommand::Join(args) => Box::pin(cluster::setup::join(args)).await,
+        CliCommand::Doctor(target) => cluster::doctor::run(&target).await,
         CliCommand::Completions { shell } => {
             manual::completions(shell);
             Ok(())
         }
         CliCommand::Man { dir } => manual::pages(&dir),
-        CliCommand::Cluster { command } => Box::pin(cluster_command::run(command)).await,
+        CliCommand::Cluster { command } => Box::pin(cluster::run(command)).await,
         CliCommand::Attention(args) => attention::run(args).await,
         CliCommand::Stock { command } => stock::run(command).await,
-        CliCommand::Sku { command } => Box::pin(sku::run(command)).await,
-        CliCommand::Kit { command } => Box::pin(sku::run_kit(command)).await,
-        CliCommand::Change { command } => change::run(command).await,
-        CliCommand::Feed { command } => Box::pin(feed::run(command)).await,
-        CliCommand::Policy { command } => Box::pin(policy::run(command)).await,
-        CliCommand::Workbook => workbook::run().map_err(CommandError::Usage),
+        CliCommand::Sku { command } => Box::pin(stock::sku::run(command)).await,
+        CliCommand::Kit { command } => Box::pin(stock::sku::run_kit(command)).await,
+        CliCommand::Change { command } => import::change::run(command).await,
+        CliCommand::Feed { command } => Box::pin(import::feed::run(command)).await,
+        CliCommand::Policy { command } => Box::pin(channel::policy::run(command)).await,
+        CliCommand::Workbook => import::workbook::run().map_err(CommandError::Usage),
         CliCommand::Order { command } => order::run(command).await,
-        CliCommand::Reservation { command } => reservation::run(command).await,
+        CliCommand::Reservation { command } => stock::reservation::run(command).await,
         CliCommand::Queue { command } => queue::run(command).await,
         CliCommand::Channel { command } => channel::run(command).await,
-        CliCommand::Drift { command } => drift::run(command).await,
-        CliCommand::Plan(plan) => plan::run(plan).await,
-        CliCommand::Cert { command } => cert::run(command),
+        CliCommand::Drift { command } => channel::drift::run(command).await,
+        CliCommand::Plan(plan) => channel::plan::run(plan).await,
+        CliCommand::Cert { command } => cluster::cert::run(command),
     }
 }
 
@@ -338,7 +317,7 @@ fn end_with_any_panic() {
 fn plant_bug() {
     match config::planted_bug().as_deref() {
         None => {}
-        Some("skip-fdatasync") => cluster::durable::plant_skip_fdatasync(),
+        Some("skip-fdatasync") => ::cluster::durable::plant_skip_fdatasync(),
         Some(other) if node::planted::plant(other) => {}
         Some(other) => say_error(&format!("there is no planted bug {other:?}")),
     }

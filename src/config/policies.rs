@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-use state::policy::{self, Buffer, Ppm, Preorders};
+use state::allocation::policy::{self, Buffer, Ppm, Preorders};
 use utoipa::ToSchema;
 
 use super::values::Millis;

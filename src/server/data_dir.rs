@@ -12,7 +12,7 @@ use node::inbox::Inbox;
 use node::replica::agreed::{ClusterMember, ClusterView as _};
 use node::replica::versions;
 use serde::{Deserialize, Serialize};
-use state::versions::FIRST;
+use state::machine::versions::FIRST;
 
 use super::StartError;
 

@@ -28,7 +28,7 @@ use node::replica::versions;
 use node::webhook::issuers::Issuers;
 use node::webhook::{self, WebhookServer};
 use state::Command;
-use state::connections::Connection;
+use state::channel::connections::Connection;
 
 /// The shortest time between two looks at the connections.
 const LOOK: Duration = Duration::from_millis(50);

@@ -1,7 +1,7 @@
 //! Lists as people type or scan them. They have no header, and each line has a code, with a quantity or for one unit.
 
 use state::limits::QUANTITY_MAX;
-use state::names::trimmed;
+use state::links::names::trimmed;
 
 use crate::{LineFault, ROWS_MAX, Reading, number, quoted, text};
 

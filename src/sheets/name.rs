@@ -4,7 +4,7 @@
 
 use std::borrow::Cow;
 
-use state::names::trimmed;
+use state::links::names::trimmed;
 
 use crate::columns::is_among;
 use crate::quoted;

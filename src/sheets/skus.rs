@@ -1,8 +1,8 @@
 //! Files with the names, barcodes and pictures of SKUs, and files with the components of kits.
 
-use state::catalogue::Description;
 use state::limits::KIT_UNITS_MAX;
-use state::names::trimmed;
+use state::links::catalogue::Description;
+use state::links::names::trimmed;
 
 use crate::columns::Field::{self, Barcode, Component, Kit, Name, Picture, Quantity, Sku};
 use crate::table::Table;

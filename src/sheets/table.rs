@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use csv::StringRecord;
 use serde_json::{Map, Value};
-use state::names::trimmed;
+use state::links::names::trimmed;
 
 use crate::columns::{Columns, Field, Wanted, key};
 use crate::number::Numbers;

@@ -7,10 +7,10 @@ use alloc::string::String;
 use serde::{Deserialize, Serialize};
 
 use crate::changes::LevelCount;
+use crate::collections::packed::Rare;
 use crate::erp::Comparison;
 use crate::limits::{INCOMING_REFERENCES_MAX, LEVEL_MAX};
 use crate::listing::{Class, Listing, ListingKey};
-use crate::packed::Rare;
 use crate::skus::{SkuStatus, SkuTexts};
 use crate::{Id, Millis, Packed, PackedMap, limits::QUANTITY_MAX};
 
@@ -33,7 +33,7 @@ pub struct Stock {
     /// Whether it is sold, and has stock.
     #[serde(with = "formats::since_3")]
     pub status: SkuStatus,
-    /// The sum of the [velocities](crate::velocity::SalesPace::velocity) of its listings, lowered on their first
+    /// The sum of the [velocities](crate::allocation::velocity::SalesPace::velocity) of its listings, lowered on their first
     /// day. Derived.
     #[serde(skip)]
     pub velocity: u64,

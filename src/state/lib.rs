@@ -47,69 +47,34 @@
 extern crate alloc;
 
 pub mod allocation;
-pub mod answers;
-pub mod attention;
-mod booking;
-pub mod buckets;
-mod bytes;
-pub mod catalogue;
 pub mod changes;
 pub mod channel;
-pub mod closing;
+pub mod collections;
 pub mod command;
-pub mod connections;
-pub mod data;
-pub mod dedup;
-pub mod drift;
-mod dues;
 pub mod erp;
-pub mod escrow;
 mod facts;
-pub mod held;
-pub mod invariant;
-pub mod kits;
-mod leaving;
 pub mod ledger;
 pub mod limits;
+pub mod links;
 pub mod listing;
-mod machine;
-mod mapping;
-pub mod names;
+pub mod machine;
 pub mod notices;
 pub mod order;
-pub mod origin;
-mod owners;
-pub mod packed;
-pub mod pieces;
-pub mod policy;
-mod preorders;
-mod pushes;
 pub mod queue;
-mod ranks;
-pub mod reply;
-mod request;
-pub mod reservation;
-pub mod restore;
-mod setup;
-pub mod shares;
 pub mod skus;
-pub mod summaries;
-pub mod sums;
-pub mod tables;
-pub mod velocity;
-pub mod versions;
-pub mod writers;
+pub mod stock;
+pub mod sync;
 
+pub use collections::packed::{Packed, PackedMap, PackedRef};
 pub use command::Command;
-pub use packed::{Packed, PackedMap, PackedRef};
 /// The name or id of a SKU, a location, a channel or an order. Up to 23 bytes are stored in place; a longer text is
 /// shared by its clones.
 pub use smol_str::SmolStr as Id;
 
-pub use data::{Data, Reload, Visitor};
-pub use dues::ListingCounts;
+pub use command::reply::{Effects, MovementOutcome, Reply};
+pub use machine::data::{Data, Reload, Visitor};
 pub use machine::{Stamp, State};
-pub use reply::{Effects, MovementOutcome, Reply};
+pub use sync::dues::ListingCounts;
 
 /// Milliseconds: a duration, or a time since the Unix epoch. A time is cluster time unless its comment names another
 /// clock. The leader stamps cluster time on each log entry.

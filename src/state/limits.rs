@@ -208,7 +208,7 @@ pub const TOPIC_ANSWERS_MAX: usize = 500_000;
 pub const ANSWER_BYTES_MAX: u64 = 256 << 20;
 /// An order without any news for this long is forgotten, unless it is open. An older fact becomes a dead letter.
 pub const ORDER_KEEP_MS: Millis = 180 * DAY_MS;
-/// Orders that are kept whole. Beyond it, the oldest finished ones become [summaries](crate::summaries). Open ones stay.
+/// Orders that are kept whole. Beyond it, the oldest finished ones become [summaries](crate::machine::summaries). Open ones stay.
 pub const ORDERS_MAX: usize = 4_000_000;
 /// Summaries of order lines and of movements: with the whole orders, 100,000 orders of two lines a day for 180 days. Beyond it,
 /// an old one is forgotten, and counted.

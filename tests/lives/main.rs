@@ -17,10 +17,11 @@ use node::queue::route::Router;
 use proptest::prelude::*;
 use proptest::test_runner::{TestCaseError, TestRunner};
 use state::channel::Definition;
+use state::command::origin::{Lane, Origin};
 use state::command::{Command, Delivery, ListingSpec, Segment};
 use state::ledger::Movement;
-use state::origin::{Lane, Origin};
-use state::{Stamp, State, invariant};
+use state::machine::invariant;
+use state::{Stamp, State};
 
 use kinds::{KINDS, Kind, Webhook};
 use life::{Order, SKUS, START_MS, STEP_MS, Step, truth};
@@ -155,7 +156,7 @@ impl Ledger {
     fn of(kind: &Kind, since: u64) -> Self {
         let mut ledger = Self::default();
         let definition = Definition { pushes: false, ..Definition::new(kind.name, "main") };
-        ledger.apply_at(since, Command::UseVersion(state::versions::KNOWN));
+        ledger.apply_at(since, Command::UseVersion(state::machine::versions::KNOWN));
         ledger.apply_at(since, Command::PutChannel { name: kind.name.into(), definition });
         ledger
     }

@@ -1,6 +1,6 @@
 // Compares each answer that the nodes of a test run gave with their OpenAPI document: node check.js DIR
 //
-// The nodes write both into DIR (src/api/recorded.rs). A client that is generated from the document fails on a status,
+// The nodes write both into DIR (src/api/openapi/recorded.rs). A client that is generated from the document fails on a status,
 // a type or a field that the document does not have.
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";

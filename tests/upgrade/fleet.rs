@@ -38,7 +38,7 @@ impl Release {
     const fn version(self) -> u32 {
         match self {
             Self::Old => 1,
-            Self::New => state::versions::KNOWN,
+            Self::New => state::machine::versions::KNOWN,
         }
     }
 

@@ -7,16 +7,17 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use cluster::{Member, NodeStatus, Role};
-use state::attention::{AttentionEvent, FaultSubject, NodeFault, shortened};
-use state::connections::Stage;
+use state::channel::connections::Stage;
 use state::limits::{MINUTE_MS, NODE_FAULTS_MAX};
-use state::versions::Feature;
+use state::machine::versions::Feature;
+use state::notices::attention::{AttentionEvent, FaultSubject, NodeFault, shortened};
 use state::{Command, Data, Millis};
 
 use super::findings::{Findings, ItemKind, item};
 use super::lock;
 use super::servers::{LAG_MAX, server};
-use crate::{AdminApi, connect};
+use crate::AdminApi;
+use crate::channels::connect;
 use base::clock::now_ms;
 use model::attention::AttentionItem;
 

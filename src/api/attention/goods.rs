@@ -4,13 +4,14 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use state::changes::StockFeed;
-use state::drift::Drift;
 use state::listing::ListingKey;
+use state::sync::drift::Drift;
 use state::{Data, Millis};
 
 use super::findings::{Findings, ItemKind, item, named, product};
 use crate::changes::preview::counted;
-use crate::{changes, erp, feeds};
+use crate::channels::erp;
+use crate::{changes, feeds};
 use model::attention::AttentionItem;
 
 /// The newest changes among which one that broke off is looked for.

@@ -13,6 +13,7 @@
 mod faults;
 mod findings;
 mod goods;
+pub(crate) mod notices;
 mod notify;
 mod orders;
 mod oversold;
@@ -23,11 +24,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use axum::extract::State;
-use state::attention::NodeFault;
-use state::versions::Feature;
+use state::machine::versions::Feature;
+use state::notices::attention::NodeFault;
 use tokio_util::sync::CancellationToken;
 
-use crate::extract::{Json, Query};
+use crate::http::extract::{Json, Query};
 use crate::{AdminApi, Problem};
 use base::clock::now_ms;
 use findings::Findings;

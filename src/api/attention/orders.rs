@@ -9,7 +9,7 @@ use state::{Data, Millis, State};
 
 use super::findings::{Findings, ItemKind, item, named};
 use crate::changes::preview::counted;
-use crate::preorders::open_orders;
+use crate::stock::preorders::open_orders;
 use model::attention::AttentionItem;
 
 /// The days after which an open order waits for a person.

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use state::connections::Stage;
+use state::channel::connections::Stage;
 use state::ledger::{MovementKind, Stock};
 use state::notices::NoticeEvent;
 use state::{Data, Id, Millis};
@@ -11,7 +11,7 @@ use state::{Data, Id, Millis};
 use super::findings::{Findings, ItemKind, item, named, product};
 use super::orders::order_name;
 use crate::changes::preview::counted;
-use crate::shortfalls::{order_line, traced};
+use crate::stock::shortfalls::{order_line, traced};
 use model::attention::AttentionItem;
 use node::replica::history::{History, HistoryError};
 

@@ -2,7 +2,7 @@
 
 use cluster::{Member, NodeStatus, Role};
 use state::Data;
-use state::tables::{TableUse, WhenFull};
+use state::machine::tables::{TableUse, WhenFull};
 
 use super::findings::{Findings, ItemKind, item, named};
 use model::attention::{AttentionItem, RecipientDetails};

@@ -2,7 +2,7 @@
 
 use cluster::NodeStatus;
 use state::channel::Channel;
-use state::connections::Stage;
+use state::channel::connections::Stage;
 use state::limits::{DAY_MS, MINUTE_MS};
 use state::listing::{Class, sku_of};
 use state::{Millis, State};

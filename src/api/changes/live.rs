@@ -10,14 +10,14 @@ use state::changes::{
 };
 use state::channel::{Channel, Definition};
 use state::listing::{Listing, ListingKey};
-use state::versions::Feature;
+use state::machine::versions::Feature;
 use state::{Command, Data};
 
 use super::preview::{LISTED_MAX, Rehearsal, count, counted, is_many};
 use super::token;
-use crate::extract::{Json, Path, Query};
+use crate::channels::pushes::{changeable, shown};
+use crate::http::extract::{Json, Path, Query};
 use crate::imports::run::{begun, patiently};
-use crate::pushes::{changeable, shown};
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
 use model::changes::DryRun;
@@ -160,7 +160,7 @@ async fn go_live(
         return Ok(None);
     }
     // Until then the ledger lacks its open orders, and would offer their units again.
-    crate::connect::opening::ready(admin, name)?;
+    crate::channels::connect::opening::ready(admin, name)?;
     let definition = Definition { shadow: false, ..channel.definition.clone() };
     let command = Command::PutChannel { name: name.into(), definition };
     let (tried, own) = (command.clone(), name.to_string());

@@ -8,12 +8,13 @@ use axum::http::HeaderMap;
 use futures::future::BoxFuture;
 use state::changes::{Change, ChangeKind, ChangeStep};
 use state::limits::CHANGE_KEEP_MS;
-use state::versions::Feature;
+use state::machine::versions::Feature;
 use state::{Command, Data, Reply};
 
-use super::extract::{Json, Path, Query};
-use super::propose::requester;
-use super::{AdminApi, Problem, view};
+use super::{AdminApi, Problem};
+use crate::http::extract::{Json, Path, Query};
+use crate::http::propose::requester;
+use crate::http::view;
 use base::clock::{now_ms, rfc3339};
 use model::changes::{ChangeDetails, DryRun, UndoDetails, Undone};
 use model::page::{ListPage, Paging};

@@ -14,9 +14,9 @@ use state::changes::{ChangeStep, FeedEvent, FeedSettings, FeedSource, StockFeed}
 use state::limits::{DAY_MS, HOUR_MS, MINUTE_MS};
 
 use super::changes::token;
-use super::extract::{Json, Path, Query};
 use super::imports::upload;
 use super::{AdminApi, Problem};
+use crate::http::extract::{Json, Path, Query};
 use base::clock::{now_ms, rfc3339};
 use files::FeedFile;
 use model::changes::DryRun;

@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 
 use state::State;
-use state::catalogue::{CatalogueEntry, EntrySet, Hindrance, LinkState, Presence};
 use state::changes::SkuListings;
-use state::names::NameSource;
+use state::links::catalogue::{CatalogueEntry, EntrySet, Hindrance, LinkState, Presence};
+use state::links::names::NameSource;
 
 use super::names::nearest;
 use super::pieces::{Lined, Plan, PlannedRows};
-use crate::{Problem, catalogue, skus};
+use crate::Problem;
+use crate::channels::catalogue;
+use crate::stock::skus;
 use model::catalogue::{Link, Links};
 
 /// A listing and the SKU that it is to have.

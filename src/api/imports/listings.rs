@@ -11,7 +11,8 @@ use state::command::ListingSpec;
 use super::names::{self, nearest};
 use super::pieces::{Lined, Plan, PlannedRows};
 use super::upload::Upload;
-use crate::{Problem, skus};
+use crate::Problem;
+use crate::stock::skus;
 use model::changes::MappingQuery;
 use model::mapping::SkuListing;
 

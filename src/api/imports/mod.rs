@@ -24,11 +24,12 @@ pub(crate) mod upload;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::HeaderMap;
-use state::policy::Policy;
+use state::allocation::policy::Policy;
 
-use super::connect::opening::{by_location, shop_levels};
-use super::extract::{Json, Path, Query};
-use super::{AdminApi, Problem, changes, view};
+use super::{AdminApi, Problem, changes};
+use crate::channels::connect::opening::{by_location, shop_levels};
+use crate::http::extract::{Json, Path, Query};
+use crate::http::view;
 use model::catalogue::Links;
 use model::changes::{
     FileLayout, FileQuery, ImportQuery, Imported, LayoutQuery, LocationQuery, MappingQuery,

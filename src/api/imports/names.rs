@@ -85,8 +85,8 @@ impl Locations {
         query: &LocationQuery,
         reading: &mut Reading,
     ) -> Result<Self, Problem> {
-        let usual = crate::locations::usual(data).to_string();
-        let known = crate::locations::known(data);
+        let usual = crate::stock::locations::usual(data).to_string();
+        let known = crate::stock::locations::known(data);
         let mut locations = Self { usual, known, named: BTreeMap::new(), new: Vec::new() };
         let wrong = |why: String| Problem::unprocessable("invalid", why);
         if let Some(location) = &query.location {

@@ -8,13 +8,13 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 
 use sheets::{LineFault, Reading};
+use state::allocation::policy::Policy;
 use state::changes::{
     ChangeKind, ChangeRows, ChangeStep, CountedLevel, ReceivedLine, SkuListings, SkuRow, is_count,
     later_than,
 };
 use state::command::MovementRequest;
 use state::ledger::MovementKind;
-use state::policy::Policy;
 use state::{Data, Key, Millis};
 
 use crate::Problem;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use sheets::{LineFault, NAMED_MAX};
 use state::changes::{ChangeHeader, ChangeKind, ChangeStep};
+use state::command::reply::AnsweredRequest;
 use state::limits::NAME_LEN_MAX;
-use state::reply::AnsweredRequest;
 use state::{Command, Data, MovementOutcome, Reply, State};
 use tokio::sync::OwnedSemaphorePermit;
 

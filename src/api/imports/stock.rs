@@ -17,8 +17,9 @@ use state::limits::{CHANGE_KEEP_MS, CLOCKS_APART_MS, QUANTITY_MAX};
 use super::names::{self, Locations};
 use super::pieces::{Lined, Plan, PlannedLevel, PlannedRows};
 use super::upload::Upload;
+use crate::Problem;
 use crate::changes::preview::count;
-use crate::{Problem, movements};
+use crate::stock::movements;
 use base::clock::{now_ms, rfc3339};
 use model::changes::{LocationQuery, StockImportQuery};
 use model::movements::MovementInput;
@@ -236,7 +237,7 @@ impl LevelPlan<'_> {
         // A warehouse may still count SKUs apart that were merged.
         let is_other_name = reading.shop.is_none()
             && !self.data.names.renames.former(&sku).is_empty()
-            && self.names.insert((state::names::trimmed(&row.sku).into(), location.clone()));
+            && self.names.insert((state::links::names::trimmed(&row.sku).into(), location.clone()));
         match self.places.entry((sku.clone(), location.clone())) {
             Entry::Vacant(place) => {
                 place

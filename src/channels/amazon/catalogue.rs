@@ -5,7 +5,7 @@
 
 use serde::Deserialize;
 use serde_json::Value;
-use state::catalogue::{CatalogueItem, Product, Tracking};
+use state::links::catalogue::{CatalogueItem, Product, Tracking};
 
 use crate::catalogue::description;
 use crate::json;

@@ -14,8 +14,8 @@ pub mod poll;
 
 use serde::Deserialize;
 use serde_json::Value;
-use state::catalogue::CatalogueFact;
 use state::command::{AssignedUnits, Fact};
+use state::links::catalogue::CatalogueFact;
 use state::order::LineImage;
 
 use crate::json::{self, Scalar, dead, shaped};

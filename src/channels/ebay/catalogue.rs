@@ -10,8 +10,8 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use state::catalogue::{CatalogueItem, Product, Tracking};
 use state::command::ListingSpec;
+use state::links::catalogue::{CatalogueItem, Product, Tracking};
 
 use super::trading::{Article, TradingListing, article_id, barcode, item_of};
 use crate::catalogue::description;
@@ -178,7 +178,7 @@ pub fn product(
         let code = barcode([article.barcode.as_str(), code]);
         Some(CatalogueItem {
             spec,
-            sku: Some(state::names::trimmed(&article.sku).into()),
+            sku: Some(state::links::names::trimmed(&article.sku).into()),
             description: description(Some(&name), Some(code), Some(&listing.picture)),
             places: Vec::new(),
             quantity: Some(article.available),

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 use serde_json::Value;
-use state::catalogue::{CatalogueItem, Product, Tracking};
+use state::links::catalogue::{CatalogueItem, Product, Tracking};
 
 use crate::catalogue::{CataloguePage, LookedUp, description};
 use crate::json::{self, Scalar};

@@ -6,10 +6,10 @@ pub mod poll;
 use http::HeaderMap;
 use serde::Deserialize;
 use serde_json::Value;
-use state::catalogue::CatalogueFact;
 use state::command::{Fact, StockMove};
 use state::ledger::{self, MovementKind};
 use state::limits::TIME_MAX;
+use state::links::catalogue::CatalogueFact;
 use state::order::{LineImage, OrderTraits, Removal, RemovalLine};
 
 use crate::json::{self, Scalar, shortened};

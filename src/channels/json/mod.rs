@@ -66,7 +66,7 @@ pub fn name(what: &str, text: &str) -> Result<String, String> {
 
 /// Reads a SKU. The text is trimmed, and an empty one gives `None`.
 pub fn sku(text: Option<&str>) -> Result<Option<String>, String> {
-    let text = text.map(state::names::trimmed).filter(|text| !text.is_empty());
+    let text = text.map(state::links::names::trimmed).filter(|text| !text.is_empty());
     text.map(|text| name("a SKU", text)).transpose()
 }
 

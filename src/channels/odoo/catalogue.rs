@@ -3,7 +3,7 @@
 //! Each variant stands alone: the ids of templates are numbers too, and would be taken for those of variants.
 
 use serde_json::Value;
-use state::catalogue::{CatalogueItem, Product, Tracking};
+use state::links::catalogue::{CatalogueItem, Product, Tracking};
 
 use super::{id, is_storable, text, when};
 use crate::catalogue::{CataloguePage, description};

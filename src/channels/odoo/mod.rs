@@ -19,10 +19,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use http::HeaderMap;
 use serde_json::Value;
-use state::catalogue::CatalogueFact;
 use state::command::{Fact, StockMove};
 use state::erp::OrderDelivery;
 use state::ledger::MovementKind;
+use state::links::catalogue::CatalogueFact;
 
 use crate::json::{self, Scalar, shortened};
 use crate::{Parsed, Understood, Verified, time};

@@ -7,8 +7,8 @@
 
 use serde::Deserialize;
 use serde_json::Value;
-use state::catalogue::{CatalogueItem, Product, Tracking};
 use state::command::ListingSpec;
+use state::links::catalogue::{CatalogueItem, Product, Tracking};
 
 use super::poll::data;
 use super::{gid, id_of};

@@ -3,8 +3,8 @@
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
-use state::catalogue::{CatalogueFact, CatalogueItem, Product};
 use state::command::Fact;
+use state::links::catalogue::{CatalogueFact, CatalogueItem, Product};
 
 use super::catalogue::{name, spec, tracking};
 use super::gid;

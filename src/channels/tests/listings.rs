@@ -8,8 +8,8 @@ use channels::catalogue::{CataloguePage, LookedUp};
 use channels::report::{ListingReport, ReportLayout};
 use channels::{amazon, generic, odoo, walmart};
 use serde_json::{Value, json};
-use state::catalogue::{CatalogueFact, CatalogueItem, Tracking};
 use state::command::Fact;
+use state::links::catalogue::{CatalogueFact, CatalogueItem, Tracking};
 
 use crate::common::parsed;
 use crate::payloads::facts;

@@ -9,9 +9,10 @@ use channels::woocommerce::{self, OrderSettings};
 use channels::{amazon, generic, shopify};
 use serde_json::{Value, json};
 use state::channel::Definition;
+use state::command::origin::{Lane, Origin};
 use state::command::{Command, Delivery, Fact, Segment};
-use state::origin::{Lane, Origin};
-use state::{Stamp, State, invariant, versions};
+use state::machine::{invariant, versions};
+use state::{Stamp, State};
 
 /// When the channels are connected: 2026-11-20T15:00:00Z.
 const START_MS: u64 = 1_795_186_800_000;

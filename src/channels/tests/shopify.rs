@@ -6,8 +6,8 @@ use channels::shopify::parse;
 use channels::{Parsed, Understood};
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use state::catalogue::CatalogueFact;
 use state::command::Fact;
+use state::links::catalogue::CatalogueFact;
 use state::order::{LineImage, Removal};
 
 const SAMPLES: [(&str, &str); 17] = [

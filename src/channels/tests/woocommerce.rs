@@ -8,8 +8,8 @@ use channels::Understood;
 use channels::woocommerce::{OrderSettings, poll};
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use state::catalogue::{CatalogueFact, Tracking};
 use state::command::Fact;
+use state::links::catalogue::{CatalogueFact, Tracking};
 use state::order::{LineImage, OrderLine, Removal};
 
 const TOPICS: [(&str, &str); 11] = [

@@ -8,8 +8,8 @@ mod webhook;
 use http::HeaderMap;
 use serde::Deserialize;
 use serde_json::Value;
-use state::catalogue::CatalogueFact;
 use state::command::Fact;
+use state::links::catalogue::CatalogueFact;
 
 use crate::json::{self, Scalar, shortened};
 use crate::{Parsed, Understood, Verified, plain_id};

@@ -7,8 +7,8 @@
 
 use serde::Deserialize;
 use serde_json::Value;
-use state::catalogue::{CatalogueFact, CatalogueItem, Description, Product, Tracking};
 use state::command::ListingSpec;
+use state::links::catalogue::{CatalogueFact, CatalogueItem, Description, Product, Tracking};
 
 use super::{is_bundle_type, product::shown_units, refuse_error};
 use crate::catalogue::description;

@@ -10,8 +10,8 @@ mod settings;
 use http::HeaderMap;
 use serde::Deserialize;
 use serde_json::Value;
-use state::catalogue::CatalogueFact;
 use state::command::Fact;
+use state::links::catalogue::CatalogueFact;
 
 use crate::json::{self, shortened};
 use crate::{Parsed, Understood, Verified};

@@ -6,12 +6,12 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use state::command::Fact;
-use state::held::{UnpaidLine, UnpaidOrder};
 use state::limits::{HOUR_MS, LATE_MS};
 use state::order::{
     History, LineImage, OrderStatus, OrderTraits, OriginalNumber, RemainingUnits, Removal,
     RemovalLine,
 };
+use state::sync::held::{UnpaidLine, UnpaidOrder};
 
 use super::OrderSettings;
 use super::bundle::is_bundle_line;

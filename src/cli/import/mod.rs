@@ -2,6 +2,9 @@
 //! node, which reads it.
 
 mod before_0_3;
+pub(crate) mod change;
+pub(crate) mod feed;
+pub(crate) mod workbook;
 
 use std::io::{Cursor, Read as _};
 use std::path::{Path, PathBuf};
@@ -13,9 +16,9 @@ use hyper::StatusCode;
 use serde::de::DeserializeOwned;
 
 use super::ask::{client, patiently};
-use super::change::{self, Consent};
 use super::output::{Rows, line, progress, show, table};
 use super::{CommandError, NodeAddress, order};
+use crate::cli::import::change::Consent;
 use api::imports::FILE_BYTES_MAX;
 use base::terminal::say_error;
 use client::{Answer, ApiCall, ApiClient, ClientError};

@@ -12,7 +12,7 @@ use channels::report::ListingReport;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use state::Key;
-use state::catalogue::Product;
+use state::links::catalogue::Product;
 
 use super::orders::AmazonOrders;
 use super::quantities::{ITEMS, complaint};

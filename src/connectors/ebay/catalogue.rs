@@ -13,7 +13,7 @@ use channels::ebay::trading::{ListingState, TradingListing, item_of};
 use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use state::catalogue::Product;
+use state::links::catalogue::Product;
 use tokio::sync::OnceCell;
 
 use super::Ebay;

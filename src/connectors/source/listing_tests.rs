@@ -9,8 +9,8 @@ use marketplace::connect::shop_config;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 use marketplace::{Label, ShopItem, ShopKind, ShopOptions, SimulatedShop};
 use serde_json::json;
-use state::catalogue::{CatalogueFact, CatalogueItem, Tracking};
 use state::command::Fact;
+use state::links::catalogue::{CatalogueFact, CatalogueItem, Tracking};
 
 use super::*;
 use crate::{OfferAddress, PushTarget, QuantityApi as _, QuantityRow};

@@ -11,8 +11,8 @@ use marketplace::fake::{Fake, FakeRequest, reply_with};
 use marketplace::shopify::sign::WebhookTopic;
 use marketplace::{Label, ShopItem, ShopKind, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
-use state::catalogue::{CatalogueFact, CatalogueItem, Product, Tracking};
 use state::command::Fact;
+use state::links::catalogue::{CatalogueFact, CatalogueItem, Product, Tracking};
 
 use super::*;
 use crate::{OfferAddress, PushTarget, QuantityApi, QuantityRow};

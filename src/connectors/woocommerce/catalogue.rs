@@ -6,7 +6,7 @@
 use channels::catalogue::{CataloguePage, LookedUp};
 use channels::woocommerce::catalogue::{self, FIELDS, ProductRow, ProductRows};
 use serde::{Deserialize, Serialize};
-use state::catalogue::Product;
+use state::links::catalogue::Product;
 
 use super::WoocommerceOrders;
 use crate::api::{ApiCall, ApiError, check_page};

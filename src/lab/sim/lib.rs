@@ -18,34 +18,16 @@
 //! So the same options give exactly the same run, which the digest at its end confirms.
 #![forbid(unsafe_code)]
 
-mod backlog;
-mod book;
-mod call;
+mod actors;
 mod check;
-mod clients;
-mod consensus;
-mod customers;
-mod disk;
-mod escrow;
 mod faults;
-mod feeds;
-mod follow;
-mod heaps;
-mod jobs;
 mod market;
 mod names;
 mod nemesis;
 mod node;
 mod offers;
-mod operators;
-mod prompt;
-mod replica;
 mod report;
-mod senders;
-mod shop;
 mod shrink;
-mod truth;
-mod workers;
 mod world;
 
 use std::collections::BTreeSet;
@@ -57,13 +39,13 @@ use marketplace::random::Random;
 use state::Command;
 use state::channel::Definition;
 use state::command::SkuSettings;
-use state::versions::{FIRST, KNOWN};
+use state::machine::versions::{FIRST, KNOWN};
 use tokio::time::{sleep, sleep_until};
 
 use base::task;
 use config::Config;
 use faults::{Kinds, RunCounts};
-use shop::Market;
+use market::shop::Market;
 use world::{BrokenInvariant, NODES, Sim};
 
 pub use report::{SimOptions, run};
@@ -179,7 +161,7 @@ struct RunResult {
 fn simulate(plan: &SimPlan) -> Result<RunResult, String> {
     let mut config: Config = toml::from_str(CONFIG).map_err(|error| error.to_string())?;
     for channel in &mut config.channels {
-        channel.scheme = Some(Arc::new(senders::scheme(&channel.name)?));
+        channel.scheme = Some(Arc::new(market::senders::scheme(&channel.name)?));
     }
     let markets = MARKETS.into_iter().map(Market::new).collect::<Result<_, _>>()?;
     let (mut outcome, real_time) = in_virtual_time(async || whole(plan, config, markets).await)?;
@@ -217,12 +199,12 @@ async fn whole(plan: &SimPlan, config: Config, markets: Vec<Market>) -> RunResul
     open(&sim).await;
     task::spawn(nemesis::run(sim.clone()));
     if plan.backlog > 0 {
-        task::spawn(backlog::run(sim.clone(), plan.seed, plan.backlog));
+        task::spawn(actors::backlog::run(sim.clone(), plan.seed, plan.backlog));
     }
-    task::spawn(operators::run(sim.clone(), plan.seed));
-    task::spawn(feeds::mend(sim.clone()));
-    task::spawn(prompt::run(sim.clone()));
-    workers::start(&sim);
+    task::spawn(actors::operators::run(sim.clone(), plan.seed));
+    task::spawn(market::feeds::mend(sim.clone()));
+    task::spawn(check::prompt::run(sim.clone()));
+    actors::workers::start(&sim);
     let began = tokio::time::Instant::now();
     let is_broken = || sim.with(|world| world.broken.is_some());
     for event in (1..=plan.events).filter(|event| !plan.without.contains(event)) {
@@ -233,8 +215,8 @@ async fn whole(plan: &SimPlan, config: Config, markets: Vec<Market>) -> RunResul
         if plan.upgrade && event > plan.events / 2 {
             sim.with(switch_version);
         }
-        customers::act(&sim, plan.seed, event);
-        workers::act(&sim, plan.seed, event);
+        actors::customers::act(&sim, plan.seed, event);
+        actors::workers::act(&sim, plan.seed, event);
     }
     if !is_broken() {
         sleep_until(began + Duration::from_secs(plan.hours * 3_600)).await;
@@ -272,8 +254,8 @@ async fn open(sim: &Sim) {
     }
     sim.with(|world| {
         let mut commands: Vec<Vec<u8>> =
-            SKUS.iter().map(|sku| clients::opening(sku, LOCATION, OPENING)).collect();
-        commands.push(clients::opening(RESERVED_SKU, LOCATION, OPENING));
+            SKUS.iter().map(|sku| actors::clients::opening(sku, LOCATION, OPENING)).collect();
+        commands.push(actors::clients::opening(RESERVED_SKU, LOCATION, OPENING));
         for (kit, parts) in KITS {
             let parts = parts.iter().map(|(part, each)| ((*part).to_string(), *each));
             let settings = SkuSettings { components: Some(parts.collect()), ..Default::default() };
@@ -281,18 +263,18 @@ async fn open(sim: &Sim) {
         }
         let rows = LISTED.iter().flat_map(|sku| {
             let spec = move |(m, name): (usize, &&str)| {
-                ((*sku).to_string(), (*name).to_string(), shop::spec(m, sku))
+                ((*sku).to_string(), (*name).to_string(), market::shop::spec(m, sku))
             };
             MARKETS.iter().enumerate().map(spec)
         });
         commands.push(codec::encode(&Command::List(rows.collect())));
-        commands.push(escrow::opening());
+        commands.push(actors::escrow::opening());
         if let Some(known) = world.log.head.state.data().channels.get(PLAIN) {
             let definition = Definition { compares: false, ..known.definition.clone() };
             let command = Command::PutChannel { name: PLAIN.into(), definition };
             commands.push(codec::encode(&command));
         }
-        commands.push(jobs::opening());
+        commands.push(check::jobs::opening());
         world.book.received = OPENING;
         for command in commands {
             let at_ms = world.now;

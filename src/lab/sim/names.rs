@@ -1,9 +1,9 @@
 //! Names for the situations that a run reached.
 
+use state::command::origin::Lane;
+use state::command::reply::{AnsweredRequest, PushStep, RequestRefusal};
 use state::command::{ApiRequest, Settled};
-use state::origin::Lane;
-use state::reply::{AnsweredRequest, PushStep, RequestRefusal};
-use state::reservation::ReservationStatus;
+use state::stock::reservation::ReservationStatus;
 use state::{Command, Reply};
 
 pub(super) const fn of_command(command: &Command) -> &'static str {

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::customers;
 use super::faults::{FaultKind, PLANNED};
 use super::node::{self, Death};
 use super::world::{NODES, Sim, World};
+use crate::actors::customers;
 use base::task;
 
 const MINUTE: u64 = 60_000;

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use super::faults::Kinds;
 use super::shrink::{ranges, shrink};
-use super::{LISTED, NODES, RunResult, SimPlan, offers, parts, shop, simulate};
+use super::{LISTED, NODES, RunResult, SimPlan, offers, parts, simulate};
+use crate::market::shop;
 
 /// The options of a simulation.
 #[derive(Clone, Debug, clap::Args)]

@@ -7,16 +7,16 @@ use std::time::Duration;
 use marketplace::random::Random;
 use tokio::time::Instant;
 
-use super::book::SimJournal;
-use super::consensus::SimLog;
-use super::escrow::GrantedAlone;
 use super::faults::{FaultKind, Kinds, RunCounts};
-use super::jobs::Jobs;
 use super::node::SimNode;
 use super::offers::Storefronts;
-use super::operators::OperatorsView;
-use super::prompt::Clear;
-use super::shop::Market;
+use crate::actors::escrow::GrantedAlone;
+use crate::actors::operators::OperatorsView;
+use crate::check::book::SimJournal;
+use crate::check::jobs::Jobs;
+use crate::check::prompt::Clear;
+use crate::market::shop::Market;
+use crate::node::consensus::SimLog;
 use base::task;
 use config::Config;
 

@@ -10,7 +10,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use sha2::{Digest, Sha256};
-use state::connections::Sealed;
+use state::channel::connections::Sealed;
 
 /// The name of the file in the data directory.
 const FILE: &str = "cluster.key";

@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use cluster::codec;
 use config::{ChannelConfig, ChannelKind, ChannelSettings, TokenStore};
 use state::Key;
-use state::connections::SealedSettings;
+use state::channel::connections::SealedSettings;
 
 use crate::replica::agreed::{ClusterMember, ClusterView as _};
 pub use keys::ClusterKeys;

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use config::{IssuedTokens, Stored, TokenStore};
-use state::connections::ConnectionEvent;
+use state::channel::connections::ConnectionEvent;
 use state::{Command, Key};
 
 use super::ClusterKeys;

@@ -24,13 +24,13 @@ use std::time::Duration;
 
 use cluster::durable::Db;
 use cluster::{Clock, Role, codec};
+use state::command::origin::Lane;
+use state::command::reply::{AnsweredRequest, Lacking, RequestRefusal};
 use state::command::{Confirm, Delivery, Fact, UnitsToHold};
-use state::escrow::events::{QuotaEvent, QuotaEventKind, QuotaReservation};
-use state::escrow::{Holder, QuotaVerdict};
 use state::limits::{RESERVATION_TTL_MAX_MS, RESERVATION_TTL_MIN_MS};
-use state::origin::Lane;
-use state::reply::{AnsweredRequest, Lacking, RequestRefusal};
-use state::reservation::{Reservation, ReservationStatus};
+use state::stock::escrow::events::{QuotaEvent, QuotaEventKind, QuotaReservation};
+use state::stock::escrow::{Holder, QuotaVerdict};
+use state::stock::reservation::{Reservation, ReservationStatus};
 use state::{Key, Millis, NodeId, Reply, State};
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::Instant;

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use cluster::durable::Db;
+use state::command::origin::Lane;
 use state::command::{Delivery, Fact};
-use state::origin::Lane;
 use tokio::sync::watch;
 
 use crate::inbox::{Inbox, InboxError, RecordStore};

@@ -11,11 +11,11 @@ use cluster::{Role, codec};
 use connectors::key;
 use serde::{Deserialize, Serialize};
 use state::Command;
+use state::command::origin::Lane;
+use state::command::reply::StoredContent;
 use state::command::{ApiRequest, Delivery, Fact};
-use state::data::DeadLetter;
-use state::origin::Lane;
-use state::reply::StoredContent;
-use state::versions::{FIRST, format_of};
+use state::machine::data::DeadLetter;
+use state::machine::versions::{FIRST, format_of};
 use tokio_util::sync::CancellationToken;
 
 use super::Inbox;
@@ -140,9 +140,9 @@ fn delivery(letter: &DeadLetter, facts: Vec<Fact>, encoded: &[u8]) -> Delivery {
 
 #[cfg(test)]
 mod tests {
-    use state::escrow::Holder;
-    use state::escrow::events::{QuotaEvent, QuotaEventKind};
-    use state::versions::KNOWN;
+    use state::machine::versions::KNOWN;
+    use state::stock::escrow::Holder;
+    use state::stock::escrow::events::{QuotaEvent, QuotaEventKind};
 
     use super::*;
 

@@ -2,9 +2,9 @@
 
 use channels::{Parsed, Understood};
 use sha2::{Digest, Sha256};
-use state::catalogue::CatalogueFact;
 use state::command::{Delivery, Fact};
 use state::erp::ErpFact;
+use state::links::catalogue::CatalogueFact;
 
 use crate::queue::route::Router;
 use connectors::{hex, key};

@@ -2,7 +2,7 @@
 
 use cluster::{codec, durable};
 use state::command::{Delivery, Fact};
-use state::escrow::events::QuotaEvent;
+use state::stock::escrow::events::QuotaEvent;
 
 use super::record::{self, QuotaPosition};
 use super::{BOOK, LANES, MARK, RecordStore, SegmentQueue, StoredSegment, beginning, decode};

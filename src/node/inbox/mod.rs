@@ -31,10 +31,10 @@ use cluster::codec::EncodedList;
 use cluster::durable::{self, Db, RecordSize};
 use cluster::{Clock, codec};
 use state::Key;
+use state::command::origin::{Lane, Origin};
 use state::command::{Command, Delivery, Segment};
-use state::escrow::events::QuotaEvent;
-use state::origin::{Lane, Origin};
-use state::tables::LimitUse;
+use state::machine::tables::LimitUse;
+use state::stock::escrow::events::QuotaEvent;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::metrics::NodeMetrics;
@@ -260,7 +260,7 @@ impl<S: RecordStore> Inbox<S> {
             queue,
             changed,
             marked: Notify::new(),
-            version: AtomicU32::new(state::versions::FIRST),
+            version: AtomicU32::new(state::machine::versions::FIRST),
             had_room_ms: AtomicU64::new(u64::MAX),
             clock,
             measures,
@@ -316,7 +316,7 @@ impl<S: RecordStore> Inbox<S> {
         let delivery = deferred::fit(delivery, version);
         let quota = found::quota_events(&delivery).max_by_key(|event| event.serial);
         let quota = quota.map(|of| QuotaPosition { book: of.holder.book, serial: of.serial });
-        let bytes = codec::encode_from(state::versions::format_of(version), &delivery);
+        let bytes = codec::encode_from(state::machine::versions::format_of(version), &delivery);
         let (answer, answered) = oneshot::channel();
         let waiting = WaitingDelivery { lane, bytes, key: beginning(&delivery.key), quota, answer };
         self.writer.try_send(waiting).map_err(|error| match error {

@@ -3,7 +3,7 @@
 use cluster::codec;
 use serde::{Deserialize, Serialize};
 use state::command::Delivery;
-use state::origin::Lane;
+use state::command::origin::Lane;
 
 /// First byte of a segment's key. Its id follows.
 pub(crate) const SEGMENT: u8 = 1;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cluster::codec::{self, EncodedList};
 use cluster::durable::{self, WriteBatch};
-use state::origin::Lane;
+use state::command::origin::Lane;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 

@@ -13,12 +13,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::{Clock, Role};
-use state::limits::{HOUR_MS, MEASURED_MAX, MINUTE_MS, WINDOW_SALE_MS};
-use state::listing::ListingKey;
-use state::policy::{
+use state::allocation::policy::{
     Buffer, HALF_LIFE_DEFAULT_MS, Mode, Policy, RISK_DEFAULT_PPM, WHOLE_PPM, policy_of,
 };
-use state::velocity::{Measured, SalesPace};
+use state::allocation::velocity::{Measured, SalesPace};
+use state::limits::{HOUR_MS, MEASURED_MAX, MINUTE_MS, WINDOW_SALE_MS};
+use state::listing::ListingKey;
 use state::{Command, Data, Id, NodeId};
 use tokio_util::sync::CancellationToken;
 

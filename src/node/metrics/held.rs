@@ -8,7 +8,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use state::channel::Channel;
 use state::limits::SECOND_MS;
-use state::tables::LimitUse;
+use state::machine::tables::LimitUse;
 use state::{Millis, State};
 
 use super::topics::TopicMetrics;

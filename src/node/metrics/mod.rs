@@ -20,8 +20,8 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram as Buckets, exponential_buckets};
 use prometheus_client::registry::{Registry, Unit};
+use state::command::reply::{BodyToKeep, StoredContent};
 use state::listing::Class;
-use state::reply::{BodyToKeep, StoredContent};
 use state::{Effects, State};
 
 use crate::sqs;
@@ -85,7 +85,7 @@ pub struct Scrape<'a> {
     /// True if `/readyz` answers 200.
     pub is_ready: bool,
     /// How full its inbox is.
-    pub inbox: state::tables::LimitUse,
+    pub inbox: state::machine::tables::LimitUse,
     /// The number of things that wait for a person, by kind; `None` keeps the former numbers.
     pub attention: Option<BTreeMap<String, usize>>,
 }

@@ -11,11 +11,11 @@ use channels::{Parsed, Understood};
 use config::ChannelKind;
 use connectors::OrderSource;
 use connectors::api::ApiError;
-use state::catalogue::{CatalogueFact, Presence, Product};
+use state::channel::connections::Stage;
 use state::command::Fact;
-use state::connections::Stage;
 use state::limits::DAY_MS;
-use state::versions::Feature;
+use state::links::catalogue::{CatalogueFact, Presence, Product};
+use state::machine::versions::Feature;
 use state::{Data, Id};
 use tokio::time::Instant;
 

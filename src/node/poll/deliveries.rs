@@ -15,8 +15,8 @@ use connectors::OrderSource;
 use connectors::odoo::{Delivered, DeliveryPlan, Erp};
 use state::command::Fact;
 use state::erp::{DeliveryReport, ErpFact, OrderDelivery};
+use state::machine::versions::Feature;
 use state::order::{Order, OrderPlace, OrderSet};
-use state::versions::Feature;
 use state::{Data, State};
 use tokio::time::Instant;
 

@@ -9,8 +9,8 @@ use channels::poll::PolledRecord;
 use connectors::OrderSource;
 use state::command::{Fact, SkuSettings};
 use state::erp::{ErpFact, OnHand};
-use state::kits::Parts;
-use state::versions::Feature;
+use state::machine::versions::Feature;
+use state::stock::kits::Parts;
 use state::{Command, Data, Reply};
 
 use super::round::PollRound;

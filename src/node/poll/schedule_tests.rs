@@ -8,10 +8,10 @@ use connectors::{
     Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
 };
 use state::channel::Definition;
+use state::command::origin::{Lane, Origin};
 use state::command::{ApiRequest, ListingSpec, MovementRequest, Movements, Segment};
 use state::ledger::MovementKind;
 use state::order::LineImage;
-use state::origin::{Lane, Origin};
 use state::{Command, Reply, Stamp, State};
 
 use super::*;

@@ -5,8 +5,8 @@ use channels::shopify::poll as shopify;
 use cluster::durable::RecordSize;
 use cluster::{NodeStatus, ProposalReply, ProposeError};
 use serde_json::{Value, json};
+use state::command::origin::{Lane, Origin};
 use state::command::{Command, Segment};
-use state::origin::{Lane, Origin};
 use state::{Stamp, State};
 
 use super::*;

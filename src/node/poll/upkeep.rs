@@ -6,9 +6,9 @@ use connectors::OrderSource;
 use connectors::api::ApiError;
 use connectors::connect::Subscribing;
 use state::Command;
-use state::connections::{ChannelWatch, ConnectionEvent, Stage, SubscriptionCheck};
+use state::channel::connections::{ChannelWatch, ConnectionEvent, Stage, SubscriptionCheck};
 use state::limits::DAY_MS;
-use state::versions::Feature;
+use state::machine::versions::Feature;
 use tokio::time::Instant;
 
 use super::{IDLE, LOOK, PROPOSE_TIMEOUT, Poller};

@@ -13,7 +13,7 @@ use std::time::Duration;
 use state::State;
 use state::command::{Outcome, Settled};
 use state::listing::{Class, Listing, sku_of};
-use state::versions::Feature;
+use state::machine::versions::Feature;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 

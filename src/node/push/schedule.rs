@@ -7,9 +7,9 @@ use std::sync::{Mutex, PoisonError};
 
 use state::State;
 use state::allocation::Exposures;
+use state::command::origin::Lane;
 use state::limits::{INTENT_SKUS_MAX, WINDOW_SALE_MS};
 use state::listing::{Class, Listing, ListingKey};
-use state::origin::Lane;
 use tokio::sync::watch;
 use tokio::time::Instant;
 

@@ -9,8 +9,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use cluster::{ProposeError, codec};
+use state::command::origin::Lane;
 use state::limits::SWEPT_AT_ONCE_MAX;
-use state::origin::Lane;
 use state::queue::ask::{LeaseId, QueueAnswer, QueueRequest, QueueRequestKind};
 use state::queue::{MessageId, Topic};
 use state::{Command, Reply};

@@ -1,8 +1,8 @@
 //! Notices as JSON, for the API and for messages.
 
 use serde::Serialize;
+use state::command::reply::StoredContent;
 use state::notices::{self, NoticeEvent};
-use state::reply::StoredContent;
 use utoipa::ToSchema;
 
 use base::clock::rfc3339;

@@ -15,15 +15,15 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use cluster::codec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
-use state::buckets::Buckets;
+use state::allocation::shares::SkuWalk;
 use state::channel::{Channel, Definition, Places, Reading};
-use state::dedup::Expiring;
+use state::collections::buckets::Buckets;
+use state::collections::dedup::Expiring;
+use state::collections::packed::Rare;
+use state::command::reply::{BodyToKeep, Confirmed};
 use state::ledger::{Level, Margins, Stock};
 use state::listing::{InFlight, Listing, ListingKey, Unanswered, Unexplained};
 use state::order::{Order, OrderLine};
-use state::packed::Rare;
-use state::reply::{BodyToKeep, Confirmed};
-use state::shares::SkuWalk;
 use state::{Data, Effects, Id, Millis, Packed};
 
 /// Most pieces of a large value that are in memory at a time, and the bytes of each.

@@ -15,8 +15,8 @@ use std::sync::{Mutex, PoisonError};
 
 use cluster::Halt;
 use cluster::codec::{self, CodecError};
+use state::machine::versions::{FIRST, format_of};
 use state::order::OrderIndex;
-use state::versions::{FIRST, format_of};
 use state::{Data, State};
 
 use super::versions;

@@ -1,7 +1,7 @@
 use std::fs;
 use std::sync::mpsc;
 
-use state::invariant;
+use state::machine::invariant;
 use tempfile::tempdir;
 
 use super::*;

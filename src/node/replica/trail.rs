@@ -1,7 +1,7 @@
 //! Logs what became of each delivery, by its id. These are debug messages.
 
 use state::Data;
-use state::reply::Effects;
+use state::command::reply::Effects;
 
 use crate::replica::history::History;
 
@@ -22,7 +22,7 @@ pub(crate) fn applied(index: u64, effects: &Effects) {
 }
 
 /// Logs the deliveries whose changes a channel now shows. Their movements are already in the history.
-pub(crate) fn shown(data: &Data, history: &History, effects: &[state::reply::Confirmed]) {
+pub(crate) fn shown(data: &Data, history: &History, effects: &[state::command::reply::Confirmed]) {
     for confirmed in effects {
         let (sku, channel) = (&confirmed.sku, &confirmed.channel);
         let Some(newest) = data.stock.get(sku.as_str()).map(|stock| stock.newest) else { continue };

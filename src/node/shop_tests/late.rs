@@ -1,8 +1,8 @@
 //! Tests the node's own pusher with a channel that shows accepted quantities late.
 
 use state::Command;
+use state::allocation::policy::{Each, Policy};
 use state::ledger::MovementKind as Moved;
-use state::policy::{Each, Policy};
 use tokio_util::sync::CancellationToken;
 
 use super::nodes::{Shop, founded, push};

@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use cluster::{NodeStatus, ProposalReply, ProposeError, Role, codec};
+use state::command::reply::PushStep;
 use state::command::{ApiRequest, ListingSpec, MovementRequest, Movements, SkuSettings};
 use state::ledger::MovementKind as Moved;
-use state::reply::PushStep;
 use state::{Command, Stamp, State};
 use tokio::net::TcpStream;
 use tokio::sync::watch;

@@ -4,9 +4,9 @@
 use std::sync::atomic::Ordering;
 
 use state::Command;
+use state::command::origin::{Lane, Origin};
 use state::command::{Delivery, Fact, Segment};
 use state::order::LineImage;
-use state::origin::{Lane, Origin};
 use tokio_util::sync::CancellationToken;
 
 use super::nodes::{Log, Shop, founded, push};

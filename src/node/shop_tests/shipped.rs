@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use cluster::durable::{Db, RecordSize};
-use state::origin::Origin;
+use state::command::origin::Origin;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

@@ -8,15 +8,15 @@
 use std::error::Error;
 use std::time::{Duration, Instant};
 
+use state::allocation::policy::{Mode, Policy};
 use state::channel::Definition;
+use state::command::origin::Lane;
+use state::command::reply::{Intended, PushStep};
 use state::command::{
     ApiRequest, Command, ListingSpec, MovementRequest, Movements, Outcome, Settled,
 };
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, INTENT_SKUS_MAX, REQUEST_MOVEMENTS_MAX};
-use state::origin::Lane;
-use state::policy::{Mode, Policy};
-use state::reply::{Intended, PushStep};
 use state::{Reply, Stamp, State};
 
 const LISTINGS: u64 = 100_000;

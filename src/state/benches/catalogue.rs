@@ -7,16 +7,16 @@
 
 use std::time::Instant;
 
-use state::catalogue::{CatalogueFact, CatalogueItem, Description, Product};
+use state::allocation::velocity::Measured;
 use state::channel::Definition;
+use state::command::origin::{Lane, Origin};
 use state::command::{
     ApiRequest, Delivery, Fact, ListingSpec, MovementRequest, Movements, Segment,
 };
 use state::ledger::MovementKind;
 use state::limits::DAY_MS;
-use state::origin::{Lane, Origin};
+use state::links::catalogue::{CatalogueFact, CatalogueItem, Description, Product};
 use state::skus::{SkuMerge, SkuOrder, SkuSearch};
-use state::velocity::Measured;
 use state::{Command, Stamp, State};
 
 const SKUS: u32 = 100_000;
@@ -126,7 +126,7 @@ impl Bench {
     /// A ledger with so many SKUs, and two channels.
     fn stocked(skus: u32) -> Self {
         let mut bench = Self::default();
-        bench.apply(Command::UseVersion(state::versions::KNOWN));
+        bench.apply(Command::UseVersion(state::machine::versions::KNOWN));
         let channels =
             CHANNELS.map(|name| (name.into(), Definition::new("generic", "main"))).into();
         bench.apply(Command::Seed { channels, policies: Vec::new(), locations: Vec::new() });

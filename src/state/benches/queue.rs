@@ -15,8 +15,8 @@ use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::time::{Duration, Instant};
 
+use state::command::origin::Lane;
 use state::limits::DAY_MS;
-use state::origin::Lane;
 use state::queue::ask::{
     From, LeaseId, Leased, Publish, QueueAnswer, QueueRequest, QueueRequestKind,
 };

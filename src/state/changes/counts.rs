@@ -9,11 +9,11 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::undo::UndoRow;
-use crate::booking::Booking;
-use crate::data::Data;
 use crate::ledger::{BookingRefusal, Movement, MovementKind};
+use crate::machine::data::Data;
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
-use crate::versions::Feature;
+use crate::stock::booking::Booking;
 use crate::{Millis, MovementOutcome};
 
 /// The reasons of the adjustment to a count, of its undo, and of the one that takes an earlier movement back.

@@ -12,7 +12,7 @@ use super::Changes;
 use crate::limits::FEEDS_MAX;
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
-use crate::owners::shortened;
+use crate::sync::owners::shortened;
 use crate::{Key, Millis, Reply};
 
 /// Where the files of a feed come from.
@@ -71,7 +71,7 @@ pub struct HeldLevels {
 
 /// The compressed bytes of such a file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HeldFile(#[serde(with = "crate::bytes")] pub Vec<u8>);
+pub struct HeldFile(#[serde(with = "crate::collections::bytes")] pub Vec<u8>);
 
 /// An event of a feed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

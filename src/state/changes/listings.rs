@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use super::undo::UndoRow;
 use crate::command::ListingSpec;
-use crate::data::Data;
+use crate::links::names::NameSource;
+use crate::machine::data::Data;
 use crate::machine::{State, Work};
-use crate::names::NameSource;
 use crate::skus::Renames;
 use crate::{Id, MovementOutcome, Reply};
 

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::undo::UndoRow;
 use super::{ChangeRows, Changes};
 use crate::channel::Definition;
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
-use crate::versions::Feature;
 use crate::{MovementOutcome, Packed, Reply};
 
 /// The quantity that a listing showed before its channel went live.

@@ -29,18 +29,18 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::buckets::Buckets;
+use crate::allocation::policy::Policy;
+use crate::collections::buckets::Buckets;
+use crate::collections::dedup::Expiring;
 use crate::command::MovementRequest;
-use crate::data::Visitor;
-use crate::dedup::Expiring;
+use crate::command::reply::AnsweredRequest;
 use crate::limits::{
     CHANGE_KEEP_MS, CHANGE_ROWS_MAX, CHANGES_MAX, UNDO_BYTES_MAX, UNDO_REASONS_MAX,
 };
+use crate::machine::data::Visitor;
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
-use crate::policy::Policy;
-use crate::reply::AnsweredRequest;
-use crate::versions::Feature;
 use crate::{Id, Key, Millis, MovementOutcome, Packed, Reply};
 
 pub use counts::{CountedLevel, LevelCount, is_count, later_than};

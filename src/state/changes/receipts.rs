@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 
 use super::Changes;
 use super::undo::UndoRow;
-use crate::booking::Booking;
-use crate::data::Data;
 use crate::ledger::{BookingRefusal, MovementKind};
 use crate::limits::{QUANTITY_MAX, RECEIPT_KEEP_MS, RECEIPT_LINES_MAX, RECEIPTS_MAX};
+use crate::machine::data::Data;
 use crate::machine::{Stamp, State, Work};
 use crate::skus::Renames;
+use crate::stock::booking::Booking;
 use crate::{Id, Millis, MovementOutcome, Packed};
 
 /// The delivery of the units that single movements have received.

@@ -6,11 +6,11 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::undo::UndoRow;
-use crate::catalogue::Description;
 use crate::command::SkuSettings;
-use crate::kits::Parts;
+use crate::links::catalogue::Description;
 use crate::machine::{State, Work};
 use crate::skus::{Renames, SkuEdit, SkuTexts};
+use crate::stock::kits::Parts;
 use crate::{Data, MovementOutcome, Reply};
 
 /// A row of a file of SKUs, or all rows of one kit.

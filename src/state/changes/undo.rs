@@ -12,12 +12,12 @@ use super::counts::{COUNT_UNDONE, WAS_COUNTED};
 use super::listings::Mapped;
 use super::skus::Edited;
 use super::{ChangeKind, Changes, KeptRows, LevelCount, Receipt, Undo};
-use crate::booking::Booking;
+use crate::allocation::policy::Policy;
 use crate::ledger::{Movement, MovementKind};
 use crate::limits::UNDONE_PER_COMMAND_MAX;
 use crate::machine::{State, Work};
-use crate::policy::Policy;
 use crate::skus::Renames;
+use crate::stock::booking::Booking;
 use crate::{Key, Millis, Packed, Reply};
 
 /// The number of a change's first piece of rows that wait.

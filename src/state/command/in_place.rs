@@ -25,6 +25,6 @@ pub enum InPlace<'a> {
 impl<T: Text> Fact<T> {
     /// A copy that outlives the log entry, for a dead letter.
     pub(crate) fn owned(&self) -> Fact {
-        crate::packed::convert(self)
+        crate::collections::packed::convert(self)
     }
 }

@@ -7,6 +7,8 @@
 mod change;
 mod in_place;
 mod movements;
+pub mod origin;
+pub mod reply;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -16,21 +18,21 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::allocation::Policy;
-use crate::attention::AttentionEvent;
-use crate::catalogue::{CatalogueFact, CatalogueRequest};
+use crate::allocation::velocity::Measured;
 use crate::changes::ChangeStep;
 use crate::channel::Definition;
-use crate::connections::ConnectionEvent;
+use crate::channel::connections::ConnectionEvent;
+use crate::command::origin::{Lane, Origin};
 use crate::erp::ErpFact;
-use crate::escrow::events::QuotaEvent;
-use crate::escrow::{QuotaGrant, Size};
-use crate::held::UnpaidOrder;
-use crate::kits::Parts;
+use crate::links::catalogue::{CatalogueFact, CatalogueRequest};
+use crate::notices::attention::AttentionEvent;
 use crate::order::{CloseAs, LineImage, OrderTraits, RemainingUnits, RemovalLine};
-use crate::origin::{Lane, Origin};
 use crate::queue::ask::{Publish, QueueRequest};
 use crate::skus::{SkuEdit, SkuMerge};
-use crate::velocity::Measured;
+use crate::stock::escrow::events::QuotaEvent;
+use crate::stock::escrow::{QuotaGrant, Size};
+use crate::stock::kits::Parts;
+use crate::sync::held::UnpaidOrder;
 use crate::{Key, Millis, NodeId};
 
 pub use change::RequestedChange;
@@ -218,7 +220,7 @@ pub enum Command {
         /// True if the channel is right, so that the ledger follows it.
         accept: bool,
     },
-    /// A node reports the latest version of commands that it knows; see [`versions`](crate::versions).
+    /// A node reports the latest version of commands that it knows; see [`versions`](crate::machine::versions).
     ReportVersion {
         /// The node.
         node: NodeId,
@@ -233,7 +235,7 @@ pub enum Command {
         channel: String,
         /// Locations of the ledger by the channel's own ids of its places; `None` closes a place.
         places: BTreeMap<String, Option<String>>,
-        /// The locations of those of these places that show a [sum](crate::sums).
+        /// The locations of those of these places that show a [sum](crate::allocation::sums).
         #[serde(with = "formats::since_3")]
         sums: BTreeMap<String, Vec<String>>,
     },
@@ -273,7 +275,7 @@ pub enum Command {
         /// The request.
         request: CatalogueRequest,
     },
-    /// [Closes](crate::closing) a channel.
+    /// [Closes](crate::channel::closing) a channel.
     #[serde(rename = "since 3: CloseChannel")]
     CloseChannel {
         /// The channel.
@@ -287,7 +289,7 @@ pub enum Command {
         /// The channel.
         channel: String,
     },
-    /// An event of a channel's [connection](crate::connections).
+    /// An event of a channel's [connection](crate::channel::connections).
     #[serde(rename = "since 3: Connection")]
     Connection {
         /// The channel.
@@ -295,7 +297,7 @@ pub enum Command {
         /// The event.
         event: ConnectionEvent,
     },
-    /// The faults of a node, or news of mail or a chat: see [`attention`](crate::attention).
+    /// The faults of a node, or news of mail or a chat: see [`attention`](crate::notices::attention).
     #[serde(rename = "since 3: Attention")]
     Attention(AttentionEvent),
     /// Notes that a node has or had this id.
@@ -447,7 +449,7 @@ pub struct Delivery<T = String> {
     /// The facts in it.
     pub facts: Vec<Fact<T>>,
     /// The body as it was received, if a line in it may have to wait for a mapping; otherwise empty.
-    #[serde(with = "crate::bytes")]
+    #[serde(with = "crate::collections::bytes")]
     pub raw: Vec<u8>,
     /// Messages to publish in the same step, by topic.
     pub publish: Vec<(T, Publish)>,
@@ -485,7 +487,7 @@ pub enum Fact<T = String> {
         /// Why it could not be parsed.
         reason: String,
         /// The body as it was received.
-        #[serde(with = "crate::bytes")]
+        #[serde(with = "crate::collections::bytes")]
         body: Vec<u8>,
     },
     /// The channel's id of an item belongs to this SKU. Learned from a payload that names both.

@@ -5,7 +5,7 @@
 //!
 //! - After a count in the ERP, the ledger takes the ERP's quantity. The count's own movement is only the difference to
 //!   what the ERP had before, and the ledger may have had another quantity.
-//! - Otherwise it is a [drift](crate::drift) once it has lasted so long that no report of a shipment is still to come.
+//! - Otherwise it is a [drift](crate::sync::drift) once it has lasted so long that no report of a shipment is still to come.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -13,15 +13,15 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::ErpChannel;
-use crate::booking::Booking;
 use crate::channel::Channel;
-use crate::data::Data;
 use crate::ledger::{Level, MovementKind};
 use crate::limits::{COUNT_POLLS_MS, LEVEL_MAX, LISTED_WITHIN_MS, OTHER_MOVEMENTS_MAX};
 use crate::listing::{ListingKey, Place};
+use crate::machine::data::Data;
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
-use crate::versions::Feature;
+use crate::stock::booking::Booking;
 use crate::{Id, Millis, Reply};
 
 /// The units that an ERP has of a product at a location of the ledger.

@@ -11,11 +11,11 @@ use core::cmp::Reverse;
 use serde::{Deserialize, Serialize};
 
 use super::ErpOrigin;
-use crate::data::Data;
+use crate::allocation::sums::is_sum;
 use crate::machine::State;
+use crate::machine::data::Data;
 use crate::order::{LinePlaces, LineUnits, Order, OrderLine, OrderPlace, OrderSet};
-use crate::owners::shortened;
-use crate::sums::is_sum;
+use crate::sync::owners::shortened;
 
 /// The delivery of an order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

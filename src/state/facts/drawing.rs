@@ -1,4 +1,4 @@
-//! Orders at [sums](crate::sums): commits their units at locations, and moves them when a location runs short.
+//! Orders at [sums](crate::allocation::sums): commits their units at locations, and moves them when a location runs short.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -8,16 +8,16 @@ use core::cmp::Reverse;
 use super::places::LineId;
 use super::{Cause, next_letter};
 use crate::Millis;
-use crate::booking::Booking;
-use crate::data::Data;
-use crate::kits::Parts;
+use crate::allocation::sums::{Reach, Router, is_sum};
 use crate::limits::MOVED_PER_COMMAND_MAX;
+use crate::machine::data::Data;
 use crate::machine::{State, Work};
 use crate::order::drawn::by_location;
 use crate::order::{
     CloseAs, DrawnUnits, LinePlaces, LineUnits, Order, OrderLine, OrderPlace, OrderSet,
 };
-use crate::sums::{Reach, Router, is_sum};
+use crate::stock::booking::Booking;
+use crate::stock::kits::Parts;
 
 /// The lines of an order whose sites have changed, each with the units that the ledger has of it.
 pub(super) type ChangedLines = BTreeMap<String, Vec<DrawnUnits>>;

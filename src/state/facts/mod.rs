@@ -23,16 +23,16 @@ mod settling;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use crate::collections::dedup::{KeyMeaning, Seen};
+use crate::command::origin::SequenceVerdict;
+use crate::command::reply::{AnsweredRequest, BodyToKeep, RequestRefusal, StoredContent};
 use crate::command::{Delivery, Fact, Letter, ListingSpec, Segment, Text};
-use crate::data::{DeadLetter, Reload};
-use crate::dedup::{KeyMeaning, Seen};
 use crate::erp::ErpFact;
+use crate::links::names::Waiter;
 use crate::listing::ListingKey;
+use crate::machine::data::{DeadLetter, Reload};
 use crate::machine::{Stamp, State, Work};
-use crate::names::Waiter;
-use crate::origin::SequenceVerdict;
 use crate::queue::ask::QueueAnswer;
-use crate::reply::{AnsweredRequest, BodyToKeep, RequestRefusal, StoredContent};
 use crate::{Millis, Reply, limits};
 
 /// The delivery behind a fact. Movements name it as their cause, with the time at which it was received.

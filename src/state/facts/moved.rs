@@ -1,13 +1,13 @@
 //! Stock that moved outside of any order, as a channel reports it.
 
 use super::{Cause, NotApplied};
-use crate::booking::Booking;
 use crate::command::StockMove;
 use crate::ledger::{BookingRefusal, MovementKind, is_quantity};
 use crate::limits;
+use crate::links::names::Waiter;
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
-use crate::names::Waiter;
-use crate::versions::Feature;
+use crate::stock::booking::Booking;
 
 impl State {
     /// Books a movement once, by its own id.

@@ -9,9 +9,9 @@ use super::{Cause, NotApplied, next_letter};
 use crate::Packed;
 use crate::command::Text;
 use crate::limits;
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::order::{LineImage, Order, OrderLine, OrderPlace, OrderTraits, Removal, RemovalLine};
-use crate::versions::Feature;
 
 /// A line as a fact names it: its id, the listing and the SKU.
 type Named<'a> = (&'a str, Option<&'a str>, Option<&'a str>);

@@ -5,12 +5,12 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{Cause, NotApplied};
-use crate::booking::Booking;
 use crate::command::AssignedUnits;
 use crate::ledger::MovementKind;
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::order::{BookedUnits, LinePlaces, OrderLine};
-use crate::versions::Feature;
+use crate::stock::booking::Booking;
 use crate::{Millis, Packed};
 
 /// A line of an order: the channel's ids of the order and of the line.

@@ -5,13 +5,13 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 
 use super::Cause;
-use crate::booking::Booking;
 use crate::ledger::MovementKind;
 use crate::limits::WAITING_MAX;
+use crate::links::names::Waiter;
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
-use crate::names::Waiter;
 use crate::order::{Order, OrderLine, OrderPlace, OrderSet};
-use crate::versions::Feature;
+use crate::stock::booking::Booking;
 
 impl State {
     /// Lets the open orders that name an id of a channel wait for their move, because a person has mapped the id. Each

@@ -7,12 +7,12 @@ use core::fmt::Write as _;
 
 use super::drawing::ChangedLines;
 use super::{Cause, NotApplied};
-use crate::booking::Booking;
 use crate::ledger::MovementKind;
 use crate::limits;
 use crate::listing::Stale;
 use crate::machine::{State, Work};
 use crate::order::{CloseAs, Order, OrderLine, OrderPlace, sale};
+use crate::stock::booking::Booking;
 use crate::{Millis, Packed};
 
 /// A line whose movements are booked.

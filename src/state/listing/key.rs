@@ -10,7 +10,7 @@ use core::borrow::Borrow;
 use serde::{Deserialize, Serialize};
 
 use crate::Id;
-use crate::packed::TextKey;
+use crate::collections::packed::TextKey;
 
 /// The character before a slot. A text that contains it is followed by an empty slot, so that no SKU can be taken for a
 /// slot of another.

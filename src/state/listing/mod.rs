@@ -13,7 +13,7 @@
 //!    when the channel can no longer apply the push. Until then, units that the push may have taken off sale are
 //!    [in doubt](Listing::doubtful): they may have been sold instead, so no other listing is raised by them.
 //! 5. **Unexplained units end.** Once the channel has listed all orders from before the reading, the units that no
-//!    order explains are a [drift](crate::drift).
+//!    order explains are a [drift](crate::sync::drift).
 //! 6. **A restock must not hide a sale.** If a reading lacks restocked units, they are missing until the next poll.
 //!    Nor must an order that moves to another place: the units that it explained are missing again.
 //! 7. **A refusal concerns one number.** A listing whose push failed is tried again when its target has changed much,
@@ -47,8 +47,8 @@ use alloc::string::String;
 
 use serde::{Deserialize, Serialize};
 
+use crate::allocation::velocity::SalesPace;
 use crate::command::ListingSpec;
-use crate::velocity::SalesPace;
 use crate::{Millis, Stamp, limits};
 
 pub use due::DueListings;
@@ -105,7 +105,7 @@ pub struct Listing {
     pub failed_at: Millis,
     /// In shadow mode, where nothing is sent: the quantity that would have been pushed last, and when.
     pub shadow: Option<(i64, Millis)>,
-    /// The listing's share of a split SKU: see [`shares`](crate::shares).
+    /// The listing's share of a split SKU: see [`shares`](crate::allocation::shares).
     pub allocated: i64,
     /// How fast it sells, and the buffer that follows from that.
     pub pace: SalesPace,
@@ -117,7 +117,7 @@ pub struct Listing {
     /// Calls that failed since the last confirmed push.
     #[serde(with = "formats::since_3")]
     pub failures: u32,
-    /// Units among `shown` that the channel [holds](crate::held) for unpaid orders.
+    /// Units among `shown` that the channel [holds](crate::sync::held) for unpaid orders.
     #[serde(with = "formats::since_3")]
     pub unpaid: i64,
     /// Units among `shown` that are set aside at the channel: for a draft, as damaged, or as safety stock.
@@ -132,7 +132,7 @@ pub struct Listing {
     /// True if `shown` is uncertain and readings lag, so that only a push can make it certain.
     #[serde(with = "formats::since_3")]
     pub must_set: bool,
-    /// The units that an uncounted listing showed beyond the available ones when its channel was [closed](crate::closing).
+    /// The units that an uncounted listing showed beyond the available ones when its channel was [closed](crate::channel::closing).
     #[serde(with = "formats::since_3")]
     pub uncounted_units: Option<i64>,
     /// Units that the channel may have sold here since `shown` was requested.

@@ -1,4 +1,4 @@
-//! The units of an order line at the locations of a [sum](crate::sums).
+//! The units of an order line at the locations of a [sum](crate::allocation::sums).
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::{BookedUnitsByKind, LinePlaces, OrderLine};
-use crate::sums::is_sum;
+use crate::allocation::sums::is_sum;
 
 /// The units of a line at a site or a location.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,8 +6,8 @@ use alloc::collections::BTreeSet;
 
 use super::{DrawnUnits, Order, OrderPlace};
 use crate::Packed;
-use crate::buckets::{Buckets, hash_of, rank_of};
-use crate::ranks::{Member, RankIndex};
+use crate::collections::buckets::{Buckets, hash_of, rank_of};
+use crate::collections::ranks::{Member, RankIndex};
 
 /// A set of orders that the index lists.
 #[derive(Clone, Copy, Debug)]
@@ -61,7 +61,7 @@ impl OrderSet<'_> {
     }
 }
 
-/// The index: hashes of sets, each with the [ranks](crate::buckets::Buckets::ranked) of its orders.
+/// The index: hashes of sets, each with the [ranks](crate::collections::buckets::Buckets::ranked) of its orders.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OrderIndex(RankIndex);
 

@@ -31,9 +31,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::command::Text;
 use crate::erp::{ErpOrder, OrderDelivery};
-use crate::kits::{Kits, Parts};
 use crate::ledger::MovementKind;
 use crate::limits::LATE_MS;
+use crate::stock::kits::{Kits, Parts};
 use crate::{Id, Millis};
 
 pub use drawn::{DrawnUnits, LineUnits};
@@ -168,9 +168,9 @@ pub struct OrderLine {
     pub parts: Parts,
     /// True if a dead letter lists it as waiting for a mapping.
     pub waits: bool,
-    /// True if it is noted among the [names](crate::names), and will be booked once the mapping exists.
+    /// True if it is noted among the [names](crate::links::names), and will be booked once the mapping exists.
     pub noted: bool,
-    /// The location or the [sum](crate::sums) it draws from: of the place that sold it, or that ships most of it; else the
+    /// The location or the [sum](crate::allocation::sums) it draws from: of the place that sold it, or that ships most of it; else the
     /// channel's own.
     pub location: String,
     /// Its removals, by id.

@@ -15,9 +15,9 @@ use core::cmp::Reverse;
 use serde::{Deserialize, Serialize};
 
 use super::{BookedUnitsByKind, CloseAs, Closing, Order, OrderLine, OrderPlace};
+use crate::allocation::sums::is_sum;
 use crate::erp::ErpOrigin;
-use crate::kits::Parts;
-use crate::sums::is_sum;
+use crate::stock::kits::Parts;
 
 /// Set on a line for which the ledger books other units than its channel reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

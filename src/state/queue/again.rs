@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use super::ask::{LeaseId, Leased, QueueAnswer, QueueRefusal};
 use super::{MessageId, Topic};
-use crate::answers::{FirstAnswer as Known, Of};
+use crate::command::reply::{AnsweredRequest, Reply};
 use crate::limits::GRANTED_RUNS_MAX;
+use crate::machine::answers::{FirstAnswer as Known, Of};
 use crate::machine::{State, Work};
-use crate::reply::{AnsweredRequest, Reply};
 use crate::{Key, Millis};
 
 /// The leases of one request. Their token is the log index of the answer.

@@ -9,10 +9,10 @@ use super::lists::Timer;
 use super::settings::TopicSettings;
 use super::sweep::Budget;
 use super::{Schedule, Topic};
-use crate::answers::Of;
+use crate::command::reply::{AnsweredRequest, StoredContent};
 use crate::limits::{EXPIRED_PER_COMMAND_MAX, TOPICS_MAX};
+use crate::machine::answers::Of;
 use crate::machine::{State, Work};
-use crate::reply::{AnsweredRequest, StoredContent};
 use crate::{Id, Reply};
 
 impl State {

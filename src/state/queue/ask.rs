@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::settings::TopicSettings;
 use super::{Message, MessageId};
-use crate::origin::Lane;
+use crate::command::origin::Lane;
 use crate::{Key, Millis};
 
 /// A request to one topic. Many requests are committed together.
@@ -150,7 +150,7 @@ pub struct Publish {
     /// Hash of topic and dedup id. A second message with the same hash changes nothing.
     pub dedup: Option<Key>,
     /// The body.
-    #[serde(with = "crate::bytes")]
+    #[serde(with = "crate::collections::bytes")]
     pub body: Vec<u8>,
 }
 

@@ -1,7 +1,7 @@
 //! How many messages of a topic each group still has to handle, and since when.
 
 use crate::State;
-use crate::origin::Lane::{Normal, Urgent};
+use crate::command::origin::Lane::{Normal, Urgent};
 use crate::queue::{Group, MessageId, Topic};
 
 /// The messages of a group, by status.

@@ -4,10 +4,10 @@ use alloc::vec::Vec;
 
 use super::lists::{GroupLists, QueueLists, Timer};
 use super::{GivenUpMessage, Group, Message, MessageId, StartedMessage, StartedState, Topic};
-use crate::dedup::Expiring;
+use crate::collections::dedup::Expiring;
+use crate::command::origin::Lane;
 use crate::limits::{DEAD_KEEP_MS, GIVEN_UP_MAX, SWEPT_AT_ONCE_MAX};
 use crate::machine::Stamp;
-use crate::origin::Lane;
 use crate::{Effects, Id, Key, Millis};
 
 /// A topic that a request changes, with the data outside the topic that change with it.

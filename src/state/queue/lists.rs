@@ -5,8 +5,8 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 
 use super::{Group, MessageId, Queue, StartedMessage, StartedState, Topic};
+use crate::command::origin::Lane;
 use crate::limits::{CLOSED_KEYS_MAX, DEAD_KEEP_MS};
-use crate::origin::Lane;
 use crate::{Id, Millis};
 
 /// All derived lists.

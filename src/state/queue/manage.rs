@@ -8,8 +8,8 @@ use super::desk::{Seat, TopicWork};
 use super::settings::TopicSettings;
 use super::{MessageId, Schedule};
 use crate::Millis;
+use crate::command::origin::Lane;
 use crate::limits::{NAME_LEN_MAX, PAUSED_KEYS_MAX, REQUEST_MESSAGES_MAX, SCHEDULES_MAX};
-use crate::origin::Lane;
 
 impl TopicWork<'_> {
     /// Changes the settings of the topic.

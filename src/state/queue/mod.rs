@@ -43,9 +43,9 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::data::Visitor;
-use crate::dedup::Expiring;
-use crate::origin::Lane;
+use crate::collections::dedup::Expiring;
+use crate::command::origin::Lane;
+use crate::machine::data::Visitor;
 use crate::{Id, Key, Millis};
 use pages::{Paged, Pages};
 pub use publish::key_hash;

@@ -14,7 +14,7 @@ use serde::de::{MapAccess, Visitor};
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::buckets::make_room;
+use crate::collections::buckets::make_room;
 
 /// Numbers in one page. Copying a full page takes microseconds.
 const PAGE: u64 = 256;

@@ -7,13 +7,13 @@ use super::ask::{Publish, Published, QueueRefusal};
 use super::desk::{TopicWork, look};
 use super::settings::TopicSettings;
 use super::{Delayed, Message, MessageId};
-use crate::buckets::hash_of;
+use crate::collections::buckets::hash_of;
+use crate::command::origin::Lane;
+use crate::command::reply::{BodyToKeep, StoredContent};
 use crate::limits::{
     DEDUP_IDS_MAX, DELAY_MAX_MS, MESSAGE_BYTES_MAX, NAME_LEN_MAX, QUEUE_MESSAGES_MAX,
     REQUEST_MESSAGES_MAX,
 };
-use crate::origin::Lane;
-use crate::reply::{BodyToKeep, StoredContent};
 
 /// The most given-up messages that are forgotten to make room for a new one.
 const FORGOTTEN_AT_ONCE_MAX: usize = 256;

@@ -6,7 +6,7 @@ use alloc::string::String;
 use serde::{Deserialize, Serialize};
 
 use crate::Millis;
-use crate::buckets::hash_of;
+use crate::collections::buckets::hash_of;
 use crate::limits::{DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS};
 
 /// Settings of a topic. [`check`](Self::check) enforces the bounds.

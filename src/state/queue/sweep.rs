@@ -10,8 +10,8 @@ use super::desk::{Seat, TopicWork};
 use super::lists::Timer;
 use super::settings::LeaseLimit;
 use super::{Group, MessageId, StartedState};
+use crate::command::origin::Lane;
 use crate::limits::{SWEPT_AT_ONCE_MAX, SWEPT_PER_COMMAND_MAX, WALKED_PER_COMMAND_MAX};
-use crate::origin::Lane;
 
 /// The work that one command may still do to clean up.
 pub(super) struct Budget {

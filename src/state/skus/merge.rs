@@ -12,17 +12,17 @@ use serde::{Deserialize, Serialize};
 
 use super::{FormerSku, SkuTexts, TextSource};
 use crate::allocation::{Mode, policy_of};
-use crate::booking::Booking;
-use crate::dues::Times;
-use crate::kits::Kits;
 use crate::ledger::{Level, Movement, MovementKind, Stock};
 use crate::limits::{LISTINGS_ON_CHANNEL_MAX, NAME_LEN_MAX, RENAMES_MAX};
+use crate::links::names::trimmed;
 use crate::listing::{Listing, ListingKey, Place};
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
-use crate::names::trimmed;
 use crate::order::OrderSet;
-use crate::reservation::{Reservation, ReservedLine};
-use crate::versions::Feature;
+use crate::stock::booking::Booking;
+use crate::stock::kits::Kits;
+use crate::stock::reservation::{Reservation, ReservedLine};
+use crate::sync::dues::Times;
 use crate::{Data, Id};
 
 /// The cause of the movements that carry units to another name.

@@ -19,9 +19,9 @@ use alloc::string::String;
 use serde::{Deserialize, Serialize};
 
 use crate::Data;
-use crate::catalogue::Description;
+use crate::links::catalogue::Description;
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
-use crate::versions::Feature;
 
 pub use merge::{SkuMerge, is_of_merge};
 pub(crate) use renames::change_parts;

@@ -10,16 +10,16 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::buckets::Buckets;
+use crate::allocation::policy::Policy;
 use crate::changes::{ChangeRows, ChangeStep};
+use crate::collections::buckets::Buckets;
 use crate::command::{ApiRequest, Command, Fact, Segment};
-use crate::data::Visitor;
 use crate::erp::DeliveryLine;
-use crate::escrow::events::QuotaEventKind;
-use crate::kits::Parts;
 use crate::limits::FORMER_NAMES_MAX;
+use crate::machine::data::Visitor;
 use crate::order::Order;
-use crate::policy::Policy;
+use crate::stock::escrow::events::QuotaEventKind;
+use crate::stock::kits::Parts;
 use crate::{Data, Id};
 
 /// All renames and merges.
@@ -207,7 +207,7 @@ impl Renames {
         }
     }
 
-    /// The same for the facts that nodes make. Those of channels are [resolved](crate::names::Names::resolve) later.
+    /// The same for the facts that nodes make. Those of channels are [resolved](crate::links::names::Names::resolve) later.
     pub(crate) fn update_segment<T>(&self, segment: &mut Segment<T>) {
         if self.last == 0 {
             return;

@@ -7,12 +7,12 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::booking::Booking;
-use crate::kits::Parts;
 use crate::ledger::{BookingRefusal, Level, MovementKind};
 use crate::listing::{Listing, Place};
 use crate::machine::{State, Work};
 use crate::order::OrderSet;
+use crate::stock::booking::Booking;
+use crate::stock::kits::Parts;
 use crate::{Data, Id};
 
 impl Data {
@@ -22,7 +22,7 @@ impl Data {
         self.stock.get(sku).is_some_and(|stock| stock.status.is_stockless)
     }
 
-    /// The [parts](crate::kits::Kits::parts) of a SKU that have stock.
+    /// The [parts](crate::stock::kits::Kits::parts) of a SKU that have stock.
     #[must_use]
     pub fn stocked_parts(&self, sku: &str) -> Parts {
         let mut parts = self.kits.parts(sku);

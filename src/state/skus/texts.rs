@@ -6,12 +6,12 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::buckets::Buckets;
-use crate::catalogue::Description;
+use crate::collections::buckets::Buckets;
 use crate::ledger::Stock;
 use crate::limits::{BARCODE_LEN_MAX, PICTURE_LEN_MAX, TITLE_LEN_MAX};
+use crate::links::catalogue::Description;
+use crate::links::names::trimmed;
 use crate::machine::{State, Work};
-use crate::names::trimmed;
 use crate::{Data, Id, Packed};
 
 /// The texts of a SKU. With `&str` they are read in place from their packed bytes.
@@ -133,7 +133,7 @@ impl Barcodes {
         }
         if !after.is_empty() {
             let skus = self.0.entry(after.into());
-            crate::buckets::make_room(skus);
+            crate::collections::buckets::make_room(skus);
             skus.insert(skus.partition_point(|known| known < sku), sku.clone());
         }
     }

@@ -5,8 +5,9 @@ use proptest::prelude::*;
 use state::changes::{ChangeHeader, ChangeRows, ChangeStep, CountedLevel, ReceivedLine};
 use state::command::{Command, MovementRequest, SkuSettings};
 use state::ledger::MovementKind;
+use state::machine::versions;
 use state::order::Removal;
-use state::{Reply, State, versions};
+use state::{Reply, State};
 
 use crate::common::{
     Node, START, cases, definition, delivery, image, movements, refund, request, segment,

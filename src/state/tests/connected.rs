@@ -13,8 +13,8 @@ use common::{Node, START, cases, definition, delivery, image, image_of, refund, 
 use proptest::prelude::*;
 use state::Millis;
 use state::command::{Command, Fact, ListingSpec};
-use state::invariant;
 use state::limits::{DAY_MS, HOUR_MS};
+use state::machine::invariant;
 use state::order::{LineImage, Removal};
 
 /// A node that was connected to a shop at the beginning.

@@ -28,12 +28,12 @@
 mod common;
 
 use common::{definition, delivery, image, intend, movements, policy, request, settle};
+use state::allocation::policy::Each;
 use state::allocation::{Mode, Policy};
+use state::command::reply::PushStep;
 use state::command::{Command, Delivery, ListingSpec, Settled};
 use state::ledger::MovementKind;
 use state::limits::{MINUTE_MS, SECOND_MS, SETTING_KEEP_MS};
-use state::policy::Each;
-use state::reply::PushStep;
 use state::{Millis, Reply, Stamp, State};
 
 const SKU: &str = "MUG";
@@ -340,8 +340,8 @@ impl World {
             let which = usize::try_from(self.dice.below(due.len().try_into().unwrap())).unwrap();
             let (_, delivery) = due.swap_remove(which);
             let sequence = self.state.data().origins.last(
-                state::origin::Origin { node: 1, incarnation: 1 },
-                state::origin::Lane::Urgent,
+                state::command::origin::Origin { node: 1, incarnation: 1 },
+                state::command::origin::Lane::Urgent,
             );
             let segment = common::segment(1, sequence + 1, vec![delivery]);
             self.apply(Command::Segment(segment));
@@ -403,7 +403,7 @@ impl World {
             return Err(format!("{at_risk} at risk, the overlap is {overlap}, {short} are short"));
         }
         if self.kept == Kept::Split {
-            state::invariant::shares_add_up(data)?;
+            state::machine::invariant::shares_add_up(data)?;
         }
         Ok(())
     }

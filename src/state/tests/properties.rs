@@ -21,13 +21,14 @@ use common::{
     segment,
 };
 use proptest::prelude::*;
+use state::collections::dedup::KeyMeaning;
+use state::command::origin::{Lane, Origin};
 use state::command::{ApiRequest, Command, Delivery, Fact, HoldLine, UnitsToHold};
-use state::dedup::KeyMeaning;
 use state::ledger::{Movement, MovementKind};
 use state::limits::{self, DAY_MS, EXPIRED_PER_COMMAND_MAX, HOUR_MS, QUANTITY_MAX};
+use state::machine::invariant;
 use state::order::{LineImage, Removal};
-use state::origin::{Lane, Origin};
-use state::{Reply, State, invariant};
+use state::{Reply, State};
 
 /// The location that each channel's orders draw from.
 const LOCATIONS: [(&str, &str); 2] = [("ebay", "main"), ("shop", "outlet")];

@@ -15,23 +15,23 @@ use common::{
 };
 use state::allocation::Mode;
 use state::channel::Definition;
+use state::collections::dedup::Expiring;
+use state::command::origin::Lane;
+use state::command::reply::AnsweredRequest;
 use state::command::{
     ApiRequest, Command, Fact, ListingSpec, Outcome, RequestedChange, Settled, SkuSettings,
     StockMove,
 };
-use state::dedup::Expiring;
-use state::escrow::events::{QuotaEvent, QuotaEventKind, QuotaReservation};
-use state::escrow::{Holder, QuotaGrant, Size};
 use state::ledger::MovementKind;
 use state::limits::{
     DAY_MS, LISTING_ROWS_MAX, ORDER_KEEP_MS, ORDER_LINES_MAX, QUANTITY_MAX,
     RETURNED_PER_COMMAND_MAX, WALKED_SKUS_MAX,
 };
 use state::order::{LineImage, Removal};
-use state::origin::Lane;
 use state::queue::ask::QueueAnswer;
-use state::reply::AnsweredRequest;
-use state::reservation::ReservedLine;
+use state::stock::escrow::events::{QuotaEvent, QuotaEventKind, QuotaReservation};
+use state::stock::escrow::{Holder, QuotaGrant, Size};
+use state::stock::reservation::ReservedLine;
 use state::{ListingCounts, Reply};
 
 fn shop(pushes: bool) -> Node {

@@ -57,13 +57,13 @@ use common::words::{
     option, place_of, policy_of, reservation, size, spec, units_of, what,
 };
 use common::{Node, START, delivery, key};
+use state::allocation::velocity::Measured;
+use state::command::origin::{Lane, Origin};
 use state::command::{ApiRequest, Command, Fact, Movements, Segment, Settled, SkuSettings};
-use state::escrow::QuotaGrant;
-use state::escrow::events::QuotaEvent;
 use state::limits::SECOND_MS;
-use state::origin::{Lane, Origin};
-use state::restore::RestorePlan;
-use state::velocity::Measured;
+use state::machine::restore::RestorePlan;
+use state::stock::escrow::QuotaGrant;
+use state::stock::escrow::events::QuotaEvent;
 use state::{Millis, State};
 
 /// Defines a test for each script, and a list of their names.
@@ -340,7 +340,7 @@ impl Player {
 
     /// Switches to a version. Only a new state can use the first one.
     fn switch(&mut self, version: u32) -> Command {
-        if version == state::versions::FIRST {
+        if version == state::machine::versions::FIRST {
             self.node.state = State::default();
         }
         Command::UseVersion(version)

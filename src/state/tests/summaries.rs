@@ -14,11 +14,11 @@ use common::{
     Node, START, cases, definition, delivery, image_of, movements, refund, request, segment,
 };
 use proptest::prelude::*;
+use state::command::reply::AnsweredRequest;
 use state::command::{Command, Fact, StockMove};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, HOUR_MS};
 use state::order::{LineImage, OrderTraits, Removal};
-use state::reply::AnsweredRequest;
 use state::{MovementOutcome, Reply};
 
 /// A node with a shop.

@@ -15,12 +15,12 @@ use std::collections::{BTreeSet, VecDeque};
 use common::{Node, START, cases, definition, delivery, image, policy, request, segment};
 use proptest::prelude::*;
 use state::Reply;
+use state::allocation::policy::{Each, Preorders, WHOLE_PPM};
 use state::allocation::{Mode, Policy};
 use state::channel::Definition;
+use state::command::reply::PushStep;
 use state::command::{Command, MovementRequest, Settled, SkuSettings};
 use state::ledger::MovementKind;
-use state::policy::{Each, Preorders, WHOLE_PPM};
-use state::reply::PushStep;
 
 const WAREHOUSES: [&str; 3] = ["main", "north", "south"];
 const SHOPS: [&str; 3] = ["amazon", "ebay", "woo"];
@@ -263,7 +263,7 @@ proptest! {
         prop_assert!(world.can_ship());
         world.node.check().map_err(TestCaseError::fail)?;
         let data = world.node.state.data();
-        state::invariant::committed_is_orders(data).map_err(TestCaseError::fail)?;
+        state::machine::invariant::committed_is_orders(data).map_err(TestCaseError::fail)?;
         for (sku, stock) in data.stock.iter() {
             prop_assert!(data.shortfalls(sku, stock).is_empty(), "{sku} is short");
         }

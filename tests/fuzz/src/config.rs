@@ -8,7 +8,7 @@ use connectors::PushTarget;
 use connectors::connect::consent_page;
 use connectors::source::ChannelSource;
 use state::command::Command;
-use state::reply::Reply;
+use state::command::reply::{Reply};
 use state::{Stamp, State};
 
 pub(crate) fn any(input: &[u8]) {

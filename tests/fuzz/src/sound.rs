@@ -5,14 +5,14 @@ use std::cell::RefCell;
 use channels::catalogue::CataloguePage;
 use channels::poll::{PolledRecord, RecordsPage};
 use channels::{Parsed, Understood};
-use state::catalogue::{CatalogueFact, Description, Product};
+use state::links::catalogue::{CatalogueFact, Description, Product};
 use state::channel::Definition;
 use state::command::{Command, Delivery, Fact, Segment, StockMove};
 use state::erp::ErpFact;
 use state::ledger;
 use state::limits::{NAME_LEN_MAX, ORDER_LINES_MAX, QUANTITY_MAX};
 use state::order::{LineImage, RemovalLine};
-use state::origin::{Lane, Origin};
+use state::command::origin::{Lane, Origin};
 use state::{Data, Reply, Stamp, State};
 
 /// The result may need at most this many times the bytes of the input, plus [`BYTES_MORE`]. A line may repeat its
@@ -216,7 +216,7 @@ fn booked(facts: &[Fact]) {
     let levels = levels(state.data());
     deliver(&mut state, 2, facts);
     assert_eq!(levels, self::levels(state.data()), "moved again by {facts:?}");
-    if let Err(why) = state::invariant::orders_are_settled(state.data()) {
+    if let Err(why) = state::machine::invariant::orders_are_settled(state.data()) {
         panic!("{why}, by {facts:?}");
     }
 }
@@ -225,7 +225,7 @@ fn one_channel() -> State {
     // An ERP may report facts of every kind.
     let definition = Definition::new("odoo", "main");
     let mut state = State::default();
-    apply(&mut state, 0, Command::UseVersion(state::versions::KNOWN));
+    apply(&mut state, 0, Command::UseVersion(state::machine::versions::KNOWN));
     apply(&mut state, 1, Command::PutChannel { name: "shop".into(), definition });
     state
 }

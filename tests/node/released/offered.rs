@@ -16,7 +16,7 @@ use testkit::orders::Webhook;
 use testkit::{Cluster, Node, PATIENCE, orders, unique, until_true, write_private};
 
 use super::{RELEASE_0_2, gone_address, send};
-use crate::mugs;
+use crate::support::mugs;
 
 /// Separates a command from an argument without which it does not run.
 const NEEDS: &str = " needs ";

@@ -15,9 +15,9 @@ use std::time::Duration;
 use cluster::{NodeStatus, Role};
 use futures::future::join_all;
 use sha2::{Digest as _, Sha256};
-use state::attention::{Attention, AttentionEvent, Recipient, RecipientEvent, shortened};
 use state::limits::MINUTE_MS;
-use state::versions::Feature;
+use state::machine::versions::Feature;
+use state::notices::attention::{Attention, AttentionEvent, Recipient, RecipientEvent, shortened};
 use state::{Command, Millis};
 use tokio_util::sync::CancellationToken;
 

@@ -7,9 +7,9 @@ use channels::Understood;
 use channels::poll::RecordsPage;
 use proptest::prelude::*;
 use serde_json::Value;
-use state::catalogue::CatalogueFact;
 use state::command::Fact;
 use state::limits::{NAME_LEN_MAX, ORDER_LINES_MAX, QUANTITY_MAX};
+use state::links::catalogue::CatalogueFact;
 
 fn folder(kind: &str, channel: &str) -> String {
     format!("{}/tests/{kind}/{channel}", env!("CARGO_MANIFEST_DIR"))

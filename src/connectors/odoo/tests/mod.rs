@@ -13,10 +13,10 @@ use channels::odoo::MoveSettings;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 use serde_json::{Value, json};
 use state::channel::Definition;
+use state::command::origin::{Lane, Origin};
 use state::command::{Delivery, Fact, Segment, SkuSettings};
 use state::erp::{DeliveryReport, ErpFact};
 use state::order::LineImage;
-use state::origin::{Lane, Origin};
 use state::{Command, Stamp, State};
 
 use super::{DeliveryPlan, Erp, Odoo, OdooSettings, id};
@@ -200,7 +200,7 @@ impl Week {
         self.count(&saucer, 20).await;
         let now = self.first("stock.move", json!([]), "date").await;
         self.stamp.now = channels::time::utc(now.as_str().unwrap()).unwrap();
-        self.apply(Command::UseVersion(state::versions::KNOWN));
+        self.apply(Command::UseVersion(state::machine::versions::KNOWN));
         for (name, kind) in [("shop", "shopify"), ("odoo", "odoo")] {
             let definition = Definition { pushes: false, ..Definition::new(kind, "main") };
             self.apply(Command::PutChannel { name: name.into(), definition });

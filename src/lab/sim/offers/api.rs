@@ -6,14 +6,14 @@ use std::time::Duration;
 use channels::Understood;
 use channels::poll::{PolledRecord, RecordsPage};
 use marketplace::{SettingManner, ShopKind};
-use state::versions::FIRST;
+use state::machine::versions::FIRST;
 use tokio::time::sleep;
 
 use super::kinds::{KINDS, offer_at};
 use super::order::StorefrontOrder;
 use super::storefront::Storefronts;
 use super::troubles::Trouble;
-use crate::call::{CallFate, CallPlan, api_error};
+use crate::market::call::{CallFate, CallPlan, api_error};
 use crate::world::{Sim, World};
 use base::task;
 use connectors::api::{ApiError, gate};

@@ -40,7 +40,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::faults::Kinds;
 use super::world::{NODES, Sim, World};
-use super::{LOCATION, clients, in_virtual_time, node};
+use super::{LOCATION, in_virtual_time, node};
+use crate::actors::clients;
 use base::task;
 use config::Config;
 use judges::Judges;

@@ -4,8 +4,8 @@ use marketplace::{OriginalOrder, ShopOrder};
 use oracle::JudgedItem;
 use serde_json::{Value, json};
 use state::command::{AssignedUnits, Fact};
-use state::held::{UnpaidLine, UnpaidOrder};
 use state::order::{LineImage, OrderTraits, OriginalNumber};
+use state::sync::held::{UnpaidLine, UnpaidOrder};
 
 use super::kinds::{StorefrontKind, judged_as, listing_of, place_of};
 

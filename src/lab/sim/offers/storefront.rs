@@ -14,8 +14,9 @@ use super::order::StorefrontOrder;
 use super::plain::PlainHub;
 use super::troubles::{Trouble, Troubles};
 use super::warehouses::Layout;
+use crate::LOCATION;
+use crate::market::call;
 use crate::world::World;
-use crate::{LOCATION, call};
 use connectors::{QuantityRow, RowOutcome};
 
 /// Marketplaces with a counter sell one order in so many there.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use oracle::{Verdict, misses};
-use state::versions::{FIRST, KNOWN, release};
+use state::machine::versions::{FIRST, KNOWN, release};
 
 use super::kinds::KINDS;
 use super::troubles::Troubles;

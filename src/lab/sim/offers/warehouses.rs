@@ -12,8 +12,9 @@ use tokio::time::sleep;
 use super::kinds::{COUNTER, StorefrontKind};
 use super::storefront::Storefronts;
 use super::{WARM_UP, by_place};
+use crate::LOCATION;
+use crate::actors::clients;
 use crate::world::Sim;
-use crate::{LOCATION, clients};
 use base::task;
 
 const WAREHOUSES: [&str; 3] = [LOCATION, "north", "south"];

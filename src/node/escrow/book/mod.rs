@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use state::escrow::Holder;
-use state::escrow::events::{QuotaEvent, QuotaEventKind};
-use state::reservation::{Reservation, ReservationStatus};
+use state::stock::escrow::Holder;
+use state::stock::escrow::events::{QuotaEvent, QuotaEventKind};
+use state::stock::reservation::{Reservation, ReservationStatus};
 use state::{Key, State};
 use tokio::sync::oneshot;
 use tokio::time::Instant;

@@ -1,13 +1,13 @@
 #![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
+use state::command::origin::{Lane, Origin};
 use state::command::{
     ApiRequest, Confirm, Delivery, Fact, MovementRequest, Movements, Segment, SkuSettings,
 };
-use state::escrow::events::QuotaReservation;
-use state::escrow::{QuotaGrant, Size};
 use state::ledger::MovementKind;
-use state::origin::{Lane, Origin};
-use state::reservation::ReservedLine;
+use state::stock::escrow::events::QuotaReservation;
+use state::stock::escrow::{QuotaGrant, Size};
+use state::stock::reservation::ReservedLine;
 use state::{Command, Stamp};
 
 use super::*;

@@ -12,7 +12,7 @@ use cluster::{ProposeError, codec};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use state::Reply;
-use state::origin::Lane;
+use state::command::origin::Lane;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 

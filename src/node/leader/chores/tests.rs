@@ -1,5 +1,5 @@
 use state::Stamp;
-use state::origin::Lane;
+use state::command::origin::Lane;
 use state::queue::ask::Publish;
 
 use super::*;

@@ -124,9 +124,10 @@ async fn a_sale_of_what_was_accepted_is_looked_for_first() {
 async fn a_sale_does_not_wait_for_a_reading_that_lags() {
     for mode in [state::allocation::Mode::Shared, state::allocation::Mode::Split] {
         let node = world(Definition { compares: false, ..definition() }, 1, 1);
-        let policy = state::policy::Policy { sku: "*".into(), mode, ..Default::default() };
+        let policy =
+            state::allocation::policy::Policy { sku: "*".into(), mode, ..Default::default() };
         node.apply(Command::PutPolicies { policies: vec![policy], replaces: None });
-        node.apply(Command::UseVersion(state::versions::KNOWN));
+        node.apply(Command::UseVersion(state::machine::versions::KNOWN));
         let shop = Shop::with(10, 0);
         start(&node, 1, &shop);
         node.moved(MovementKind::Receipt, 0..1, 9);

@@ -12,11 +12,11 @@ use std::fmt;
 use std::sync::Arc;
 
 use state::allocation::matches;
+use state::command::origin::Lane;
 use state::command::{Delivery, Fact, StockMove};
 use state::ledger::MovementKind;
 use state::limits::NAME_LEN_MAX;
 use state::order::{LineImage, Order, OrderPlace, Removal, RemovalLine};
-use state::origin::Lane;
 use state::queue::ask::Publish;
 
 use config::{Builtin, Config, Route};

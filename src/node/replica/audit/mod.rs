@@ -8,7 +8,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use state::command::{CheckReport, Command};
-use state::invariant::{self, Sums};
+use state::machine::invariant::{self, Sums};
 use tokio_util::sync::CancellationToken;
 
 use crate::replica::Frozen;

@@ -11,7 +11,7 @@ use std::sync::Mutex;
 use cluster::codec;
 use cluster::durable::{Db, WriteBatch};
 use serde::{Deserialize, Serialize};
-use state::reply::{BodyToKeep, StoredContent};
+use state::command::reply::{BodyToKeep, StoredContent};
 
 use super::recent::{BodyPlace, RecentBodies, RecentRecord, Together};
 use super::{BODIES, History, HistoryError, NEEDED, lock};

@@ -64,7 +64,7 @@ impl Moves {
 
 #[cfg(test)]
 mod tests {
-    use state::reply::{BodyToKeep, StoredContent};
+    use state::command::reply::{BodyToKeep, StoredContent};
     use tempfile::tempdir;
 
     use super::*;

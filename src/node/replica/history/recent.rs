@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cluster::codec;
-use state::reply::StoredContent;
+use state::command::reply::StoredContent;
 
 use super::bodies::Needed;
 

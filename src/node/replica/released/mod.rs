@@ -12,9 +12,9 @@ use std::mem::discriminant;
 use std::path::Path;
 
 use cluster::{StateMachine, codec};
+use state::command::reply::AnsweredRequest;
 use state::command::{ApiRequest, Fact};
 use state::queue::ask::{QueueAnswer, QueueRequestKind};
-use state::reply::AnsweredRequest;
 use state::{Command, Reply};
 
 use pinned::{PinnedEntry, PinnedLog, Player};

@@ -1,17 +1,17 @@
-//! Lets a cluster use newer commands once all of its members know them; see [`state::versions`].
+//! Lets a cluster use newer commands once all of its members know them; see [`state::machine::versions`].
 
 use std::time::Duration;
 
 use cluster::{MemberStatus, ProposeError, Role, codec};
 use state::command::Fact;
-use state::versions::{KNOWN, Versions};
+use state::machine::versions::{KNOWN, Versions};
 use state::{Command, NodeId};
 use tokio_util::sync::CancellationToken;
 
 use crate::planted::{self, Bug};
 use crate::replica::agreed::ClusterView;
 
-pub use state::versions::FIRST;
+pub use state::machine::versions::FIRST;
 
 /// How often a node checks the reported versions.
 const LOOK: Duration = Duration::from_secs(1);
@@ -44,7 +44,7 @@ pub(crate) fn needed_by(encoded: &[u8]) -> u32 {
         }
         _ => false,
     };
-    let needed = codec::format_of(encoded).map_or(KNOWN, state::versions::needed_for);
+    let needed = codec::format_of(encoded).map_or(KNOWN, state::machine::versions::needed_for);
     if is_pretended { known() } else { needed }
 }
 

@@ -1,10 +1,10 @@
 //! SKUs, orders and listings to fill a state with.
 
+use state::command::origin::{Lane, Origin};
 use state::command::{ApiRequest, Command, Delivery, Fact, MovementRequest, Movements, Segment};
 use state::ledger::MovementKind;
 use state::limits::REQUEST_MOVEMENTS_MAX;
 use state::order::LineImage;
-use state::origin::{Lane, Origin};
 use state::{Key, Millis};
 
 /// The locations of every SKU.

@@ -32,11 +32,11 @@ use std::time::{Duration, Instant};
 
 use goods::{Goods, LOCATIONS, SHOP, listing, sku};
 use state::channel::Definition;
+use state::command::origin::Lane;
+use state::command::reply::{Intended, PushStep};
 use state::command::{Command, ListingSpec, Outcome, Settled};
 use state::limits::{self, DAY_MS};
 use state::order::OrderIndex;
-use state::origin::Lane;
-use state::reply::{Intended, PushStep};
 use state::{Data, Reply, Stamp, State};
 
 const SIZE: u64 = 20_000;
@@ -120,7 +120,7 @@ impl Bench {
         let definition = Definition::new("shopify", LOCATIONS[0]);
         let channels = CHANNELS.map(|name| (name.to_string(), definition.clone())).into();
         self.apply(Command::Seed { channels, policies: Vec::new(), locations: Vec::new() });
-        self.apply(Command::UseVersion(state::versions::KNOWN));
+        self.apply(Command::UseVersion(state::machine::versions::KNOWN));
     }
 
     /// Sells for 180 days, and then repeats the first orders.

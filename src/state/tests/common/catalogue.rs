@@ -3,10 +3,10 @@
 use std::fmt::Write as _;
 
 use state::State;
-use state::catalogue::{
+use state::command::{Command, Fact};
+use state::links::catalogue::{
     CatalogueFact, CatalogueItem, CatalogueRequest, LinkMode, Presence, Product, Tracking,
 };
-use state::command::{Command, Fact};
 
 use super::words::{option, spec, version};
 

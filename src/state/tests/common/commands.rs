@@ -2,23 +2,23 @@
 
 use proptest::prelude::*;
 use proptest::sample::select;
+use state::allocation::policy::{Buffer, Each, Preorders, Weights};
+use state::allocation::velocity::Measured;
 use state::allocation::{Mode, Policy};
-use state::catalogue::Description;
+use state::command::origin::{Lane, Origin};
 use state::command::{
     ApiRequest, CheckReport, Command, Confirm, Delivery, Fact, HoldLine, ListingSpec,
     MovementRequest, Movements, Outcome, Segment, Settled, SkuSettings, StockCount, StockMove,
     UnitsToHold,
 };
-use state::escrow::events::{QuotaEvent, QuotaEventKind, QuotaReservation};
-use state::escrow::{Holder, QuotaGrant, Size};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, HOUR_MS, LEVEL_MAX, MINUTE_MS, QUANTITY_MAX, SECOND_MS};
+use state::links::catalogue::Description;
 use state::order::{LineImage, Removal};
-use state::origin::{Lane, Origin};
-use state::policy::{Buffer, Each, Preorders, Weights};
-use state::reservation::ReservedLine;
 use state::skus::SkuEdit;
-use state::velocity::Measured;
+use state::stock::escrow::events::{QuotaEvent, QuotaEventKind, QuotaReservation};
+use state::stock::escrow::{Holder, QuotaGrant, Size};
+use state::stock::reservation::ReservedLine;
 use state::{Millis, Stamp};
 
 use super::{Node, START, definition, key, policy};

@@ -12,18 +12,18 @@ pub mod words;
 
 use std::collections::BTreeMap;
 
+use state::allocation::policy::{Buffer, Each, Weights};
 use state::allocation::{Mode, Policy};
 use state::channel::Definition;
+use state::command::origin::{Lane, Origin};
 use state::command::{
     ApiRequest, Command, Delivery, Fact, InPlace, ListingSpec, MovementRequest, Movements, Outcome,
     Segment, Settled, SkuSettings, StockCount,
 };
 use state::ledger::MovementKind;
 use state::limits::DAY_MS;
+use state::machine::versions::KNOWN;
 use state::order::{LineImage, Removal, RemovalLine};
-use state::origin::{Lane, Origin};
-use state::policy::{Buffer, Each, Weights};
-use state::versions::KNOWN;
 use state::{Effects, Key, Millis, Reply, Stamp, State};
 
 /// The number of cases for a property; `PROPTEST_CASES` asks for more. A failure prints its case, so nothing is written
@@ -95,14 +95,14 @@ impl Node {
     /// Checks everything that must hold of any state, whatever was done to it.
     pub fn check(&self) -> Result<(), String> {
         let sums = self.movements.iter().collect();
-        state::invariant::levels_are_sums(self.state.data(), sums)?;
-        state::invariant::orders_are_settled(self.state.data())?;
-        state::invariant::reserved_is_held(self.state.data())?;
-        state::invariant::names_are_current(self.state.data())?;
-        state::invariant::shares_add_up(self.state.data())?;
-        state::invariant::escrow_adds_up(self.state.data())?;
-        state::invariant::links_are_named(self.state.data())?;
-        state::invariant::lists_are_derived(&self.state)
+        state::machine::invariant::levels_are_sums(self.state.data(), sums)?;
+        state::machine::invariant::orders_are_settled(self.state.data())?;
+        state::machine::invariant::reserved_is_held(self.state.data())?;
+        state::machine::invariant::names_are_current(self.state.data())?;
+        state::machine::invariant::shares_add_up(self.state.data())?;
+        state::machine::invariant::escrow_adds_up(self.state.data())?;
+        state::machine::invariant::links_are_named(self.state.data())?;
+        state::machine::invariant::lists_are_derived(&self.state)
     }
 }
 

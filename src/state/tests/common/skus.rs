@@ -2,12 +2,12 @@
 
 use std::fmt::Write as _;
 
-use state::catalogue::Description;
 use state::changes::{
     ChangeHeader, ChangeKind, ChangeRows, ChangeStep, CountedLevel, ReceivedLine, SkuRow,
 };
 use state::command::{ApiRequest, SkuSettings};
 use state::ledger::MovementKind;
+use state::links::catalogue::Description;
 use state::skus::{SkuEdit, SkuMerge, SkuOrder, SkuSearch};
 use state::{Command, Data};
 

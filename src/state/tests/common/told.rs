@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use state::command::reply::{AnsweredRequest, PushStep, RequestRefusal};
 use state::listing::Listing;
 use state::notices::{Notice, NoticeEvent};
-use state::reply::{AnsweredRequest, PushStep, RequestRefusal};
-use state::reservation::ReservedLine;
+use state::stock::reservation::ReservedLine;
 use state::{Data, Effects, MovementOutcome, Reply};
 
 /// A reply and its effects, in words.

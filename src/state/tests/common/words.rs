@@ -3,20 +3,20 @@
 use std::collections::BTreeMap;
 
 use state::Millis;
+use state::allocation::policy::{Buffer, Each, Preorders, Weights};
 use state::allocation::{Mode, Policy};
+use state::command::origin::Lane;
 use state::command::{
     ApiRequest, AssignedUnits, CloseOrder, Command, Confirm, Fact, HoldLine, ListingSpec,
     MovementRequest, SkuSettings, StockCount, StockMove, UnitsToHold,
 };
-use state::escrow::events::{QuotaEventKind, QuotaReservation};
-use state::escrow::{Holder, Size};
-use state::held::{UnpaidLine, UnpaidOrder};
 use state::ledger::MovementKind;
 use state::limits::{DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS};
 use state::order::{CloseAs, LineImage, OrderTraits, OriginalNumber, Removal};
-use state::origin::Lane;
-use state::policy::{Buffer, Each, Preorders, Weights};
-use state::reservation::ReservedLine;
+use state::stock::escrow::events::{QuotaEventKind, QuotaReservation};
+use state::stock::escrow::{Holder, Size};
+use state::stock::reservation::ReservedLine;
+use state::sync::held::{UnpaidLine, UnpaidOrder};
 
 use super::{START, definition, image_of, refund, request};
 

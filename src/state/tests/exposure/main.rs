@@ -44,14 +44,15 @@ use common::{Node, definition, delivery, image, movements, policy, refund, reque
 use proptest::prelude::*;
 use state::allocation::{Exposures, Mode};
 use state::channel::Definition;
+use state::command::origin::Lane;
+use state::command::reply::{Intended, PushStep};
 use state::command::{Command, Delivery, Fact, ListingSpec, Settled, SkuSettings};
 use state::ledger::{Movement, MovementKind};
 use state::limits::{LISTED_WITHIN_MS, MINUTE_MS, SECOND_MS, SETTING_KEEP_MS};
 use state::listing::ListingKey;
+use state::machine::invariant;
 use state::order::Removal;
-use state::origin::Lane;
-use state::reply::{Intended, PushStep};
-use state::{Millis, Reply, invariant};
+use state::{Millis, Reply};
 
 const SKU: &str = "MUG";
 const NAMES: [&str; 3] = ["ebay", "shop", "walmart"];

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
-use state::origin::Lane;
+use state::command::origin::Lane;
 use state::queue::ask::{
     From, LeaseId, Leased, Publish, QueueAnswer, QueueRefusal, QueueRequest, QueueRequestKind,
 };

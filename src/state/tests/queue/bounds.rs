@@ -1,11 +1,11 @@
 //! Requests that must not harm others: no loss behind a refusal, no panic, no command without end.
 
+use state::command::origin::Lane;
 use state::command::{ApiRequest, Delivery, Movements};
 use state::ledger::MovementKind;
 use state::limits::{
     GIVEN_UP_MAX, LEASE_BYTES_MAX, MESSAGE_BYTES_MAX, TOPIC_ANSWERS_MAX, WALKED_PER_COMMAND_MAX,
 };
-use state::origin::Lane;
 use state::queue::ask::{
     From, LeaseId, Leased, Publish, Published, QueueAnswer, QueueRefusal, QueueRequest,
     QueueRequestKind,

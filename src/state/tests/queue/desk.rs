@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use state::origin::Lane;
+use state::command::origin::Lane;
+use state::command::reply::StoredContent;
 use state::queue::Message;
 use state::queue::MessageId;
 use state::queue::ask::{
@@ -12,7 +13,6 @@ use state::queue::ask::{
 };
 use state::queue::lists::QueueLists;
 use state::queue::settings::TopicSettings;
-use state::reply::StoredContent;
 use state::{Command, Reply, State};
 
 use crate::common::{Node, START, key};
@@ -134,7 +134,7 @@ impl Desk {
     pub(crate) fn check(&self) {
         let queue = &self.node.state.data().queue;
         assert!(*self.node.state.queue() == QueueLists::of(queue), "a derived list differs");
-        state::invariant::queue_is_sound(self.node.state.data()).unwrap();
+        state::machine::invariant::queue_is_sound(self.node.state.data()).unwrap();
         let topics = queue.topics.values().chain(queue.leaving.values());
         let bodies = topics.flat_map(|topic| {
             let lanes = topic.urgent.messages.iter().chain(topic.normal.messages.iter());

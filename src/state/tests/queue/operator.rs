@@ -1,6 +1,6 @@
 //! The promises to operators: limits, replays, pauses, and the end of old messages.
 
-use state::origin::Lane;
+use state::command::origin::Lane;
 use state::queue::MessageId;
 use state::queue::ask::{From, Published, QueueAnswer, QueueRefusal, QueueRequestKind};
 use state::queue::settings::TopicSettings;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use proptest::sample::Index;
-use state::origin::Lane;
+use state::command::origin::Lane;
 use state::queue::ask::{LeaseId, Leased, Publish, QueueAnswer, QueueRefusal, QueueRequestKind};
 use state::queue::{MessageId, StartedState};
 

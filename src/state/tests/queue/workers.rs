@@ -1,7 +1,7 @@
 //! The promises to workers: which worker gets which message, and what becomes of it.
 
+use state::command::origin::Lane;
 use state::limits::{ANSWER_KEEP_MS, GRANTED_RUNS_MAX, HOUR_MS};
-use state::origin::Lane;
 use state::queue::MessageId;
 use state::queue::ask::{Publish, Published, QueueAnswer, QueueRefusal, QueueRequestKind};
 use state::queue::settings::{LeaseLimit, TopicSettings};

@@ -11,7 +11,7 @@ use fuzz::codec;
 use fuzz::sent::Sent;
 use serde_json::{Value, json};
 use state::command::{Command, Delivery, Fact, Segment};
-use state::origin::{Lane, Origin};
+use state::command::origin::{Lane, Origin};
 use state::queue::ask::Publish;
 use state::{Millis, Stamp, State};
 

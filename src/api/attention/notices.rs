@@ -1,0 +1,34 @@
+//! `/v1/notices`: events that an operator wants to know.
+
+use axum::extract::State;
+
+use crate::http::extract::{Json, Query};
+use crate::http::view;
+use crate::{AdminApi, Problem};
+use model::page::{ListPage, Paging};
+use node::queue::notice::OperatorNotice;
+
+/// Notices of the last seven days, in the order of the log.
+///
+/// Use the id of the last notice that you read as `cursor` to get those after it.
+#[utoipa::path(get, path = "/v1/notices", operation_id = "list_notices",
+    tag = "stock", params(Paging),
+    responses((status = 200, body = ListPage<OperatorNotice>)))]
+pub(crate) async fn list(
+    State(admin): State<AdminApi>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<ListPage<OperatorNotice>>, Problem> {
+    let after: Option<(u64, u32)> = paging.cursor.as_deref().map(view::place).transpose()?;
+    let page = admin.look(move |frozen, _| {
+        let known = frozen.data.notices.entries();
+        let places = known.iter().map(|(place, _)| place);
+        let (places, more) = view::first(places, after.as_ref(), paging.limit());
+        let id = |(index, n): &(u64, u32)| format!("{index}.{n}");
+        let next = places.last().filter(|_| more).map(|place| id(place));
+        let items = places
+            .iter()
+            .filter_map(|place| Some(OperatorNotice::new(id(place), known.get(*place)?)));
+        Ok(ListPage { items: items.collect(), next })
+    });
+    page.await.map(Json)
+}

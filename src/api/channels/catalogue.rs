@@ -1,0 +1,235 @@
+//! `/v1/channels/{channel}/catalogue`: the listings that a channel has, and how they link themselves.
+
+use axum::extract::State;
+use state::Command;
+use state::collections::buckets;
+use state::links::catalogue::{
+    CatalogueEntry, CatalogueRequest, EntrySet, Hindrance, LinkMode, LinkState, Presence, Tracking,
+};
+use state::links::names::NameSource;
+
+use crate::http::extract::{Json, Path, Query, RequestBody};
+use crate::http::view;
+use crate::stock::skus::gid;
+use crate::{AdminApi, Problem};
+use base::clock::rfc3339;
+use model::catalogue::{
+    CatalogueDetails, CatalogueListing, CatalogueQuery, CatalogueSettings, Unlinks,
+};
+use model::mapping::SkuListing;
+use model::page::{ListPage, Paging};
+
+const MODES: [(&str, LinkMode); 3] =
+    [("manual", LinkMode::Manual), ("match", LinkMode::Match), ("create", LinkMode::Create)];
+/// Entries of all channels that one page looks at, so that it holds the replica only briefly.
+const SCANNED_MAX: usize = 50_000;
+
+pub(crate) fn details(state: &state::State, channel: &str) -> CatalogueDetails {
+    let (known, counts) = (state.data().catalogues.of(channel), state.catalogue_counts(channel));
+    let mode = MODES.iter().find(|(_, mode)| *mode == known.mode);
+    CatalogueDetails {
+        linking: mode.map_or("", |(name, _)| name).into(),
+        read_at: known.read.map(rfc3339),
+        requested: known.asked > known.read.unwrap_or(0),
+        listings: counts.listings,
+        unlinked: counts.unlinked,
+    }
+}
+
+/// The mode of this name.
+pub(crate) fn mode(linking: &str) -> Result<LinkMode, Problem> {
+    let found = MODES.into_iter().find(|(name, _)| *name == linking).map(|(_, mode)| mode);
+    found.ok_or_else(|| Problem::unprocessable("invalid", "linking: manual, match or create"))
+}
+
+/// The kind of a channel that exists.
+pub(crate) fn kind_of(state: &state::State, channel: &str) -> Result<String, Problem> {
+    let known = state.data().channels.get(channel).map(|known| known.definition.kind.clone());
+    known.ok_or_else(|| Problem::missing(format!("there is no channel {channel:?}")))
+}
+
+/// An id as the state has it. Shopify's may be the bare number of an inventory item or a variant.
+pub(crate) fn full_id(state: &state::State, channel: &str, kind: &str, id: &str) -> String {
+    let [item, variant] =
+        ["InventoryItem", "ProductVariant"].map(|what| gid(kind, what, id.trim()));
+    let is_known = |id: &str| state.entry_named(channel, id).is_some();
+    if !is_known(&item) && is_known(&variant) { variant } else { item }
+}
+
+fn reason(why: &Hindrance, has_suggestions: bool) -> String {
+    match why {
+        Hindrance::Unreviewed => {
+            "its SKU is unknown; its barcode is tried once the catalogue is read"
+        }
+        Hindrance::Manual => "listings of this channel are linked by hand",
+        Hindrance::NoMatch if has_suggestions => {
+            "its SKU is spelt differently: link it if the suggestion is right"
+        }
+        Hindrance::NoMatch => {
+            "neither its SKU nor its barcode is known: import its stock, or link it"
+        }
+        Hindrance::SharedSku => "other listings have its SKU: give each its own, or link them",
+        Hindrance::OtherSku => {
+            "its SKU there is another than the one it sells: link it to the right one"
+        }
+        Hindrance::Successor => "it replaces a listing that was unlinked: link it, or unlink it",
+        Hindrance::SharedBarcode => "its barcode is not unique: correct it, or link it",
+        Hindrance::Parent => "it sells the stock of its product, which is not linked",
+        Hindrance::Untracked => {
+            "the channel keeps no quantity of it: switch that on there, or unlink it"
+        }
+        Hindrance::Refused(why) => why,
+    }
+    .into()
+}
+
+fn listing(state: &state::State, channel: &str, entry: &CatalogueEntry) -> CatalogueListing {
+    let item = &entry.item;
+    let name = state.data().names.firm(channel, &item.spec.id);
+    let status = match (&entry.link, name.as_ref().map(|name| name.source)) {
+        _ if matches!(entry.presence, Presence::Deleted(_)) => "deleted",
+        (LinkState::Excluded, _) => "excluded",
+        (LinkState::Open(_), None) => "unlinked",
+        (LinkState::Open(_), Some(_)) => "doubtful",
+        (LinkState::Linked, Some(NameSource::Set)) => "set",
+        (LinkState::Linked, _) => "linked",
+    };
+    let suggestions = if name.is_none() { state.suggestions(entry) } else { Vec::new() };
+    let why = if let LinkState::Open(why) = &entry.link { Some(why) } else { None };
+    let why = why.filter(|why| entry.needs_person() || **why == Hindrance::Parent);
+    let filled = |text: &Option<String>| text.clone().filter(|text| !text.is_empty());
+    let tracking = item.tracking.as_ref().map(|tracking| match tracking {
+        Tracking::Own => "own",
+        Tracking::Parent(_) => "parent",
+        Tracking::Untracked => "untracked",
+        Tracking::Marketplace => "marketplace",
+    });
+    CatalogueListing {
+        channel: channel.into(),
+        listed: SkuListing { id: item.spec.id.clone(), settings: item.spec.settings.clone() },
+        channel_sku: filled(&item.sku),
+        name: filled(&item.description.name),
+        barcode: filled(&item.description.barcode),
+        picture: filled(&item.description.picture),
+        places: item.places.clone(),
+        quantity: item.quantity,
+        tracking: tracking.map(Into::into),
+        sku: name.map(|name| name.sku.to_string()),
+        status: status.into(),
+        reason: why.map(|why| reason(why, !suggestions.is_empty())),
+        suggestions: suggestions.iter().map(ToString::to_string).collect(),
+    }
+}
+
+/// Returns true if one of a listing's texts contains a text in lower case.
+fn has_text(CatalogueEntry { item, .. }: &CatalogueEntry, text: &str) -> bool {
+    let texts = [&item.sku, &item.description.name, &item.description.barcode];
+    texts.into_iter().flatten().chain([&item.spec.id]).any(|own| own.to_lowercase().contains(text))
+}
+
+/// The listings that a channel has, in no particular order. A page may be short, or empty, and not be the last.
+#[utoipa::path(get, path = "/v1/channels/{channel}/catalogue/listings", operation_id = "list_catalogue",
+    tag = "mapping", params(("channel" = String, Path), CatalogueQuery, Paging),
+    responses((status = 200, body = ListPage<CatalogueListing>), (status = 404, body = Problem)))]
+pub(crate) async fn list(
+    State(admin): State<AdminApi>,
+    Path(channel): Path<String>,
+    Query(CatalogueQuery { unlinked, search }): Query<CatalogueQuery>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<ListPage<CatalogueListing>>, Problem> {
+    let after =
+        paging.cursor.as_deref().map(str::parse).transpose().map_err(|_| view::no_cursor())?;
+    let search = search.map(|text| text.trim().to_lowercase());
+    let replica = admin.read();
+    let state = replica.state();
+    kind_of(state, &channel).map_err(|_| admin.no_channel(&channel))?;
+    let mut all = state.data().catalogues.entries.ranked(after).map(|(_, key, entry)| (key, entry));
+    let mut open = state.entries_in(EntrySet::Unlinked(&channel), after);
+    let entries: &mut dyn Iterator<Item = _> = if unlinked { &mut open } else { &mut all };
+    let (mut items, mut last) = (Vec::new(), None);
+    for (scanned, (key, entry)) in entries.enumerate() {
+        if items.len() == paging.limit() || scanned == SCANNED_MAX {
+            let next = last.map(|key| buckets::rank_of(key).to_string());
+            return Ok(Json(ListPage { items, next }));
+        }
+        last = Some(key);
+        let entry = (key.0 == channel).then(|| entry.get());
+        let entry = entry.filter(|entry| entry.presence != Presence::Unreported);
+        let entry = entry.filter(|entry| search.as_ref().is_none_or(|text| has_text(entry, text)));
+        items.extend(entry.map(|entry| listing(state, &channel, &entry)));
+    }
+    Ok(Json(ListPage { items, next: None }))
+}
+
+/// The state of a channel's catalogue.
+#[utoipa::path(get, path = "/v1/channels/{channel}/catalogue", operation_id = "get_catalogue",
+    tag = "mapping", params(("channel" = String, Path)),
+    responses((status = 200, body = CatalogueDetails), (status = 404, body = Problem)))]
+pub(crate) async fn get(
+    State(admin): State<AdminApi>,
+    Path(channel): Path<String>,
+) -> Result<Json<CatalogueDetails>, Problem> {
+    admin.check_channel(&channel)?;
+    let replica = admin.read();
+    Ok(Json(details(replica.state(), &channel)))
+}
+
+async fn request(
+    admin: &AdminApi,
+    channel: &str,
+    request: CatalogueRequest,
+) -> Result<Json<CatalogueDetails>, Problem> {
+    admin.check_channel(channel)?;
+    admin.change(&Command::Catalogue { channel: channel.into(), request }).await?;
+    Ok(Json(details(admin.read().state(), channel)))
+}
+
+/// Sets how far the listings of a channel link themselves. Links that exist stay.
+///
+/// You can send back the answer of a `GET`: its other fields are ignored.
+#[utoipa::path(put, path = "/v1/channels/{channel}/catalogue", operation_id = "put_catalogue",
+    tag = "mapping", params(("channel" = String, Path)), request_body = CatalogueSettings,
+    responses((status = 200, body = CatalogueDetails), (status = 404, body = Problem), (status = 422, body = Problem)))]
+pub(crate) async fn put(
+    State(admin): State<AdminApi>,
+    Path(channel): Path<String>,
+    body: RequestBody,
+) -> Result<Json<CatalogueDetails>, Problem> {
+    let CatalogueSettings { linking } = body.json_of_answer::<_, CatalogueDetails>()?;
+    request(&admin, &channel, CatalogueRequest::Mode(mode(&linking)?)).await
+}
+
+/// Has the catalogue read now. `requested` is false again once that has ended.
+#[utoipa::path(post, path = "/v1/channels/{channel}/catalogue/read", operation_id = "read_catalogue",
+    tag = "mapping", params(("channel" = String, Path)),
+    responses((status = 200, body = CatalogueDetails), (status = 404, body = Problem), (status = 409, body = Problem)))]
+pub(crate) async fn read(
+    State(admin): State<AdminApi>,
+    Path(channel): Path<String>,
+) -> Result<Json<CatalogueDetails>, Problem> {
+    if admin.read().state().data().channels.get(&channel).is_some_and(|of| !of.definition.fetches) {
+        return Err(Problem::conflict(
+            "no_api",
+            format!("{channel:?} has no api that can be asked"),
+        ));
+    }
+    request(&admin, &channel, CatalogueRequest::Read).await
+}
+
+/// Ends the links of listings, all or none. They do not link themselves again.
+#[utoipa::path(post, path = "/v1/channels/{channel}/unlink", operation_id = "unlink_listings",
+    tag = "mapping", params(("channel" = String, Path)), request_body = Unlinks,
+    responses((status = 200, body = CatalogueDetails), (status = 404, body = Problem), (status = 422, body = Problem)))]
+pub(crate) async fn unlink(
+    State(admin): State<AdminApi>,
+    Path(channel): Path<String>,
+    Json(Unlinks { ids, abandon }): Json<Unlinks>,
+) -> Result<Json<CatalogueDetails>, Problem> {
+    let ids = {
+        let replica = admin.read();
+        let kind = kind_of(replica.state(), &channel).map_err(|_| admin.no_channel(&channel))?;
+        let ids = ids.iter().take(state::limits::LISTING_ROWS_MAX + 1);
+        ids.map(|id| full_id(replica.state(), &channel, &kind, id)).collect()
+    };
+    request(&admin, &channel, CatalogueRequest::Unlink { ids, abandon }).await
+}

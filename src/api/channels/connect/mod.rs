@@ -1,0 +1,248 @@
+//! `/v1/channels/{channel}/connection`: checks a channel, and hands its settings and credentials to the cluster.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `settings` | joins the given settings with those that the cluster has |
+//! | `consent` | credentials that a seller grants on the service's own page |
+//! | `progress` | the steps of a connection, in words |
+//! | `opening` | the opening count |
+//! | `key` | export and import of the cluster's key |
+
+pub(crate) mod consent;
+mod key;
+pub(crate) mod opening;
+mod progress;
+mod settings;
+
+use std::time::Duration;
+
+use axum::extract::State;
+use config::{ChannelConfig, ChannelKind, ChannelSettings};
+use connectors::OrderSource as _;
+use connectors::connect::{self, ConsentReturn, Examination, KeyNeed, Subscribing, Verdict};
+use connectors::source::ChannelSource;
+use model::connect::{CheckResult, ConnectRequest, ConnectionDetails, KindDetails, KindKey};
+use state::Command;
+use state::allocation::policy::Policy;
+use state::channel::connections::{ConnectionEvent, NewConnection};
+use utoipa_axum::router::OpenApiRouter;
+
+use super::catalogue;
+use crate::http::extract::{Json, Path, RequestBody};
+use crate::http::route::routes;
+use crate::{AdminApi, Problem};
+pub(crate) use progress::notes;
+use settings::Wanted;
+
+/// How long the checks of a channel may take together.
+const CHECKS_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// The operations that read.
+pub(crate) fn reading() -> OpenApiRouter<AdminApi> {
+    OpenApiRouter::new()
+        .routes(routes!(kind))
+        .routes(routes!(progress::get))
+        .routes(routes!(opening::get))
+}
+
+/// The operations that handle credentials.
+pub(crate) fn operating() -> OpenApiRouter<AdminApi> {
+    OpenApiRouter::new()
+        .routes(routes!(put))
+        .routes(routes!(consent::begin))
+        .routes(routes!(consent::get))
+        .routes(routes!(consent::pasted))
+        .routes(routes!(key::export))
+        .routes(routes!(key::import))
+}
+
+/// Where to get the credentials of a kind of channel, and the settings to ask for.
+#[utoipa::path(get, path = "/v1/kinds/{kind}", operation_id = "get_kind", tag = "channels",
+    params(("kind" = String, Path)), responses((status = 200, body = KindDetails), (status = 404, body = Problem)))]
+async fn kind(Path(name): Path<String>) -> Result<Json<KindDetails>, Problem> {
+    let kind = ChannelKind::parse(&name).map_err(Problem::missing)?;
+    let key = |asked: &connect::AskedKey| {
+        let (need, usually) = match asked.need {
+            KeyNeed::Needed => ("needed", None),
+            KeyNeed::Optional => ("optional", None),
+            KeyNeed::Usually(value) => ("optional", Some(value.into())),
+            KeyNeed::ByConsent => ("by_consent", None),
+            KeyNeed::ForConsent => ("for_consent", None),
+        };
+        let credential = ChannelSettings::is_credential(asked.key);
+        KindKey {
+            key: asked.key.into(),
+            label: asked.label.into(),
+            need: need.into(),
+            usually,
+            credential,
+        }
+    };
+    let consent = connect::consent_return(kind)
+        .map(|way| if way == ConsentReturn::Posted { "posted" } else { "pasted" });
+    let guide = connect::guide(kind);
+    let (steps, keys) = (
+        guide.steps.iter().map(ToString::to_string).collect(),
+        guide.keys.iter().map(key).collect(),
+    );
+    Ok(Json(KindDetails { kind: name, steps, keys, consent: consent.map(Into::into) }))
+}
+
+/// Connects a channel for all nodes, or changes its settings.
+///
+/// The node first checks the address, the rights and the shop's settings, which may take 90 seconds. A new channel begins
+/// in shadow mode, and the cluster goes on with its steps by itself. The credentials are encrypted, and no route shows them.
+#[utoipa::path(put, path = "/v1/channels/{channel}/connection", operation_id = "connect_channel", tag = "channels",
+    params(("channel" = String, Path)), request_body = ConnectRequest,
+    responses((status = 200, body = ConnectionDetails),
+        (status = 409, description = "This node's config file has the channel or its shop", body = Problem),
+        (status = 422, description = "It cannot be connected: one line for each cause, with its cure", body = Problem)))]
+async fn put(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    body: RequestBody,
+) -> Result<Json<ConnectionDetails>, Problem> {
+    let request = body.json_of_answer::<ConnectRequest, ConnectionDetails>()?;
+    let linking = request.linking.as_deref().map(catalogue::mode).transpose()?;
+    let mut wanted = Wanted::of(&admin, &name, request).await?;
+    wanted.complete()?;
+    let examined = connect::examine(&name, wanted.kind, &wanted.settings, wanted.is_secret_given);
+    let exam = tokio::time::timeout(CHECKS_TIMEOUT, examined).await.map_err(|_| {
+        Problem::unprocessable(
+            "connection",
+            "the channel answers too slowly for its checks: try again later",
+        )
+    })?;
+    let mut checks = checks(&name, wanted.kind, &exam, &wanted.settings)?;
+    checks.extend(check_policies(&admin, &name));
+    let channel = wanted.take(&exam)?;
+    let address = channel.api.as_ref().map(|api| api.base_url.as_str()).unwrap_or_default();
+    check_file(&admin, &channel, address)?;
+    let new = NewConnection {
+        definition: wanted.definition(&channel, admin.config.ingest.dedup_window.0),
+        account: format!("{} {}", wanted.kind, exam.account.as_deref().unwrap_or(address)),
+        is_polled: channel.poll.every().0 > 0,
+        is_secret_given: wanted.is_secret_given,
+        refresh_token: node::credentials::refresh_token(&wanted.settings),
+        settings: wanted.seal(&admin)?,
+        linking,
+    };
+    let target = |of: &ChannelConfig| {
+        (of.webhook_address(), of.sqs.as_ref().map(|sqs| sqs.queue_url.clone()))
+    };
+    let command =
+        Command::Connection { channel: name.clone(), event: ConnectionEvent::Connect(new.into()) };
+    // Some services allow one subscription for a topic, so the former ones go first.
+    if let Some(former) =
+        admin.vault.channel(&name).ok().filter(|of| target(of) != target(&channel))
+    {
+        let tried = command.clone();
+        admin.rehearse(|rehearsal| rehearsal.apply(tried)).await?;
+        unsubscribe(Some(former)).await;
+    }
+    admin.change(&command).await?;
+    Ok(Json(ConnectionDetails { checks, ..progress::details(&admin, &name)? }))
+}
+
+/// The results of the checks, or the error with all their faults.
+fn checks(
+    name: &str,
+    kind: ChannelKind,
+    exam: &Examination,
+    settings: &ChannelSettings,
+) -> Result<Vec<CheckResult>, Problem> {
+    let hidden = |text: &str| settings.without_credentials(text);
+    if exam.has_faults() {
+        let faults = exam.findings.iter().filter(|of| of.verdict == Verdict::Fault);
+        let line = |of: &connect::Finding| {
+            let (what, cure) = (of.what.trim_end_matches('.'), &of.cure);
+            hidden(&if cure.is_empty() { what.into() } else { format!("{what}. {cure}") })
+        };
+        return Err(Problem::unprocessable(
+            "connection",
+            faults.map(line).collect::<Vec<_>>().join("\n"),
+        ));
+    }
+    let found = exam.findings.iter().map(|of| CheckResult {
+        what: hidden(&of.what),
+        cure: (of.verdict == Verdict::Warning).then(|| hidden(&of.cure)),
+    });
+    let places = exam.other_places.iter().take(10).map(|place| {
+        let id = &place.id;
+        let cure = if kind == ChannelKind::Odoo {
+            format!("stockraft channel connect {name} --set odoo.locations.{id}=LOCATION")
+        } else {
+            format!("stockraft channel place {name} {id} LOCATION")
+        };
+        CheckResult {
+            what: format!("its place {:?} needs a location, if its stock is to count", place.name),
+            cure: Some(cure),
+        }
+    });
+    Ok(found.chain(places).collect())
+}
+
+/// Warns if a policy has values for single channels, and none for this one.
+fn check_policies(admin: &AdminApi, name: &str) -> Option<CheckResult> {
+    let lacks = |policy: &&Policy| {
+        policy.channels().next().is_some() && policy.channels().all(|of| of != name)
+    };
+    let replica = admin.read();
+    let sku = &replica.state().data().policies.iter().find(lacks)?.sku;
+    Some(CheckResult {
+        what: format!(
+            "the policy for {sku:?} has buffers, bounds or weights for other channels, and none for this one"
+        ),
+        cure: Some(format!(
+            "Look at `stockraft policy list`, and set them with `stockraft policy set --channel {name}`"
+        )),
+    })
+}
+
+/// Refuses a shop that this node's config file has under another name.
+fn check_file(admin: &AdminApi, channel: &ChannelConfig, address: &str) -> Result<(), Problem> {
+    // The sellers of a marketplace share its address.
+    let seller = |of: &ChannelConfig| {
+        let api = of.api.as_ref()?;
+        let token = api
+            .refresh_token
+            .as_ref()
+            .filter(|_| of.kind == ChannelKind::Ebay)
+            .map(|token| token.expose().to_owned());
+        let own = api.client_id.clone().filter(|_| of.kind == ChannelKind::Walmart);
+        Some((
+            api.seller_id.clone().or(token).or(own),
+            api.marketplaces.clone(),
+            api.database.clone(),
+        ))
+    };
+    let is_same = |of: &&ChannelConfig| {
+        let is_there = of
+            .api
+            .as_ref()
+            .is_some_and(|api| api.base_url.trim_end_matches('/') == address.trim_end_matches('/'));
+        let is_known = admin.read().state().data().channels.contains_key(&of.name);
+        !of.is_connected
+            && is_known
+            && of.kind == channel.kind
+            && is_there
+            && seller(of) == seller(channel)
+    };
+    admin.config.channels.iter().find(is_same).map_or(Ok(()), |other| {
+        let why = format!(
+            "the config file has this shop as {:?}, and each of its sales would count twice",
+            other.name
+        );
+        Err(Problem::conflict("in_file", why))
+    })
+}
+
+/// Deletes the subscriptions of a connected channel, as far as the channel lets it.
+pub(crate) async fn unsubscribe(channel: Option<ChannelConfig>) {
+    let Some(channel) = channel.filter(|of| of.is_connected) else { return };
+    let Some(source) = ChannelSource::new(&channel) else { return };
+    if let Err(error) = source.subscribe(&channel, Subscribing::End).await {
+        let why = channel.without_secrets(&error.to_string());
+        tracing::warn!(channel = channel.name, why, "its former webhooks stay: delete them there");
+    }
+}

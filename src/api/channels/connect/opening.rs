@@ -1,0 +1,245 @@
+//! `/v1/channels/{channel}/opening`: where a channel and the ledger differ, and which of them gives the opening count.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::HeaderMap;
+use model::changes::{DryRun, Imported};
+use model::connect::{OpeningChoice, OpeningDetails, ShopLevel};
+use state::allocation::sums::spread;
+use state::channel::Channel;
+use state::channel::connections::{ConnectionEvent, Stage};
+use state::ledger::Stock;
+use state::{Command, Data, Id};
+
+use crate::http::extract::{Json, Path, Query};
+use crate::{AdminApi, Problem, imports};
+
+/// Differences that an answer lists.
+const LISTED_MAX: usize = 1_000;
+/// SKUs without a quantity that it names.
+const NAMED_MAX: usize = 10;
+
+/// The quantities of a channel, beside the ledger's. A kit has no stock of its own.
+pub(crate) fn shop_levels<'a>(
+    data: &'a Data,
+    name: &'a str,
+) -> impl Iterator<Item = ShopLevel> + 'a {
+    let stocked = data.stock.iter().filter(|(sku, _)| data.kits.components(sku).is_none());
+    let channel = data.channels.get(name);
+    stocked.flat_map(move |(sku, stock)| {
+        let is_erp = channel.is_some_and(|of| of.definition.shows_on_hand());
+        let shown =
+            channel.map(|channel| shown(data, name, channel, sku, stock)).unwrap_or_default();
+        shown.into_iter().map(move |(sources, shop)| {
+            let location = sources.first().cloned().unwrap_or_default();
+            let ledger = if is_erp {
+                data.level(sku, &location).map_or(0, |level| level.on_hand)
+            } else {
+                // A shop shows no less than 0, unless it takes orders ahead of stock.
+                data.available_in(sku, &sources).max(shop.min(0))
+            };
+            let ledger = data.is_counted_in(sku, &sources).then_some(ledger);
+            let sells_from = if sources.len() > 1 { sources } else { Vec::new() };
+            ShopLevel { sku: sku.to_string(), location, sells_from, shop, ledger }
+        })
+    })
+}
+
+/// Turns the quantities of sums into those of locations. A shop does not say where its units lie. So more units are at the
+/// first location, and fewer come off the locations as an order would. A quantity that another place gives stays.
+pub(crate) fn by_location(data: &Data, levels: Vec<ShopLevel>) -> Vec<ShopLevel> {
+    let (sums, mut rows): (Vec<_>, Vec<_>) =
+        levels.into_iter().partition(|of| !of.sells_from.is_empty());
+    let mut given: BTreeMap<_, _> =
+        rows.iter().map(|of| ((of.sku.clone(), of.location.clone()), of.shop)).collect();
+    for ShopLevel { sku, sells_from, shop, .. } in sums {
+        let given_at = |at: &String| given.get(&(sku.clone(), at.clone())).copied();
+        let rest = shop - sells_from.iter().filter_map(given_at).sum::<i64>();
+        let open: Vec<String> =
+            sells_from.iter().filter(|at| given_at(at).is_none()).cloned().collect();
+        let fewer = data.available_in(&sku, &open) - rest;
+        let has = |at: &str| if fewer > 0 { data.available(&sku, at) } else { i64::MAX };
+        for (location, units) in spread(&open, fewer, has) {
+            let shop = data.available(&sku, location) - units;
+            given.insert((sku.clone(), location.clone()), shop);
+            rows.push(ShopLevel {
+                sku: sku.clone(),
+                location: location.clone(),
+                sells_from: Vec::new(),
+                shop,
+                ledger: None,
+            });
+        }
+    }
+    rows
+}
+
+/// The units that a channel has of a SKU by its locations, once it has counted all orders that the ledger knows and no others.
+fn shown(
+    data: &Data,
+    name: &str,
+    channel: &Channel,
+    sku: &str,
+    stock: &Stock,
+) -> BTreeMap<Vec<String>, i64> {
+    if channel.definition.shows_on_hand() {
+        let levels = stock.levels.iter();
+        return levels
+            .filter_map(|(at, level)| {
+                Some((vec![at.to_string()], level.compared_with(name)?.on_hand))
+            })
+            .collect();
+    }
+    let mut lowest = BTreeMap::new();
+    for listing in data.listed_on(name, sku).map(|(_, listing)| listing.get()) {
+        let sources = channel.sources_of(&listing);
+        if let Some(least) =
+            listing.least().filter(|_| !listing.leaves && !sources.iter().all(String::is_empty))
+        {
+            // Some kinds read a quantity below zero as 0. Their catalogues have the units that were sold ahead of stock.
+            let entry =
+                data.catalogues.entries.get(&(name.into(), listing.spec.id.as_str().into()));
+            let item = entry.map(|entry| entry.get().item).filter(|of| of.places.len() < 2);
+            let owed = item
+                .and_then(|of| of.quantity)
+                .filter(|units| *units < 0 && listing.shown == Some(0));
+            let least = least - listing.unsure.open();
+            let units = owed.unwrap_or(least + listing.open.restocked + listing.missing());
+            lowest
+                .entry(sources.to_vec())
+                .and_modify(|of: &mut i64| *of = units.min(*of))
+                .or_insert(units);
+        }
+    }
+    lowest
+}
+
+/// The SKUs of a channel that have no count, and get none from it.
+fn unknown<'a>(
+    data: &'a Data,
+    name: &'a str,
+    channel: &'a Channel,
+) -> impl Iterator<Item = &'a Id> {
+    let is_unknown = move |(sku, stock): &(&Id, &Arc<Stock>)| {
+        let is_stocked = data.kits.components(sku).is_none() && !data.takes_no_stock(sku);
+        let is_counted = stock.levels.iter().any(|(_, level)| level.is_counted);
+        is_stocked
+            && !is_counted
+            && data.listed_on(name, sku).next().is_some()
+            && shown(data, name, channel, sku, stock).is_empty()
+    };
+    data.stock.iter().filter(is_unknown).map(|(sku, _)| sku)
+}
+
+/// The channel, once its orders and quantities are read.
+pub(crate) fn ready(admin: &AdminApi, name: &str) -> Result<Channel, Problem> {
+    let replica = admin.read();
+    let data = replica.state().data();
+    let channel = data
+        .channels
+        .get(name)
+        .ok_or_else(|| Problem::missing(format!("there is no channel {name:?}")))?;
+    if data.connections.stage(name) < Stage::Opening {
+        let why = format!(
+            "its orders and quantities are still being read: `stockraft channel connect {name}` shows how far"
+        );
+        return Err(Problem::conflict("connecting", why));
+    }
+    Ok(channel.clone())
+}
+
+/// Returns true if the channel shows what the ledger has told it. That lacks the buffers and the shares of the others.
+fn shows_ledger(data: &Data, name: &str, channel: &Channel) -> bool {
+    channel.definition.is_told()
+        || channel.pushed.is_some() && data.connections.stage(name) == Stage::Done
+}
+
+/// The differences between a channel and the ledger.
+#[utoipa::path(get, path = "/v1/channels/{channel}/opening", operation_id = "get_opening", tag = "channels",
+    params(("channel" = String, Path)),
+    responses((status = 200, body = OpeningDetails), (status = 404, body = Problem),
+        (status = 409, description = "It is still being read", body = Problem)))]
+pub(super) async fn get(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+) -> Result<Json<OpeningDetails>, Problem> {
+    let channel = ready(&admin, &name)?;
+    let details = admin.look(move |frozen, _| {
+        let shows_ledger = shows_ledger(&frozen.data, &name, &channel);
+        let mut details = OpeningDetails { shows_ledger, ..OpeningDetails::default() };
+        for level in shop_levels(&frozen.data, &name) {
+            match level.ledger {
+                None => details.uncounted += 1,
+                Some(ledger) if ledger == level.shop => details.same += 1,
+                Some(_) => details.differences.push(level),
+            }
+        }
+        let mut unknown = unknown(&frozen.data, &name, &channel);
+        details.unknown_skus = unknown.by_ref().take(NAMED_MAX).map(ToString::to_string).collect();
+        details.unknown =
+            crate::changes::preview::count(details.unknown_skus.len() + unknown.count());
+        details.different = crate::changes::preview::count(details.differences.len());
+        details.differences.sort_by_cached_key(|of| {
+            (Reverse(of.ledger.map(|ledger| ledger.abs_diff(of.shop))), of.sku.clone())
+        });
+        details.differences.truncate(LISTED_MAX);
+        Ok(details)
+    });
+    details.await.map(Json)
+}
+
+/// Chooses the opening count.
+///
+/// A shop's quantity becomes the available one, so the units of open orders come on top. That is a change, which can be
+/// undone. The polls of an ERP take its quantities for the levels that were never counted.
+#[utoipa::path(post, path = "/v1/channels/{channel}/opening", operation_id = "choose_opening", tag = "channels",
+    params(("channel" = String, Path), DryRun), request_body = OpeningChoice,
+    responses((status = 200, body = Imported), (status = 404, body = Problem), (status = 422, body = Problem),
+        (status = 409, description = "It is still being read, or shows the ledger's quantities already", body = Problem)))]
+pub(crate) async fn post(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    Query(DryRun { dry_run }): Query<DryRun>,
+    headers: HeaderMap,
+    Json(OpeningChoice { source }): Json<OpeningChoice>,
+) -> Result<Json<Imported>, Problem> {
+    admin.barrier().await?;
+    let channel = ready(&admin, &name)?;
+    let is_told = shows_ledger(admin.read().state().data(), &name, &channel);
+    let answer = match source.as_str() {
+        "ledger" => Imported { kind: "levels".into(), dry_run, ..Imported::default() },
+        "shop" if is_told => {
+            let why = format!(
+                "{name:?} is or was live, so it shows what the ledger has told it: count the stock instead"
+            );
+            return Err(Problem::conflict("live", why));
+        }
+        "shop" | "new" if channel.closed.is_some() => {
+            return Err(Problem::conflict(
+                "closed",
+                format!("{name:?} is closed, so it shows 0: open it first"),
+            ));
+        }
+        "shop" | "new" => {
+            imports::opening(&admin, &headers, name.clone(), source == "new", dry_run).await?
+        }
+        _ => {
+            return Err(Problem::unprocessable(
+                "source",
+                "source: \"shop\", \"ledger\" or \"new\"",
+            ));
+        }
+    };
+    if !dry_run {
+        if channel.definition.shows_on_hand() && source != "ledger" {
+            admin.change(&Command::TakeOpening { channel: name.clone() }).await?;
+        }
+        admin
+            .change(&Command::Connection { channel: name, event: ConnectionEvent::Opened })
+            .await?;
+    }
+    Ok(Json(answer))
+}

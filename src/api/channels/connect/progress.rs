@@ -1,0 +1,185 @@
+//! The steps of a connection, in words.
+
+use axum::extract::State;
+use config::ChannelConfig;
+use model::connect::{ConnectionDetails, ConnectionStep};
+use state::Data;
+use state::channel::Channel;
+use state::channel::connections::{Connection, Stage};
+
+use crate::changes::preview::counted;
+use crate::http::extract::{Json, Path};
+use crate::{AdminApi, Problem};
+
+/// The settings of a connected channel without its credentials, and how far its steps are.
+#[utoipa::path(get, path = "/v1/channels/{channel}/connection", operation_id = "get_connection", tag = "channels",
+    params(("channel" = String, Path)), responses((status = 200, body = ConnectionDetails), (status = 404, body = Problem)))]
+pub(super) async fn get(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+) -> Result<Json<ConnectionDetails>, Problem> {
+    details(&admin, &name).map(Json)
+}
+
+pub(super) fn details(admin: &AdminApi, name: &str) -> Result<ConnectionDetails, Problem> {
+    let config = admin.vault.channel(name).ok();
+    let replica = admin.read();
+    let (state, data) = (replica.state(), replica.state().data());
+    let known = data.connections.known.get(name).zip(data.channels.get(name));
+    let (connection, channel) = known.ok_or_else(|| {
+        Problem::missing(format!(
+            "{name:?} is not connected: `stockraft channel connect {name}` does that"
+        ))
+    })?;
+    Ok(ConnectionDetails {
+        kind: channel.definition.kind.clone(),
+        settings: connection.settings.open.clone(),
+        credentials: connection.settings.credential_keys.clone(),
+        steps: steps(state, name, connection, channel, config.as_ref()),
+        notes: troubles(admin, data, name)
+            .chain(admin.measures.notes.of(name))
+            .chain(channel.paused.iter().map(|of| format!("paused: {}", of.why)))
+            .collect(),
+        checks: Vec::new(),
+    })
+}
+
+fn steps(
+    state: &state::State,
+    name: &str,
+    connection: &Connection,
+    channel: &Channel,
+    config: Option<&ChannelConfig>,
+) -> Vec<ConnectionStep> {
+    let data = state.data();
+    let (reached, catalogue, counts) =
+        (connection.stage, state.catalogue_counts(name), state.counts(name));
+    let step = |step: &str, done, detail| ConnectionStep { step: step.into(), done, detail };
+    let unlinked = match catalogue.unlinked {
+        unlinked if unlinked == 0 || reached == Stage::Catalogue => String::new(),
+        unlinked => {
+            format!("; {unlinked} need you: `stockraft channel listings {name} --unlinked`")
+        }
+    };
+    let orders = if !connection.is_polled {
+        "it is not polled, so its open orders are unknown, and count as shipped".into()
+    } else if reached > Stage::Orders {
+        "the open orders are taken over".into()
+    } else {
+        format!("being read; the ledger has {}", data.orders.entries().len())
+    };
+    let quantities = match (reached, state.failures().count(name)) {
+        (Stage::Catalogue | Stage::Orders | Stage::Readings, _) => {
+            format!("{} of {} read", counts.listed - counts.unread, counts.listed)
+        }
+        (Stage::LateOrders(_) | Stage::Fetching, _) => {
+            "read; asking for the orders that came meanwhile".into()
+        }
+        (_, 0) => "read".into(),
+        (_, failing) => {
+            format!("read, except {failing}: `stockraft channel status {name}` says why")
+        }
+    };
+    let opening = match counts.uncounted {
+        _ if reached < Stage::Done => {
+            format!("to be chosen: `stockraft channel connect {name} --opening shop` or `ledger`")
+        }
+        0 => "chosen".into(),
+        uncounted => format!(
+            "{} keep their quantities until their SKUs are counted",
+            counted(uncounted, "listing")
+        ),
+    };
+    let live = match (channel.definition.shadow, channel.definition.pushes) {
+        (true, _) => format!(
+            "in shadow mode, so nothing is sent to it: `stockraft channel live {name}` ends that"
+        ),
+        (false, true) => "it is told its quantities".into(),
+        (false, false) => "it is listened to, and gets no quantities".into(),
+    };
+    vec![
+        step(
+            "catalogue",
+            reached > Stage::Catalogue,
+            counted(catalogue.listings, "listing") + &unlinked,
+        ),
+        step("orders", reached > Stage::Orders, orders),
+        webhooks(data, name, connection, config),
+        step("quantities", reached >= Stage::Opening, quantities),
+        step("opening", reached == Stage::Done, opening),
+        step("live", !channel.definition.shadow, live),
+    ]
+}
+
+fn webhooks(
+    data: &Data,
+    name: &str,
+    connection: &Connection,
+    config: Option<&ChannelConfig>,
+) -> ConnectionStep {
+    let check = data.connections.watches.get(name).and_then(|watch| watch.subscriptions.as_ref());
+    let (done, detail) = match (config, check) {
+        (Some(config), _) if config.has_polls_only() && !connection.is_polled => (
+            true,
+            "none, and no polls: unless it sends webhooks by its own settings, no sale is heard of"
+                .into(),
+        ),
+        (Some(config), _) if config.has_polls_only() => {
+            let seconds = node::poll::without_webhooks(config).as_secs_f32();
+            (
+                true,
+                format!(
+                    "none. A poll every {seconds} s finds the sales, and other channels may sell the same units for that long"
+                ),
+            )
+        }
+        (_, Some(check)) if check.trouble.is_some() => (
+            true,
+            format!("some or all are missing: {}", check.trouble.as_deref().unwrap_or_default()),
+        ),
+        (_, Some(check)) if check.version == connection.version && check.working > 0 => {
+            (true, counted(check.working, "subscription"))
+        }
+        (_, Some(check)) if check.version == connection.version => {
+            (true, "the channel sends them by its own settings".into())
+        }
+        (Some(config), _) if config.webhook_url.is_none() && config.sqs.is_none() => {
+            (true, "they come through SNS".into())
+        }
+        _ => (false, "being subscribed to".into()),
+    };
+    ConnectionStep { step: "webhooks".into(), done, detail }
+}
+
+/// The faults of a channel's credentials.
+fn troubles(admin: &AdminApi, data: &Data, name: &str) -> impl Iterator<Item = String> {
+    let (connection, config) = (data.connections.known.get(name), admin.config.channel(name));
+    let locked = connection
+        .filter(|of| !admin.vault.keys.fits(&of.settings.credentials))
+        .map(|_| node::credentials::locked(name));
+    let hidden = connection.and(config).filter(|of| !of.is_connected);
+    let hidden = hidden.map(|_| {
+        "this node's config file has it too, and goes before its connection: take it out there"
+            .into()
+    });
+    let ending = config.and_then(|of| node::poll::upkeep::ending(of, base::clock::now_ms()));
+    [locked, hidden, ending].into_iter().flatten()
+}
+
+/// The notes about a channel's connection, for its status.
+pub(crate) fn notes(admin: &AdminApi, data: &Data, name: &str) -> Vec<String> {
+    let watch = data
+        .connections
+        .watches
+        .get(name)
+        .filter(|_| admin.config.channel(name).is_some_and(|of| !of.has_polls_only()));
+    let subscriptions = watch.and_then(|of| of.subscriptions.as_ref()?.trouble.clone());
+    let unfinished = (data.connections.stage(name) < Stage::Done).then(|| {
+        format!("its opening count is not chosen yet: `stockraft channel connect {name}` goes on")
+    });
+    let is_shadow = data.channels.get(name).is_some_and(|of| of.definition.shadow);
+    troubles(admin, data, name)
+        .chain(subscriptions)
+        .chain(unfinished.filter(|_| is_shadow))
+        .collect()
+}

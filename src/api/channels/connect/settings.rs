@@ -1,0 +1,269 @@
+//! The settings that a request wants: those that the cluster has, then those of a consent, then the given ones.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use config::{CHANNEL_NAME_RULE, ChannelConfig, ChannelKind, ChannelSettings, is_channel_name};
+use connectors::connect::{Examination, KeyNeed, guide};
+use model::connect::ConnectRequest;
+use state::channel::Definition;
+use state::channel::connections::SealedSettings;
+use state::machine::versions::Feature;
+
+use crate::{AdminApi, Problem};
+
+/// Keys that belong to the channel's definition, which `channel set` changes too.
+const DEFINED: [&str; 6] =
+    ["dedup_window", "home", "rate.burst", "rate.per_day", "rate.per_second", "sells_from"];
+
+/// The settings of a channel that is being connected.
+pub(super) struct Wanted {
+    name: String,
+    pub(super) kind: ChannelKind,
+    pub(super) settings: ChannelSettings,
+    /// True if a person chose the secret of its webhooks.
+    pub(super) is_secret_given: bool,
+    /// The definition that the cluster has.
+    former: Option<Definition>,
+    is_push_given: bool,
+    is_sum_given: bool,
+    /// Why the credentials that the cluster has do not count.
+    dropped: Option<String>,
+}
+
+fn wrong(why: impl Into<String>) -> Problem {
+    Problem::unprocessable("connection", why)
+}
+
+pub(super) fn random() -> Result<[u8; 32], Problem> {
+    let mut bytes = [0; 32];
+    getrandom::fill(&mut bytes).map_err(|error| Problem::internal(error.to_string()))?;
+    Ok(bytes)
+}
+
+impl Wanted {
+    /// Joins the settings, and makes sure that the cluster has a key for them.
+    pub(super) async fn of(
+        admin: &AdminApi,
+        name: &str,
+        request: ConnectRequest,
+    ) -> Result<Self, Problem> {
+        check_name(admin, name)?;
+        admin.barrier().await?;
+        let (former, connection, draft, location) = {
+            let replica = admin.read();
+            let (data, now) = (replica.state().data(), base::clock::now_ms());
+            if !(replica.state().uses(Feature::Connections) && data.seeded) {
+                let why = "channels can be connected once the cluster is founded, and all its nodes run release 0.3";
+                return Err(Problem::not_begun(why.into()));
+            }
+            let draft = data
+                .connections
+                .drafts
+                .get(name)
+                .filter(|of| now < of.until && of.awaits.is_none());
+            let former = data.channels.get(name).map(|of| of.definition.clone());
+            (
+                former,
+                data.connections.known.get(name).cloned(),
+                draft.cloned(),
+                data.locations.first().cloned(),
+            )
+        };
+        let kind = request
+            .kind
+            .or(former.as_ref().map(|of| of.kind.clone()))
+            .or(draft.as_ref().map(|of| of.kind.clone()));
+        let kind = ChannelKind::parse(&kind.ok_or_else(|| wrong("kind: a new channel needs it"))?)
+            .map_err(wrong)?;
+        if let Some(other) = former.as_ref().filter(|of| of.kind != kind.name()) {
+            return Err(wrong(format!(
+                "{name:?} is of kind {:?}: choose another name",
+                other.kind
+            )));
+        }
+        admin.vault.prepare().await.map_err(Problem::not_begun)?;
+        let given: ChannelSettings =
+            request.settings.iter().map(|(key, value)| (key, value.trim())).collect();
+        if let Some(sum) = given.get("sells_from") {
+            let sum: Vec<_> = ChannelSettings::items(sum).map(Into::into).collect();
+            crate::stock::locations::check_sum(admin, &sum).await?;
+        }
+        let was_secret_given = connection.as_ref().is_some_and(|of| of.is_secret_given);
+        let is_secret_given = was_secret_given || given.get("secret").is_some();
+        let settings = defaults(kind, former.as_ref(), location);
+        let mut wanted = Self {
+            name: name.into(),
+            kind,
+            settings,
+            is_secret_given,
+            former,
+            is_push_given: given.get("push").is_some(),
+            is_sum_given: given.get("sells_from").is_some(),
+            dropped: None,
+        };
+        let draft = draft.filter(|of| of.kind == kind.name()).map(|of| of.settings);
+        for sealed in connection.map(|of| of.settings).into_iter().chain(draft) {
+            wanted.add(
+                admin.vault.open(name, &sealed).unwrap_or_else(|| sealed.open.iter().collect()),
+            );
+            if !admin.vault.keys.fits(&sealed.credentials) {
+                wanted.dropped = Some("the cluster's key is missing".into());
+            }
+        }
+        wanted.add(given);
+        wanted.is_secret_given &= wanted.settings.get("secret").is_some();
+        wanted.tidy_addresses()?;
+        wanted.settings = admin.vault.with_tokens(name, wanted.settings);
+        Ok(wanted)
+    }
+
+    /// Takes the usual forms of the public address, and refuses a password in any address: it would not be encrypted.
+    fn tidy_addresses(&mut self) -> Result<(), Problem> {
+        // People paste the whole address of the webhooks too.
+        if let Some(url) = self.settings.get("webhook_url") {
+            let url = url.trim_end_matches('/');
+            let url = url
+                .strip_suffix(&format!("/webhooks/{}", self.name))
+                .or(url.strip_suffix("/webhooks"))
+                .unwrap_or(url);
+            let scheme = if url.contains("://") { "" } else { "https://" };
+            self.settings.set("webhook_url", [scheme, url].concat());
+        }
+        let has_user = |url: &str| {
+            url.split("://")
+                .last()
+                .and_then(|rest| rest.split('/').next())
+                .is_some_and(|host| host.contains('@'))
+        };
+        let found =
+            self.settings.values.iter().find(|(key, url)| key.ends_with("_url") && has_user(url));
+        found.map_or(Ok(()), |(key, _)| {
+            Err(wrong(format!("{key}: an address must not have a user or a password")))
+        })
+    }
+
+    /// Adds settings. No credential goes to another address than the one with which it was given.
+    fn add(&mut self, more: ChannelSettings) {
+        let moved = self.settings.other_address(&more);
+        let is_credential = |key: &String| ChannelSettings::is_credential(key);
+        if let Some(key) = moved.filter(|_| self.settings.values.keys().any(is_credential)) {
+            // The address of a queue gets only the credentials of the queue.
+            let is_of_queue = |key: &str| key.starts_with("sqs.");
+            self.settings
+                .values
+                .retain(|of, _| !is_credential(of) || is_of_queue(key) && !is_of_queue(of));
+            self.dropped = Some(format!("{key} is new"));
+        }
+        if more
+            .values
+            .iter()
+            .any(|(key, value)| is_credential(key) && self.settings.get(key) != Some(value))
+        {
+            self.settings.values.remove("credential_ends");
+        }
+        self.settings.values.extend(more.values);
+        self.settings.values.retain(|_, value| !value.is_empty());
+    }
+
+    /// Names the keys that are missing, and makes a secret for the webhooks.
+    pub(super) fn complete(&mut self) -> Result<(), Problem> {
+        let keys = guide(self.kind).keys;
+        for asked in keys.iter().filter(|of| of.need == KeyNeed::ForConsent) {
+            self.settings.values.remove(asked.key);
+        }
+        let needed =
+            keys.iter().filter(|of| matches!(of.need, KeyNeed::Needed | KeyNeed::ByConsent));
+        let missing = needed.filter(|of| self.settings.get(of.key).is_none());
+        let mut faults: Vec<_> =
+            missing.map(|of| format!("{} is missing: {}", of.key, of.label)).collect();
+        let has_none = !self.settings.values.keys().any(|key| ChannelSettings::is_credential(key));
+        if let Some(why) = self.dropped.as_ref().filter(|_| has_none || !faults.is_empty()) {
+            faults.insert(0, format!("{why}, so the credentials must be given again"));
+        }
+        if self.settings.get("shadow").is_some() {
+            faults.push("shadow: `channel live` and `channel shadow` switch it".into());
+        }
+        if self.settings.get("secret").is_none() {
+            let secret = match (self.kind, random()?) {
+                (ChannelKind::Generic, bytes) => format!("whsec_{}", STANDARD.encode(bytes)),
+                (_, bytes) => connectors::hex(&bytes),
+            };
+            self.settings.set("secret", secret);
+        }
+        if faults.is_empty() { Ok(()) } else { Err(wrong(faults.join("\n"))) }
+    }
+
+    /// Takes the settings that the checks have found, and returns the channel.
+    pub(super) fn take(&mut self, exam: &Examination) -> Result<ChannelConfig, Problem> {
+        if let Some(ends) = exam.credential_ends.map(base::clock::rfc3339) {
+            self.settings.set("credential_ends", ends.split('T').next().unwrap_or_default());
+        }
+        self.settings.values.extend(exam.found.values.clone());
+        self.settings.values.retain(|_, value| !value.is_empty());
+        self.settings.channel(&self.name, self.kind).map_err(|faults| wrong(faults.join("\n")))
+    }
+
+    /// The definition of the channel. `channel pushes` may have switched the pushes of a known one.
+    pub(super) fn definition(&self, channel: &ChannelConfig, dedup_window_ms: u64) -> Definition {
+        let mut new = channel.definition(dedup_window_ms);
+        if let Some(former) = self.former.as_ref().filter(|_| !self.is_sum_given) {
+            new.sells_from.clone_from(&former.sells_from);
+        }
+        let former = self.former.as_ref().filter(|of| of.fetches && !self.is_push_given);
+        former.map_or(new.clone(), |of| Definition {
+            pushes: of.pushes,
+            compares: of.compares,
+            ..new
+        })
+    }
+
+    pub(super) fn seal(&self, admin: &AdminApi) -> Result<SealedSettings, Problem> {
+        let mut kept = self.settings.clone();
+        kept.values.retain(|key, _| !DEFINED.contains(&key.as_str()));
+        admin
+            .vault
+            .seal(&self.name, &kept)
+            .ok_or_else(|| Problem::internal("the credentials cannot be encrypted".into()))
+    }
+}
+
+/// The kind's usual settings, and those of a definition that the cluster has.
+fn defaults(
+    kind: ChannelKind,
+    former: Option<&Definition>,
+    location: Option<String>,
+) -> ChannelSettings {
+    let (keys, rate) = (guide(kind).keys, guide(kind).rate);
+    let usual = keys.iter().filter_map(|of| {
+        if let KeyNeed::Usually(value) = of.need { Some((of.key, value)) } else { None }
+    });
+    let mut settings: ChannelSettings = usual.collect();
+    let per_second = former.map_or(rate.per_second.to_string(), |of| {
+        format!("{}.{:03}", of.rate_milli / 1_000, of.rate_milli % 1_000)
+    });
+    settings.set("rate.per_second", per_second);
+    settings.set("rate.burst", former.map_or(rate.burst, |of| of.burst).to_string());
+    settings.set("rate.per_day", former.map_or(rate.per_day, |of| of.per_day).to_string());
+    let place = former.and_then(|of| of.settings.get("location_id"));
+    settings.set("api.location_id", place.cloned().unwrap_or_default());
+    settings.set("location", former.map(|of| of.location.clone()).or(location).unwrap_or_default());
+    settings
+        .set("home", former.and_then(|of| of.home).map(|id| id.to_string()).unwrap_or_default());
+    settings.set(
+        "dedup_window",
+        former.map(|of| format!("{}ms", of.dedup_window_ms)).unwrap_or_default(),
+    );
+    settings
+}
+
+fn check_name(admin: &AdminApi, name: &str) -> Result<(), Problem> {
+    if !is_channel_name(name) {
+        return Err(Problem::unprocessable("name", CHANNEL_NAME_RULE));
+    } else if admin.config.channel(name).is_some_and(|of| !of.is_connected) {
+        let why = format!(
+            "this node's config file has {name:?}: choose another name, or take it out of each node's file first"
+        );
+        return Err(Problem::conflict("in_file", why));
+    }
+    Ok(())
+}

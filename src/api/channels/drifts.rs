@@ -1,0 +1,162 @@
+//! `/v1/drifts`: differences between channels and ledger that nothing explains, and an operator's decisions on them.
+
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::http::HeaderMap;
+use state::command::RequestedChange;
+use state::listing::ListingKey;
+use state::machine::versions::Feature;
+use state::{Command, Id};
+use utoipa_axum::router::OpenApiRouter;
+
+use super::erp;
+use crate::http::extract::{Json, Path, Query};
+use crate::http::route::routes;
+use crate::http::view;
+use crate::{AdminApi, Problem};
+use base::clock::rfc3339;
+use model::channels::{Decided, DriftDetails};
+use model::page::{ListPage, Paging};
+
+/// How long a channel may take to be read before its drift is accepted.
+const READ_WITHIN: Duration = Duration::from_secs(20);
+
+/// The operations that read.
+pub(crate) fn questions() -> OpenApiRouter<AdminApi> {
+    OpenApiRouter::new().routes(routes!(list))
+}
+
+/// The operations that decide.
+pub(crate) fn operations() -> OpenApiRouter<AdminApi> {
+    OpenApiRouter::new().routes(routes!(accept)).routes(routes!(reject))
+}
+
+fn number(id: &str) -> Result<u64, Problem> {
+    id.parse().map_err(|_| Problem::missing(format!("there is no drift {id:?}")))
+}
+
+/// Drifts without a decision, oldest first.
+///
+/// A shop already got the ledger's quantity again. An ERP keeps its own.
+#[utoipa::path(get, path = "/v1/drifts", operation_id = "list_drifts",
+    tag = "channels", params(Paging), responses((status = 200, body = ListPage<DriftDetails>)))]
+pub(crate) async fn list(
+    State(admin): State<AdminApi>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<ListPage<DriftDetails>>, Problem> {
+    let limit = paging.limit();
+    let after = paging.cursor.as_deref().map(str::parse::<u64>).transpose();
+    let after = after.map_err(|_| view::no_cursor())?.unwrap_or(0);
+    let page = admin.look(move |frozen, _| {
+        let known = frozen.data.drifts.known().entries().iter();
+        let mut found: Vec<_> = known.filter(|(_, drift)| drift.number > after).collect();
+        found.sort_unstable_by_key(|(_, drift)| drift.number);
+        let more = found.len() > limit;
+        found.truncate(limit);
+        let next = found.last().filter(|_| more).map(|(_, drift)| drift.number.to_string());
+        let items = found.into_iter().map(|((key, sku), drift)| DriftDetails {
+            id: drift.number.to_string(),
+            channel: key.channel().to_string(),
+            sku: sku.to_string(),
+            listing: (!key.is_first())
+                .then(|| frozen.data.listing(key.channel(), &key.name(sku)))
+                .flatten()
+                .map(|known| known.spec.id),
+            units: drift.units,
+            since: rfc3339(drift.since),
+            location: key.location().map(Into::into),
+            cause: key.location().and_then(|location| {
+                let level = frozen.data.level(sku, location)?;
+                Some(erp::cause(&level, level.compared_with(key.channel())?))
+            }),
+        });
+        Ok(ListPage { items: items.collect(), next })
+    });
+    page.await.map(Json)
+}
+
+/// Reads the listing of a drift again, so that the state can refuse a number that the channel no longer shows.
+async fn read_again(admin: &AdminApi, key: &ListingKey, sku: &Id) -> Result<(), Problem> {
+    let (channel, name) = (key.channel().to_string(), key.name(sku).to_string());
+    let is_read = |state: &state::State| {
+        let known = state.data().channels.get(&channel);
+        known.is_some_and(|known| known.definition.pushes) && state.uses(Feature::Offers)
+    };
+    if !is_read(admin.read().state()) {
+        return Ok(());
+    }
+    let mut changed = admin.read().watch();
+    let listing = || admin.read().state().data().listing(&channel, &name);
+    let known_at = listing().map(|listing| listing.known_at());
+    admin.propose(&Command::Read { channel: channel.clone(), listing: name.clone() }).await?;
+    let read = async {
+        while listing().is_some_and(|listing| Some(listing.known_at()) == known_at) {
+            changed.changed().await.ok()?;
+        }
+        Some(())
+    };
+    tokio::time::timeout(READ_WITHIN, read).await.ok().flatten().ok_or_else(|| {
+        Problem::unavailable(format!(
+            "{channel} could not be read, so nothing was booked: `stockraft channel status {channel}` says why. Try \
+             again later, or count the stock"
+        ))
+    })
+}
+
+async fn decide(
+    admin: &AdminApi,
+    headers: &HeaderMap,
+    id: String,
+    accept: bool,
+) -> Result<Json<Decided>, Problem> {
+    let change = RequestedChange::Decide { drift: number(&id)?, accept };
+    let status = if accept { "accepted" } else { "rejected" };
+    admin.change_once(headers, &[b"drift", id.as_bytes(), status.as_bytes()], change).await?;
+    Ok(Json(Decided { id, status: status.into() }))
+}
+
+/// Accepts a drift: the channel was right, and the ledger's stock at its location is adjusted by the drift's units.
+///
+/// The listing is read again first. If it shows yet another difference, nothing is booked. The stock of an ERP is polled
+/// again, and the ledger takes the quantity that it has then.
+#[utoipa::path(post, path = "/v1/drifts/{id}/accept", operation_id = "accept_drift",
+    tag = "channels", params(("id" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = Decided), (status = 404, body = Problem),
+        (status = 422, description = "it was decided on, or has changed since", body = Problem),
+        (status = 503, description = "the channel cannot be read now", body = Problem)))]
+pub(crate) async fn accept(
+    State(admin): State<AdminApi>,
+    Path(id): Path<String>,
+    headers: HeaderMap,
+) -> Result<Json<Decided>, Problem> {
+    let number = number(&id)?;
+    admin.barrier().await?;
+    let place = {
+        let replica = admin.read();
+        let mut drifts = replica.state().data().drifts.known().entries().iter();
+        drifts.find(|(_, drift)| drift.number == number).map(|(place, _)| place.clone())
+    };
+    let Some((key, sku)) = place else { return decide(&admin, &headers, id, true).await };
+    if let Some(location) = key.location() {
+        let decided = decide(&admin, &headers, id, true).await?;
+        return erp::taken(&admin, key.channel(), &sku, location).await.map(|()| decided);
+    }
+    read_again(&admin, &key, &sku).await?;
+    decide(&admin, &headers, id, true).await
+}
+
+/// Rejects a drift: the ledger is right, and nothing is moved.
+#[utoipa::path(post, path = "/v1/drifts/{id}/reject", operation_id = "reject_drift",
+    tag = "channels", params(("id" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = Decided), (status = 404, body = Problem),
+        (status = 422, description = "it was decided on, or has changed since", body = Problem)))]
+pub(crate) async fn reject(
+    State(admin): State<AdminApi>,
+    Path(id): Path<String>,
+    headers: HeaderMap,
+) -> Result<Json<Decided>, Problem> {
+    decide(&admin, &headers, id, false).await
+}

@@ -1,0 +1,180 @@
+//! `/v1/channels/{channel}/…`: the stock of an ERP beside the ledger's.
+
+use std::time::Duration;
+
+use axum::extract::State;
+use state::channel::Channel;
+use state::erp::{Comparison, DifferenceCause};
+use state::ledger::Level;
+use state::order::OrderSet;
+use state::{Command, Data};
+
+use super::pushes;
+use crate::http::extract::{Json, Path, Query};
+use crate::http::view;
+use crate::{AdminApi, Problem};
+use base::clock::rfc3339;
+use model::channels::{ChannelDetails, ErpDetails, StockDifference};
+use model::page::{ListPage, Paging};
+
+/// SKUs that one page examines.
+const SCANNED_MAX: usize = 50_000;
+/// Deliveries that the status counts.
+const COUNTED_MAX: usize = 10_000;
+/// How long two polls may take after a drift was accepted.
+const TAKEN_WITHIN: Duration = Duration::from_secs(25);
+
+/// The work of a channel, if it is an ERP.
+pub(crate) fn details(state: &state::State, channel: &Channel) -> Option<ErpDetails> {
+    let count = |set| state.order_index().ranks(set, None).take(COUNTED_MAX).count();
+    let count = |set| if channel.erp.delivers { count(set) } else { 0 };
+    channel.definition.shows_on_hand().then(|| ErpDetails {
+        deliveries: channel.erp.delivers,
+        deliveries_due: count(OrderSet::Undelivered),
+        deliveries_waiting: count(OrderSet::DeliveryWaits),
+        opening: channel.erp.opening.is_some(),
+    })
+}
+
+/// The hint while deliveries wait for a person.
+pub(crate) fn waiting(state: &state::State, channel: &Channel) -> Option<String> {
+    let count = details(state, channel)?.deliveries_waiting;
+    let (_, first) = state.orders_in(OrderSet::DeliveryWaits).next().filter(|_| count > 0)?;
+    let first = first.get().delivery?;
+    Some(format!(
+        "deliveries that wait for a person: {count}. `stockraft order list --waiting` has all. {}: {}",
+        first.name, first.waits?
+    ))
+}
+
+/// The likely cause of the difference between a level and an ERP, with its cure.
+pub(crate) fn cause(level: &Level, compared: &Comparison) -> String {
+    let channel = &compared.channel;
+    match level.difference_cause() {
+        DifferenceCause::Uncounted => format!(
+            "the ledger never counted it: `stockraft channel count {channel}` takes the ERP's quantities"
+        ),
+        DifferenceCause::OnlyInLedger(units) => format!(
+            "the ERP lacks movements of other channels or of the ledger, {units:+} in all: book them there, or count there"
+        ),
+        DifferenceCause::Unknown if compared.units > 0 => {
+            "a shop has shipped an order whose delivery is still open in the ERP: validate it there. If none is open, \
+             the opening counts differed: count there"
+                .into()
+        }
+        DifferenceCause::Unknown => {
+            "a shop has restocked a return that the ERP lacks, a marked copy has no known original, a move is a dead \
+             letter, or the opening counts differed: book it, or count in the ERP"
+                .into()
+        }
+    }
+}
+
+/// Refuses a channel that is no ERP.
+fn check(admin: &AdminApi, name: &str) -> Result<(), Problem> {
+    let replica = admin.read();
+    match replica.state().data().channels.get(name) {
+        None => Err(admin.no_channel(name)),
+        Some(known) if known.definition.shows_on_hand() && known.definition.fetches => Ok(()),
+        Some(_) => Err(Problem::unprocessable("no_erp", format!("{name:?} is no ERP with an API"))),
+    }
+}
+
+/// The stock on hand that differs between an ERP and the ledger, as of the last poll.
+///
+/// A difference may be a movement that is still to be reported. One that lasts for 3 minutes is a drift. A page examines
+/// a bounded number of SKUs, so it may be short or empty and still have a `next`.
+#[utoipa::path(get, path = "/v1/channels/{channel}/differences", operation_id = "list_differences",
+    tag = "channels", params(("channel" = String, Path), Paging),
+    responses((status = 200, body = ListPage<StockDifference>), (status = 404, body = Problem),
+        (status = 422, description = "it is no ERP", body = Problem)))]
+pub(crate) async fn differences(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<ListPage<StockDifference>>, Problem> {
+    check(&admin, &name)?;
+    let after = paging.cursor.as_deref().map(str::parse::<u64>).transpose();
+    let (after, limit) = (after.map_err(|_| view::no_cursor())?, paging.limit());
+    let page = admin.look(move |frozen, _| {
+        let mut items = Vec::new();
+        for (examined, (rank, sku, stock)) in (1..).zip(frozen.data.stock.ranked(after)) {
+            let levels = stock.levels.iter();
+            items.extend(levels.filter_map(|(at, level)| difference(&name, sku, &at, &level)));
+            if items.len() >= limit || examined == SCANNED_MAX {
+                return Ok(ListPage { items, next: Some(rank.to_string()) });
+            }
+        }
+        Ok(ListPage { items, next: None })
+    });
+    page.await.map(Json)
+}
+
+fn difference(channel: &str, sku: &str, location: &str, level: &Level) -> Option<StockDifference> {
+    let compared = level.compared_with(channel)?;
+    let status = match compared {
+        Comparison { counted: Some(_), .. } => "counting",
+        Comparison { on_hand, .. } if *on_hand == level.on_hand => return None,
+        Comparison { is_disputed: false, units, .. } if *units != 0 => "overruled",
+        _ => "undecided",
+    };
+    Some(StockDifference {
+        sku: sku.into(),
+        location: location.into(),
+        ledger: level.on_hand,
+        erp: compared.on_hand,
+        since: rfc3339(compared.since),
+        status: status.into(),
+        cause: cause(level, compared),
+    })
+}
+
+/// Takes the quantities of an ERP as the opening count.
+///
+/// Each SKU that the ledger knows and never counted gets the ERP's quantity, at each of its locations, within the next
+/// polls. Stock that was counted stays as it is. `erp.opening` of the channel and its differences show the progress.
+#[utoipa::path(post, path = "/v1/channels/{channel}/count", operation_id = "take_opening_count",
+    tag = "channels", params(("channel" = String, Path)),
+    responses((status = 200, body = ChannelDetails), (status = 404, body = Problem),
+        (status = 422, description = "it is no ERP, or is not polled", body = Problem)))]
+pub(crate) async fn count(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+) -> Result<Json<ChannelDetails>, Problem> {
+    check(&admin, &name)?;
+    if admin.config.channel(&name).is_some_and(|known| !known.meaning.odoo.polled) {
+        return Err(Problem::unprocessable(
+            "not_polled",
+            "only polls read its quantities: set poll.every",
+        ));
+    }
+    admin.change(&Command::TakeOpening { channel: name.clone() }).await?;
+    pushes::shown(&admin, &name)
+}
+
+/// Waits until the ledger has taken the quantity of an ERP.
+pub(crate) async fn taken(
+    admin: &AdminApi,
+    channel: &str,
+    sku: &str,
+    location: &str,
+) -> Result<(), Problem> {
+    let waits = |data: &Data| {
+        let level = data.level(sku, location);
+        let compared = level.as_ref().and_then(|level| level.compared_with(channel));
+        compared.is_some_and(|compared| compared.counted.is_some())
+    };
+    let mut changed = admin.read().watch();
+    let taken = async {
+        while waits(admin.read().state().data()) {
+            changed.changed().await.ok()?;
+        }
+        Some(())
+    };
+    tokio::time::timeout(TAKEN_WITHIN, taken).await.ok().flatten().ok_or_else(|| {
+        Problem::unavailable(format!(
+            "the drift is accepted, and the ledger takes the quantity of {channel} once that is read again: \
+             `stockraft channel compare {channel}` shows when"
+        ))
+    })
+}

@@ -1,0 +1,94 @@
+//! `/v1/listings`: the SKUs that the channels' own ids stand for.
+
+use std::collections::BTreeMap;
+
+use axum::extract::State;
+use axum::http::HeaderMap;
+use state::Id;
+use state::command::RequestedChange;
+use state::limits::LISTING_ROWS_MAX;
+use state::links::names::NameSource;
+
+use crate::http::extract::{Json, Query, RequestBody};
+use crate::http::view::first;
+use crate::stock::skus::{check, spec};
+use crate::{AdminApi, Problem};
+use base::clock::rfc3339;
+use model::mapping::{ListedName, ListingRow, Listings, ListingsQuery, SavedListings};
+use model::page::ListPage;
+use node::replica::Frozen;
+
+/// The SKUs that the channels' own ids stand for, by channel and id.
+#[utoipa::path(get, path = "/v1/listings", operation_id = "list_listings",
+    tag = "mapping", params(ListingsQuery), responses((status = 200, body = ListPage<ListedName>)))]
+pub(crate) async fn list(
+    State(admin): State<AdminApi>,
+    Query(wanted): Query<ListingsQuery>,
+) -> Result<Json<ListPage<ListedName>>, Problem> {
+    let ListingsQuery { channel, limit, cursor } = wanted;
+    let after = cursor.map(|cursor| {
+        let place = cursor.split_once('/').map(|(channel, id)| (channel.into(), id.into()));
+        place.ok_or_else(|| Problem::bad_request("cursor: send `next` of the page before"))
+    });
+    let after: Option<(Id, Id)> = after.transpose()?;
+    let limit = model::page::page_size(limit);
+    let read = move |frozen: &Frozen, _: &_| {
+        let names = frozen.data.names.names();
+        let of_channel =
+            |place: &(Id, Id)| channel.as_ref().is_none_or(|channel| place.0 == *channel);
+        let places = names.ids().filter(of_channel);
+        let (places, more) = first(places, after, limit);
+        let next = places.last().filter(|_| more).map(|(channel, id)| format!("{channel}/{id}"));
+        let item = |place: (Id, Id)| {
+            let name = names.get(&place.0, &place.1)?;
+            let (source, learned) = match name.source {
+                NameSource::Set => ("set", None),
+                NameSource::Linked => ("linked", None),
+                NameSource::Learned(at) => ("learned", Some(rfc3339(at))),
+            };
+            let (channel, id, sku) =
+                (place.0.to_string(), place.1.to_string(), name.sku.to_string());
+            Some(ListedName { channel, id, sku, source: source.into(), learned })
+        };
+        Ok(ListPage { items: places.into_iter().filter_map(item).collect(), next })
+    };
+    admin.look(read).await.map(Json)
+}
+
+/// Adds or changes listings, all or none. Listings that are not named stay.
+///
+/// Several ids of one SKU on one channel are several listings there. A single one with another id replaces the first.
+/// Order lines that waited for one of the listings are applied.
+#[utoipa::path(post, path = "/v1/listings", operation_id = "post_listings", tag = "mapping",
+    params(("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    request_body = Listings,
+    responses((status = 200, body = SavedListings), (status = 422, body = Problem)))]
+pub(crate) async fn post(
+    State(admin): State<AdminApi>,
+    headers: HeaderMap,
+    body: RequestBody,
+) -> Result<Json<SavedListings>, Problem> {
+    let mut asked: Listings = body.json()?;
+    if asked.listings.len() > LISTING_ROWS_MAX {
+        let why = format!("listings: {LISTING_ROWS_MAX} at the most in one request");
+        return Err(Problem::unprocessable("too_many", why));
+    }
+    for (n, row) in asked.listings.iter_mut().enumerate() {
+        row.sku = admin.sku(&row.sku);
+        check(&row.sku, [&row.listed])
+            .map_err(|why| Problem::unprocessable("too_long", format!("listings[{n}]: {why}")))?;
+    }
+    let taken = SavedListings { listings: asked.listings.len() };
+    let kinds: BTreeMap<String, String> = {
+        let replica = admin.read();
+        let channels = &replica.state().data().channels;
+        channels.iter().map(|(name, known)| (name.clone(), known.definition.kind.clone())).collect()
+    };
+    let rows = asked.listings.into_iter().map(|ListingRow { sku, channel, listed }| {
+        let kind = kinds.get(&channel).map_or("", String::as_str);
+        (sku, channel, spec(&listed, kind))
+    });
+    let change = RequestedChange::List(rows.collect());
+    admin.change_once(&headers, &[b"listings", &body.0], change).await?;
+    Ok(Json(taken))
+}

@@ -1,0 +1,141 @@
+//! `/v1/channels/{channel}/…`: adds a channel of the config file, changes its settings, and closes it.
+
+use axum::extract::State;
+use sheets::Reading;
+use sheets::time::Times;
+use state::Command;
+
+use super::pushes::{redefine, shown};
+use crate::http::extract::{Json, Path, RequestBody};
+use crate::stock::locations;
+use crate::{AdminApi, Problem, channels};
+use config::CallLimits;
+use model::channels::ChannelDetails;
+use model::manage::{ChannelEdit, CloseRequest, MissingChannels};
+use node::leader::chores::{missing_channel_hint, missing_channels};
+
+impl AdminApi {
+    /// The error for a channel that the cluster lacks. It names the cure if this node's config file has the channel.
+    pub(crate) fn no_channel(&self, name: &str) -> Problem {
+        let in_file = self.config.channel(name).filter(|channel| !channel.is_connected);
+        let cure = in_file.map(|_| format!(": {}", missing_channel_hint(name))).unwrap_or_default();
+        Problem::missing(format!("there is no channel {name:?}{cure}"))
+    }
+
+    /// Refuses a channel that the cluster lacks.
+    pub(crate) fn check_channel(&self, name: &str) -> Result<(), Problem> {
+        let is_known = self.read().state().data().channels.contains_key(name);
+        if is_known { Ok(()) } else { Err(self.no_channel(name)) }
+    }
+}
+
+/// The channels of this node's config file that the cluster lacks.
+#[utoipa::path(get, path = "/v1/config/channels", operation_id = "list_missing_channels", tag = "channels",
+    responses((status = 200, body = MissingChannels)))]
+pub(crate) async fn missing(State(admin): State<AdminApi>) -> Json<MissingChannels> {
+    Json(MissingChannels { missing: missing_channels(&admin.config, admin.read().state().data()) })
+}
+
+/// Adds a channel as this node's config file defines it.
+///
+/// A channel that the cluster has keeps its definition. If it is being removed, it stays after all.
+#[utoipa::path(post, path = "/v1/channels/{channel}/add", operation_id = "add_channel",
+    tag = "channels", params(("channel" = String, Path)),
+    responses((status = 200, body = ChannelDetails), (status = 404, body = Problem), (status = 422, body = Problem)))]
+pub(crate) async fn add(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+) -> Result<Json<ChannelDetails>, Problem> {
+    admin.barrier().await?;
+    let known =
+        admin.read().state().data().channels.get(&name).map(|known| known.definition.clone());
+    let definition = known.or_else(|| admin.config.definitions().remove(&name)).ok_or_else(|| {
+        Problem::missing(format!(
+            "this node's config file has no channel {name:?}: write it there and have the node reload the file (SIGHUP), \
+             or use `stockraft channel connect`"
+        ))
+    })?;
+    admin.change(&Command::PutChannel { name: name.clone(), definition }).await?;
+    shown(&admin, &name)
+}
+
+/// Changes the named settings of a channel. The others stay as they are.
+#[utoipa::path(post, path = "/v1/channels/{channel}/settings", operation_id = "edit_channel",
+    tag = "channels", params(("channel" = String, Path)), request_body = ChannelEdit,
+    responses((status = 200, body = ChannelDetails), (status = 404, body = Problem), (status = 409, body = Problem),
+        (status = 422, body = Problem)))]
+pub(crate) async fn edit(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    Json(edit): Json<ChannelEdit>,
+) -> Result<Json<ChannelDetails>, Problem> {
+    admin.check_channel(&name)?;
+    let wrong = |why: String| Problem::unprocessable("definition", why);
+    let rate = edit.per_second.map(|per_second| {
+        let milli = CallLimits { per_second, ..CallLimits::default() }.milli();
+        milli.ok_or_else(|| wrong("rate: between 0.001 and 1000000 calls a second".into()))
+    });
+    let rate = rate.transpose()?;
+    channels::check_limits(edit.burst, edit.dedup_window_ms).map_err(wrong)?;
+    let members = admin.raft.status().members;
+    if let Some(home) = edit.home.filter(|home| members.iter().all(|of| of.member.id != *home)) {
+        return Err(wrong(format!(
+            "home: node {home} is no member: see `stockraft cluster status`"
+        )));
+    }
+    if edit.fetches == Some(true)
+        && admin.config.channel(&name).is_none_or(|channel| channel.api.is_none())
+    {
+        return Err(wrong("fetches: the config file of this node names no api for it".into()));
+    }
+    locations::check_sum(&admin, edit.sells_from.as_deref().unwrap_or_default()).await?;
+    redefine(&admin, &name, |known| {
+        if let Some(sum) = &edit.sells_from {
+            known.sells_from.clone_from(sum);
+        }
+        known.rate_milli = rate.unwrap_or(known.rate_milli);
+        known.burst = edit.burst.unwrap_or(known.burst);
+        known.per_day = edit.per_day.unwrap_or(known.per_day);
+        known.home = edit.home.or_else(|| known.home.filter(|_| !edit.no_home));
+        known.dedup_window_ms = edit.dedup_window_ms.unwrap_or(known.dedup_window_ms);
+        known.fetches = edit.fetches.unwrap_or(known.fetches);
+    })
+    .await?;
+    shown(&admin, &name)
+}
+
+/// Closes a channel: its listings go to 0, and the other channels get its share.
+///
+/// Its orders still count, and its links stay. A second request replaces the end.
+#[utoipa::path(post, path = "/v1/channels/{channel}/close", operation_id = "close_channel",
+    tag = "channels", params(("channel" = String, Path)), request_body = Option<CloseRequest>,
+    responses((status = 200, body = ChannelDetails), (status = 404, body = Problem),
+        (status = 422, description = "Nothing is sent to it, it is an ERP, or the time is wrong", body = Problem)))]
+pub(crate) async fn close(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    body: RequestBody,
+) -> Result<Json<ChannelDetails>, Problem> {
+    admin.check_channel(&name)?;
+    let CloseRequest { until, time_zone } = body.json_or_default()?;
+    let read = |text: String| {
+        Times::new(time_zone.as_deref()).read("until", &text, &mut Reading::default())
+    };
+    let until =
+        until.map(read).transpose().map_err(|why| Problem::unprocessable("invalid", why))?;
+    admin.change(&Command::CloseChannel { channel: name.clone(), until }).await?;
+    shown(&admin, &name)
+}
+
+/// Opens a closed channel: its listings get their quantities again.
+#[utoipa::path(post, path = "/v1/channels/{channel}/open", operation_id = "open_channel",
+    tag = "channels", params(("channel" = String, Path)),
+    responses((status = 200, body = ChannelDetails), (status = 404, body = Problem)))]
+pub(crate) async fn open(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+) -> Result<Json<ChannelDetails>, Problem> {
+    admin.check_channel(&name)?;
+    admin.change(&Command::OpenChannel { channel: name.clone() }).await?;
+    shown(&admin, &name)
+}

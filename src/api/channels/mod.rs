@@ -1,0 +1,396 @@
+//! `/v1/channels`.
+
+pub(crate) mod allocation;
+pub(crate) mod catalogue;
+pub(crate) mod connect;
+pub(crate) mod drifts;
+pub(crate) mod erp;
+pub(crate) mod explain;
+pub(crate) mod listings;
+pub(crate) mod manage;
+pub(crate) mod places;
+pub(crate) mod pushes;
+
+use std::collections::BTreeMap;
+
+use axum::extract::State;
+use state::channel::closing::Closure;
+use state::channel::{Channel, Definition};
+use state::limits::{DAY_MS, DEDUP_WINDOW_MAX_MS, MINUTE_MS, NAME_LEN_MAX};
+use state::{Command, Data};
+
+use super::{AdminApi, Problem};
+use crate::http::extract::{Json, Path, Query, RequestBody};
+use crate::stock::locations;
+use base::clock::rfc3339;
+use config::{CHANNEL_NAME_RULE, ChannelKind, is_channel_name};
+use model::channels::{CallRate, ChannelDetails, Defined, PauseReason, Polls, Windows};
+use model::manage::ClosureDetails;
+use model::page::{ListPage, Paging};
+use node::metrics::WrongQuantityTimes;
+use node::replica::Replica;
+
+/// Most settings of one channel.
+const SETTINGS_MAX: usize = 16;
+
+/// The hint for an ERP that gets pushes.
+const PUSHED_MASTER: &str = "pushing changes the books of an ERP: what the ledger has on hand is booked there as inventory \
+    adjustments, such as shipments and receipts that the ERP does not know of";
+/// The hint for an ERP that gets no pushes.
+const UNPUSHED_MASTER: &str = "an ERP is the master of its stock: it is only listened to, and its stock is compared \
+    with the ledger's, until `stockraft channel pushes` switches pushes on";
+/// The hint for an ERP that gets deliveries.
+const DELIVERING_MASTER: &str = "the orders of the other channels become deliveries there, and its stock is compared with \
+    the ledger's";
+
+/// The hint for a `generic` channel without an adapter.
+const NO_ADAPTER: &str = "a generic channel has no API without an adapter: name its URL as api.base_url in the config file of each \
+    node, and have the nodes reload it (SIGHUP)";
+/// The hint for an adapter that was added later and is not used yet.
+const UNUSED_ADAPTER: &str = "the config file names an adapter, and it is not asked: run `stockraft channel set CHANNEL \
+    --fetches on` and `stockraft channel pushes CHANNEL on`";
+
+/// The fields that a definition must have.
+const NEEDED: [&str; 6] = ["kind", "location", "pushes", "dedup_window_ms", "rate_milli", "burst"];
+
+/// Parses a definition, and names all missing fields at once.
+fn read_definition(body: &RequestBody) -> Result<Defined, Problem> {
+    let sent: BTreeMap<String, serde_json::Value> = body.json()?;
+    let missing: Vec<&str> =
+        NEEDED.into_iter().filter(|member| !sent.contains_key(*member)).collect();
+    if missing.is_empty() {
+        return body.json_of_answer::<_, ChannelDetails>();
+    }
+    let why = format!(
+        "missing: {}. A definition is replaced as a whole: GET the channel, and send back the answer with what you change. \
+         `stockraft channel set` changes single settings",
+        missing.join(", ")
+    );
+    Err(Problem::unprocessable("invalid_body", why))
+}
+
+/// Checks the same rules as for a config file. `has_adapter` says whether this node's config names an API for the
+/// channel.
+fn check(defined: &Defined, has_adapter: bool) -> Result<(), String> {
+    let kind = ChannelKind::parse(&defined.kind)?;
+    if !(1..=NAME_LEN_MAX).contains(&defined.location.len()) {
+        return Err(format!("location: between 1 and {NAME_LEN_MAX} bytes"));
+    }
+    let needs_adapter = kind == ChannelKind::Generic && !has_adapter;
+    for (name, wanted) in [("pushes", defined.pushes), ("fetches", defined.fetches)] {
+        if wanted && needs_adapter {
+            return Err(format!("{name}: {NO_ADAPTER}"));
+        }
+    }
+    if defined.rate_milli == 0 {
+        return Err("rate_milli: 1 or more".into());
+    }
+    check_limits(Some(defined.burst), Some(defined.dedup_window_ms))?;
+    let long = |text: &String| text.len() > NAME_LEN_MAX;
+    if defined.settings.len() > SETTINGS_MAX
+        || defined.settings.iter().any(|(name, value)| long(name) || long(value))
+    {
+        return Err(format!(
+            "settings: at most {SETTINGS_MAX}, of {NAME_LEN_MAX} bytes at the most"
+        ));
+    }
+    Ok(())
+}
+
+pub(super) fn check_limits(burst: Option<u64>, dedup_window_ms: Option<u64>) -> Result<(), String> {
+    if burst == Some(0) {
+        return Err("burst: 1 or more".into());
+    }
+    if dedup_window_ms.is_some_and(|window| !(MINUTE_MS..=DEDUP_WINDOW_MAX_MS).contains(&window)) {
+        return Err("dedup_window_ms: between a minute and 90 days".into());
+    }
+    Ok(())
+}
+
+fn to_api(d: Definition) -> Defined {
+    let Definition {
+        kind,
+        location,
+        home,
+        pushes,
+        fetches,
+        dedup_window_ms,
+        rate_milli,
+        burst,
+        per_day,
+        compares,
+        shadow,
+        settings,
+        sells_from,
+    } = d;
+    Defined {
+        sells_from: Some(sells_from),
+        kind,
+        location,
+        home,
+        pushes,
+        fetches,
+        dedup_window_ms,
+        rate_milli,
+        burst,
+        per_day,
+        compares,
+        shadow,
+        settings,
+    }
+}
+
+fn to_state(d: Defined) -> Definition {
+    let compares = ChannelKind::named(&d.kind).is_some_and(|kind| kind.compares(d.pushes));
+    let Defined {
+        kind,
+        location,
+        home,
+        pushes,
+        fetches,
+        dedup_window_ms,
+        rate_milli,
+        burst,
+        per_day,
+        compares: _,
+        shadow,
+        settings,
+        sells_from,
+    } = d;
+    Definition {
+        sells_from: sells_from.unwrap_or_default(),
+        kind,
+        location,
+        home,
+        pushes,
+        fetches,
+        dedup_window_ms,
+        rate_milli,
+        burst,
+        per_day,
+        compares,
+        shadow,
+        settings,
+    }
+}
+
+pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<ChannelDetails> {
+    let channel = replica.state().data().channels.get(name)?;
+    let window = windows(&admin.measures.window(name));
+    let classes = admin.measures.windows(name).into_iter();
+    let state = replica.state();
+    let now = state.data().now;
+    let paused = channel.paused.as_ref().filter(|_| channel.is_paused(now));
+    let next = state.due().of(name).next().map(|(deadline, _)| deadline);
+    Some(ChannelDetails {
+        name: name.into(),
+        definition: to_api(channel.definition.clone()),
+        places: places::of(&channel.places.known),
+        places_sell_from: channel.places.sums.clone(),
+        owner: channel.owner.map(|owner| owner.node),
+        backlog: state.due().count(name),
+        in_flight: state.flights().count(name),
+        urgent: state.urgent().count(name),
+        next_deadline: next.map(rfc3339),
+        failing: state.failures().count(name),
+        uncounted: state.counts(name).uncounted,
+        missing: state.counts(name).missing,
+        held: state.counts(name).held,
+        paused: paused.map(|paused| PauseReason {
+            since: rfc3339(paused.since),
+            until: paused.until.map(rfc3339),
+            why: paused.why.clone(),
+        }),
+        closed: channel
+            .closed
+            .map(|of| ClosureDetails { since: rfc3339(of.since), until: of.until.map(rfc3339) }),
+        last_push: channel.pushed.map(rfc3339),
+        rate: call_rate(&channel.definition, admin.measures.allowed(name)),
+        calls_today: channel.spent(now),
+        breaker: admin.measures.breaker_of(name).map(|breaker| breaker.name().into()),
+        pushed: window.count,
+        window,
+        lag_ms: channel.lag.map(|lag| lag.p99_ms),
+        listings_left: channel.leaving.map(|_| state.counts(name).listed),
+        classes: classes.map(|(class, window)| (class.into(), windows(&window))).collect(),
+        polls: admin.measures.poll_pace_of(name).map(|pace| Polls {
+            every_ms: u64::try_from(pace.every.as_millis()).unwrap_or(u64::MAX),
+            reason: pace.reason.into(),
+            webhook_delay_ms: pace.webhooks.delay_ms,
+            unreadable_webhooks: pace.webhooks.unreadable,
+        }),
+        erp: erp::details(state, channel),
+        catalogue: Some(crate::channels::catalogue::details(state, name)),
+        notes: meaning(channel)
+            .or_else(|| {
+                admin.config.channel(name).and_then(|known| unused(known, &channel.definition))
+            })
+            .into_iter()
+            .chain(channel.places.unknown.iter().map(|place| unplaced(name, place)))
+            .chain(warnings(state.data(), name, channel))
+            .chain(locations::left_orders(state, name, channel))
+            .chain(closure_notes(state, name, channel))
+            .chain(erp::waiting(state, channel))
+            .chain(crate::channels::connect::notes(admin, state.data(), name))
+            .chain(admin.measures.notes.of(name))
+            .collect(),
+    })
+}
+
+/// Reasons in the state why the channel may show wrong quantities, each with its cure.
+fn warnings(data: &Data, name: &str, channel: &Channel) -> impl Iterator<Item = String> {
+    let writer = channel.second_writer.seen_at.filter(|at| data.now < at + DAY_MS).map(|at| {
+        format!(
+            "another program writes quantities there, last at {}: no order explains them. Other channels are not lowered \
+             for that, and the ledger's quantities are set again. Switch off the stock sync of other apps and imports \
+             there; `stockraft drift list` has their numbers",
+            rfc3339(at)
+        )
+    });
+    let shadow = (channel.definition.pushes && channel.definition.shadow).then(|| {
+        format!("it is in shadow mode, and nothing is sent to it: `stockraft channel live {name}` ends that")
+    });
+    [writer, shadow, awaited(data)].into_iter().flatten()
+}
+
+/// A closure in words, with its end.
+pub(super) fn closed_until(name: &str, closure: Closure) -> String {
+    let end = closure.until.map_or_else(|| format!("`stockraft channel open {name}`"), rfc3339);
+    format!("closed until {end}")
+}
+
+/// The hints for a closed channel: its end, and why it may still sell.
+fn closure_notes(state: &state::State, name: &str, channel: &Channel) -> Vec<String> {
+    let Some(closure) = channel.closed else { return Vec::new() };
+    let (unlinked, failing) = (state.catalogue_counts(name).unlinked, state.failures().count(name));
+    let notes = [
+        Some(format!("it is {}: its listings go to 0, and its orders still count", closed_until(name, closure))),
+        channel.is_paused(state.data().now).then(|| {
+            format!("it is paused, so it goes on selling what it shows: `stockraft channel resume {name}` ends that")
+        }),
+        (!channel.definition.is_told()).then(|| "nothing is sent to it, so it goes on selling what it shows".into()),
+        (unlinked > 0).then(|| {
+            format!("listings without a link go on selling: see the {unlinked} in `stockraft channel listings {name} --unlinked`")
+        }),
+        (failing > 0).then(|| format!("listings whose pushes it refuses go on selling: see the {failing} in `stockraft channel status {name}`")),
+    ];
+    notes.into_iter().flatten().collect()
+}
+
+/// The hint while a restore waits for orders.
+pub(super) fn awaited(data: &Data) -> Option<String> {
+    let restored = data.awaits_orders()?;
+    let channels: Vec<&str> = restored.awaited.iter().map(String::as_str).collect();
+    Some(format!(
+        "a backup was restored: nothing is raised until the orders since are polled from {}, or until {}",
+        channels.join(", "),
+        rfc3339(restored.waits_until())
+    ))
+}
+
+/// The hint for orders at a place that has no location.
+fn unplaced(channel: &str, place: &str) -> String {
+    format!(
+        "orders name the place {place:?}, which has no location or is closed: they are booked at the channel's own. Say \
+         where it is: stockraft channel place {channel} {place} LOCATION"
+    )
+}
+
+/// The hint about a definition whose effect is not obvious.
+fn meaning(Channel { definition, erp, .. }: &Channel) -> Option<String> {
+    let unpushed = if erp.delivers { DELIVERING_MASTER } else { UNPUSHED_MASTER };
+    let advice = if definition.pushes { PUSHED_MASTER } else { unpushed };
+    ChannelKind::named(&definition.kind)?.is_master().then(|| advice.into())
+}
+
+/// The hint for an adapter that was named after the cluster learned of the channel.
+fn unused(known: &config::ChannelConfig, definition: &Definition) -> Option<String> {
+    let is_unused = known.kind == ChannelKind::Generic
+        && known.api.is_some()
+        && !definition.fetches
+        && !definition.pushes;
+    is_unused.then(|| UNUSED_ADAPTER.into())
+}
+
+/// Fractions of available calls are rounded down to thousandths.
+fn call_rate(definition: &Definition, available: Option<f64>) -> CallRate {
+    CallRate {
+        per_second: exact(definition.rate_milli) / 1_000.0,
+        burst: definition.burst,
+        available: available.map(|calls| (calls * 1_000.0).floor() / 1_000.0),
+    }
+}
+
+/// A count as a float. It is exact for all numbers shown here.
+fn exact(n: u64) -> f64 {
+    u32::try_from(n).map_or(f64::from(u32::MAX), f64::from)
+}
+
+fn windows(window: &WrongQuantityTimes) -> Windows {
+    let count = window.histogram.len();
+    Windows {
+        count,
+        p50_ms: window.histogram.value_at_quantile(0.5),
+        p99_ms: window.histogram.value_at_quantile(0.99),
+        max_ms: window.histogram.max(),
+        in_time: (count > 0).then(|| exact(window.in_time) / exact(count)),
+    }
+}
+
+/// All channels, by name.
+#[utoipa::path(get, path = "/v1/channels", operation_id = "list_channels",
+    tag = "channels", params(Paging), responses((status = 200, body = ListPage<ChannelDetails>)))]
+pub(super) async fn list(
+    State(admin): State<AdminApi>,
+    Query(paging): Query<Paging>,
+) -> Json<ListPage<ChannelDetails>> {
+    let (limit, after) = (paging.limit(), paging.cursor.unwrap_or_default());
+    let replica = admin.read();
+    let names = replica.state().data().channels.keys();
+    let mut names = names.filter(|name| **name > after).peekable();
+    let items: Vec<ChannelDetails> =
+        names.by_ref().take(limit).filter_map(|name| view(&admin, &replica, name)).collect();
+    let next = names.peek().and_then(|_| items.last()).map(|last| last.name.clone());
+    Json(ListPage { items, next })
+}
+
+/// One channel.
+#[utoipa::path(get, path = "/v1/channels/{channel}", operation_id = "get_channel",
+    tag = "channels",     params(("channel" = String, Path)),
+    responses((status = 200, body = ChannelDetails), (status = 404, body = Problem)))]
+pub(super) async fn get(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+) -> Result<Json<ChannelDetails>, Problem> {
+    let channel = view(&admin, &admin.read(), &name);
+    channel.map(Json).ok_or_else(|| admin.no_channel(&name))
+}
+
+/// Adds or changes a channel. Its secrets stay in the nodes' own config files.
+///
+/// You can send back the answer of a `GET`: its fields that are no part of the definition are ignored.
+#[utoipa::path(put, path = "/v1/channels/{channel}", operation_id = "put_channel",
+    tag = "channels",     params(("channel" = String, Path)), request_body = Defined,
+    responses((status = 200, body = Defined), (status = 422, body = Problem)))]
+pub(super) async fn put(
+    State(admin): State<AdminApi>,
+    Path(name): Path<String>,
+    body: RequestBody,
+) -> Result<Json<Defined>, Problem> {
+    if !is_channel_name(&name) {
+        return Err(Problem::unprocessable("name", CHANNEL_NAME_RULE));
+    }
+    let mut defined = read_definition(&body)?;
+    let known =
+        admin.read().state().data().channels.get(&name).map(|of| of.definition.sells_from.clone());
+    match &defined.sells_from {
+        None => defined.sells_from = known,
+        Some(sum) => locations::check_sum(&admin, sum).await?,
+    }
+    let has_adapter = admin.config.channel(&name).is_some_and(|channel| channel.api.is_some());
+    check(&defined, has_adapter).map_err(|why| Problem::unprocessable("definition", why))?;
+    let definition = to_state(defined);
+    let command = Command::PutChannel { name, definition: definition.clone() };
+    admin.change(&command).await?;
+    Ok(Json(to_api(definition)))
+}

@@ -1,0 +1,126 @@
+//! `/v1/channels/{channel}/places`: the ledger's locations of a channel's places.
+
+use std::collections::BTreeMap;
+
+use axum::extract::State;
+use state::Command;
+use state::limits::{NAME_LEN_MAX, PLACES_MAX};
+
+use crate::http::extract::{Json, Path, Query};
+use crate::stock::locations;
+use crate::stock::skus::gid;
+use crate::{AdminApi, Problem};
+use connectors::places::ListedPlace;
+use connectors::source::ChannelSource;
+use model::channels::{ChannelPlaces, PlaceListed, PlacesQuery};
+
+/// The locations of a channel's places. On request, also the places that the channel lists.
+#[utoipa::path(get, path = "/v1/channels/{channel}/places", operation_id = "get_places",
+    tag = "channels", params(("channel" = String, Path), PlacesQuery),
+    responses((status = 200, body = ChannelPlaces), (status = 404, body = Problem),
+        (status = 409, body = Problem)))]
+pub(crate) async fn get(
+    State(admin): State<AdminApi>,
+    Path(channel): Path<String>,
+    Query(PlacesQuery { listed }): Query<PlacesQuery>,
+) -> Result<Json<ChannelPlaces>, Problem> {
+    let known = {
+        let replica = admin.read();
+        let known = replica.state().data().channels.get(&channel).cloned();
+        known.ok_or_else(|| admin.no_channel(&channel))?
+    };
+    let listed = if listed { Some(ask(&admin, &channel, &known).await?) } else { None };
+    Ok(Json(ChannelPlaces { listed, ..details(&known) }))
+}
+
+/// Asks the channel for its places, and adds the ledger's locations.
+async fn ask(
+    admin: &AdminApi,
+    name: &str,
+    known: &state::channel::Channel,
+) -> Result<Vec<PlaceListed>, Problem> {
+    let configured = admin.config.channel(name);
+    let source = configured.and_then(ChannelSource::new).ok_or_else(|| {
+        let why = "this node's config names no api for the channel, so that it cannot be asked";
+        Problem::conflict("no_api", why.into())
+    })?;
+    let places = source.places().await.map_err(|error| {
+        Problem::conflict("channel", format!("{name:?} does not list its places: {error}"))
+    })?;
+    // The config has the locations of an ERP.
+    let in_config = configured.map(|channel| &channel.meaning.odoo.locations);
+    let location = |id: &String| {
+        let named = id.parse().ok().and_then(|id: u64| in_config?.get(&id).cloned());
+        let own = known.definition.settings.get("location_id") == Some(id);
+        let own = known.sources_at(None).first().filter(|_| own).cloned();
+        let mapped = known.places.known.get(id).cloned();
+        mapped.or(named).or(own).filter(|location| !location.is_empty())
+    };
+    let view = |place: ListedPlace| {
+        let location = location(&place.id);
+        PlaceListed { id: place.id, name: place.name, active: place.is_active, location }
+    };
+    Ok(places.into_iter().map(view).collect())
+}
+
+/// Sets the ledger's locations of a channel's places.
+///
+/// An order that names a place takes units from its location. A listing whose `location_id` is a place shows the
+/// quantity at its location, or the sum of its `sells_from`. A closed place shows nothing.
+#[utoipa::path(put, path = "/v1/channels/{channel}/places", operation_id = "put_places",
+    tag = "channels", params(("channel" = String, Path)), request_body = ChannelPlaces,
+    responses((status = 200, body = ChannelPlaces), (status = 422, body = Problem)))]
+pub(crate) async fn put(
+    State(admin): State<AdminApi>,
+    Path(channel): Path<String>,
+    Json(ChannelPlaces { mut places, sells_from, .. }): Json<ChannelPlaces>,
+) -> Result<Json<ChannelPlaces>, Problem> {
+    for (place, sum) in &sells_from {
+        locations::check_sum(&admin, sum).await?;
+        places.extend(sum.first().map(|first| (place.clone(), Some(first.clone()))));
+    }
+    let is_name = |text: &String| (1..=NAME_LEN_MAX).contains(&text.len());
+    let is_good = |(place, location): (&String, &Option<String>)| {
+        is_name(place) && location.as_ref().is_none_or(is_name)
+    };
+    if places.len() > PLACES_MAX || !places.iter().all(is_good) {
+        let why = format!("places: at most {PLACES_MAX}, each name with 1 to {NAME_LEN_MAX} bytes");
+        return Err(Problem::unprocessable("too_long", why));
+    }
+    let known = || {
+        admin
+            .read()
+            .state()
+            .data()
+            .channels
+            .get(&channel)
+            .cloned()
+            .ok_or_else(|| admin.no_channel(&channel))
+    };
+    let before = known()?;
+    let (mut named, mut sums) = (BTreeMap::new(), BTreeMap::new());
+    for (place, location) in places {
+        let id = gid(&before.definition.kind, "Location", &place);
+        // A client that knows no sums sends back the first location.
+        let kept = before.places.sums.get(&id).filter(|sum| sum.first() == location.as_ref());
+        let sum = sells_from.get(&place).or(kept).filter(|sum| sum.len() > 1);
+        sums.extend(sum.map(|sum| (id.clone(), sum.clone())));
+        named.insert(id, location);
+    }
+    admin.change(&Command::PutPlaces { channel: channel.clone(), places: named, sums }).await?;
+    Ok(Json(details(&known()?)))
+}
+
+fn details(channel: &state::channel::Channel) -> ChannelPlaces {
+    ChannelPlaces {
+        places: of(&channel.places.known),
+        sells_from: channel.places.sums.clone(),
+        listed: None,
+    }
+}
+
+/// Places with their locations; null for a closed one.
+pub(crate) fn of(known: &BTreeMap<String, String>) -> BTreeMap<String, Option<String>> {
+    let location = |at: &String| Some(at.clone()).filter(|at| !at.is_empty());
+    known.iter().map(|(place, at)| (place.clone(), location(at))).collect()
+}

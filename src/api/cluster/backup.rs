@@ -1,0 +1,126 @@
+//! `/cluster/backup` and `/cluster/restore`: the whole cluster as one file, and a new cluster from it.
+
+use std::io;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::{IntoResponse, Response};
+use cluster::{RestoreError, codec};
+use config::ChannelConfig;
+use futures::StreamExt as _;
+use state::machine::restore::RestorePlan;
+
+use crate::cluster::members::DONE;
+use crate::http::extract::{Json, Query};
+use crate::stock::export;
+use crate::{AdminApi, Problem};
+use base::clock::rfc3339;
+use model::cluster::{BackupStatus, Confirmation, RestoreQuery};
+
+/// The scheduled backups of this node: the newest one, the next one, and the last failure.
+#[utoipa::path(get, path = "/cluster/backup-status", operation_id = "backup_status", tag = "cluster",
+    responses((status = 200, body = BackupStatus)))]
+pub(crate) async fn status(State(admin): State<AdminApi>) -> Json<BackupStatus> {
+    let (settings, progress) =
+        (admin.config.backup.as_ref(), admin.measures.backup.progress().clone());
+    let (failed_at, failure) = progress.failure.unzip();
+    Json(BackupStatus {
+        schedule: settings.map(|settings| settings.schedule.clone()),
+        to: settings.map(|settings| settings.to.clone()),
+        encrypted: settings.is_some_and(|settings| settings.key.is_some()),
+        made_at: progress.made_at.map(rfc3339),
+        due_at: progress.due_at.map(rfc3339),
+        failures: admin.measures.backup.failures.get(),
+        failed_at: failed_at.map(rfc3339),
+        failure,
+    })
+}
+
+/// Streams all data that this node has applied: ledger, orders, queue, channels and history.
+///
+/// The file holds names and addresses of customers if webhooks did. An incomplete answer is no backup, and a restore
+/// refuses it.
+#[utoipa::path(get, path = "/cluster/backup", operation_id = "backup", tag = "cluster",
+    responses((status = 200, content((Vec<u8> = "application/octet-stream")),
+        headers(("X-Stockraft-Index" = u64, description = "Log index of the last entry that it holds"),
+            ("X-Stockraft-Current" = bool, description = "False if the node reaches no leader, and may lack committed changes"))),
+        (status = 503, description = "Nothing was agreed on yet, or too many exports go on", body = Problem)))]
+pub(crate) async fn backup(State(admin): State<AdminApi>) -> Result<Response, Problem> {
+    let turn = export::turn()?;
+    let status = admin.raft.status();
+    let is_current =
+        status.has_majority() && status.reaches_leader() && admin.barrier().await.is_ok();
+    let backup = admin.raft.backup().await;
+    let backup = backup.map_err(|error| Problem::unavailable(error.to_string()))?;
+    let headers = [
+        (CONTENT_TYPE.as_str(), "application/octet-stream".to_string()),
+        ("x-stockraft-index", backup.index().to_string()),
+        ("x-stockraft-current", is_current.to_string()),
+    ];
+    let body = export::body(turn, move |out| backup.write(out).map_err(io::Error::other));
+    Ok((headers, body).into_response())
+}
+
+/// Creates a cluster of this node alone from a backup, and reads all channels.
+///
+/// The backup lacks everything that was sold, set or counted after it. No listing is raised until the channels have
+/// listed their orders. Channels with `shadow = true` in this node's config file begin in shadow mode. All nodes of the
+/// old cluster must be gone, with their data directories.
+#[utoipa::path(post, path = "/cluster/restore", operation_id = "restore", tag = "cluster", params(RestoreQuery),
+    request_body(content = Vec<u8>, content_type = "application/octet-stream",
+        description = "What `GET /cluster/backup` gave"),
+    responses((status = 200, body = Confirmation),
+        (status = 409, description = "This node belongs to a cluster, or another of the backup's cluster still runs",
+            body = Problem),
+        (status = 422, description = "It is no backup, or a damaged one", body = Problem),
+        (status = 503, body = Problem)))]
+pub(crate) async fn restore(
+    State(admin): State<AdminApi>,
+    Query(RestoreQuery { shadow }): Query<RestoreQuery>,
+    body: Body,
+) -> Result<Json<Confirmation>, Problem> {
+    let turn = Arc::clone(&admin.turns.founding).try_lock_owned().map_err(|_| {
+        Problem::conflict("founding", "somebody founds or restores a cluster here just now".into())
+    })?;
+    // Run to the end, even if the client disconnects.
+    let restored = tokio::spawn(async move {
+        let _turn = turn;
+        let pieces = body.into_data_stream().map(|piece| piece.map_err(io::Error::other));
+        admin.raft.restore(pieces, codec::encode(&admin.restore_plan(shadow))).await
+    });
+    restored.await.map_err(|error| Problem::internal(error.to_string()))??;
+    Ok(DONE)
+}
+
+impl AdminApi {
+    /// The plan for a restore, by this node's config file.
+    fn restore_plan(&self, shadow: bool) -> RestorePlan {
+        let named = |is_meant: fn(&ChannelConfig) -> bool| {
+            let meant = self.config.channels.iter().filter(|channel| is_meant(channel));
+            meant.map(|channel| channel.name.clone()).collect()
+        };
+        RestorePlan {
+            now: base::clock::now_ms(),
+            polled: named(|channel| channel.api.is_some() && channel.poll.every().0 > 0),
+            shadow: (!shadow).then(|| named(|channel| channel.shadow)),
+        }
+    }
+}
+
+impl From<RestoreError> for Problem {
+    fn from(error: RestoreError) -> Self {
+        let why = error.to_string();
+        match error {
+            RestoreError::AlreadyInitialised => Self::conflict(
+                "initialised",
+                format!("{why}. If a restore was cut off, it is done"),
+            ),
+            RestoreError::StillThere(_) => Self::conflict("still_there", why),
+            RestoreError::Unusable(_) => Self::unprocessable("backup", why),
+            RestoreError::Broken(_) => Self::bad_request(why),
+            RestoreError::Failed(_) => Self::unavailable(why),
+        }
+    }
+}

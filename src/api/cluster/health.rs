@@ -1,0 +1,195 @@
+//! Probes and metrics.
+
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use axum::Json;
+use axum::extract::{RawQuery, State};
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use cluster::Role;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::{AdminApi, Problem, attention};
+use config::Ack;
+use node::metrics::Scrape;
+
+/// The cure for a config file that was refused at a reload.
+pub(crate) const RELOAD_CURE: &str =
+    "Correct the file, and have the node reload it. It would not start with this one.";
+/// How long a scrape waits for the list of things that wait for a person.
+const LIST_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The time after which a sync counts as hanging. `deploy/monitoring/alerts.yml` has the same.
+const SYNC_HANGS: Duration = Duration::from_secs(30);
+
+/// The state of the process.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct ProcessHealth {
+    ok: bool,
+}
+
+/// The readiness of this node, with the reasons if it is not ready.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Readiness {
+    ready: bool,
+    reasons: Vec<String>,
+}
+
+/// Answers while the process runs.
+#[utoipa::path(get, path = "/healthz", operation_id = "healthz",
+    tag = "probes", security(()),
+    responses((status = 200, body = ProcessHealth)))]
+pub(crate) async fn healthz() -> Json<ProcessHealth> {
+    Json(ProcessHealth { ok: true })
+}
+
+/// Says whether this node is ready to work.
+///
+/// It is ready if it is a member, can make webhooks durable, and its replica is not far behind the leader's. With
+/// `?leader`, and under `ack = "quorum"`, it must also reach the leader and a majority of the voters.
+#[utoipa::path(get, path = "/readyz", operation_id = "readyz",
+    tag = "probes", security(()),
+    params(("leader" = Option<bool>, Query,
+        description = "Asks for a leader and a majority in reach, too; needs no value")),
+    responses((status = 200, body = Readiness), (status = 503, body = Readiness)))]
+pub(crate) async fn readyz(State(admin): State<AdminApi>, RawQuery(query): RawQuery) -> Response {
+    let names = query.iter().flat_map(|query| query.split('&'));
+    let asks = names.filter_map(|pair| pair.split('=').next()).any(|name| name == "leader");
+    let reasons = not_ready(&admin, asks);
+    let ready = reasons.is_empty();
+    let code = if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    (code, Json(Readiness { ready, reasons })).into_response()
+}
+
+/// A reason why this node is not ready.
+pub(crate) struct Obstacle {
+    pub(crate) why: String,
+    pub(crate) cure: &'static str,
+}
+
+/// The reasons why this node is not ready, without their cures.
+pub(crate) fn not_ready(admin: &AdminApi, needs_leader: bool) -> Vec<String> {
+    obstacles(admin, needs_leader).into_iter().map(|obstacle| obstacle.why).collect()
+}
+
+/// The reasons why this node is not ready.
+pub(crate) fn obstacles(admin: &AdminApi, needs_leader: bool) -> Vec<Obstacle> {
+    let mut all = Vec::new();
+    let mut add = |why: String, cure| all.push(Obstacle { why, cure });
+    if let Err(busy) = admin.inbox.ready() {
+        add(busy.to_string(), "Make room on its disk, and see that it reaches the leader.");
+    }
+    let status = admin.raft.status();
+    if status.role == Role::Uninitialised {
+        let cure = "Run `stockraft cluster init`, or see that the members reach its peer port.";
+        add("this node is not part of a cluster yet".into(), cure);
+    } else if !admin.read().state().data().seeded {
+        add(
+            "this node is not part of a cluster yet".into(),
+            "It waits for the leader's log. See that it reaches the other members.",
+        );
+    }
+    if status.removed {
+        add(
+            "this node was removed from the cluster".into(),
+            "Empty its disk, and let it join as a new node.",
+        );
+    }
+    if status.behind() > admin.config.ready.max_lag {
+        add(
+            format!("the replica is {} log entries behind", status.behind()),
+            "If this lasts, check its disk and its network.",
+        );
+    }
+    // Under "quorum" a webhook is answered only once it is committed.
+    if needs_leader || admin.config.ingest.ack == Ack::Quorum {
+        let waits = "Wait for the election. If this lasts, check the network between the nodes.";
+        if !status.has_majority() {
+            let (reached, voters) = status.voters_reached();
+            let cure = "Start the other nodes, or mend the network. If their disks are lost, see `stockraft cluster recover --help`.";
+            add(format!("no majority: {reached} of {voters} voters can be reached"), cure);
+        }
+        match status.leader {
+            None => add("no leader is known".into(), waits),
+            Some(leader) if !status.reaches_leader() => {
+                add(format!("the leader, node {leader}, does not answer"), waits);
+            }
+            Some(leader) if status.leader_committed.is_none() => {
+                add(format!("node {leader} has not said yet how far the log is committed"), waits);
+            }
+            Some(_) => {}
+        }
+    }
+    if let Some(status) = admin.tls.public_status().filter(|status| status.is_refused) {
+        let cure = status.cure();
+        add(status.fault.unwrap_or_default(), cure);
+    }
+    let unfinished = admin.measures.fitness.unfinished_sync();
+    if unfinished >= SYNC_HANGS {
+        add(
+            format!("its disk has not finished a sync for {} s", unfinished.as_secs()),
+            "Check its disk.",
+        );
+    }
+    if admin.is_stopping.load(Relaxed) {
+        add("this node is about to stop".into(), "Start it again when it has stopped.");
+    }
+    all
+}
+
+/// Metrics in Prometheus' text format, or as `OpenMetrics` if `Accept` names that.
+#[utoipa::path(get, path = "/metrics", operation_id = "metrics", tag = "probes",
+    responses((status = 200, content((String = "text/plain"), (String = "application/openmetrics-text")))))]
+pub(crate) async fn metrics(
+    State(admin): State<AdminApi>,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    admin.measures.process.look(&admin.config.node.data_dir);
+    // A scrape that waited behind long exports would make a busy node look dead.
+    let listed =
+        tokio::time::timeout(LIST_TIMEOUT, attention::shared(&admin, attention::ITEMS_USUAL, true))
+            .await;
+    let groups = listed.ok().and_then(Result::ok).map(|list| list.groups);
+    let scrape = Scrape {
+        status: admin.raft.status(),
+        tls: &admin.tls,
+        is_ready: obstacles(&admin, false).is_empty(),
+        inbox: admin.inbox.limit(),
+        attention: groups
+            .map(|groups| groups.into_iter().map(|group| (group.kind, group.total)).collect()),
+    };
+    let text = admin.measures.render(&scrape, |count| count(admin.read().state()));
+    let text = text.map_err(|error| Problem::internal(error.to_string()))?;
+    let accepted = headers.get(header::ACCEPT).and_then(|accepted| accepted.to_str().ok());
+    let (kind, text) =
+        if accepted.is_some_and(|accepted| accepted.contains("application/openmetrics-text")) {
+            ("application/openmetrics-text; version=1.0.0; charset=utf-8", text)
+        } else {
+            ("text/plain; version=0.0.4; charset=utf-8", as_plain_text(&text))
+        };
+    Ok(([(header::CONTENT_TYPE, kind)], text).into_response())
+}
+
+/// Converts `OpenMetrics` to Prometheus' older format, whose comments have the whole name of a metric, and which has no
+/// type `info`. The samples are the same.
+fn as_plain_text(open: &str) -> String {
+    let mut lines: Vec<String> = Vec::new();
+    for line in open.lines() {
+        let typed = line.strip_prefix("# TYPE ").and_then(|rest| rest.split_once(' '));
+        let (name, suffix, kind) = match typed {
+            Some((name, "counter")) => (name, "_total", "counter"),
+            Some((name, "info")) => (name, "_info", "gauge"),
+            _ => {
+                lines.push(line.into());
+                continue;
+            }
+        };
+        if let Some(help) = lines.last_mut() {
+            *help = help.replacen(name, &format!("{name}{suffix}"), 1);
+        }
+        lines.push(format!("# TYPE {name}{suffix} {kind}"));
+    }
+    lines.join("\n") + "\n"
+}

@@ -1,0 +1,269 @@
+//! `/cluster/invitations` and `/cluster/join`: a new node gets its id and its keys for a token that works once.
+//!
+//! An invitation and its use are recorded as answers to idempotency keys, which the cluster keeps for a day. So two nodes
+//! that use one token at once are told apart by the log, and the state holds only hashes of the token.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode};
+use cluster::Member;
+use state::command::{ApiRequest, RequestedChange};
+use state::limits::{ANSWER_KEEP_MS, HOUR_MS, NAME_LEN_MAX, SECOND_MS};
+use state::machine::versions::Feature;
+use state::{Command, Key, Reply};
+
+use crate::http::access;
+use crate::http::extract::{Json, RequestBody};
+use crate::{AdminApi, Problem};
+use base::clock::{now_ms, rfc3339};
+use base::http::is_loopback;
+use config::{Invitation, Scope, is_host};
+use connectors::{hex, key};
+use model::joining::{
+    AuthorityFiles, GrantedToken, InvitationRequest, JoinRequest, NewInvitation, NodeGrant,
+};
+use node::tls::authority_of;
+
+/// The sections of a config file that a new node does not get, and should have.
+const SHARED_SECTIONS: [&str; 9] =
+    ["channel", "console", "endpoint", "ingest", "notify", "outgoing", "queue", "raft", "route"];
+/// How long a join waits until this node sees the new member.
+const SEEN: Duration = Duration::from_secs(5);
+const ANOTHER: &str = "`stockraft cluster invite` makes another";
+
+/// The key under which an invitation is recorded as `made` or as `used`. It covers the end, so nobody can move that.
+fn record(invitation: &Invitation, what: &str) -> Key {
+    key(format!("invitation {what} {} {}", invitation.ends, invitation.secret).as_bytes())
+}
+
+/// The host of `host:port`, if others can connect to it.
+fn host_of(address: &str) -> Option<&str> {
+    let (host, port) = address.rsplit_once(':')?;
+    let is_any = matches!(host, "0.0.0.0" | "[::]");
+    (is_host(host) && !is_any && port.parse::<u16>().is_ok() && address.len() <= NAME_LEN_MAX)
+        .then_some(host)
+}
+
+impl AdminApi {
+    /// Commits a record. Returns false if its key has one with another content.
+    async fn note_once(&self, record: Key, content: Key) -> Result<bool, Problem> {
+        let asked = ApiRequest::Change(RequestedChange::Noted);
+        let (index, reply) = self
+            .propose(&Command::Request { idempotency: Some((record, content)), asked, token: None })
+            .await?;
+        self.caught_up(index).await?;
+        Ok(!matches!(reply, Reply::KeyReused))
+    }
+
+    /// Keeps invited nodes from getting an id. A cluster with a member of release 0.2 cannot note that.
+    pub(crate) async fn note_id(&self, id: u64) -> Result<(), Problem> {
+        let is_new = self.read().state().data().highest_node < id;
+        let can = self.read().state().uses(Feature::Connections);
+        if is_new && can { self.change(&Command::NodeIdUsed(id)).await } else { Ok(()) }
+    }
+
+    fn recorded(&self, record: &Key) -> Option<Key> {
+        self.read().state().data().answers.get(record).map(|answer| answer.body)
+    }
+}
+
+/// Makes a token with which one new node can join.
+///
+/// The token must have all scopes. The node must have the authority's key (`peer_tls.ca_key`), and TLS on its admin listener, unless all nodes are on
+/// loopback.
+#[utoipa::path(post, path = "/cluster/invitations", operation_id = "invite_node", tag = "cluster",
+    request_body(content = Option<InvitationRequest>, description = "May be empty"),
+    responses((status = 201, body = NewInvitation),
+        (status = 409, description = "This node's config does not allow it", body = Problem)))]
+pub(crate) async fn invite(
+    State(admin): State<AdminApi>,
+    headers: HeaderMap,
+    body: RequestBody,
+) -> Result<(StatusCode, Json<NewInvitation>), Problem> {
+    let has = |scope| {
+        access::sent_token(&admin, &headers).is_some_and(|token| token.scopes.contains(scope))
+    };
+    if ![Scope::Read, Scope::Write].iter().all(has) {
+        return Err(Problem::forbidden(
+            "this needs all three scopes, because a new node gets all tokens".into(),
+        ));
+    }
+    let request: InvitationRequest = body.json_or_default()?;
+    let valid_ms = request.valid_s.map_or(HOUR_MS, |seconds| seconds.saturating_mul(SECOND_MS));
+    if !(1..=ANSWER_KEEP_MS).contains(&valid_ms) {
+        return Err(Problem::unprocessable(
+            "invalid_body",
+            "an invitation is valid for between a second and a day",
+        ));
+    }
+    let (config, address) = (&admin.config, admin.config.member().admin);
+    let lacks = |what: &str| {
+        Problem::conflict(
+            "cannot_invite",
+            format!("this node cannot invite: its config lacks {what}"),
+        )
+    };
+    let host = host_of(&address)
+        .ok_or_else(|| lacks("listen.admin_advertised, the address at which others reach it"))?;
+    if config.admin_tls.is_none() && !is_loopback(host) {
+        return Err(lacks("[admin_tls], and the cluster's keys would travel in plain"));
+    }
+    let authority = config.peer_tls.as_ref().map(|tls| {
+        authority_of(tls)
+            .map_err(Problem::internal)?
+            .ok_or_else(|| lacks("peer_tls.ca_key, the key of the authority"))
+    });
+    let mut secret = [0; 16];
+    getrandom::fill(&mut secret).map_err(|error| Problem::internal(error.to_string()))?;
+    let invitation = Invitation {
+        node: format!("{}://{address}", if config.admin_tls.is_some() { "https" } else { "http" }),
+        authority: authority.transpose()?.map(|authority| authority.der).unwrap_or_default(),
+        ends: now_ms() + valid_ms,
+        secret: hex(&secret),
+    };
+    admin.note_once(record(&invitation, "made"), Key::default()).await?;
+    Ok((
+        StatusCode::CREATED,
+        Json(NewInvitation { token: invitation.to_string(), ends_at: rfc3339(invitation.ends) }),
+    ))
+}
+
+/// Uses an invitation: adds a node as a learner, and gives it its id, the cluster's authority and the tokens.
+///
+/// `stockraft join` calls this. The invitation stands in for a token of the API.
+#[utoipa::path(post, path = "/cluster/join", operation_id = "join_cluster", tag = "cluster", security(()),
+    request_body = JoinRequest,
+    responses((status = 201, body = NodeGrant), (status = 400, body = Problem), (status = 408, body = Problem),
+        (status = 403, description = "The invitation is unknown, has ended or was used", body = Problem),
+        (status = 409, description = "A member has the node's address", body = Problem),
+        (status = 413, body = Problem), (status = 422, body = Problem), (status = 500, body = Problem),
+        (status = 503, body = Problem)))]
+pub(crate) async fn join(
+    State(admin): State<AdminApi>,
+    body: RequestBody,
+) -> Result<(StatusCode, Json<NodeGrant>), Problem> {
+    let request: JoinRequest = body.json()?;
+    let invitation =
+        Invitation::parse(&request.token).map_err(|why| Problem::unprocessable("token", why))?;
+    if invitation.ends < now_ms() {
+        return Err(Problem::forbidden(format!("the token has ended; {ANOTHER}")));
+    } else if admin.recorded(&record(&invitation, "made")).is_none() {
+        tokio::time::sleep(access::WRONG).await;
+        return Err(Problem::forbidden(format!("the token is not one of this cluster; {ANOTHER}")));
+    }
+    // All that can fail is tried before the token is used up.
+    check_addresses(&admin, &request)?;
+    let grant = grant(&admin)?;
+    let _turn = Arc::clone(&admin.turns.founding).lock_owned().await;
+    admin.barrier().await?;
+    let (used, content) = (record(&invitation, "used"), key(&body.0));
+    let spent =
+        || Problem::forbidden(format!("the token was used before, and works once; {ANOTHER}"));
+    let at_address =
+        || admin.raft.status().members.into_iter().find(|known| known.member.peer == request.peer);
+    match (admin.recorded(&used), at_address()) {
+        (Some(before), _) if before != content => return Err(spent()),
+        (Some(_), Some(known)) => {
+            return Ok((StatusCode::CREATED, Json(NodeGrant { id: known.member.id, ..grant })));
+        }
+        (None, Some(known)) => {
+            let id = known.member.id;
+            let why = format!(
+                "node {id} has the address {}. If it is gone, `stockraft cluster remove {id}` first",
+                request.peer
+            );
+            return Err(Problem::conflict("address_taken", why));
+        }
+        (_, None) => {}
+    }
+    if !admin.note_once(used, content).await? {
+        return Err(spent());
+    }
+    let member = Member {
+        id: next_id(&admin),
+        region: request.region.clone(),
+        peer: request.peer.clone(),
+        admin: request.admin.clone(),
+    };
+    admin.note_id(member.id).await?;
+    admin.raft.add_learner(member.clone()).await?;
+    // Another node may have given the same id away meanwhile. A repeated request then gets the next one.
+    let mut status = admin.raft.watch();
+    let seen = status.wait_for(|status| status.members.iter().any(|known| known.member == member));
+    if !matches!(tokio::time::timeout(SEEN, seen).await, Ok(Ok(_))) {
+        return Err(Problem::unavailable("the node was not added yet".into()));
+    }
+    tracing::info!(
+        node = member.id,
+        region = member.region,
+        peer = member.peer,
+        "a node has used an invitation"
+    );
+    Ok((StatusCode::CREATED, Json(NodeGrant { id: member.id, ..grant })))
+}
+
+fn check_addresses(admin: &AdminApi, request: &JoinRequest) -> Result<(), Problem> {
+    let why = match host_of(&request.peer).zip(host_of(&request.admin)) {
+        None => "peer and admin are host:port, as other nodes reach the new one",
+        Some((host, _)) if admin.config.peer_tls.is_none() && !is_loopback(host) => {
+            "this cluster has no [peer_tls], so its nodes must be on loopback"
+        }
+        _ if !(1..=NAME_LEN_MAX).contains(&request.region.len()) => {
+            "the region has no name, or a very long one"
+        }
+        _ => return Ok(()),
+    };
+    Err(Problem::unprocessable("invalid_body", why))
+}
+
+/// An id above those of all members, and of all former nodes. Those that release 0.2 has removed are known by their traces.
+fn next_id(admin: &AdminApi) -> u64 {
+    let members = admin.raft.status().members.into_iter().map(|known| known.member.id);
+    let replica = admin.read();
+    let data = replica.state().data();
+    let holders = data.escrow.holders().keys().map(|holder| holder.node);
+    members
+        .chain(holders)
+        .chain(data.origins.highest_node())
+        .fold(data.highest_node, u64::max)
+        .saturating_add(1)
+}
+
+/// The grant for a new node, without its id.
+fn grant(admin: &AdminApi) -> Result<NodeGrant, Problem> {
+    let config = &admin.config;
+    let read = |file: &std::path::Path| {
+        std::fs::read_to_string(file)
+            .map_err(|error| Problem::internal(format!("{}: {error}", file.display())))
+    };
+    let authority = config.peer_tls.as_ref().map(|tls| {
+        let gone = || {
+            Problem::conflict(
+                "cannot_invite",
+                "the inviting node has no peer_tls.ca_key any more".into(),
+            )
+        };
+        Ok::<_, Problem>(AuthorityFiles {
+            certificate: read(&tls.ca)?,
+            key: read(tls.ca_key.as_ref().ok_or_else(gone)?)?,
+        })
+    });
+    let tokens = config.admin.tokens.iter().map(|token| GrantedToken {
+        name: token.name.clone(),
+        secret: token.secret.expose().into(),
+        scopes: access::scope_names(token),
+    });
+    // Connected channels are part of the config too, and reach a new node by themselves.
+    let of_file = config.channels.iter().any(|channel| channel.connection_version == 0);
+    let is_written =
+        |section: &&str| if *section == "channel" { of_file } else { config.written.has(section) };
+    Ok(NodeGrant {
+        id: 0,
+        cluster: config.node.cluster.clone(),
+        authority: authority.transpose()?,
+        tokens: tokens.collect(),
+        sections_to_copy: SHARED_SECTIONS.into_iter().filter(is_written).map(Into::into).collect(),
+    })
+}

@@ -1,0 +1,347 @@
+//! `/cluster`: creates, shows and changes the cluster itself.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode};
+use cluster::{ChangeError, InitError, Member, Role};
+use state::Command;
+
+use super::health;
+use crate::http::extract::{Json, Path, Query, RequestBody};
+use crate::{AGREEMENT, AdminApi, Problem};
+use base::clock::rfc3339;
+use connectors::hex;
+use model::cluster::{
+    Addresses, CertificateDetails, ClusterStatus, Confirmation, Founding, LeadershipTransfer,
+    MemberSpec, MemberView, NodeRemoval, Recovered, Recovery,
+};
+use node::tls::CertificateStatus;
+
+const fn role_name(role: Role) -> &'static str {
+    match role {
+        Role::Leader => "leader",
+        Role::Follower => "follower",
+        Role::Candidate => "candidate",
+        Role::Learner => "learner",
+        Role::Uninitialised => ClusterStatus::UNINITIALISED,
+    }
+}
+
+/// This node's view of the cluster.
+#[utoipa::path(get, path = "/cluster/status", operation_id = "cluster_status",
+    tag = "cluster",     responses((status = 200, body = ClusterStatus)))]
+pub(crate) async fn status(State(admin): State<AdminApi>) -> Result<Json<ClusterStatus>, Problem> {
+    let digester = admin.read().digester();
+    let look = admin.look(move |frozen, _| {
+        Ok((frozen.index, frozen.digest(&digester), frozen.data.versions.clone()))
+    });
+    let (index, digest, versions) = look.await?;
+    let dead_deliveries = admin.read().state().data().dead.entries().len();
+    let status = admin.raft.status();
+    let members = status.members.into_iter().map(|known| MemberView {
+        command_version: versions.of(known.member.id),
+        release: state::machine::versions::release(versions.of(known.member.id)).map(Into::into),
+        id: known.member.id,
+        region: known.member.region,
+        voter: known.voter,
+        addresses: Addresses { peer: known.member.peer, admin: known.member.admin },
+        matched: known.matched,
+        lag: known.lag,
+        reachable: known.reachable,
+        failure: known.failure.map(|failure| failure.why),
+    });
+    Ok(Json(ClusterStatus {
+        id: status.id,
+        region: status.region,
+        role: role_name(status.role).into(),
+        leader: status.leader,
+        term: status.term,
+        last_log: status.last_log,
+        committed: status.committed,
+        applied: status.applied,
+        snapshot: status.snapshot,
+        version: Some(env!("CARGO_PKG_VERSION").into()),
+        command_version: versions.in_use(),
+        members: members.collect(),
+        index,
+        digest: hex(&digest),
+        accepted: admin.measures.accepted.get(),
+        backlog: admin.measures.backlog.get(),
+        deliveries: admin.measures.applied.get(),
+        dead_deliveries,
+        not_ready: health::not_ready(&admin, true),
+        certificates: admin.tls.statuses().into_iter().map(certificate).collect(),
+    }))
+}
+
+fn certificate(status: CertificateStatus) -> CertificateDetails {
+    CertificateDetails {
+        purpose: status.purpose.name().into(),
+        ends_at: status.validity.map(|validity| rfc3339(validity.ends)),
+        renews: status.renews,
+        fault: status.fault,
+    }
+}
+
+fn member(spec: MemberSpec) -> Member {
+    Member { id: spec.id, region: spec.region, peer: spec.peer, admin: spec.admin }
+}
+
+pub(crate) const DONE: Json<Confirmation> = Json(Confirmation { ok: true });
+
+/// Creates a cluster from this node alone, or with the nodes named.
+///
+/// The channels and policies in the config file of the first leader become the cluster's.
+#[utoipa::path(post, path = "/cluster/init", operation_id = "init_cluster",
+    tag = "cluster", params(("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    request_body(content = Option<Founding>, description = "May be empty"),
+    responses((status = 200, body = Confirmation), (status = 409, body = Problem)))]
+pub(crate) async fn init(
+    State(admin): State<AdminApi>,
+    headers: HeaderMap,
+    body: RequestBody,
+) -> Result<Json<Confirmation>, Problem> {
+    let founding: Founding = body.json_or_default()?;
+    let mut members: Vec<Member> = founding.members.into_iter().map(member).collect();
+    let this = admin.config.member();
+    members.retain(|member| member.id != this.id);
+    members.insert(0, this);
+    let founded = async {
+        // One at a time, so that a repeated request finds the result of the first one under its key.
+        let turn = Arc::clone(&admin.turns.founding).lock_owned().await;
+        // Run to the end, even if the client disconnects, since it will retry.
+        let founded = tokio::spawn(async move {
+            let _turn = turn;
+            let founded = found(&admin, members);
+            admin.done_once(&headers, &[b"init", &body.0], founded).await
+        });
+        founded.await.map_err(|error| Problem::internal(error.to_string()))?
+    };
+    let late = |_| {
+        Problem::unavailable("the cluster has no leader yet, or somebody else founds it".into())
+    };
+    tokio::time::timeout(2 * AGREEMENT, founded).await.map_err(late)??;
+    Ok(DONE)
+}
+
+async fn found(admin: &AdminApi, members: Vec<Member>) -> Result<(), Problem> {
+    admin.raft.init(members).await.map_err(|error| match error {
+        InitError::AlreadyInitialised => Problem::conflict("initialised", error.to_string()),
+        InitError::Members(_) => Problem::unprocessable("members", error.to_string()),
+        InitError::Stopped(_) => Problem::unavailable(error.to_string()),
+    })?;
+    wait_for_seed(admin).await;
+    Ok(())
+}
+
+/// Waits until the leader has created the channels. Before that, the cluster is of no use.
+async fn wait_for_seed(admin: &AdminApi) {
+    let mut changed = admin.read().watch();
+    while !admin.read().state().data().seeded {
+        if changed.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Adds a node. It copies the log and does not vote yet.
+#[utoipa::path(post, path = "/cluster/members", operation_id = "add_member",
+    tag = "cluster", params(("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    request_body = MemberSpec,
+    responses((status = 201, body = Confirmation), (status = 409, body = Problem)))]
+pub(crate) async fn add(
+    State(admin): State<AdminApi>,
+    headers: HeaderMap,
+    body: RequestBody,
+) -> Result<(StatusCode, Json<Confirmation>), Problem> {
+    let spec: MemberSpec = body.json()?;
+    let added = async { Ok(admin.raft.add_learner(member(spec)).await?) };
+    admin.done_once(&headers, &[b"add", &body.0], added).await?;
+    Ok((StatusCode::CREATED, DONE))
+}
+
+/// Makes a learner a voter.
+#[utoipa::path(post, path = "/cluster/members/{id}/promote", operation_id = "promote_member",
+    tag = "cluster", params(("id" = u64, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = Confirmation), (status = 409, body = Problem)))]
+pub(crate) async fn promote(
+    State(admin): State<AdminApi>,
+    Path(id): Path<u64>,
+    headers: HeaderMap,
+) -> Result<Json<Confirmation>, Problem> {
+    let done = async { Ok(admin.raft.promote(id).await?) };
+    admin.done_once(&headers, &[b"promote", &id.to_be_bytes()], done).await?;
+    Ok(DONE)
+}
+
+/// Makes a voter a learner.
+#[utoipa::path(post, path = "/cluster/members/{id}/demote", operation_id = "demote_member",
+    tag = "cluster", params(("id" = u64, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = Confirmation), (status = 409, body = Problem)))]
+pub(crate) async fn demote(
+    State(admin): State<AdminApi>,
+    Path(id): Path<u64>,
+    headers: HeaderMap,
+) -> Result<Json<Confirmation>, Problem> {
+    let done = async { Ok(admin.raft.demote(id).await?) };
+    admin.done_once(&headers, &[b"demote", &id.to_be_bytes()], done).await?;
+    Ok(DONE)
+}
+
+/// Removes a node permanently. Its id is never used again.
+#[utoipa::path(delete, path = "/cluster/members/{id}", operation_id = "remove_member",
+    tag = "cluster",     params(("id" = u64, Path), NodeRemoval),
+    responses((status = 200, body = Confirmation), (status = 409, body = Problem),
+        (status = 503, body = Problem)))]
+pub(crate) async fn remove(
+    State(admin): State<AdminApi>,
+    Path(id): Path<u64>,
+    Query(NodeRemoval { destroyed }): Query<NodeRemoval>,
+) -> Result<Json<Confirmation>, Problem> {
+    let members = admin.raft.status().members;
+    if members.iter().any(|known| known.member.id == id) {
+        admin.note_id(id).await?;
+    }
+    if !destroyed || members.iter().any(|known| known.member.id == id) {
+        admin.raft.remove(id).await?;
+    }
+    if destroyed {
+        admin.change(&Command::Destroyed { node: id, keeping: None }).await?;
+    }
+    Ok(DONE)
+}
+
+/// Makes a cluster of this node alone, after the disks of all others were lost.
+///
+/// It needs no majority, and keeps all that this node's log holds. The other members must never run with their data
+/// again. Refused while one of them answers.
+#[utoipa::path(post, path = "/cluster/recover", operation_id = "recover_cluster", tag = "cluster", request_body = Recovery,
+    responses((status = 200, body = Recovered), (status = 409, body = Problem)))]
+pub(crate) async fn recover(
+    State(admin): State<AdminApi>,
+    Json(recovery): Json<Recovery>,
+) -> Result<Json<Recovered>, Problem> {
+    if !recovery.others_destroyed {
+        return Err(Problem::unprocessable(
+            "invalid_body",
+            "this is only for a cluster whose other disks are destroyed",
+        ));
+    }
+    // Run to the end, even if the client disconnects.
+    let recovered = tokio::spawn(async move {
+        let _turn = Arc::clone(&admin.turns.founding).lock_owned().await;
+        let removed = admin.raft.go_on_alone().await?;
+        tracing::warn!(?removed, "this node is the cluster's only member now");
+        admin.barrier().await?;
+        admin.note_id(removed.iter().copied().max().unwrap_or(0)).await?;
+        // All holders, and not only `removed`: a repeated request must finish one that broke off.
+        let holders: BTreeSet<u64> = {
+            let replica = admin.read();
+            let open =
+                replica.state().data().escrow.holders().iter().filter(|(_, known)| !known.closed);
+            open.map(|(holder, _)| holder.node)
+                .filter(|node| *node != admin.config.node.id)
+                .collect()
+        };
+        for node in holders {
+            admin.change(&Command::Destroyed { node, keeping: None }).await?;
+        }
+        Ok(Json(Recovered { removed }))
+    });
+    recovered.await.map_err(|error| Problem::internal(error.to_string()))?
+}
+
+/// Reports that the disk that a node used before its current one is destroyed.
+///
+/// The quotas on that disk become available to all again. If the node itself is gone, report that when you remove it.
+#[utoipa::path(post, path = "/cluster/members/{id}/former-disk-destroyed",
+    operation_id = "former_disk_destroyed", tag = "cluster", params(("id" = u64, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = Confirmation),
+        (status = 409, description = "The cluster has not heard of the new disk yet", body = Problem),
+        (status = 503, body = Problem)))]
+pub(crate) async fn former_disk_destroyed(
+    State(admin): State<AdminApi>,
+    Path(id): Path<u64>,
+    headers: HeaderMap,
+) -> Result<Json<Confirmation>, Problem> {
+    let request_parts: &[&[u8]] = &[b"former-disk-destroyed", &id.to_be_bytes()];
+    admin.done_once(&headers, request_parts, give_up_former(&admin, id)).await?;
+    Ok(DONE)
+}
+
+async fn give_up_former(admin: &AdminApi, id: u64) -> Result<(), Problem> {
+    admin.barrier().await?;
+    let (current, former) = {
+        let replica = admin.read();
+        let escrow = &replica.state().data().escrow;
+        let current = escrow.current(id);
+        let open = escrow.holders().iter().filter(|(of, known)| of.node == id && !known.closed);
+        (current, open.filter(|(holder, _)| current != Some(**holder)).count())
+    };
+    let Some(current) = current else {
+        let why = format!("node {id} has no disk that anything was granted to");
+        return Err(Problem::conflict("no_escrow", why));
+    };
+    // The newest known disk must be the node's current one. Otherwise the wrong disk would be given up, or none.
+    let origin = admin.inbox.origin().node;
+    let is_known = if origin == id { admin.inbox.book() == current.book } else { former > 0 };
+    if !is_known {
+        let why = format!(
+            "the cluster knows one disk of node {id} that is not given up, and no newer one: wait until the node runs \
+             with its new disk and has reached the others, which it tells them within seconds, then repeat this; \
+             the node itself answers 200 once that is so"
+        );
+        return Err(Problem::conflict("new_disk_unknown", why));
+    }
+    admin.change(&Command::Destroyed { node: id, keeping: Some(current.book) }).await
+}
+
+/// Asks the leader to hand over to this voter.
+#[utoipa::path(post, path = "/cluster/transfer-leadership", operation_id = "transfer_leadership",
+    tag = "cluster", params(("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    request_body = LeadershipTransfer,
+    responses((status = 200, body = Confirmation), (status = 409, body = Problem)))]
+pub(crate) async fn transfer(
+    State(admin): State<AdminApi>,
+    headers: HeaderMap,
+    body: RequestBody,
+) -> Result<Json<Confirmation>, Problem> {
+    let transfer: LeadershipTransfer = body.json()?;
+    let done = async { Ok(admin.raft.transfer_leadership(transfer.to).await?) };
+    admin.done_once(&headers, &[b"transfer", &body.0], done).await?;
+    Ok(DONE)
+}
+
+/// Builds a snapshot on this node now.
+#[utoipa::path(post, path = "/cluster/snapshot", operation_id = "build_snapshot",
+    tag = "cluster", params(("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = Confirmation),
+        (status = 503, description = "Nothing was applied yet, or the disk has no room for it", body = Problem)))]
+pub(crate) async fn snapshot(
+    State(admin): State<AdminApi>,
+    headers: HeaderMap,
+) -> Result<Json<Confirmation>, Problem> {
+    let built = async {
+        let built = admin.raft.snapshot().await;
+        built.map(drop).map_err(|error| Problem::unavailable(error.to_string()))
+    };
+    let node = admin.config.node.id.to_be_bytes();
+    admin.done_once(&headers, &[b"snapshot", &node], built).await?;
+    Ok(DONE)
+}
+
+impl From<ChangeError> for Problem {
+    fn from(error: ChangeError) -> Self {
+        match error {
+            ChangeError::Refused(_) => Self::conflict("refused", error.to_string()),
+            ChangeError::Unavailable(_) | ChangeError::Unknown(_) => {
+                Self::unavailable(error.to_string())
+            }
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! Access control: bearer tokens with scopes, compared in constant time.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::{Request, State};
+use axum::http::header::{AUTHORIZATION, CONNECTION};
+use axum::http::{HeaderMap, HeaderValue, Method, Uri};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use sha2::{Digest, Sha256};
+use subtle::ConstantTimeEq;
+
+use super::extract::Json;
+use super::parameters;
+use crate::{AdminApi, Problem};
+use config::{AdminToken, Scope};
+use model::access::TokenDetails;
+use node::listen::Caller;
+
+/// Delay of the answer to a wrong token. The connection is closed afterwards. Requests with a valid token are never
+/// delayed, however many wrong ones come.
+pub(crate) const WRONG: Duration = Duration::from_millis(100);
+
+/// An internal header with the name of the request's token. A value from the client is overwritten.
+pub(crate) const ASKER: &str = "stockraft-token";
+
+/// The token of a request. It is compared with all known tokens, by hash, so that neither the time nor the answer says
+/// how close a guess was.
+pub(crate) fn sent_token<'a>(admin: &'a AdminApi, headers: &HeaderMap) -> Option<&'a AdminToken> {
+    let header = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
+    let sent = header.and_then(|value| value.split_once(' '));
+    let sent = sent.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
+    let sent = Sha256::digest(sent.map_or("", |(_, token)| token.trim()));
+    let mut found = None;
+    for token in &admin.config.admin.tokens {
+        let known = Sha256::digest(token.secret.expose());
+        if bool::from(known.as_slice().ct_eq(sent.as_slice())) {
+            found = Some(token);
+        }
+    }
+    found
+}
+
+/// The name and the scopes of the request's token.
+#[utoipa::path(get, path = "/v1/token", operation_id = "get_token", tag = "cluster",
+    responses((status = 200, body = TokenDetails)))]
+pub(crate) async fn token(
+    State(admin): State<AdminApi>,
+    headers: HeaderMap,
+) -> Result<Json<TokenDetails>, Problem> {
+    let token = sent_token(&admin, &headers).ok_or_else(Problem::unauthorised)?;
+    Ok(Json(TokenDetails { name: token.name.clone(), scopes: scope_names(token) }))
+}
+
+/// The scopes of a token as a config names them.
+pub(crate) fn scope_names(token: &AdminToken) -> Vec<String> {
+    token.scopes.iter().map(|scope| format!("{scope:?}").to_lowercase()).collect()
+}
+
+/// The scope and the parameters of a group of operations, against which its requests are checked.
+pub(crate) struct Guard {
+    pub(crate) admin: AdminApi,
+    pub(crate) scope: Scope,
+    pub(crate) known: parameters::Known,
+}
+
+/// Lets a request through if its token has the scope, and its operation has all of its parameters.
+pub(crate) async fn check(
+    State(guard): State<Arc<Guard>>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let Guard { admin, scope, known } = &*guard;
+    let guesses = request.headers().contains_key(AUTHORIZATION);
+    let Some(asker) = sent_token(admin, request.headers()) else {
+        let mut refused = Problem::unauthorised().into_response();
+        if guesses {
+            tokio::time::sleep(WRONG).await;
+        }
+        refused.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        return refused;
+    };
+    admit(asker, &mut request);
+    let mut change = ChangeRecord::new(&asker.name, &request);
+    let answer = if asker.scopes.contains(scope) {
+        match parameters::misspelt(known, &request) {
+            Ok(()) => next.run(request).await,
+            Err(why) => Problem::bad_request(why).into_response(),
+        }
+    } else {
+        let lacks = format!("this needs the scope {scope:?}").to_lowercase();
+        Problem::forbidden(lacks).into_response()
+    };
+    if let Some(change) = &mut change {
+        change.status = Some(answer.status().as_u16());
+    }
+    answer
+}
+
+/// Marks a request as one of this token.
+pub(crate) fn admit<B>(asker: &AdminToken, request: &mut Request<B>) {
+    Caller::prove(request.extensions());
+    let name = HeaderValue::from_bytes(asker.name.as_bytes());
+    request.headers_mut().insert(ASKER, name.unwrap_or(HeaderValue::from_static("?")));
+}
+
+/// A request that changes something. It is logged once it is answered, or once its client has left.
+struct ChangeRecord<'a> {
+    token: &'a str,
+    method: Method,
+    target: Uri,
+    from: Option<SocketAddr>,
+    status: Option<u16>,
+}
+
+impl<'a> ChangeRecord<'a> {
+    fn new(token: &'a str, request: &Request) -> Option<Self> {
+        let (method, target) = (request.method().clone(), request.uri().clone());
+        if method.is_safe() || is_work(target.path()) {
+            return None;
+        }
+        let from = request.extensions().get::<Caller>().map(|caller| caller.address);
+        Some(Self { token, method, target, from, status: None })
+    }
+}
+
+impl Drop for ChangeRecord<'_> {
+    fn drop(&mut self) {
+        let Self { token, method, target, from, status } = self;
+        let from = from.map(tracing::field::display);
+        tracing::info!(token, %method, %target, status, from, "a change was asked for");
+    }
+}
+
+/// Returns true for the regular requests of producers and workers. The topic's metrics count them.
+fn is_work(path: &str) -> bool {
+    let verb = path.strip_prefix("/v1/topics/").and_then(|path| path.split_once('/'));
+    verb.is_some_and(|(_, verb)| matches!(verb, "messages" | "lease" | "ack" | "nack" | "extend"))
+}

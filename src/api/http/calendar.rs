@@ -1,0 +1,36 @@
+//! Days in the time zone of a request.
+
+use jiff::Timestamp;
+use jiff::civil::Date;
+use jiff::fmt::temporal::DateTimeParser;
+use jiff::tz::TimeZone;
+
+use crate::Problem;
+
+/// The most days of a request: a year.
+const DAYS_MAX: u32 = 366;
+
+/// Checks the parameter `days`.
+pub(crate) fn days(days: u32) -> Result<u32, Problem> {
+    let why = || Problem::unprocessable("invalid", format!("days: between 1 and {DAYS_MAX}"));
+    Some(days).filter(|days| (1..=DAYS_MAX).contains(days)).ok_or_else(why)
+}
+
+/// The zone in which days begin.
+pub(crate) struct Calendar(TimeZone);
+
+impl Calendar {
+    /// Reads the parameter `time_zone`.
+    pub(crate) fn of(zone: Option<&str>) -> Result<Self, Problem> {
+        let Some(zone) = zone.filter(|zone| *zone != "UTC") else { return Ok(Self(TimeZone::UTC)) };
+        DateTimeParser::new().parse_time_zone(zone).map(Self).map_err(|_| {
+            let why = "time_zone: a zone that this node knows, such as Europe/Berlin, or an offset, such as -05:00";
+            Problem::unprocessable("invalid", why)
+        })
+    }
+
+    /// The day of a time in milliseconds; `None` after the year 9999.
+    pub(crate) fn day(&self, time: u64) -> Option<Date> {
+        Some(self.0.to_datetime(Timestamp::from_millisecond(time.try_into().ok()?).ok()?).date())
+    }
+}

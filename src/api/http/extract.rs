@@ -1,0 +1,149 @@
+//! Reads requests. If one cannot be used, the answer is a problem document that says why.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ::channels::json::{AnyJson, VALUES_MAX, check_values};
+use axum::RequestPartsExt as _;
+use axum::body::Bytes;
+use axum::extract::{FromRequest, FromRequestParts, Request};
+use axum::http::{StatusCode, request::Parts};
+use axum::response::{IntoResponse, Response};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use utoipa::PartialSchema;
+use utoipa::openapi::{RefOr, Schema};
+
+use crate::{BODY_BYTES_MAX, Problem};
+
+/// How long a request's body may take to arrive.
+const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A body of JSON, whatever its content type says: `curl -d` calls it a form.
+pub(crate) struct Json<T>(pub(crate) T);
+
+/// A complete body.
+pub(crate) struct RequestBody(pub(crate) Bytes);
+
+/// The values in the URL's path.
+pub(crate) struct Path<T>(pub(crate) T);
+
+/// The parameters in the URL's query.
+pub(crate) struct Query<T>(pub(crate) T);
+
+impl<S: Send + Sync> FromRequest<S> for RequestBody {
+    type Rejection = Problem;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, Problem> {
+        let body = tokio::time::timeout(BODY_TIMEOUT, Bytes::from_request(request, state)).await;
+        let body = body.map_err(|_| Problem::timeout("the body did not arrive in time"))?;
+        body.map(Self).map_err(|rejection| match rejection.status() {
+            StatusCode::PAYLOAD_TOO_LARGE => {
+                Problem::too_large(format!("a body has at most {BODY_BYTES_MAX} bytes"))
+            }
+            _ => Problem::bad_request(rejection.body_text()),
+        })
+    }
+}
+
+impl RequestBody {
+    /// The body as JSON.
+    pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, Problem> {
+        check_values(&self.0, VALUES_MAX)
+            .map_err(|why| Problem::too_large(format!("the body is too large: {why}")))?;
+        self.parse()
+    }
+
+    /// The same, for a type that keeps parts as text. They are checked as if they were read.
+    pub(crate) fn json_with_raw<T: DeserializeOwned>(&self) -> Result<T, Problem> {
+        self.json::<AnyJson>().and_then(|AnyJson| self.parse())
+    }
+
+    fn parse<T: DeserializeOwned>(&self) -> Result<T, Problem> {
+        serde_json::from_slice(&self.0).map_err(|error| match error.classify() {
+            serde_json::error::Category::Data => {
+                Problem::unprocessable("invalid_body", error.to_string())
+            }
+            _ => Problem::bad_request(format!("the body is no JSON: {error}")),
+        })
+    }
+
+    /// The body as JSON; the default value if the body is empty.
+    pub(crate) fn json_or_default<T: Default + DeserializeOwned>(&self) -> Result<T, Problem> {
+        if self.0.is_empty() { Ok(T::default()) } else { self.json() }
+    }
+
+    /// The body as JSON, which may be the answer `A` of a `GET`. The members that only that answer has are ignored, and
+    /// all other unknown ones are refused.
+    pub(crate) fn json_of_answer<T: DeserializeOwned + PartialSchema, A: PartialSchema>(
+        &self,
+    ) -> Result<T, Problem> {
+        let mut sent: serde_json::Map<String, serde_json::Value> = self.json()?;
+        let (own, answered) = (members(T::schema()), members(A::schema()));
+        sent.retain(|member, _| own.contains(member) || !answered.contains(member));
+        if let Some(member) = sent.keys().find(|member| !own.contains(*member)) {
+            let known = own.iter().map(|known| format!("`{known}`")).collect::<Vec<_>>().join(", ");
+            return Err(Problem::unprocessable(
+                "invalid_body",
+                format!("unknown field `{member}`, expected one of {known}"),
+            ));
+        }
+        serde_json::from_value(sent.into())
+            .map_err(|error| Problem::unprocessable("invalid_body", error.to_string()))
+    }
+
+    /// The body as JSON, which may only have these members. For types with flattened parts, which would ignore an
+    /// unknown member: a misspelt filter would match everything.
+    pub(crate) fn json_of<T: DeserializeOwned>(&self, members: &[&str]) -> Result<T, Problem> {
+        let sent: BTreeMap<String, serde_json::Value> = self.json()?;
+        match sent.keys().find(|member| !members.contains(&member.as_str())) {
+            None => self.json(),
+            Some(member) => {
+                let known = members.join(", ");
+                let why = format!("unknown field `{member}`, expected one of {known}");
+                Err(Problem::unprocessable("invalid_body", why))
+            }
+        }
+    }
+}
+
+/// The members of an object, without those of its flattened parts.
+fn members(schema: RefOr<Schema>) -> Vec<String> {
+    match schema {
+        RefOr::T(Schema::Object(object)) => object.properties.into_keys().collect(),
+        RefOr::T(Schema::AllOf(parts)) => parts.items.into_iter().flat_map(members).collect(),
+        _ => Vec::new(),
+    }
+}
+
+impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Json<T> {
+    type Rejection = Problem;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, Problem> {
+        RequestBody::from_request(request, state).await?.json().map(Self)
+    }
+}
+
+impl<T: Serialize> IntoResponse for Json<T> {
+    fn into_response(self) -> Response {
+        axum::Json(self.0).into_response()
+    }
+}
+
+impl<T: DeserializeOwned + Send + 'static, S: Send + Sync> FromRequestParts<S> for Path<T> {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
+        let path = parts.extract::<axum::extract::Path<T>>().await;
+        path.map(|path| Self(path.0)).map_err(|why| Problem::bad_request(why.body_text()))
+    }
+}
+
+impl<T: DeserializeOwned + Send + 'static, S: Send + Sync> FromRequestParts<S> for Query<T> {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
+        let query = parts.extract::<axum::extract::Query<T>>().await;
+        query.map(|query| Self(query.0)).map_err(|why| Problem::bad_request(why.body_text()))
+    }
+}

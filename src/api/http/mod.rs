@@ -1,0 +1,10 @@
+//! The parts that all handlers share: access control, routes, parsing, proposals and errors.
+
+pub(crate) mod access;
+pub(crate) mod calendar;
+pub(crate) mod extract;
+pub(crate) mod parameters;
+pub(crate) mod problem;
+pub(crate) mod propose;
+pub(crate) mod route;
+pub(crate) mod view;

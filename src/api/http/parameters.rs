@@ -1,0 +1,108 @@
+//! Refuses unknown query parameters: a misspelt filter would otherwise match everything.
+
+use std::collections::BTreeMap;
+
+use axum::extract::{Query, Request};
+use axum::http::Method;
+use utoipa::openapi::path::{ParameterIn, PathItem};
+use utoipa::openapi::{OpenApi, RefOr};
+
+/// The query parameters of each operation, by method and path.
+pub(crate) type Known = BTreeMap<(&'static str, String), Vec<String>>;
+
+/// Reads the parameters from the `OpenAPI` document of a group of operations.
+pub(crate) fn of(api: &OpenApi) -> Known {
+    let mut known = BTreeMap::new();
+    for (path, item) in &api.paths.paths {
+        let PathItem { get, put, post, delete, .. } = item;
+        for (method, operation) in [("GET", get), ("PUT", put), ("POST", post), ("DELETE", delete)]
+        {
+            let Some(operation) = operation else { continue };
+            let all = operation.parameters.iter().flatten();
+            let asked = all.filter_map(|one| match one {
+                RefOr::T(one) => (one.parameter_in == ParameterIn::Query).then(|| one.name.clone()),
+                RefOr::Ref(_) => None,
+            });
+            known.insert((method, path.clone()), asked.collect());
+        }
+    }
+    known
+}
+
+/// Returns an error if the operation of a request lacks one of its parameters.
+pub(crate) fn misspelt(known: &Known, request: &Request) -> Result<(), String> {
+    if request.uri().query().is_none() {
+        return Ok(());
+    }
+    let method = match *request.method() {
+        Method::GET | Method::HEAD => "GET",
+        Method::PUT => "PUT",
+        Method::POST => "POST",
+        _ => "DELETE",
+    };
+    // In this order, a literal path comes before one with a placeholder.
+    let path = request.uri().path();
+    let mut known = known.iter().filter(|((of, at), _)| *of == method && leads_to(at, path));
+    let Some((_, known)) = known.next() else { return Ok(()) };
+    let pairs = Query::<Vec<(String, String)>>::try_from_uri(request.uri());
+    let pairs = pairs.map_err(|why| why.body_text())?.0;
+    let Some((name, _)) = pairs.iter().find(|(name, _)| !known.contains(name)) else {
+        return Ok(());
+    };
+    let taken = if known.is_empty() {
+        "this takes none".to_string()
+    } else {
+        format!("this takes {}", known.join(", "))
+    };
+    Err(format!("unknown parameter {name:?}: {taken}"))
+}
+
+/// Returns true if a path matches an operation's: `{…}` stands for any one part of it.
+fn leads_to(operation: &str, path: &str) -> bool {
+    let (mut wanted, mut found) = (operation.split('/'), path.split('/'));
+    loop {
+        match (wanted.next(), found.next()) {
+            (None, None) => return true,
+            (Some(wanted), Some(found)) if wanted == found || wanted.starts_with('{') => {}
+            _ => return false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::body::Body;
+
+    use super::*;
+
+    // A misspelt filter would show everything, or delete it.
+    #[test]
+    fn what_is_misspelt_is_named_with_what_there_is() {
+        let operation = |method, path: &str, names: &[&str]| {
+            let names = names.iter().map(ToString::to_string).collect::<Vec<_>>();
+            ((method, path.to_string()), names)
+        };
+        let known: Known = BTreeMap::from([
+            operation("GET", "/v1/topics/{topic}/dead", &["limit", "reason"]),
+            operation("GET", "/v1/topics/all/dead", &["limit"]),
+            operation("DELETE", "/v1/topics/{topic}/dead", &[]),
+        ]);
+        for (method, uri, why) in [
+            ("GET", "/v1/topics/t/dead", None),
+            ("HEAD", "/v1/topics/t/dead?reason=x&limit=1", None),
+            ("GET", "/v1/topics/t/dead?raeson=x", Some("\"raeson\": this takes limit, reason")),
+            ("GET", "/v1/topics/t%2Fu/dead?limit=1&a%20b", Some("\"a b\"")),
+            ("GET", "/v1/topics/all/dead?reason=x", Some("\"reason\": this takes limit")),
+            ("DELETE", "/v1/topics/t/dead?limit=1", Some("this takes none")),
+            ("GET", "/nowhere?raeson=x", None),
+        ] {
+            let request = Request::builder().method(method).uri(uri).body(Body::empty()).unwrap();
+            let pairs = misspelt(&known, &request).err();
+            let as_wanted = match (&pairs, why) {
+                (Some(pairs), Some(why)) => pairs.contains(why),
+                (pairs, why) => pairs.is_none() && why.is_none(),
+            };
+            assert!(as_wanted, "{method} {uri}: {pairs:?}");
+        }
+    }
+}

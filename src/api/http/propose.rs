@@ -1,0 +1,234 @@
+//! Requests that the state decides: proposed once, answered once.
+
+use axum::http::{HeaderMap, HeaderValue};
+use cluster::Role;
+use state::command::reply::{AnsweredRequest, Lacking, RequestRefusal};
+use state::command::{ApiRequest, RequestedChange};
+use state::limits::NAME_LEN_MAX;
+use state::machine::versions::Feature;
+use state::queue::ask::QueueAnswer;
+use state::{Command, Key, Reply};
+
+use super::access;
+use crate::{AdminApi, Problem};
+use connectors::key;
+use node::escrow::Requester;
+
+impl AdminApi {
+    /// Sends a request to the cluster. With an `Idempotency-Key`, the first answer is repeated for 24 hours, with the
+    /// log index of the first time. `body` is the content of the request.
+    pub(crate) async fn ask(
+        &self,
+        headers: &HeaderMap,
+        body: &[u8],
+        asked: ApiRequest,
+    ) -> Result<(u64, AnsweredRequest), Problem> {
+        let ((_, first), answer) = self.asked(requester(headers, body)?, asked).await?;
+        Ok((first, answer))
+    }
+
+    /// Like [`ask`](Self::ask), for a known sender. Returns the log indices of this time and of the first one.
+    pub(crate) async fn asked(
+        &self,
+        Requester { idempotency, token }: Requester<'_>,
+        asked: ApiRequest,
+    ) -> Result<((u64, u64), AnsweredRequest), Problem> {
+        // Before the switch, the cluster would refuse a command that names the token.
+        let token = token.filter(|_| self.read().state().uses(Feature::Bookers)).map(Into::into);
+        let (here, reply) = self.propose(&Command::Request { idempotency, asked, token }).await?;
+        // The next request at this node must see the change.
+        self.caught_up(here).await?;
+        match reply {
+            Reply::Answered { answer: AnsweredRequest::Refused(refused), .. } => {
+                Err(refused.into())
+            }
+            Reply::Answered { index, answer } => Ok(((here, index), answer)),
+            Reply::KeyReused => Err(Problem::key_reused()),
+            other => Err(Problem::internal(format!("unexpected reply {other:?}"))),
+        }
+    }
+}
+
+impl AdminApi {
+    /// Makes a change that has no result. With an `Idempotency-Key` it is made only once. `content` identifies the
+    /// request, by its path and content.
+    pub(crate) async fn change_once(
+        &self,
+        headers: &HeaderMap,
+        content: &[&[u8]],
+        change: RequestedChange,
+    ) -> Result<(), Problem> {
+        match self.ask(headers, &content.join(&0), ApiRequest::Change(change)).await?.1 {
+            AnsweredRequest::Changed(Ok(())) => Ok(()),
+            AnsweredRequest::Changed(Err(why)) => Err(Problem::unprocessable("rejected", why)),
+            other => Err(Problem::internal(format!("unexpected answer {other:?}"))),
+        }
+    }
+
+    /// Runs an operation on the cluster itself, which is no command. With an `Idempotency-Key`, a success is not
+    /// repeated. A failed operation may be tried again.
+    pub(crate) async fn done_once(
+        &self,
+        headers: &HeaderMap,
+        content: &[&[u8]],
+        done: impl Future<Output = Result<(), Problem>>,
+    ) -> Result<(), Problem> {
+        let Some((key, content)) = idempotency(headers, &content.join(&0))? else {
+            return done.await;
+        };
+        // Without a cluster, no earlier request can have been done.
+        if self.raft.status().role != Role::Uninitialised {
+            self.barrier().await?;
+        }
+        let before = self.read().state().data().answers.get(&key).map(|answer| answer.body);
+        if let Some(before) = before {
+            return if before == content { Ok(()) } else { Err(Problem::key_reused()) };
+        }
+        done.await?;
+        let (idempotency, asked) =
+            (Some((key, content)), ApiRequest::Change(RequestedChange::Noted));
+        if let Err(problem) =
+            self.propose(&Command::Request { idempotency, asked, token: None }).await
+        {
+            tracing::warn!(?problem, "what was done could not be noted under its Idempotency-Key");
+        }
+        Ok(())
+    }
+}
+
+/// A redrive in pieces. Under an `Idempotency-Key`, each piece has a key of its own, and so has the end. If the request
+/// is repeated, finished pieces count with their old results, and the rest is done unless the end was reached.
+pub(crate) struct RedrivePieces<'a> {
+    topic: &'a str,
+    under: Option<(Key, Key)>,
+    next: u64,
+    /// How many messages the pieces affected.
+    pub(crate) count: u64,
+    /// True if all pieces were finished by an earlier request.
+    pub(crate) ended: bool,
+}
+
+impl RedrivePieces<'_> {
+    /// The hashes of the next piece's key.
+    fn key(&self) -> Option<(Key, Key)> {
+        let (own, sent) = self.under?;
+        Some((key(&[&own[..], &self.next.to_be_bytes()].concat()), sent))
+    }
+
+    /// The hashes under which the state stores the next piece's answer.
+    fn kept(&self) -> Option<(Key, Key)> {
+        self.key().map(|once| of_topic(once, self.topic, "redrive"))
+    }
+
+    /// Takes the key for a piece, and moves on to the next one.
+    pub(crate) fn take(&mut self) -> Option<(Key, Key)> {
+        let taken = self.key();
+        self.next += 1;
+        taken
+    }
+}
+
+impl AdminApi {
+    /// Finds the pieces that were already done under this key.
+    pub(crate) async fn pieces<'a>(
+        &self,
+        topic: &'a str,
+        under: Option<(Key, Key)>,
+    ) -> Result<RedrivePieces<'a>, Problem> {
+        let mut pieces = RedrivePieces { topic, under, next: 0, count: 0, ended: false };
+        if under.is_some() {
+            self.barrier().await?;
+        }
+        let replica = self.read();
+        let answers = &replica.state().data().answers;
+        while let Some((key, sent)) = pieces.kept()
+            && let Some(known) = answers.get(&key)
+        {
+            match &known.reply {
+                _ if known.body != sent => return Err(Problem::key_reused()),
+                Reply::Answered {
+                    answer: AnsweredRequest::Queue(QueueAnswer::Count(count)),
+                    ..
+                } => {
+                    pieces.count += count;
+                    pieces.next += 1;
+                }
+                _ => {
+                    pieces.ended = true;
+                    break;
+                }
+            }
+        }
+        Ok(pieces)
+    }
+
+    /// Records that there are no more pieces. Returns how many messages they affected.
+    pub(crate) async fn end(&self, pieces: RedrivePieces<'_>) -> Result<u64, Problem> {
+        if let Some(idempotency) = pieces.kept().filter(|_| !pieces.ended) {
+            let asked = ApiRequest::Change(RequestedChange::Noted);
+            self.propose(&Command::Request { idempotency: Some(idempotency), asked, token: None })
+                .await?;
+        }
+        Ok(pieces.count)
+    }
+}
+
+/// The sender of a request with this content.
+pub(crate) fn requester<'a>(headers: &'a HeaderMap, body: &[u8]) -> Result<Requester<'a>, Problem> {
+    let token = headers.get(access::ASKER).and_then(|name| str::from_utf8(name.as_bytes()).ok());
+    Ok(Requester { idempotency: idempotency(headers, body)?, token })
+}
+
+/// Hashes of the client's key and of the content that was sent with it. A key belongs to a token's name, not to its
+/// secret, so the secret can be rotated between two tries.
+pub(crate) fn idempotency(headers: &HeaderMap, body: &[u8]) -> Result<Option<(Key, Key)>, Problem> {
+    let Some(value) = headers.get("idempotency-key") else { return Ok(None) };
+    let text = value.to_str().ok().filter(|text| (1..=NAME_LEN_MAX).contains(&text.len()));
+    let text = text.ok_or_else(|| {
+        Problem::bad_request(format!("Idempotency-Key: 1 to {NAME_LEN_MAX} printable characters"))
+    })?;
+    let asker = headers.get(access::ASKER).map_or(&[][..], HeaderValue::as_bytes);
+    let own = [b"idempotency", asker, text.as_bytes()].join(&0);
+    Ok(Some((key(&own), key(body))))
+}
+
+/// Adds the topic and the operation: one key may be sent with the same body to another topic, which is another request.
+pub(crate) fn of_topic((own, sent): (Key, Key), topic: &str, verb: &str) -> (Key, Key) {
+    (own, key(&[&sent[..], verb.as_bytes(), b"\0", topic.as_bytes()].concat()))
+}
+
+impl From<RequestRefusal> for Problem {
+    fn from(refused: RequestRefusal) -> Self {
+        match refused {
+            RequestRefusal::Invalid(why) => Self::unprocessable("invalid", why),
+            RequestRefusal::UnknownSku(sku) => Self::unprocessable(
+                "unknown_sku",
+                format!("there is no SKU {sku:?}; a receipt creates it"),
+            ),
+            RequestRefusal::Insufficient(lacking) => {
+                let each: Vec<String> = lacking.iter().map(lack).collect();
+                Self::conflict("insufficient_stock", each.join("; "))
+            }
+            RequestRefusal::TooMany => Self::conflict(
+                "too_many_reservations",
+                "the cluster keeps no more reservations; let some go".into(),
+            ),
+            RequestRefusal::UnknownReservation => Self::missing(
+                "there is no such reservation, or it ended more than a day ago".into(),
+            ),
+            RequestRefusal::Ended(status) => Self::conflict(
+                "reservation_ended",
+                format!("nothing is held any more: the reservation is {}", status.name()),
+            ),
+            RequestRefusal::MoreThanHeld { sku, held } => {
+                Self::conflict("more_than_held", format!("{held} of {sku:?} are held"))
+            }
+        }
+    }
+}
+
+pub(crate) fn lack(lack: &Lacking) -> String {
+    let Lacking { sku, requested, available, .. } = lack;
+    let place = lack.location.as_ref().map(|place| format!(" at {place:?}")).unwrap_or_default();
+    format!("{requested} of {sku:?} wanted, {available} available{place}")
+}

@@ -1,0 +1,237 @@
+//! The state as JSON, as the API shows it.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+use std::str::FromStr;
+
+use state::Data;
+use state::allocation::Exposures;
+use state::ledger::{Booker, Level, Movement};
+use state::limits::KITS_OF_SKU_MAX;
+use state::links::catalogue::Description;
+use state::listing::ListingKey;
+use state::skus::SkuPosition;
+
+use crate::Problem;
+use base::clock::{now_ms, rfc3339};
+use connectors::hex;
+use model::movements::{BookedBy, MovementDetails};
+use model::stock::{AsOf, ListingDetails, StockDetails, UnitsByKind};
+use node::leader::poisson::float;
+use node::replica::history::Hash;
+
+/// Parses the log index and the number in a cursor or an id.
+pub(crate) fn place<T: FromStr>(cursor: &str) -> Result<(u64, T), Problem> {
+    let parts = cursor.split_once('.');
+    let parts = parts.and_then(|(index, n)| Some((index.parse().ok()?, n.parse().ok()?)));
+    parts.ok_or_else(no_cursor)
+}
+
+/// Parses the cursor of a sorted list of SKUs: the rank and the name of the last SKU of a page.
+pub(crate) fn sku_position(cursor: &str) -> Result<SkuPosition, Problem> {
+    let (rank, sku) = cursor.split_once(':').ok_or_else(no_cursor)?;
+    Ok(SkuPosition { rank: rank.parse().map_err(|_| no_cursor())?, sku: sku.into() })
+}
+
+/// The error for an invalid cursor.
+pub(crate) fn no_cursor() -> Problem {
+    Problem::bad_request("cursor: send `next` of the page before")
+}
+
+/// The first `limit` places after one, in order, and whether more follow.
+pub(crate) fn first<T: Ord>(
+    places: impl Iterator<Item = T>,
+    after: Option<T>,
+    limit: usize,
+) -> (Vec<T>, bool) {
+    let mut first: BTreeSet<T> = BTreeSet::new();
+    for place in places.filter(move |place| after.as_ref().is_none_or(|after| place > after)) {
+        if first.len() > limit && first.last().is_some_and(|last| place > *last) {
+            continue;
+        }
+        first.insert(place);
+        if first.len() > limit + 1 {
+            first.pop_last();
+        }
+    }
+    let more = first.len() > limit;
+    (first.into_iter().take(limit).collect(), more)
+}
+
+/// A reading at a log index and its cluster time.
+pub(crate) fn as_of(index: u64, time: u64) -> AsOf {
+    AsOf { index, time: rfc3339(time), age_ms: now_ms().saturating_sub(time) }
+}
+
+/// A line of the ledger, with the log index that booked it.
+pub(crate) fn movement(index: u64, movement: Movement, hash: &Hash) -> MovementDetails {
+    MovementDetails {
+        index,
+        time: rfc3339(movement.time),
+        kind: movement.kind.name().into(),
+        sku: movement.sku,
+        quantity: movement.quantity,
+        location: movement.location,
+        to_location: movement.to_location,
+        channel: movement.channel,
+        delivery: movement.cause,
+        reference: movement.reference,
+        order: None,
+        order_number: None,
+        reason: movement.reason,
+        occurred_at: movement.occurred.map(rfc3339),
+        kit: movement.kit.map(|(sku, _)| sku),
+        on_hand: movement.on_hand,
+        available: movement.available,
+        hash: hex(hash),
+        booked_by: movement.booked_by.map(booked_by),
+    }
+}
+
+/// The origin of a movement.
+pub(crate) fn booked_by(booker: Booker) -> BookedBy {
+    match booker {
+        Booker::Token(name) => BookedBy { token: Some(name), ..BookedBy::default() },
+        Booker::Channel(name) => BookedBy { channel: Some(name), ..BookedBy::default() },
+    }
+}
+
+/// The quantities of a level.
+pub(crate) fn units(level: &Level) -> UnitsByKind {
+    UnitsByKind {
+        on_hand: level.on_hand,
+        committed: level.committed,
+        reserved: level.reserved,
+        escrowed: level.escrowed,
+        incoming: level.incoming(),
+        available: level.available(),
+    }
+}
+
+/// A SKU as a replica knows it that has applied the log through `index`.
+pub(crate) fn stock(data: &Data, index: u64, sku: &str) -> Option<StockDetails> {
+    let locations = quantities(data, sku)?;
+    let mut total = UnitsByKind::default();
+    for quantities in locations.values() {
+        total.add(quantities);
+    }
+    let mut exposures = Exposures::default();
+    let mut channels: BTreeMap<String, ListingDetails> = BTreeMap::new();
+    let mut more_listings: BTreeMap<String, Vec<ListingDetails>> = BTreeMap::new();
+    for (key, known) in data.stock.get(sku)?.listings.iter() {
+        let Some(shown) = listing(data, (&key, sku), known, &mut exposures) else { continue };
+        let channel = key.channel().to_string();
+        match channels.entry(channel.clone()) {
+            Entry::Vacant(first) => {
+                first.insert(shown);
+            }
+            Entry::Occupied(mut first) if first.get().leaves && !shown.leaves => {
+                more_listings.entry(channel).or_default().push(first.insert(shown));
+            }
+            Entry::Occupied(_) => more_listings.entry(channel).or_default().push(shown),
+        }
+    }
+    let shortfall = locations.keys().map(|at| shortfall(data, sku, at)).sum::<i64>();
+    let preordered = locations.values().map(|at| (-at.available).max(0)).sum::<i64>() - shortfall;
+    let as_of = as_of(index, data.now);
+    let quotas = quotas(data, sku);
+    let overlap = data.overlap(sku);
+    let (stock, former) = (data.stock.get(sku)?, data.names.renames.former(sku));
+    let Description { name, barcode, picture } = data.description(sku);
+    Some(StockDetails {
+        sku: sku.into(),
+        name,
+        barcode,
+        picture,
+        archived: stock.status.is_archived,
+        no_stock: stock.status.is_stockless,
+        former_names: former.iter().map(|former| former.name.to_string()).collect(),
+        is_kit: data.kits.components(sku).is_some(),
+        in_kits: data.kits.containing(sku).into_iter().take(KITS_OF_SKU_MAX).collect(),
+        sales_per_day: Some(rounded(data.daily_sales(sku, stock), 1e6)),
+        days_left: data.days_left(sku, stock, None).map(|days| rounded(days, 1e3)),
+        total,
+        locations,
+        quotas,
+        channels,
+        more_listings,
+        shortfall,
+        preordered,
+        overlap,
+        as_of,
+    })
+}
+
+/// The units of a SKU or a kit that were sold at a location and are not there, without pre-orders.
+pub(crate) fn shortfall(data: &Data, sku: &str, location: &str) -> i64 {
+    let parts = data.stocked_parts(sku).into_iter();
+    parts.map(|(part, each)| -data.covered_at(&part, location).div_euclid(each)).fold(0, i64::max)
+}
+
+/// A number that is counted in parts of a whole, to a hundredth.
+pub(crate) fn rounded(parts: i64, whole: f64) -> f64 {
+    (float(parts.unsigned_abs()) * 100.0 / whole).round() / 100.0
+}
+
+/// The remaining units of quotas, by location and node.
+fn quotas(data: &Data, sku: &str) -> BTreeMap<String, BTreeMap<u64, i64>> {
+    let mut found: BTreeMap<String, BTreeMap<u64, i64>> = BTreeMap::new();
+    let shares = data.escrow.skus().get(sku);
+    for (location, quotas) in shares.into_iter().flat_map(|shares| &shares.quotas) {
+        for (holder, quota) in quotas.iter().filter(|(_, quota)| quota.left > 0) {
+            let of_node = found.entry(location.to_string()).or_default();
+            *of_node.entry(holder.node).or_default() += quota.left;
+        }
+    }
+    found
+}
+
+/// Quantities of a SKU by location. A kit has no stock of its own, and is available where its components are.
+pub(crate) fn quantities(data: &Data, sku: &str) -> Option<BTreeMap<String, UnitsByKind>> {
+    let own = data.stock.get(sku)?.levels.iter();
+    let mut found: BTreeMap<String, UnitsByKind> =
+        own.map(|(location, level)| (location.to_string(), units(&level))).collect();
+    if data.kits.components(sku).is_some() {
+        for (part, _) in data.kits.parts(sku) {
+            let Some(stock) = data.stock.get(part.as_str()) else { continue };
+            for location in stock.levels.keys() {
+                found.entry(location.to_string()).or_default();
+            }
+        }
+        for (location, quantities) in &mut found {
+            quantities.available = data.available(sku, location);
+        }
+    }
+    Some(found)
+}
+
+fn listing(
+    data: &Data,
+    (key, sku): (&ListingKey, &str),
+    listing: state::listing::Listing,
+    exposures: &mut Exposures,
+) -> Option<ListingDetails> {
+    let allocation = data.allocation_of((key, sku), &listing, exposures)?;
+    let channel = key.channel();
+    let confirmed = listing.confirmed.map(|(quantity, _)| quantity);
+    Some(ListingDetails {
+        allocated: allocation.allocated,
+        buffer: allocation.buffer,
+        available_to_sell: allocation.available_to_sell,
+        desired: allocation.desired,
+        sent: listing.in_flight.map(|push| push.quantity).or(confirmed),
+        confirmed,
+        observed: listing.observed.map(|(quantity, _)| quantity),
+        shown: listing.shown,
+        stale_since: listing.stale.map(|stale| rfc3339(stale.since)),
+        deadline: listing.stale.map(|stale| rfc3339(stale.deadline)),
+        exposure: data.exposure(channel, &listing),
+        target: data.target(channel, &key.name(&sku.into())),
+        velocity_per_hour: float(listing.pace.velocity) / 1e6,
+        leaves: listing.leaves,
+        uncounted: listing.uncounted,
+        fault: listing.fault,
+        shadow: listing.shadow.map(|(quantity, _)| quantity),
+        listing: (!key.is_first()).then_some(listing.spec.id),
+    })
+}

@@ -1,0 +1,123 @@
+//! The `OpenAPI` document: the handlers' descriptions, and what is common to all of them.
+
+use utoipa::OpenApi;
+use utoipa::openapi::path::{Operation, ParameterIn, PathItem};
+use utoipa::openapi::response::{Response, Responses};
+use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement, SecurityScheme};
+use utoipa::openapi::{Content, Ref, RefOr, Schema};
+
+use config::Scope;
+
+const JSON: &str = "application/json";
+const PROBLEM: &str = "application/problem+json";
+const PROBLEM_SCHEMA: &str = "#/components/schemas/Problem";
+
+#[derive(OpenApi)]
+#[openapi(
+    info(
+        title = "stockraft",
+        description = "Operates one cluster: the ledger, its channels, and the nodes themselves. \
+                       Every node answers; changes are forwarded to the leader. Errors are RFC 9457 \
+                       problem documents. Quantities are whole units, times are RFC 3339 in UTC.",
+        license(name = "Apache-2.0", identifier = "Apache-2.0"),
+    ),
+    security(("token" = [])),
+)]
+struct ApiDescription;
+
+/// The parts of the document that concern the whole API.
+pub(crate) fn base() -> utoipa::openapi::OpenApi {
+    let mut api = ApiDescription::openapi();
+    let scheme = SecurityScheme::Http(HttpBuilder::new().scheme(HttpAuthScheme::Bearer).build());
+    api.components.get_or_insert_default().security_schemes.insert("token".into(), scheme.into());
+    api
+}
+
+/// Adds what the handlers do not list themselves: the scope, the answers of the token check and of the request's parsing,
+/// and a text for every status.
+pub(crate) fn complete(api: &mut utoipa::openapi::OpenApi, scope: Option<Scope>) {
+    for operation in api.paths.paths.values_mut().flat_map(operations) {
+        if let Some(scope) = scope {
+            let scopes = [format!("{scope:?}").to_lowercase()];
+            operation.security = Some(vec![SecurityRequirement::new("token", scopes)]);
+        }
+        for status in implied(operation, scope) {
+            let answers = &mut operation.responses.responses;
+            answers.entry(status.into()).or_insert_with(|| RefOr::T(problem()));
+        }
+        describe(&mut operation.responses);
+    }
+}
+
+/// The operations of a path.
+pub(crate) fn operations(item: &mut PathItem) -> impl Iterator<Item = &mut Operation> {
+    let PathItem { get, put, post, delete, .. } = item;
+    [get, put, post, delete].into_iter().flatten()
+}
+
+/// Statuses that an operation may return whatever its handler does.
+fn implied(operation: &Operation, scope: Option<Scope>) -> Vec<&'static str> {
+    if scope.is_none() {
+        return Vec::new();
+    }
+    // An unknown parameter is refused by each operation.
+    let mut statuses = vec!["400", "401", "403", "500"];
+    if operation.request_body.is_some() {
+        statuses.extend(["408", "413", "422"]);
+    }
+    let mut parameters = operation.parameters.iter().flatten();
+    if parameters.any(|one| matches!(one, RefOr::T(one) if one.name == "Idempotency-Key")) {
+        statuses.push("422");
+    }
+    let mut parameters = operation.parameters.iter().flatten();
+    if parameters.any(|one| matches!(one, RefOr::T(one) if one.parameter_in == ParameterIn::Path)) {
+        statuses.push("404");
+    }
+    // Every change needs a commit of the cluster, and a reading may wait for one.
+    statuses.push("503");
+    statuses
+}
+
+fn problem() -> Response {
+    let mut response = Response::new("");
+    let content = Content::new(Some(Ref::new(PROBLEM_SCHEMA)));
+    response.content.insert(PROBLEM.into(), RefOr::T(content));
+    response
+}
+
+fn describe(responses: &mut Responses) {
+    for (status, response) in &mut responses.responses {
+        let RefOr::T(response) = response else { continue };
+        if response.description.is_empty() {
+            response.description = words(status).into();
+        }
+        if response.content.get(JSON).is_some_and(is_problem) {
+            let content = response.content.swap_remove(JSON);
+            response.content.extend(content.map(|content| (PROBLEM.to_string(), content)));
+        }
+    }
+}
+
+fn is_problem(content: &RefOr<Content>) -> bool {
+    let RefOr::T(Content { schema: Some(RefOr::<Schema>::Ref(schema)), .. }) = content else {
+        return false;
+    };
+    schema.ref_location == PROBLEM_SCHEMA
+}
+
+fn words(status: &str) -> &'static str {
+    match status {
+        "200" => "Done; what was asked for",
+        "201" => "Created",
+        "400" => "The request cannot be understood",
+        "401" => "No valid token",
+        "403" => "The token lacks the scope",
+        "404" => "There is no such thing",
+        "408" => "The body did not arrive in time",
+        "409" => "It cannot be done as things are",
+        "413" => "The body is too large",
+        "422" => "The request is understood and wrong",
+        "503" => "Not now: try again",
+        _ => "This node failed",
+    }
+}

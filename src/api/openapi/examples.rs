@@ -1,0 +1,176 @@
+//! An example of each answer in the `OpenAPI` document, made from its schema.
+//!
+//! A field without an `enum` or an `example` of its own takes the first of these values that has its type:
+//!
+//! 1. that of `operation.field` or `Schema.field` in `pages/samples.json`
+//! 2. the first of the words that its description lists, as in "`open` or `shipped`"
+//! 3. that of `field` in `pages/samples.json`
+//! 4. null, 0, false, a time, or an ellipsis
+//!
+//! The key of a map is the sample of `field{}`. An answer that is no JSON is the sample of `operation type`.
+
+use serde_json::{Map, Value, json};
+use utoipa::openapi::{OpenApi, RefOr};
+
+use super::describe::operations;
+
+const SAMPLES: &str = include_str!("samples.json");
+/// Levels of an example. A schema may contain itself.
+const DEPTH_MAX: usize = 24;
+
+/// Adds an example to each successful answer.
+pub(crate) fn added(mut api: OpenApi) -> OpenApi {
+    let maker = ExampleMaker {
+        components: serde_json::to_value(&api.components).unwrap_or_default(),
+        samples: serde_json::from_str(SAMPLES).unwrap_or_default(),
+    };
+    for operation in api.paths.paths.values_mut().flat_map(operations) {
+        let id = operation.operation_id.as_deref().unwrap_or_default();
+        for (status, response) in &mut operation.responses.responses {
+            let (true, RefOr::T(response)) = (status.starts_with('2'), response) else { continue };
+            for (media_type, content) in &mut response.content {
+                let RefOr::T(content) = content else { continue };
+                content.example = if media_type == "application/json" {
+                    let schema =
+                        content.schema.as_ref().and_then(|of| serde_json::to_value(of).ok());
+                    schema.map(|schema| {
+                        maker.value(&schema, Field { operation: id, ..Field::default() })
+                    })
+                } else {
+                    maker.samples.get(&format!("{id} {media_type}")).cloned()
+                };
+            }
+        }
+    }
+    api
+}
+
+/// The place of a value in an answer.
+#[derive(Clone, Copy, Default)]
+struct Field<'a> {
+    /// The id of the operation that answers.
+    operation: &'a str,
+    /// The name of the schema that has the field.
+    owner: &'a str,
+    name: &'a str,
+    depth: usize,
+}
+
+struct ExampleMaker {
+    components: Value,
+    samples: Map<String, Value>,
+}
+
+fn text<'a>(schema: &'a Value, key: &str) -> Option<&'a str> {
+    schema.get(key)?.as_str()
+}
+
+fn list<'a>(schema: &'a Value, key: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
+    schema.get(key).and_then(Value::as_array).into_iter().flatten()
+}
+
+/// Returns true if a schema names this type, alone or as one of its choices.
+fn has_type(schema: &Value, name: &str) -> bool {
+    list(schema, "type").chain(schema.get("type")).any(|known| known == name)
+        || list(schema, "oneOf").any(|choice| has_type(choice, name))
+}
+
+/// Returns true if a sample has a type of the schema. Two schemas may use one name for fields of different types.
+fn takes(schema: &Value, sample: &Value) -> bool {
+    match sample {
+        Value::Null => has_type(schema, "null"),
+        Value::Bool(_) => has_type(schema, "boolean"),
+        Value::Number(number) => {
+            has_type(schema, "number") || !number.is_f64() && has_type(schema, "integer")
+        }
+        Value::String(_) => has_type(schema, "string"),
+        Value::Array(items) => {
+            schema.get("items").is_some_and(|of| items.iter().all(|item| takes(of, item)))
+        }
+        // Only a field that may hold any JSON takes an object.
+        Value::Object(_) => {
+            ["type", "$ref", "oneOf", "allOf"].iter().all(|key| schema.get(key).is_none())
+        }
+    }
+}
+
+/// The first word of a description that lists the words of a field.
+fn listed_word(schema: &Value) -> Option<Value> {
+    let parts: Vec<&str> = text(schema, "description")?.split('`').collect();
+    let [before, word, _, _, ..] = parts[..] else { return None };
+    (before.is_empty() || before.ends_with(": ")).then(|| word.into())
+}
+
+fn is_time(name: &str) -> bool {
+    ["_at", "time", "since", "until", "deadline"].iter().any(|end| name.ends_with(end))
+}
+
+impl ExampleMaker {
+    fn sample(
+        &self,
+        schema: &Value,
+        Field { operation, owner, name, .. }: Field<'_>,
+    ) -> Option<Value> {
+        let of = |prefix| self.samples.get(&format!("{prefix}.{name}")).cloned();
+        let samples =
+            [of(operation), of(owner), listed_word(schema), self.samples.get(name).cloned()];
+        let word = list(schema, "enum").next().or_else(|| schema.get("example")).cloned();
+        word.or_else(|| samples.into_iter().flatten().find(|sample| takes(schema, sample)))
+    }
+
+    fn value(&self, schema: &Value, outer: Field<'_>) -> Value {
+        let field = Field { depth: outer.depth + 1, ..outer };
+        if field.depth > DEPTH_MAX {
+            return Value::Null;
+        }
+        if let Some(sample) = self.sample(schema, field) {
+            return sample;
+        }
+        if let Some(path) = text(schema, "$ref").and_then(|to| to.strip_prefix("#/components")) {
+            // The schema `ListPage_X` has a copy of `X`, and no reference to it.
+            let owner = path.rsplit(['/', '_']).next().unwrap_or_default();
+            let named = self.components.pointer(path);
+            return named
+                .map(|named| self.value(named, Field { owner, ..field }))
+                .unwrap_or_default();
+        }
+        if let Some(choice) = list(schema, "oneOf").find(|choice| !has_type(choice, "null")) {
+            return self.value(choice, field);
+        }
+        if has_type(schema, "object") || schema.get("allOf").is_some() {
+            return self.object(schema, field).into();
+        }
+        if let Some(items) = schema.get("items") {
+            // A list of unknown texts is mostly one of warnings, which is empty while all is well.
+            let item = self.value(items, field);
+            return if item == "…" { json!([]) } else { json!([item]) };
+        }
+        match text(schema, "type") {
+            Some("string") if is_time(field.name) => json!("2026-11-20T10:00:02.150Z"),
+            Some("string") => json!("…"),
+            Some("integer" | "number") => json!(0),
+            Some("boolean") => json!(false),
+            _ => Value::Null,
+        }
+    }
+
+    fn object(&self, schema: &Value, field: Field<'_>) -> Map<String, Value> {
+        let mut object = Map::new();
+        for part in list(schema, "allOf") {
+            if let Value::Object(fields) = self.value(part, field) {
+                object.extend(fields);
+            }
+        }
+        for (name, inner) in
+            schema.get("properties").and_then(Value::as_object).into_iter().flatten()
+        {
+            object.insert(name.clone(), self.value(inner, Field { name, ..field }));
+        }
+        let key = self.samples.get(&format!("{}{{}}", field.name)).and_then(Value::as_str);
+        let values = schema.get("additionalProperties").filter(|_| object.is_empty());
+        if let Some((key, values)) = key.zip(values) {
+            object.insert(key.into(), self.value(values, field));
+        }
+        object
+    }
+}

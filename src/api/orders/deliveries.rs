@@ -1,0 +1,276 @@
+//! Results of deliveries: orders as the ledger knows them, and dead letters.
+
+use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::extract::State;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use state::Key;
+use state::allocation::sums::is_sum;
+use state::command::reply::{AnsweredRequest, StoredContent};
+use state::command::{ApiRequest, Letter};
+use state::machine::data::DeadLetter;
+use state::order::Removal;
+use state::queue::ask::QueueAnswer;
+
+use crate::http::extract::{Json, Path};
+use crate::http::propose;
+use crate::http::view;
+use crate::queue::bodies;
+use crate::queue::dead_letters::{self, PAGE_BYTES_MAX};
+use crate::{AdminApi, Problem};
+use base::clock::rfc3339;
+use connectors::parse_again;
+use model::orders::{OrderDetails, OrderLineDetails};
+use model::page::{ListPage, Paging};
+use model::queue::{
+    DELIVERIES_TOPIC, DeadDelivery, DeadLetterFilters, DeadLetterOrder, MessageFilters, Redrive,
+};
+use node::escrow::Requester;
+use node::replica::Frozen;
+use node::replica::history::{Bodies, History};
+
+/// Dead letters applied again by one command. An order has up to a thousand lines.
+const LETTERS: usize = 50;
+
+/// An order as the ledger knows it, line by line.
+#[utoipa::path(get, path = "/v1/orders/{channel}/{order}", operation_id = "get_order",
+    tag = "deliveries",     params(("channel" = String, Path), ("order" = String, Path)),
+    responses((status = 200, body = OrderDetails), (status = 404, body = Problem)))]
+pub(crate) async fn order(
+    State(admin): State<AdminApi>,
+    Path((channel, order)): Path<(String, String)>,
+) -> Result<Json<OrderDetails>, Problem> {
+    let replica = admin.read();
+    let place = (channel.as_str().into(), order.as_str().into());
+    let known = replica.state().data().orders.get(&place).ok_or_else(|| {
+        Problem::missing(format!("nothing was heard of an order {order:?} of {channel:?}"))
+    })?;
+    let (known, data) = (known.get(), replica.state().data());
+    let lines = known.lines.iter().map(|(id, line)| {
+        let implied = line.decided(known.whole);
+        let not_restocked = line.removals.values().filter(|(kind, _)| *kind == Removal::NoRestock);
+        let sku = line.sku.as_deref().map(|sku| data.names.renames.since(sku, known.renamed));
+        let units = known.places.get(id).cloned().unwrap_or_default().by_location(line).into_iter();
+        let locations: BTreeMap<_, _> =
+            units.map(|(at, of)| (at, of.sold())).filter(|(_, units)| *units > 0).collect();
+        let location = if is_sum(&line.location) {
+            let most = locations.iter().max_by_key(|(_, units)| **units).map(|(at, _)| at);
+            let first = || data.channels.get(&channel)?.sources_of_site(&line.location).first();
+            most.or_else(first).cloned().unwrap_or_default()
+        } else {
+            line.location.clone()
+        };
+        let line = OrderLineDetails {
+            sku: sku.map(Into::into),
+            name: sku.and_then(|sku| data.description(sku).name),
+            location,
+            locations,
+            listing: line.listing.clone(),
+            ordered: implied.sold,
+            cancelled: implied.cancelled,
+            fulfilled: implied.fulfilled,
+            returned: implied.returned,
+            not_restocked: not_restocked.map(|(_, quantity)| quantity).sum(),
+            written_off: line.written_off(known.whole),
+            committed: line.moved.net().0,
+        };
+        (id.clone(), line)
+    });
+    let touched = rfc3339(known.touched);
+    Ok(Json(OrderDetails { lines: lines.collect(), touched, channel, id: order }))
+}
+
+/// Deliveries that could not be applied, with their bodies.
+pub(crate) async fn dead(
+    admin: &AdminApi,
+    paging: Paging,
+    which: DeadLetterFilters,
+    filter: MessageFilters,
+    order: DeadLetterOrder,
+) -> Result<Json<ListPage<DeadDelivery>>, Problem> {
+    let after = paging.cursor.as_deref().map(view::place).transpose()?;
+    let takes = move |letter: &DeadLetter| takes(&which, &filter, letter);
+    admin
+        .look(move |frozen, history| letters(frozen, history, takes, order, after, paging.limit()))
+        .await
+        .map(Json)
+}
+
+fn takes(which: &DeadLetterFilters, filter: &MessageFilters, letter: &DeadLetter) -> bool {
+    dead_letters::takes(which, &letter.reason, letter.time) && bodies::takes_letter(filter, letter)
+}
+
+/// The dead letters after an id. Returns fewer than `limit` if their bodies are large.
+fn letters(
+    frozen: &Frozen,
+    history: &History,
+    takes: impl Fn(&DeadLetter) -> bool,
+    DeadLetterOrder { newest_first }: DeadLetterOrder,
+    after: Option<(u64, u32)>,
+    limit: usize,
+) -> Result<ListPage<DeadDelivery>, Problem> {
+    let letters = frozen.data.dead.entries().iter();
+    let follows = |id, after| if newest_first { id < after } else { id > after };
+    let letters = letters.filter(|(id, _)| after.is_none_or(|after| follows(**id, after)));
+    let mut letters: Vec<_> = letters.filter(|(_, letter)| takes(letter)).collect();
+    letters.sort_unstable_by_key(|(id, _)| *id);
+    if newest_first {
+        letters.reverse();
+    }
+    let mut bodies = history.bodies();
+    let mut items = Vec::new();
+    let mut bytes = 0;
+    for ((index, n), letter) in &letters {
+        if items.len() == limit || bytes >= PAGE_BYTES_MAX {
+            break;
+        }
+        let (body, base64, understood) = body(&mut bodies, *index, *n)?;
+        bytes += [&body, &understood].into_iter().flatten().map(String::len).sum::<usize>();
+        items.push(DeadDelivery {
+            id: format!("{index}.{n}"),
+            reason: letter.reason.clone(),
+            attempts: letter.attempts,
+            channel: letter.channel.clone(),
+            topic: letter.topic.clone(),
+            delivery: letter.delivery.clone(),
+            received: rfc3339(letter.received),
+            time: rfc3339(letter.time),
+            body,
+            base64,
+            understood,
+        });
+    }
+    let next = items.last().filter(|_| items.len() < letters.len()).map(|last| last.id.clone());
+    Ok(ListPage { items, next })
+}
+
+fn body(
+    bodies: &mut Bodies,
+    index: u64,
+    n: u32,
+) -> Result<(Option<String>, bool, Option<String>), Problem> {
+    let kept = bodies.get(index, n).map_err(|error| Problem::internal(error.to_string()))?;
+    Ok(match kept {
+        None | Some(StoredContent::Message { .. } | StoredContent::Notice(_)) => {
+            (None, false, None)
+        }
+        Some(StoredContent::Facts(facts)) => (None, false, Some(format!("{facts:?}"))),
+        Some(StoredContent::Body(bytes)) => match String::from_utf8(bytes) {
+            Ok(text) => (Some(text), false, None),
+            Err(error) => (Some(STANDARD.encode(error.as_bytes())), true, None),
+        },
+    })
+}
+
+/// Applies dead letters again, by their parsed content or by parsing the stored body again. Letters that cannot be
+/// parsed or applied now either stay.
+pub(crate) async fn redrive(
+    admin: &AdminApi,
+    asked: &Redrive,
+    idempotency: Option<(Key, Key)>,
+) -> Result<u64, Problem> {
+    let mut pieces = admin.pieces(DELIVERIES_TOPIC, idempotency).await?;
+    if pieces.ended {
+        return Ok(pieces.count);
+    }
+    for some in wanted(admin, asked).await?.chunks(LETTERS) {
+        loop {
+            let letters = understood(admin, some.to_vec()).await?;
+            if letters.is_empty() {
+                break;
+            }
+            match concerned(admin, pieces.take(), letters).await? {
+                RetryResult::Done(count) => {
+                    pieces.count += count;
+                    break;
+                }
+                // Another request did this piece under the same key, so use its count.
+                RetryResult::DoneBefore(count) => pieces.count += count,
+                RetryResult::Ended => return Ok(pieces.count),
+            }
+        }
+    }
+    admin.end(pieces).await
+}
+
+/// The requested letters, oldest first.
+async fn wanted(admin: &AdminApi, asked: &Redrive) -> Result<Vec<(u64, u32)>, Problem> {
+    let wrong = || Problem::unprocessable("invalid", "ids: ids of dead letters");
+    let ids = asked.ids.as_ref().map(|ids| ids.iter().map(|id| view::place(id)).collect());
+    let ids: Option<BTreeSet<(u64, u32)>> = ids.transpose().map_err(|_: Problem| wrong())?;
+    let (which, filter) = (asked.which.clone(), asked.filter.clone());
+    let found = admin.look(move |frozen, _| {
+        let known = frozen.data.dead.entries().iter();
+        let wanted = known.filter(|(id, letter)| match &ids {
+            Some(ids) => ids.contains(id),
+            None => takes(&which, &filter, letter),
+        });
+        let mut places: Vec<_> = wanted.map(|(id, _)| *id).collect();
+        places.sort_unstable();
+        Ok(places)
+    });
+    found.await
+}
+
+/// The letters that still exist and can be parsed.
+async fn understood(admin: &AdminApi, places: Vec<(u64, u32)>) -> Result<Vec<Letter>, Problem> {
+    let config = Arc::clone(&admin.config);
+    let found = admin.look(move |frozen, history| {
+        let (mut letters, mut bodies) = (Vec::new(), history.bodies());
+        for place in places {
+            let Some(letter) = frozen.data.dead.get(&place) else { continue };
+            let kept = bodies.get(place.0, place.1);
+            let facts = match kept.map_err(|error| Problem::internal(error.to_string()))? {
+                Some(StoredContent::Facts(facts)) => Some(facts),
+                Some(StoredContent::Body(body)) => config
+                    .channel(&letter.channel)
+                    .and_then(|channel| parse_again(channel, &letter.topic, &body)),
+                None | Some(StoredContent::Message { .. } | StoredContent::Notice(_)) => None,
+            };
+            letters.extend(facts.map(|facts| (place, Some(facts))));
+        }
+        Ok(letters)
+    });
+    found.await
+}
+
+/// Deletes a dead letter.
+pub(crate) async fn forget(admin: &AdminApi, id: &str) -> Result<u64, Problem> {
+    let place = view::place(id);
+    let place = place.map_err(|_| Problem::missing(format!("there is no dead letter {id:?}")))?;
+    match concerned(admin, None, vec![(place, None)]).await? {
+        RetryResult::Done(count) | RetryResult::DoneBefore(count) => Ok(count),
+        RetryResult::Ended => Ok(0),
+    }
+}
+
+/// The result of a request about dead letters.
+enum RetryResult {
+    /// This many letters were changed.
+    Done(u64),
+    /// A request under the same key was done before, and changed this many letters.
+    DoneBefore(u64),
+    /// Another request under the same key has finished all pieces.
+    Ended,
+}
+
+async fn concerned(
+    admin: &AdminApi,
+    once: Option<(Key, Key)>,
+    letters: Vec<Letter>,
+) -> Result<RetryResult, Problem> {
+    let idempotency = once.map(|once| propose::of_topic(once, DELIVERIES_TOPIC, "redrive"));
+    match admin.asked(Requester { idempotency, token: None }, ApiRequest::Letters(letters)).await? {
+        ((here, first), AnsweredRequest::Queue(QueueAnswer::Count(count))) if here == first => {
+            Ok(RetryResult::Done(count))
+        }
+        (_, AnsweredRequest::Queue(QueueAnswer::Count(count))) => {
+            Ok(RetryResult::DoneBefore(count))
+        }
+        (_, AnsweredRequest::Changed(_)) => Ok(RetryResult::Ended),
+        (_, other) => Err(Problem::internal(format!("unexpected answer {other:?}"))),
+    }
+}

@@ -1,0 +1,135 @@
+//! Sorts and searches all orders without unpacking them for each request.
+//!
+//! The state keeps orders packed, by their hash. The directory keeps 32 bytes of each, in the same buckets, and reads a
+//! bucket again once it was written to. It stays empty until a sorted list is asked for.
+
+use std::collections::{BTreeMap, BinaryHeap};
+use std::fmt;
+use std::str::FromStr;
+use std::sync::{Mutex, PoisonError};
+
+use state::collections::buckets::rank_of;
+use state::order::{Order, OrderPlace};
+use state::{Millis, Packed};
+
+use crate::Problem;
+use crate::http::view;
+use crate::orders::{Status, numbers, stored_skus};
+use node::replica::Frozen;
+
+/// The times, statuses and words of all orders.
+#[derive(Default)]
+pub struct OrderDirectory(Mutex<BTreeMap<u128, DirectoryBucket>>);
+
+#[derive(Default)]
+struct DirectoryBucket {
+    /// How often the state had been replaced and the bucket written to, when it was read.
+    version: Option<(u64, u64)>,
+    /// One for each order of the bucket, in the same sequence.
+    entries: Vec<DirectoryEntry>,
+}
+
+struct DirectoryEntry {
+    placed: Millis,
+    status: Status,
+    /// A Bloom filter of its numbers and SKUs.
+    words: u128,
+}
+
+impl DirectoryEntry {
+    fn of((place, order): &(OrderPlace, Packed<Order>)) -> Self {
+        let order = order.get();
+        let words = numbers(place, &order).chain(stored_skus(&order));
+        let words = words.fold(0, |all, word| all | bits(word));
+        Self { placed: order.placed_at(), status: Status::unless_held(&order), words }
+    }
+}
+
+/// The three bits of a word in the filter, whatever its letter case.
+fn bits(word: &str) -> u128 {
+    let hash = rank_of(&word.to_lowercase());
+    [0, 7, 57].into_iter().fold(0, |all, shift| all | (1 << ((hash >> shift) % 128)))
+}
+
+/// The orders to find.
+pub(crate) struct Sought<'a> {
+    pub(crate) is_oldest_first: bool,
+    pub(crate) channel: Option<&'a str>,
+    pub(crate) status: Option<Status>,
+    /// Numbers and SKUs, of which an order must have one; empty for any order.
+    pub(crate) words: Vec<&'a str>,
+    pub(crate) after: Option<Position>,
+}
+
+/// The position of an order in a sorted list, and its cursor. The highest one comes first.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Position {
+    key: u64,
+    place: OrderPlace,
+}
+
+impl fmt::Display for Position {
+    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(to, "{}:{}:{}", self.key, self.place.0, self.place.1)
+    }
+}
+
+impl FromStr for Position {
+    type Err = Problem;
+
+    fn from_str(cursor: &str) -> Result<Self, Problem> {
+        let parsed = cursor.split_once(':').and_then(|(key, place)| {
+            let (channel, id) = place.split_once(':')?;
+            Some(Self { key: key.parse().ok()?, place: (channel.into(), id.into()) })
+        });
+        parsed.ok_or_else(view::no_cursor)
+    }
+}
+
+/// An order that may match. The filter of words lets a few others through.
+pub(crate) struct Candidate<'a> {
+    pub(crate) position: Position,
+    pub(crate) place: &'a OrderPlace,
+    pub(crate) order: &'a Packed<Order>,
+}
+
+impl OrderDirectory {
+    /// The orders that may match, sorted.
+    pub(crate) fn find<'a>(
+        &self,
+        frozen: &'a Frozen,
+        sought: &Sought<'_>,
+    ) -> impl Iterator<Item = Candidate<'a>> + use<'a> {
+        let words: Vec<u128> = sought.words.iter().copied().map(bits).collect();
+        let mut found = Vec::new();
+        let mut buckets = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        for (n, writes, orders) in frozen.data.orders.entries().buckets() {
+            let (bucket, version) =
+                (buckets.entry(n).or_default(), Some((frozen.restores, writes)));
+            if bucket.version != version {
+                let entries = orders.iter().map(DirectoryEntry::of).collect();
+                *bucket = DirectoryBucket { version, entries };
+            }
+            for (entry, (place, _)) in bucket.entries.iter().zip(orders) {
+                let key = if sought.is_oldest_first { !entry.placed } else { entry.placed };
+                let status = || entry.status.or_unpaid(&frozen.data, place);
+                let is_candidate = (words.is_empty()
+                    || words.iter().any(|bits| bits & !entry.words == 0))
+                    && sought.channel.is_none_or(|channel| place.0 == channel)
+                    && sought
+                        .after
+                        .as_ref()
+                        .is_none_or(|after| (key, place) < (after.key, &after.place))
+                    && sought.status.is_none_or(|wanted| wanted == status());
+                found.extend(is_candidate.then_some((key, place)));
+            }
+        }
+        // A heap sorts only the orders that a page takes.
+        let mut found = BinaryHeap::from(found);
+        std::iter::from_fn(move || {
+            let (key, place) = found.pop()?;
+            let position = Position { key, place: place.clone() };
+            Some(Candidate { position, place, order: frozen.data.orders.get(place)? })
+        })
+    }
+}

@@ -1,0 +1,445 @@
+//! `/v1/orders`: the search for orders, their end by hand, and the open orders behind a count.
+
+pub(crate) mod deliveries;
+pub(crate) mod delivery_status;
+pub(crate) mod directory;
+pub(crate) mod timeline;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::HeaderMap;
+use state::collections::buckets::rank_of;
+use state::command::reply::AnsweredRequest;
+use state::command::{ApiRequest, CloseOrder};
+use state::order::{CloseAs, Order, OrderLine, OrderPlace, OrderSet};
+use state::{Data, Millis, Packed};
+
+use super::{AdminApi, Problem};
+use crate::http::extract::{Json, Path, Query};
+use crate::http::view;
+use crate::orders::directory::{Candidate, OrderDirectory, Sought};
+use crate::stock::preorders;
+use base::clock::{now_ms, rfc3339};
+use model::orders::{
+    CountedOrder, CountedOrders, OrderClosing, OrderFilters, OrderName, OrderSummary,
+    OrderedProduct,
+};
+use model::page::{ListPage, Paging};
+use node::replica::Frozen;
+
+/// Orders that one page examines: of the index, where each costs a search in its bucket, and of all orders.
+const INDEXED_MAX: usize = 2_000;
+const SCANNED_MAX: usize = 50_000;
+/// Products that the summary of an order names.
+const PRODUCTS_MAX: usize = 3;
+/// Open orders that are examined for one count, and for all counts of a request. The state is locked meanwhile.
+const COUNTED_MAX: usize = 50;
+pub(super) const COUNTED_TOGETHER_MAX: usize = 1_000;
+
+/// The status of an order in a list.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Status {
+    Open,
+    Unpaid,
+    Shipped,
+    Cancelled,
+    WrittenOff,
+    Closed,
+    History,
+    SameSale,
+}
+
+impl Status {
+    const NAMES: [(&'static str, Self); 8] = [
+        ("open", Self::Open),
+        ("unpaid", Self::Unpaid),
+        ("shipped", Self::Shipped),
+        ("cancelled", Self::Cancelled),
+        ("written_off", Self::WrittenOff),
+        ("closed", Self::Closed),
+        ("history", Self::History),
+        ("same_sale", Self::SameSale),
+    ];
+
+    fn of(data: &Data, place: &OrderPlace, order: &Order) -> Self {
+        Self::unless_held(order).or_unpaid(data, place)
+    }
+
+    /// This status, or `Unpaid` if the order's channel holds units for it.
+    pub(super) fn or_unpaid(self, data: &Data, place: &OrderPlace) -> Self {
+        if self != Self::Open && data.held.get(place).is_some() { Self::Unpaid } else { self }
+    }
+
+    /// The status that follows from the order alone.
+    pub(super) fn unless_held(order: &Order) -> Self {
+        let any = |is: &dyn Fn(&OrderLine) -> bool| order.lines.values().any(is);
+        let whole = order.whole;
+        let is_elsewhere = |line: &OrderLine| {
+            let (own, due) = (line.decided(whole), line.due(whole));
+            own.sold - own.cancelled > due.sold - due.cancelled
+        };
+        if order.open() > 0 {
+            Self::Open
+        } else if order.is_history {
+            Self::History
+        } else if any(&|line| line.part.as_ref().is_some_and(|part| !part.closings.is_empty())) {
+            Self::Closed
+        } else if any(&is_elsewhere) {
+            Self::SameSale
+        } else if any(&|line| line.written_off(whole) > 0) {
+            Self::WrittenOff
+        } else if any(&|line| {
+            line.due(whole).fulfilled > 0 || line.before.fulfilled > 0 || !line.early.is_empty()
+        }) {
+            Self::Shipped
+        } else {
+            Self::Cancelled
+        }
+    }
+
+    fn name(self) -> &'static str {
+        Self::NAMES.iter().find(|(_, status)| *status == self).map_or("", |(name, _)| name)
+    }
+}
+
+/// The value of a word in a table, or the problem that lists the words.
+fn named<T: Copy>(field: &str, word: &str, table: &[(&str, T)]) -> Result<T, Problem> {
+    let found = table.iter().find(|(name, _)| *name == word).map(|(_, value)| *value);
+    found.ok_or_else(|| {
+        let names: Vec<&str> = table.iter().map(|(name, _)| *name).collect();
+        Problem::bad_request(format!("{field}: {word:?} is none of {}", names.join(", ")))
+    })
+}
+
+/// A search for orders.
+struct OrderSearch {
+    filters: OrderFilters,
+    /// `None` for all.
+    status: Option<Status>,
+    now: Millis,
+}
+
+impl OrderSearch {
+    fn new(mut filters: OrderFilters) -> Result<Self, Problem> {
+        filters.search = filters.search.map(|text| text.trim().into());
+        let statuses = Status::NAMES.map(|(name, status)| (name, Some(status)));
+        let statuses = [&statuses[..], &[("all", None)]].concat();
+        let is_named = filters.number.is_some() || filters.search.is_some();
+        let usual = if is_named || filters.waiting { "all" } else { "open" };
+        let status = named("status", filters.status.as_deref().unwrap_or(usual), &statuses)?;
+        Ok(Self { filters, status, now: now_ms() })
+    }
+
+    /// The ranks of the next orders that may match; `None` if only a look at all orders finds them.
+    fn ranks(&self, state: &state::State, after: Option<u64>) -> Option<Vec<u64>> {
+        let OrderFilters { number, sku, .. } = &self.filters;
+        let indexed = |set| state.order_index().ranks(set, after).take(INDEXED_MAX);
+        if let Some(number) = number {
+            let data = state.data();
+            let channels = data.channels.keys().chain(&data.former);
+            let places = channels.map(|channel| -> OrderPlace { (channel.into(), number.into()) });
+            let own = places.map(|place| rank_of(&place)).filter(|rank| Some(*rank) > after);
+            let all: BTreeSet<u64> = own.chain(indexed(OrderSet::Naming(number))).collect();
+            return Some(all.into_iter().take(INDEXED_MAX).collect());
+        }
+        if self.filters.waiting {
+            return Some(indexed(OrderSet::DeliveryWaits).collect());
+        }
+        let set = sku.as_deref().map_or(OrderSet::Open, OrderSet::OpenOf);
+        (self.status == Some(Status::Open)).then(|| indexed(set).collect())
+    }
+
+    fn summary(
+        &self,
+        data: &Data,
+        place: &OrderPlace,
+        order: &Packed<Order>,
+    ) -> Option<OrderSummary> {
+        let OrderFilters { channel, number, sku, older_than_s, newer_than_s, .. } = &self.filters;
+        if channel.as_ref().is_some_and(|channel| *channel != place.0) {
+            return None;
+        }
+        let order = order.get();
+        let age_s = self.now.saturating_sub(order.placed_at()) / 1_000;
+        let has_number = |number: &String| numbers(place, &order).any(|known| known == number);
+        let is_match = number.as_ref().is_none_or(has_number)
+            && self.filters.search.as_ref().is_none_or(|text| is_found(data, place, &order, text))
+            && sku.as_ref().is_none_or(|sku| {
+                order
+                    .lines
+                    .values()
+                    .any(|line| each(line, sku) > 0 || line.sku.as_ref() == Some(sku))
+            })
+            && (!self.filters.waiting || waits(&order).is_some())
+            && older_than_s.is_none_or(|least| age_s >= least)
+            && newer_than_s.is_none_or(|most| age_s <= most)
+            && self.status.is_none_or(|wanted| wanted == Status::of(data, place, &order));
+        is_match.then(|| summary(data, place, &order))
+    }
+
+    /// A page of the matches, by the time at which they were placed.
+    fn sorted(
+        &self,
+        frozen: &Frozen,
+        directory: &OrderDirectory,
+        sort: &str,
+        paging: &Paging,
+    ) -> Result<ListPage<OrderSummary>, Problem> {
+        let OrderFilters { channel, number, sku, search, .. } = &self.filters;
+        let mut words: Vec<&str> =
+            [search, number, sku].into_iter().flatten().map(String::as_str).collect();
+        if let Some(text) = search {
+            // An order that has ended keeps the names that its SKUs had.
+            let former = frozen.data.names.renames.former(text).iter().map(|of| of.name.as_str());
+            words.extend(former.chain(text.strip_prefix('#')));
+        }
+        let sought = Sought {
+            is_oldest_first: named("sort", sort, &[("newest", false), ("oldest", true)])?,
+            channel: channel.as_deref(),
+            status: self.status,
+            words,
+            after: paging.cursor.as_deref().map(str::parse).transpose()?,
+        };
+        let candidates = directory.find(frozen, &sought);
+        let candidates =
+            candidates.map(|Candidate { position, place, order }| (position, Some((place, order))));
+        Ok(self.page(&frozen.data, candidates, SCANNED_MAX, paging.limit()))
+    }
+
+    /// A page of the matches among the first `examined_max` candidates. Each comes with its cursor.
+    fn page<'a>(
+        &self,
+        data: &Data,
+        candidates: impl Iterator<Item = (impl ToString, Option<(&'a OrderPlace, &'a Packed<Order>)>)>,
+        examined_max: usize,
+        limit: usize,
+    ) -> ListPage<OrderSummary> {
+        let mut items = Vec::new();
+        for (examined, (cursor, found)) in (1..).zip(candidates) {
+            items.extend(found.and_then(|(place, order)| self.summary(data, place, order)));
+            if items.len() == limit || examined == examined_max {
+                return ListPage { items, next: Some(cursor.to_string()) };
+            }
+        }
+        ListPage { items, next: None }
+    }
+}
+
+/// The numbers by which an order is found.
+pub(super) fn numbers<'a>(
+    place: &'a OrderPlace,
+    order: &'a Order,
+) -> impl Iterator<Item = &'a str> {
+    let named = order.originals.iter().map(|of| &of.number).chain(&order.former_number);
+    named.chain(&order.name).map(String::as_str).chain([place.1.as_str()])
+}
+
+/// The SKUs of an order's lines and the components of its kits, as the order stores them.
+pub(super) fn stored_skus(order: &Order) -> impl Iterator<Item = &str> {
+    let lines = order.lines.values();
+    let skus =
+        lines.flat_map(|line| line.sku.iter().chain(line.parts.iter().map(|(part, _)| part)));
+    skus.map(String::as_str)
+}
+
+/// Returns true if a text is a number or a SKU of an order, in any letter case.
+fn is_found(data: &Data, place: &OrderPlace, order: &Order, text: &str) -> bool {
+    let text = text.to_lowercase();
+    let number = text.strip_prefix('#').unwrap_or(&text);
+    let skus =
+        stored_skus(order).flat_map(|sku| [sku, data.names.renames.since(sku, order.renamed)]);
+    skus.map(str::to_lowercase).any(|sku| sku == text)
+        || numbers(place, order)
+            .map(str::to_lowercase)
+            .any(|known| known == number || known == text)
+}
+
+/// The units of a SKU that one unit of a line takes.
+pub(super) fn each(line: &OrderLine, sku: &str) -> i64 {
+    if line.parts.is_empty() {
+        return i64::from(line.sku.as_deref() == Some(sku));
+    }
+    line.parts.iter().find(|(part, _)| part == sku).map_or(0, |(_, units)| *units)
+}
+
+/// Why the delivery of an order waits for a person.
+fn waits(order: &Order) -> Option<String> {
+    let delivery = order.delivery.as_ref()?;
+    Some(format!("the delivery {} waits: {}", delivery.name, delivery.waits.as_ref()?))
+}
+
+/// An order as lists show it, with the names that its SKUs have today.
+pub(super) fn summary(data: &Data, place: &OrderPlace, order: &Order) -> OrderSummary {
+    let ((channel, id), status) = (place, Status::of(data, place, order));
+    let mut skus: BTreeMap<&str, i64> = BTreeMap::new();
+    for line in order.lines.values() {
+        let Some(sku) = &line.sku else { continue };
+        let ordered = line.decided(order.whole).sold;
+        // A cancelled order has no ordered units any more, so the units that were booked as sold stand in.
+        let units = if ordered == 0 { line.moved.sold } else { ordered };
+        *skus.entry(data.names.renames.since(sku, order.renamed)).or_default() += units;
+    }
+    let products = skus.iter().take(PRODUCTS_MAX).map(|(sku, units)| OrderedProduct {
+        sku: (*sku).into(),
+        name: data.description(sku).name,
+        units: *units,
+    });
+    let name = |(channel, order): &OrderPlace| OrderName {
+        channel: channel.to_string(),
+        order: order.to_string(),
+    };
+    let note = match status {
+        Status::Open if order.former_number.is_some() => {
+            Some("the shop gave its number to another order, and no longer knows it: close it")
+        }
+        Status::Open if order.lines.values().any(|line| line.waits) => {
+            Some("a line has no SKU, so its units are still on sale: map its listing")
+        }
+        Status::WrittenOff => {
+            Some("its units were not restocked: if they are on the shelf, count them")
+        }
+        Status::History => {
+            Some("its units had left before it was entered: if they left since, adjust the stock")
+        }
+        Status::SameSale if order.is_marked() && !order.is_copy => {
+            Some("it is marked as a copy, and names no known order: its units do not count")
+        }
+        _ => None,
+    };
+    OrderSummary {
+        channel: channel.to_string(),
+        order: id.to_string(),
+        number: order.name.clone().or_else(|| order.former_number.clone()),
+        status: status.name().into(),
+        placed: rfc3339(order.placed_at()),
+        open: order.open(),
+        waits_for_goods: 0,
+        products: products.collect(),
+        skus: skus.into_keys().map(Into::into).collect(),
+        same_sale: order.same_sale.iter().map(name).collect(),
+        note: waits(order).or(note.map(Into::into)),
+    }
+}
+
+/// Orders, by default the open ones.
+///
+/// Without `sort`, their sequence is fixed but has no meaning. A page examines a bounded number of orders, so it may be
+/// short or empty and still have a `next`.
+#[utoipa::path(get, path = "/v1/orders", operation_id = "list_orders",
+    tag = "deliveries", params(Paging, OrderFilters),
+    responses((status = 200, body = ListPage<OrderSummary>), (status = 404, body = Problem)))]
+pub(super) async fn list(
+    State(admin): State<AdminApi>,
+    Query(paging): Query<Paging>,
+    Query(filters): Query<OrderFilters>,
+) -> Result<Json<ListPage<OrderSummary>>, Problem> {
+    let search = OrderSearch::new(filters)?;
+    {
+        let replica = admin.read();
+        let Data { channels, former, .. } = replica.state().data();
+        let is_unknown = |name: &&String| !channels.contains_key(*name) && !former.contains(*name);
+        if let Some(channel) = search.filters.channel.as_ref().filter(is_unknown) {
+            return Err(admin.no_channel(channel));
+        }
+    }
+    if let Some(sort) = search.filters.sort.clone() {
+        let directory = Arc::clone(&admin.order_directory);
+        let page = admin.look(move |frozen, _| search.sorted(frozen, &directory, &sort, &paging));
+        return with_waits(&admin, page.await?).await;
+    }
+    let after = paging.cursor.as_deref().map(str::parse::<u64>).transpose();
+    let (after, limit) = (after.map_err(|_| view::no_cursor())?, paging.limit());
+    let ranks = search.ranks(admin.read().state(), after);
+    let page = admin.look(move |frozen, _| {
+        let orders = frozen.data.orders.entries();
+        Ok(if let Some(ranks) = ranks {
+            let found = ranks.into_iter().map(|rank| (rank, orders.at_rank(rank)));
+            search.page(&frozen.data, found, INDEXED_MAX, limit)
+        } else {
+            let all = orders.ranked(after).map(|(rank, place, order)| (rank, Some((place, order))));
+            search.page(&frozen.data, all, SCANNED_MAX, limit)
+        })
+    });
+    with_waits(&admin, page.await?).await
+}
+
+async fn with_waits(
+    admin: &AdminApi,
+    mut page: ListPage<OrderSummary>,
+) -> Result<Json<ListPage<OrderSummary>>, Problem> {
+    preorders::mark(admin, &mut page.items).await?;
+    Ok(Json(page))
+}
+
+/// Closes an order: its open units are shipped or freed. The other orders of the same sale are closed with it.
+///
+/// A later report of the channel replaces this decision, so that no unit moves twice.
+#[utoipa::path(post, path = "/v1/orders/{channel}/{order}/close", operation_id = "close_order",
+    tag = "deliveries", request_body = OrderClosing,
+    params(("channel" = String, Path), ("order" = String, Path),
+        ("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = OrderSummary), (status = 400, body = Problem), (status = 404, body = Problem),
+        (status = 422, description = "it has no open units", body = Problem)))]
+pub(super) async fn close(
+    State(admin): State<AdminApi>,
+    Path((channel, order)): Path<(String, String)>,
+    headers: HeaderMap,
+    Json(asked): Json<OrderClosing>,
+) -> Result<Json<OrderSummary>, Problem> {
+    let outcome = named("as", &asked.outcome, &CloseAs::NAMES)?;
+    let place: OrderPlace = (channel.as_str().into(), order.as_str().into());
+    let known = || {
+        let known = admin.read().state().data().orders.get(&place).map(Packed::get);
+        let missing = || format!("nothing was heard of an order {:?} of {:?}", place.1, place.0);
+        known.ok_or_else(|| Problem::missing(missing()))
+    };
+    admin.barrier().await?;
+    known()?;
+    let content = ["close", &channel, &order, outcome.name()].join("\0");
+    let asked = ApiRequest::CloseOrder(CloseOrder { channel, order, outcome });
+    match admin.ask(&headers, content.as_bytes(), asked).await?.1 {
+        AnsweredRequest::Changed(Ok(())) => {
+            let order = known()?;
+            Ok(Json(summary(admin.read().state().data(), &place, &order)))
+        }
+        AnsweredRequest::Changed(Err(why)) => Err(Problem::unprocessable("rejected", why)),
+        other => Err(Problem::internal(format!("unexpected answer {other:?}"))),
+    }
+}
+
+/// The open orders of a SKU at a location, oldest first; `None` if nothing is committed there. `budget` is the number of
+/// orders that may still be examined.
+pub(super) fn counted(
+    state: &state::State,
+    sku: &str,
+    location: &str,
+    budget: &mut usize,
+) -> Option<CountedOrders> {
+    let committed = state.data().stock.get(sku)?.levels.get(location)?.committed;
+    if committed == 0 {
+        return None;
+    }
+    let mut orders = Vec::new();
+    for ((channel, id), order) in
+        state.orders_in(OrderSet::OpenOf(sku)).take(COUNTED_MAX.min(*budget))
+    {
+        *budget -= 1;
+        let order = order.get();
+        let here = order.lines.iter().filter_map(|(id, line)| {
+            Some(line.committed_at(order.places.get(id)).get(location)? * each(line, sku))
+        });
+        let (units, placed) = (here.sum(), rfc3339(order.placed_at()));
+        if units > 0 {
+            orders.push(CountedOrder {
+                channel: channel.to_string(),
+                order: id.to_string(),
+                units,
+                placed,
+            });
+        }
+    }
+    orders.sort_by(|one, other| one.placed.cmp(&other.placed));
+    Some(CountedOrders { committed, orders })
+}

@@ -1,0 +1,279 @@
+//! `/v1/orders/{channel}/{order}/way`: an order from its sale to the last channel that was told.
+//!
+//! Nothing is stored for this. The bookings are found in the history of the order's SKUs, and the channels' progress in
+//! their listings.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use axum::extract::State;
+use state::channel::Channel;
+use state::ledger::{Movement, MovementKind};
+use state::limits::MINUTE_MS;
+use state::listing::Listing;
+use state::order::{Order, OrderPlace, OrderSet};
+use state::{Data, Millis};
+
+use super::delivery_status::{concerned, shown_since};
+use crate::http::extract::{Json, Path};
+use crate::http::view;
+use crate::stock::preorders;
+use crate::{AdminApi, Problem, orders};
+use base::clock::rfc3339;
+use model::movements::MovementDetails;
+use model::orders::{OrderEvent, OrderWay, ToldChannel};
+use node::replica::Frozen;
+use node::replica::history::{History, HistoryError};
+
+/// Movements of the order's SKUs that are read, newest first. Each costs the reading of a whole log entry.
+const WALKED_MAX: usize = 1_000;
+/// Movements of all SKUs that are read from the order's time on, if those did not reach its sale.
+const SCANNED_MAX: usize = 20_000;
+/// How far a channel's clock may be ahead of the cluster's.
+const CLOCK_AHEAD_MS: Millis = MINUTE_MS;
+
+/// The way of an order: when it was heard of and booked, and whether the other channels show the new quantities.
+#[utoipa::path(get, path = "/v1/orders/{channel}/{order}/way", operation_id = "get_order_way",
+    tag = "deliveries", params(("channel" = String, Path),
+        ("order" = String, Path, description = "Its id, the number that customers see, or a movement's `reference`")),
+    responses((status = 200, body = OrderWay), (status = 404, body = Problem)))]
+pub(crate) async fn get(
+    State(admin): State<AdminApi>,
+    Path((channel, text)): Path<(String, String)>,
+) -> Result<Json<OrderWay>, Problem> {
+    let found = find(admin.read().state(), &channel, &text);
+    let missing =
+        || format!("nothing was heard of an order {text:?} of {channel:?}, or it is forgotten");
+    let (place, order) = found.ok_or_else(|| Problem::missing(missing()))?;
+    let way = admin.look(move |frozen, history| {
+        let search = BookingSearch { frozen, history, place: &place, order: &order };
+        search.way().map_err(|error| Problem::internal(error.to_string()))
+    });
+    let mut way = way.await?;
+    preorders::mark(&admin, std::slice::from_mut(&mut way.summary)).await?;
+    Ok(Json(way))
+}
+
+/// The order that a text names.
+fn find(state: &state::State, channel: &str, text: &str) -> Option<(OrderPlace, Order)> {
+    let number = text.strip_prefix('#').unwrap_or(text);
+    let by_number = || {
+        let named =
+            state.orders_in(OrderSet::Naming(number)).filter(|(place, _)| place.0 == channel);
+        let mut named = named.map(|(place, order)| (place.clone(), order.get()));
+        named.find(|(_, order)| order.name.as_deref() == Some(number))
+    };
+    let data = state.data();
+    by_id(data, channel, text)
+        .or_else(by_number)
+        .or_else(|| by_id(data, channel, number))
+        .or_else(|| by_reference(data, channel, text))
+}
+
+fn by_id(data: &Data, channel: &str, id: &str) -> Option<(OrderPlace, Order)> {
+    let place: OrderPlace = (channel.into(), id.into());
+    let order = data.orders.get(&place)?.get();
+    Some((place, order))
+}
+
+/// A reference consists of the ids of an order and its line. Either may contain a slash.
+fn by_reference(data: &Data, channel: &str, reference: &str) -> Option<(OrderPlace, Order)> {
+    let ids = reference.match_indices('/').filter_map(|(at, _)| reference.get(..at));
+    let mut known = ids.filter_map(|id| by_id(data, channel, id));
+    known.find(|(place, order)| is_line(place, order, reference))
+}
+
+fn is_line((_, id): &OrderPlace, order: &Order, reference: &str) -> bool {
+    let line = reference.strip_prefix(id.as_str()).and_then(|rest| rest.strip_prefix('/'));
+    line.is_some_and(|line| order.lines.contains_key(line))
+}
+
+/// Adds the id and the number of its order to a movement.
+pub(crate) fn with_order(data: &Data, mut movement: MovementDetails) -> MovementDetails {
+    let named = movement.channel.as_deref().zip(movement.reference.as_deref());
+    if let Some(((_, id), order)) =
+        named.and_then(|(channel, reference)| by_reference(data, channel, reference))
+    {
+        movement.order_number = Some(order.name.unwrap_or_else(|| id.to_string()));
+        movement.order = Some(id.to_string());
+    }
+    movement
+}
+
+/// A search of the history for the bookings of one order.
+struct BookingSearch<'a> {
+    frozen: &'a Frozen,
+    history: &'a History,
+    place: &'a OrderPlace,
+    order: &'a Order,
+}
+
+impl BookingSearch<'_> {
+    fn way(&self) -> Result<OrderWay, HistoryError> {
+        let (data, mut entries) = (&self.frozen.data, BTreeSet::new());
+        let complete = self.walk_back(&mut entries)?;
+        if !complete {
+            entries.extend(self.first_entry()?);
+        }
+        let (mut events, mut sold_at) = (Vec::new(), None);
+        for index in entries {
+            let lines = self.history.lines(index)?.into_iter().flat_map(|lines| lines.0);
+            let own: Vec<Movement> =
+                lines.map(|(movement, _)| movement).filter(|one| self.is_own(one)).collect();
+            let sale = own.iter().find(|movement| movement.kind == MovementKind::Sale);
+            sold_at = sold_at.or(sale.map(|sale| sale.time));
+            events.extend(self.events(index, own)?);
+        }
+        let channels = sold_at.map(|time| self.channels(time)).unwrap_or_default();
+        Ok(OrderWay {
+            summary: orders::summary(data, self.place, self.order),
+            events,
+            complete,
+            channels,
+        })
+    }
+
+    fn is_own(&self, Movement { channel, reference, .. }: &Movement) -> bool {
+        channel.as_deref() == Some(self.place.0.as_str())
+            && reference
+                .as_ref()
+                .is_some_and(|reference| is_line(self.place, self.order, reference))
+    }
+
+    /// The order's SKUs, by their names of today.
+    fn skus(&self) -> BTreeSet<&str> {
+        let renames = &self.frozen.data.names.renames;
+        orders::stored_skus(self.order).map(|sku| renames.since(sku, self.order.renamed)).collect()
+    }
+
+    fn earliest(&self) -> Millis {
+        self.order.placed_at().min(self.order.touched).saturating_sub(CLOCK_AHEAD_MS)
+    }
+
+    /// Collects the log entries with the order's movements. Returns false if it has given up.
+    fn walk_back(&self, entries: &mut BTreeSet<u64>) -> Result<bool, HistoryError> {
+        let (mut walked, earliest) = (0, self.earliest());
+        for sku in self.skus() {
+            let (names, mut is_sold) = (self.frozen.data.history_names(sku), false);
+            for line in self.history.of_names(&names) {
+                let (index, movement, _) = line?;
+                if is_sold && movement.time < earliest {
+                    break;
+                }
+                if self.is_own(&movement) {
+                    is_sold |= movement.kind == MovementKind::Sale;
+                    entries.insert(index);
+                }
+                walked += 1;
+                if walked == WALKED_MAX {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    /// The first log entry with a movement of the order, if that came soon after it was placed.
+    fn first_entry(&self) -> Result<Option<u64>, HistoryError> {
+        let first = self.history.first_after(self.earliest(), self.frozen.index)?;
+        for line in self.history.between(first, self.frozen.index).take(SCANNED_MAX) {
+            let (index, movement, _) = line?;
+            if self.is_own(&movement) {
+                return Ok(Some(index));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The order's movements of one log entry, joined by their kind.
+    fn events(
+        &self,
+        index: u64,
+        movements: Vec<Movement>,
+    ) -> Result<Vec<OrderEvent>, HistoryError> {
+        let arrivals = self.history.arrivals(index)?.map(|of| of.received).unwrap_or_default();
+        let mut events: Vec<OrderEvent> = Vec::new();
+        for Movement { kind, time, sku, quantity, cause, reason, booked_by, .. } in movements {
+            if let Some(event) = events.iter_mut().find(|event| event.kind == kind.name()) {
+                *event.units.entry(sku).or_default() += quantity;
+                continue;
+            }
+            let key = connectors::key(cause.as_bytes());
+            let received = arrivals.iter().find(|(known, _)| *known == key);
+            events.push(OrderEvent {
+                kind: kind.name().into(),
+                received: received.map(|(_, time)| rfc3339(*time)),
+                time: rfc3339(time),
+                units: BTreeMap::from([(sku, quantity)]),
+                delivery: cause,
+                reason,
+                booked_by: booked_by.map(view::booked_by),
+            });
+        }
+        Ok(events)
+    }
+
+    /// The progress of a sale at each other channel, the finished ones first.
+    fn channels(&self, sold_at: Millis) -> Vec<ToldChannel> {
+        let data = &self.frozen.data;
+        let mut slowest: BTreeMap<String, Progress> = BTreeMap::new();
+        for sku in concerned(data, self.skus().into_iter()) {
+            for (key, listing) in
+                data.stock.get(sku.as_str()).into_iter().flat_map(|of| of.listings.iter())
+            {
+                let channel =
+                    data.channels.get(key.channel()).filter(|_| self.place.0 != key.channel());
+                let Some(channel) = channel else { continue };
+                let progress = Progress::of(channel, listing, sold_at, data.now);
+                let known = slowest.entry(key.channel().to_string()).or_insert(Progress::Unchanged);
+                *known = progress.max(known.clone());
+            }
+        }
+        let mut channels: Vec<_> = slowest.into_iter().collect();
+        channels.sort_by(|(_, one), (_, other)| one.cmp(other));
+        channels.into_iter().map(|(channel, progress)| progress.told(&channel)).collect()
+    }
+}
+
+/// The progress of a sale at one listing. A later variant is further behind.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Progress {
+    Unchanged,
+    Shown(Millis),
+    Waiting,
+    Uncounted,
+    Refused(String),
+    Paused(String),
+    Shadow,
+    NotPushed,
+}
+
+impl Progress {
+    fn of(channel: &Channel, listing: Listing, sold_at: Millis, now: Millis) -> Self {
+        let pause = channel.paused.as_ref().filter(|_| channel.is_paused(now));
+        let is_pushed_since = listing.confirmed.is_some_and(|(_, time)| time >= sold_at);
+        match (shown_since(&listing, sold_at), listing.fault, pause) {
+            _ if !channel.definition.pushes => Self::NotPushed,
+            _ if channel.definition.shadow => Self::Shadow,
+            _ if listing.uncounted => Self::Uncounted,
+            (Some(time), ..) if is_pushed_since => Self::Shown(time),
+            (Some(_), ..) => Self::Unchanged,
+            (None, Some(why), _) => Self::Refused(why),
+            (None, None, Some(pause)) => Self::Paused(pause.why.clone()),
+            (None, None, None) => Self::Waiting,
+        }
+    }
+
+    fn told(self, channel: &str) -> ToldChannel {
+        let (status, shown_by, why) = match self {
+            Self::Unchanged => ("unchanged", None, None),
+            Self::Shown(time) => ("shown", Some(rfc3339(time)), None),
+            Self::Waiting => ("waiting", None, None),
+            Self::Uncounted => ("uncounted", None, None),
+            Self::Refused(why) => ("refused", None, Some(why)),
+            Self::Paused(why) => ("paused", None, Some(why)),
+            Self::Shadow => ("shadow", None, None),
+            Self::NotPushed => ("not_pushed", None, None),
+        };
+        ToldChannel { channel: channel.into(), status: status.into(), shown_by, why }
+    }
+}

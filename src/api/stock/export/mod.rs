@@ -1,0 +1,228 @@
+//! `/v1/export`: all data, as files for people and programs.
+
+pub(crate) mod channel;
+pub(crate) mod reorder;
+mod rows;
+mod xlsx;
+
+use std::io::{self, Write};
+use std::time::Duration;
+
+use axum::body::{Body, Bytes};
+use axum::extract::State;
+use axum::http::header::{CONTENT_TYPE, HeaderName};
+use axum::response::{IntoResponse, Response};
+use futures::Stream;
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
+
+use crate::http::extract::Query;
+use crate::http::view;
+use crate::{AdminApi, Problem};
+use model::export::{ExportFormat, ExportKind, ExportQuery};
+use node::replica::Frozen;
+use node::replica::history::History;
+use rows::RowWriter;
+use sheets::stock::LEVEL_COLUMNS;
+
+/// The columns of the movements, in the order of their fields in JSON.
+const MOVEMENT_COLUMNS: [&str; 17] = [
+    "index",
+    "time",
+    "kind",
+    "sku",
+    "quantity",
+    "location",
+    "to_location",
+    "channel",
+    "delivery",
+    "reference",
+    "reason",
+    "occurred_at",
+    "kit",
+    "on_hand",
+    "available",
+    "hash",
+    "booked_by",
+];
+/// Bytes that are sent together, and how many such pieces may wait for a slow client.
+const PIECE_BYTES: usize = 64 * 1024;
+const PIECES_WAITING: usize = 4;
+/// How long a client may take for one piece. While an export runs, everything that changes must be copied.
+const STALL: Duration = Duration::from_secs(60);
+/// Exports at once. Each occupies a thread for as long as its client reads.
+const EXPORTS_MAX: usize = 4;
+static EXPORTS: Semaphore = Semaphore::const_new(EXPORTS_MAX);
+
+/// Streams all levels or all movements as of one log index. The ledger continues meanwhile.
+///
+/// An answer that breaks off is incomplete.
+#[utoipa::path(get, path = "/v1/export", operation_id = "export", tag = "stock", params(ExportQuery),
+    responses((status = 200, content((String = "application/x-ndjson"), (String = "text/csv"),
+        (Vec<u8> = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet")),
+        headers(("X-Stockraft-Index" = u64,
+            description = "Log index of the newest command that counts"))),
+        (status = 503, description = "Too many exports go on", body = Problem)))]
+pub(crate) async fn export(
+    State(admin): State<AdminApi>,
+    Query(wanted): Query<ExportQuery>,
+) -> Result<Response, Problem> {
+    let turn = turn()?;
+    let (frozen, history) = {
+        let replica = admin.read();
+        (replica.freeze(), replica.history())
+    };
+    let headers = headers(wanted.format, frozen.index);
+    let body = body(turn, move |out| write(&frozen, &history, wanted, out));
+    Ok((headers, body).into_response())
+}
+
+fn headers(format: ExportFormat, index: u64) -> [(HeaderName, String); 2] {
+    let kind = match format {
+        ExportFormat::Jsonl => "application/x-ndjson",
+        ExportFormat::Csv | ExportFormat::PlainCsv => "text/csv; charset=utf-8; header=present",
+        ExportFormat::Xlsx => "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet",
+    };
+    [(CONTENT_TYPE, kind.into()), (HeaderName::from_static("x-stockraft-index"), index.to_string())]
+}
+
+/// Takes one of the permits to export.
+pub(crate) fn turn() -> Result<SemaphorePermit<'static>, Problem> {
+    EXPORTS.try_acquire().map_err(|_| {
+        Problem::unavailable(format!("{EXPORTS_MAX} exports go on already; wait for one to end"))
+    })
+}
+
+/// A body that a thread of its own writes, as fast as the client reads it.
+pub(crate) fn body(
+    turn: SemaphorePermit<'static>,
+    write: impl FnOnce(&mut ExportPieces) -> io::Result<()> + Send + 'static,
+) -> Body {
+    let (to, pieces) = mpsc::channel(PIECES_WAITING);
+    tokio::task::spawn_blocking(move || {
+        let mut out = ExportPieces { to, buffer: Vec::new(), runtime: Handle::current() };
+        // A client that disconnected is no fault of this node. One that still waits sees the stream break off.
+        if let Err(error) = write(&mut out).and_then(|()| out.finish()) {
+            tracing::warn!(%error, "an export ended early");
+        }
+        drop(turn);
+    });
+    Body::from_stream(stream(pieces))
+}
+
+fn write(
+    frozen: &Frozen,
+    history: &History,
+    wanted: ExportQuery,
+    out: &mut ExportPieces,
+) -> io::Result<()> {
+    let columns = match wanted.what {
+        ExportKind::Levels => &LEVEL_COLUMNS[..],
+        ExportKind::Movements => &MOVEMENT_COLUMNS,
+    };
+    let mut rows = RowWriter::new(wanted.format, columns, out)?;
+    match wanted.what {
+        ExportKind::Levels => {
+            let mut stock: Vec<_> = frozen.data.stock.iter().collect();
+            stock.sort_unstable_by_key(|(sku, _)| *sku);
+            for (sku, stock) in stock {
+                for (location, level) in stock.levels.iter() {
+                    rows.put_level(&rows::LevelRow {
+                        sku,
+                        location: &location,
+                        on_hand: level.on_hand,
+                        committed: level.committed,
+                        reserved: level.reserved,
+                        escrowed: level.escrowed,
+                        incoming: level.incoming(),
+                        available: level.available(),
+                    })?;
+                }
+            }
+        }
+        ExportKind::Movements => {
+            for line in history.all(frozen.index) {
+                let (index, movement, hash) = line.map_err(io::Error::other)?;
+                rows.put_movement(&view::movement(index, movement, &hash))?;
+            }
+        }
+    }
+    rows.finish()
+}
+
+/// Splits the written data into pieces for a client; `None` is the end.
+pub(crate) struct ExportPieces {
+    to: mpsc::Sender<Option<Bytes>>,
+    buffer: Vec<u8>,
+    runtime: Handle,
+}
+
+impl ExportPieces {
+    fn send(&self, piece: Option<Bytes>) -> io::Result<()> {
+        let sent = async { tokio::time::timeout(STALL, self.to.send(piece)).await };
+        match self.runtime.block_on(sent) {
+            Ok(Ok(())) => Ok(()),
+            Ok(Err(_)) => Err(io::Error::other("the reader went away")),
+            Err(_) => Err(io::Error::other("the reader is too slow")),
+        }
+    }
+
+    fn finish(mut self) -> io::Result<()> {
+        let last = std::mem::take(&mut self.buffer);
+        self.send(Some(last.into()))?;
+        self.send(None)
+    }
+}
+
+impl Write for ExportPieces {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.buffer.extend_from_slice(bytes);
+        if self.buffer.len() >= PIECE_BYTES {
+            let piece = std::mem::replace(&mut self.buffer, Vec::with_capacity(PIECE_BYTES * 2));
+            self.send(Some(piece.into()))?;
+        }
+        Ok(bytes.len())
+    }
+
+    /// Does nothing: pieces are sent when they are large enough, and the last one by [`finish`](Self::finish).
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// The pieces as the body of an answer. If the end is missing, it fails, so that the answer does not look complete.
+fn stream(
+    pieces: mpsc::Receiver<Option<Bytes>>,
+) -> impl Stream<Item = io::Result<Bytes>> + Send + 'static {
+    futures::stream::unfold(Some(pieces), |pieces| async move {
+        let mut pieces = pieces?;
+        match pieces.recv().await {
+            Some(Some(piece)) => Some((Ok(piece), Some(pieces))),
+            Some(None) => None,
+            None => Some((Err(io::Error::other("the export broke off")), None)),
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::StreamExt as _;
+
+    use super::*;
+
+    // An export that ends early and looks complete loses stock when it is imported.
+    #[tokio::test]
+    async fn a_stream_without_its_end_is_an_error() {
+        for whole in [true, false] {
+            let (to, pieces) = mpsc::channel(PIECES_WAITING);
+            to.send(Some(Bytes::from_static(b"a"))).await.unwrap();
+            if whole {
+                to.send(None).await.unwrap();
+            }
+            drop(to);
+            let pieces: Vec<_> = stream(pieces).collect().await;
+            assert_eq!(pieces.iter().all(Result::is_ok), whole);
+            assert_eq!(pieces.len(), if whole { 1 } else { 2 });
+        }
+    }
+}

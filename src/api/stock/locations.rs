@@ -1,0 +1,104 @@
+//! `/v1/locations`: the order in which locations are used. Also the locations that a channel may sell from.
+
+use std::collections::BTreeSet;
+
+use axum::extract::State;
+use state::channel::Channel;
+use state::limits::{LOCATIONS_MAX, NAME_LEN_MAX};
+use state::order::OrderSet;
+use state::{Command, Data};
+
+use crate::changes::preview::{count, counted};
+use crate::http::extract::Json;
+use crate::{AdminApi, Problem};
+use model::stock::Locations;
+
+/// Known locations that an error names.
+const NAMED_MAX: usize = 20;
+
+/// The order of the locations.
+#[utoipa::path(get, path = "/v1/locations", operation_id = "get_locations", tag = "stock",
+    responses((status = 200, body = Locations)))]
+pub(crate) async fn get(State(admin): State<AdminApi>) -> Json<Locations> {
+    Json(Locations { locations: admin.read().state().data().locations.clone() })
+}
+
+/// Replaces the order of the locations. No stock is moved.
+#[utoipa::path(put, path = "/v1/locations", operation_id = "put_locations", tag = "stock",
+    request_body = Locations,
+    responses((status = 200, body = Locations), (status = 422, body = Problem)))]
+pub(crate) async fn put(
+    State(admin): State<AdminApi>,
+    Json(wanted): Json<Locations>,
+) -> Result<Json<Locations>, Problem> {
+    let Locations { locations } = &wanted;
+    let length = |name: &String| (1..=NAME_LEN_MAX).contains(&name.len());
+    let different: BTreeSet<&String> = locations.iter().collect();
+    let why = if locations.len() > LOCATIONS_MAX {
+        format!("locations: {LOCATIONS_MAX} at the most")
+    } else if !locations.iter().all(length) {
+        format!("locations: each has 1 to {NAME_LEN_MAX} bytes")
+    } else if different.len() < locations.len() {
+        "locations: one is named twice".into()
+    } else {
+        admin.change(&Command::PutLocations(locations.clone())).await?;
+        return Ok(Json(wanted));
+    };
+    Err(Problem::unprocessable("invalid", why))
+}
+
+/// The locations that have a level, or that a person or a channel names.
+pub(crate) fn known(data: &Data) -> BTreeSet<String> {
+    let named = data.channels.values().flat_map(Channel::locations).chain(&data.locations);
+    let stocked = data.stock.iter().flat_map(|(_, stock)| stock.levels.keys());
+    let mut known: BTreeSet<String> = named.cloned().chain([usual(data).into()]).collect();
+    for location in stocked {
+        if !known.contains(location.as_str()) {
+            known.insert(location.into());
+        }
+    }
+    known.remove("");
+    known
+}
+
+/// The location of stock for which nobody names one.
+pub(crate) fn usual(data: &Data) -> &str {
+    data.locations.first().map_or("main", String::as_str)
+}
+
+/// Refuses a `sells_from` that names a location twice, or one that the ledger does not know.
+pub(crate) async fn check_sum(admin: &AdminApi, sum: &[String]) -> Result<(), Problem> {
+    let wrong = |why: String| Problem::unprocessable("sells_from", why);
+    state::allocation::sums::check(sum).map_err(wrong)?;
+    if sum.is_empty() {
+        return Ok(());
+    }
+    admin.barrier().await?;
+    let sum = sum.to_vec();
+    let checked = admin.look(move |frozen, _| {
+        let known = known(&frozen.data);
+        let Some(unknown) = sum.iter().find(|at| !known.contains(at.as_str())) else { return Ok(()) };
+        let some = known.iter().take(NAMED_MAX).map(|at| format!("{at:?}")).collect::<Vec<_>>().join(", ");
+        Err(wrong(format!(
+            "sells_from: there is no location {unknown:?}. Count stock there first, or name one of {some}"
+        )))
+    });
+    checked.await
+}
+
+/// The hints for open orders at locations that their channel no longer sells from.
+pub(crate) fn left_orders(state: &state::State, name: &str, channel: &Channel) -> Vec<String> {
+    let sold: BTreeSet<&String> = channel.locations().collect();
+    let left = channel.places.former.iter().filter(|location| !sold.contains(location));
+    let hint = |location: &String| {
+        let orders = state
+            .order_index()
+            .ranks(OrderSet::DrawnFrom { channel: name, location }, None)
+            .count();
+        let (orders, is_any) = (counted(count(orders), "open order"), orders > 0);
+        is_any.then(|| {
+            format!("it no longer sells from {location:?}, which still has to ship {orders} of it")
+        })
+    };
+    left.filter_map(hint).collect()
+}

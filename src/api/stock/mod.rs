@@ -1,0 +1,271 @@
+//! `/v1/stock`: quantities.
+
+pub(crate) mod days;
+pub(crate) mod export;
+pub(crate) mod lifecycle;
+pub(crate) mod locations;
+pub(crate) mod movements;
+pub(crate) mod past;
+pub(crate) mod preorders;
+pub(crate) mod reorder;
+pub(crate) mod reservations;
+pub(crate) mod search;
+pub(crate) mod shortfalls;
+pub(crate) mod skus;
+
+use axum::extract::State;
+use state::allocation::matches;
+use state::limits::NAME_LEN_MAX;
+use state::{Data, Id};
+
+use super::{AdminApi, Problem};
+use crate::http::extract::{Json, Path, Query};
+use crate::http::view;
+use crate::orders::timeline;
+use model::movements::MovementDetails;
+use model::page::{ListPage, Paging};
+use model::stock::{Consistency, SkuFilters, StockDetails, StockQuery, UnitsByKind};
+use node::replica::Frozen;
+use node::replica::history::History;
+
+/// SKUs that are examined beyond their name for one page. A search among a million continues with the cursor.
+const LOOKED_AT_MAX: usize = 50_000;
+
+/// One SKU: quantities by location, and what each channel shows.
+///
+/// For a kit, the quantities say how many its components allow.
+#[utoipa::path(get, path = "/v1/stock/{sku}", operation_id = "get_stock",
+    tag = "stock", params(("sku" = String, Path), StockQuery),
+    responses((status = 200, body = StockDetails), (status = 404, body = Problem),
+        (status = 422, description = "`at` is no time, has not come yet, or is too far back", body = Problem),
+        (status = 503, body = Problem)))]
+pub(super) async fn get(
+    State(admin): State<AdminApi>,
+    Path(sku): Path<String>,
+    Query(reading): Query<StockQuery>,
+) -> Result<Json<StockDetails>, Problem> {
+    let at = reading.at.as_deref().map(past::moment).transpose()?;
+    match reading.consistency {
+        Consistency::Local => {}
+        Consistency::Linearizable => admin.barrier().await?,
+    }
+    let sku = admin.sku(&sku);
+    let missing = Problem::missing(format!("there is no SKU {sku:?}"));
+    let stock = if let Some(at) = at {
+        admin.look(move |frozen, history| past::stock(frozen, history, &sku, at)).await?
+    } else {
+        let replica = admin.read();
+        view::stock(replica.state().data(), replica.index(), &sku)
+    };
+    stock.map(Json).ok_or(missing)
+}
+
+/// The beginning of all SKUs that the pattern can match. Comparing it is cheap.
+fn begins_with(wanted: &SkuFilters) -> &str {
+    let glob = wanted.sku.as_deref().unwrap_or_default();
+    glob.split(['*', '?']).next().unwrap_or_default()
+}
+
+fn takes_any_quantity(wanted: &SkuFilters) -> bool {
+    wanted.location.is_none() && wanted.below.is_none() && !wanted.shortfall
+}
+
+fn takes_all(wanted: &SkuFilters) -> bool {
+    wanted.sku.is_none() && takes_any_quantity(wanted)
+}
+
+fn takes(wanted: &SkuFilters, data: &Data, sku: &str) -> bool {
+    if !wanted.sku.as_deref().is_none_or(|glob| matches(glob, sku)) {
+        return false;
+    }
+    if takes_any_quantity(wanted) {
+        return true;
+    }
+    let Some(found) = view::quantities(data, sku) else { return false };
+    let here: Vec<&UnitsByKind> = match &wanted.location {
+        Some(location) => found.get(location).into_iter().collect(),
+        None => found.values().collect(),
+    };
+    let is_short = |at: &String| {
+        wanted.location.as_ref().is_none_or(|of| of == at) && view::shortfall(data, sku, at) > 0
+    };
+    let available: i64 = here.iter().map(|quantities| quantities.available).sum();
+    (wanted.location.is_none() || !here.is_empty())
+        && wanted.below.is_none_or(|below| available < below)
+        && (!wanted.shortfall || found.keys().any(is_short))
+}
+
+/// All SKUs, or those that match the filters, by name or as `sort` says.
+///
+/// A page may have fewer items than requested, or none, although a next page follows. A SKU whose quantity changes
+/// between two pages of a sorted list may be on both, or on neither.
+#[utoipa::path(get, path = "/v1/stock", operation_id = "list_stock",
+    tag = "stock", params(SkuFilters),
+    responses((status = 200, body = ListPage<StockDetails>),
+        (status = 422, description = "the glob or the search is too long, or there is no such order or condition", body = Problem)))]
+pub(super) async fn list(
+    State(admin): State<AdminApi>,
+    Query(wanted): Query<SkuFilters>,
+) -> Result<Json<ListPage<StockDetails>>, Problem> {
+    for (name, text) in [("sku", &wanted.sku), ("search", &wanted.search)] {
+        if text.as_ref().is_some_and(|text| text.len() > NAME_LEN_MAX) {
+            let why = format!("{name}: at most {NAME_LEN_MAX} bytes");
+            return Err(Problem::unprocessable("too_long", why));
+        }
+    }
+    let read =
+        move |frozen: &Frozen, _: &History| match (&wanted.search, &wanted.sort, &wanted.only) {
+            (None, None, None) => Ok(page(frozen, &wanted, LOOKED_AT_MAX)),
+            _ => search::page(frozen, &wanted, |sku| takes(&wanted, &frozen.data, sku)),
+        };
+    admin.look(read).await.map(Json)
+}
+
+/// One page, for which at most `most` SKUs are examined beyond their name.
+fn page(frozen: &Frozen, wanted: &SkuFilters, most: usize) -> ListPage<StockDetails> {
+    let (data, limit) = (&frozen.data, model::page::page_size(wanted.limit));
+    let after = wanted.cursor.as_deref().map(Id::from);
+    let (skus, more) = {
+        let (begins, all) = (begins_with(wanted), takes_all(wanted));
+        let skus = data.stock.iter().filter(|(sku, _)| sku.starts_with(begins));
+        let with_archived = wanted.archived || wanted.shortfall;
+        let skus = skus
+            .filter(|(_, stock)| with_archived || !stock.status.is_archived)
+            .map(|(sku, _)| sku);
+        view::first(skus, after.as_ref(), if all { limit } else { most })
+    };
+    let mut next = skus.last().filter(|_| more);
+    let mut found: Vec<&&Id> = Vec::new();
+    for sku in skus.iter().filter(|sku| takes(wanted, data, sku)) {
+        if found.len() == limit {
+            next = found.last().copied();
+            break;
+        }
+        found.push(sku);
+    }
+    let next = next.map(ToString::to_string);
+    let items = found.iter().filter_map(|sku| view::stock(data, frozen.index, sku)).collect();
+    ListPage { items, next }
+}
+
+/// The movements of one SKU, newest first. Those from before a rename or a merge have the `sku` of their time.
+#[utoipa::path(get, path = "/v1/stock/{sku}/movements", operation_id = "list_movements",
+    tag = "stock", params(("sku" = String, Path), Paging),
+    responses((status = 200, body = ListPage<MovementDetails>), (status = 404, body = Problem)))]
+pub(super) async fn movements(
+    State(admin): State<AdminApi>,
+    Path(sku): Path<String>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<ListPage<MovementDetails>>, Problem> {
+    let sku = admin.sku(&sku);
+    let mut names = admin.read().state().data().history_names(&sku);
+    if names.is_empty() {
+        return Err(Problem::missing(format!("there is no SKU {sku:?}")));
+    }
+    // A cursor has the log index to continue with for each name of the SKU, and then the number of movements of the
+    // newest of these entries that were already shown.
+    let mut shown = 0;
+    if let Some(cursor) = &paging.cursor {
+        let numbers: Option<Vec<u64>> =
+            cursor.split('.').map(|number| number.parse().ok()).collect();
+        let mut numbers = numbers
+            .filter(|numbers| numbers.len() == names.len() + 1)
+            .ok_or_else(view::no_cursor)?;
+        shown = numbers.pop().unwrap_or(0);
+        names.iter_mut().zip(numbers).for_each(|(name, index)| name.newest = index);
+    }
+    let limit = paging.limit();
+    let read = move |frozen: &Frozen, history: &History| {
+        let (mut items, mut lines) = (Vec::new(), history.of_names(&names));
+        let (mut entry, mut seen) = (lines.head(), 0);
+        while let Some(head) = lines.head() {
+            if Some(head) != entry {
+                // A valid cursor cannot have shown more movements than the entry has. This check keeps a wrong one from
+                // reading the whole history.
+                if seen < shown {
+                    break;
+                }
+                (entry, seen, shown) = (Some(head), 0, 0);
+            }
+            if items.len() == limit && head.1 < u64::MAX {
+                let numbers = lines.positions().into_iter().chain([seen]);
+                let next = numbers.map(|number| number.to_string()).collect::<Vec<_>>().join(".");
+                return Ok(ListPage { items, next: Some(next) });
+            }
+            let Some(line) = lines.next() else { break };
+            let (index, movement, hash) =
+                line.map_err(|error| Problem::internal(error.to_string()))?;
+            seen += 1;
+            items.extend((seen > shown).then(|| {
+                timeline::with_order(&frozen.data, view::movement(index, movement, &hash))
+            }));
+        }
+        if seen < shown { Err(view::no_cursor()) } else { Ok(ListPage { items, next: None }) }
+    };
+    admin.look(read).await.map(Json)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
+
+    use state::command::{Command, SkuSettings};
+    use state::{Stamp, State as Agreed};
+
+    use super::*;
+
+    fn walked(frozen: &Frozen, wanted: &mut SkuFilters, most: usize) -> (Vec<String>, usize) {
+        let (mut found, mut pages) = (Vec::new(), 0);
+        loop {
+            let page = serde_json::to_value(page(frozen, wanted, most)).unwrap();
+            let items = page.get("items").and_then(serde_json::Value::as_array).unwrap();
+            let name = |item: &serde_json::Value| Some(item.get("sku")?.as_str()?.to_string());
+            found.extend(items.iter().filter_map(name));
+            pages += 1;
+            wanted.cursor = page.get("next").and_then(|next| Some(next.as_str()?.into()));
+            if wanted.cursor.is_none() {
+                return (found, pages);
+            }
+        }
+    }
+
+    // Repeated searches for SKUs that do not exist would examine all SKUs each time. If a page ends early, the SKUs
+    // behind it must not be left out.
+    #[test]
+    fn what_is_looked_at_for_a_page_is_bounded_and_nothing_is_left_out() {
+        let mut state = Agreed::default();
+        for n in 0..60_u64 {
+            let sku = format!("{}-{n:02}", if n % 3 == 0 { "CUP" } else { "MUG" });
+            let map = Command::Map { sku, settings: SkuSettings::default() };
+            state.apply(Stamp { index: n + 1, now: 1 }, map);
+        }
+        let data = state.data().clone();
+        let frozen = Frozen { data, chain: [0; 32], index: 60, restores: 0 };
+        let all: Vec<String> = {
+            let mut all: Vec<_> =
+                frozen.data.stock.iter().map(|(sku, _)| sku.to_string()).collect();
+            all.sort();
+            all
+        };
+        for (glob, shortfall, pages) in [
+            (None, false, 12),
+            (Some("*-*"), false, 12),
+            (Some("CUP-*"), false, 4),
+            // Seven SKUs a page, of which none match: the last page ends with the last SKU.
+            (Some("*-x"), false, 9),
+            (None, true, 9),
+            (Some("NONE*"), false, 1),
+        ] {
+            let mut wanted = SkuFilters {
+                sku: glob.map(Into::into),
+                shortfall,
+                limit: Some(5),
+                ..SkuFilters::default()
+            };
+            let is_wanted =
+                |sku: &&String| !shortfall && glob.is_none_or(|glob| matches(glob, sku));
+            let expected: Vec<String> = all.iter().filter(is_wanted).cloned().collect();
+            assert_eq!(walked(&frozen, &mut wanted, 7), (expected, pages), "{glob:?} {shortfall}");
+        }
+    }
+}

@@ -1,0 +1,169 @@
+//! `POST /v1/movements`: changes of stock that do not come from a channel.
+
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+use state::command::reply::AnsweredRequest;
+use state::command::{MovementRequest, Movements, StockCount};
+use state::ledger::MovementKind;
+use state::limits::{NAME_LEN_MAX, REQUEST_MOVEMENTS_MAX};
+use state::{Data, MovementOutcome};
+
+use crate::http::extract::{Json, RequestBody};
+use crate::{AdminApi, Problem, orders};
+use base::clock;
+use connectors::key;
+use model::movements::{MovementInput, MovementResult, MovementResults, MovementsRequest};
+
+/// The reason for movements that were refused only because another one was.
+const OTHERS: &str = "another movement of the request was refused";
+
+/// Books movements. Each id is applied once.
+///
+/// With an `Idempotency-Key`, the whole first answer is repeated for 24 hours.
+#[utoipa::path(post, path = "/v1/movements", operation_id = "book_movements",
+    tag = "stock", request_body = MovementsRequest,
+    params(("Idempotency-Key" = Option<String>, Header, description = "Yours, up to 256 characters")),
+    responses((status = 200, body = MovementResults), (status = 400, body = Problem),
+        (status = 409, description = "atomic, and one was refused", body = MovementResults),
+        (status = 422, description = "the key was used with another body", body = Problem)))]
+pub(crate) async fn post(
+    State(admin): State<AdminApi>,
+    headers: HeaderMap,
+    body: RequestBody,
+) -> Result<Response, Problem> {
+    let request: MovementsRequest = body.json()?;
+    if request.movements.is_empty() || request.movements.len() > REQUEST_MOVEMENTS_MAX {
+        let most = REQUEST_MOVEMENTS_MAX;
+        return Err(Problem::bad_request(format!("movements: send between 1 and {most}")));
+    }
+    let ids: Vec<String> = request.movements.iter().map(|asked| asked.id.clone()).collect();
+    let main = admin.read().state().data().locations.first().cloned();
+    let main = main.unwrap_or_else(|| "main".into());
+    // The error of each movement that is invalid by itself.
+    let mut wrong = Vec::with_capacity(ids.len());
+    let mut movements = Vec::with_capacity(ids.len());
+    // The SKU and the location of each count.
+    let mut counts = Vec::with_capacity(ids.len());
+    for asked in request.movements {
+        let checked = check(asked, &main, admin.read().state().data());
+        let count = checked.as_ref().ok().filter(|checked| checked.count.is_some());
+        counts.push(count.map(|count| (count.sku.clone(), count.location.clone())));
+        wrong.push(checked.as_ref().err().cloned());
+        movements.extend(checked);
+    }
+    let atomic = request.atomic;
+    if atomic && movements.len() < ids.len() {
+        movements.clear();
+    }
+    let (index, outcomes) = admin.book(&headers, &body.0, Movements { atomic, movements }).await?;
+    let mut outcomes = outcomes.into_iter();
+    let mut became = |wrong: Option<String>| match wrong {
+        Some(why) => MovementOutcome::Rejected(why),
+        None => outcomes.next().unwrap_or_else(|| MovementOutcome::Rejected(OTHERS.into())),
+    };
+    let outcomes: Vec<MovementOutcome> = wrong.into_iter().map(&mut became).collect();
+    let refused = |outcome: &MovementOutcome| {
+        matches!(outcome, MovementOutcome::Rejected(_) | MovementOutcome::Conflict)
+    };
+    let status =
+        if atomic && outcomes.iter().any(refused) { StatusCode::CONFLICT } else { StatusCode::OK };
+    let mut results: Vec<_> =
+        ids.into_iter().zip(outcomes).map(|(id, outcome)| result(id, outcome)).collect();
+    let mut budget = orders::COUNTED_TOGETHER_MAX;
+    for (result, count) in results.iter_mut().zip(counts) {
+        if let Some((sku, location)) = count.filter(|_| result.outcome == MovementResult::APPLIED) {
+            result.open_orders =
+                orders::counted(admin.read().state(), &sku, &location, &mut budget);
+        }
+    }
+    Ok((status, Json(MovementResults { results, index })).into_response())
+}
+
+impl AdminApi {
+    /// Books movements in the cluster, if there are any.
+    async fn book(
+        &self,
+        headers: &HeaderMap,
+        content: &[u8],
+        movements: Movements,
+    ) -> Result<(u64, Vec<MovementOutcome>), Problem> {
+        if movements.movements.is_empty() {
+            return Ok((self.read().index(), Vec::new()));
+        }
+        let asked = state::command::ApiRequest::Movements(movements);
+        match self.ask(headers, content, asked).await? {
+            (index, AnsweredRequest::Movements(outcomes)) => Ok((index, outcomes)),
+            (_, answer) => Err(Problem::internal(format!("unexpected answer {answer:?}"))),
+        }
+    }
+}
+
+/// Converts a movement to a request for the state, with `main` as the default location. The error says what is
+/// wrong with it.
+pub(crate) fn check(
+    input: MovementInput,
+    main: &str,
+    data: &Data,
+) -> Result<MovementRequest, String> {
+    let kind =
+        MovementKind::NAMES.iter().find(|(name, _)| *name == input.kind).map(|(_, kind)| *kind);
+    let kind = kind.ok_or_else(|| {
+        let names: Vec<&str> = MovementKind::NAMES.iter().map(|(name, _)| *name).collect();
+        format!("kind: {:?} is none of {}", input.kind, names.join(", "))
+    })?;
+    let sku = data.sku_named(&input.sku).to_string();
+    let texts = [
+        ("id", Some(&input.id)),
+        ("sku", Some(&sku)),
+        ("location", input.location.as_ref()),
+        ("channel", input.channel.as_ref()),
+        ("to_location", input.to_location.as_ref()),
+        ("reference", input.reference.as_ref()),
+        ("reason", input.reason.as_ref()),
+    ];
+    for (name, text) in texts {
+        if text.is_some_and(|text| text.is_empty() || text.len() > NAME_LEN_MAX) {
+            return Err(format!("{name}: between 1 and {NAME_LEN_MAX} bytes"));
+        }
+    }
+    let occurred_ms = input
+        .occurred_at
+        .as_deref()
+        .map(clock::parse_rfc3339)
+        .transpose()
+        .map_err(|why| format!("occurred_at: {why}"))?;
+    let (quantity, count) = match (input.quantity, input.count, input.as_of) {
+        (Some(quantity), None, None) => (quantity, None),
+        (None, Some(units), Some(index)) => (0, Some(StockCount { units, index })),
+        _ => return Err("quantity: send either a quantity, or count and as_of".into()),
+    };
+    let body = serde_json::to_vec(&input).map_err(|error| error.to_string())?;
+    Ok(MovementRequest {
+        key: key(format!("movement\0{}", input.id).as_bytes()),
+        body: key(&body),
+        id: input.id,
+        kind,
+        sku,
+        quantity,
+        count,
+        location: input.location.unwrap_or_else(|| main.to_string()),
+        to_location: input.to_location,
+        channel: input.channel,
+        reference: input.reference,
+        reason: input.reason,
+        occurred_ms,
+    })
+}
+
+fn result(id: String, outcome: MovementOutcome) -> MovementResult {
+    let (word, why) = match outcome {
+        MovementOutcome::Applied => (MovementResult::APPLIED, None),
+        MovementOutcome::Duplicate => (MovementResult::DUPLICATE, None),
+        MovementOutcome::Conflict => {
+            (MovementResult::CONFLICT, Some("another movement with this id was applied".into()))
+        }
+        MovementOutcome::Rejected(why) => (MovementResult::REJECTED, Some(why)),
+    };
+    MovementResult { id, outcome: word.into(), why, open_orders: None }
+}

@@ -1,0 +1,136 @@
+//! The lists of `/v1/stock` that need a pass over all SKUs: searches, orders and conditions.
+
+use std::cell::RefCell;
+
+use state::ledger::Stock;
+use state::skus::{SkuOrder, SkuPosition, SkuSearch};
+use state::{Data, Id};
+
+use crate::Problem;
+use crate::http::view;
+use model::page::{ListPage, page_size};
+use model::stock::{SkuFilters, StockDetails};
+use node::replica::Frozen;
+
+/// Stock that lasts fewer days is low, in thousandths.
+const LOW_DAYS: i64 = 14_000;
+
+/// The values of `only`.
+#[derive(Clone, Copy, PartialEq)]
+enum Condition {
+    Out,
+    Low,
+    Oversold,
+    Unlinked,
+}
+
+impl Condition {
+    fn named(name: &str) -> Result<Self, Problem> {
+        match name {
+            "out" => Ok(Self::Out),
+            "low" => Ok(Self::Low),
+            "oversold" => Ok(Self::Oversold),
+            "unlinked" => Ok(Self::Unlinked),
+            _ => Err(Problem::unprocessable("invalid", "only: out, low, oversold or unlinked")),
+        }
+    }
+
+    /// Unpacks no listing, because it may be asked of every SKU.
+    fn holds(self, data: &Data, sku: &str) -> bool {
+        let Some(stock) = data.stock.get(sku) else { return false };
+        let of_kit = || data.kits.components(sku).and_then(|_| view::quantities(data, sku));
+        let available = || {
+            of_kit()
+                .map_or_else(|| stock.available(), |all| all.values().map(|at| at.available).sum())
+        };
+        match self {
+            Self::Out => available() <= 0 && !data.takes_no_stock(sku),
+            Self::Low => {
+                let is_low = stock.margins.get().low_at.is_some_and(|low_at| available() <= low_at)
+                    || data.days_left(sku, stock, None).is_some_and(|days| days < LOW_DAYS);
+                is_low && available() > 0
+            }
+            Self::Oversold => of_kit().map_or_else(
+                || !data.shortfalls(sku, stock).is_empty(),
+                |all| all.keys().any(|at| view::shortfall(data, sku, at) > 0),
+            ),
+            Self::Unlinked => stock.listings.is_empty() && data.kits.containing(sku).is_empty(),
+        }
+    }
+}
+
+/// One page of the SKUs that match the search and the condition, and that `takes` accepts.
+pub(crate) fn page(
+    frozen: &Frozen,
+    wanted: &SkuFilters,
+    takes: impl Fn(&str) -> bool,
+) -> Result<ListPage<StockDetails>, Problem> {
+    let (data, limit) = (&frozen.data, page_size(wanted.limit));
+    let only = wanted.only.as_deref().map(Condition::named).transpose()?;
+    let sort = wanted.sort.as_deref().unwrap_or("sku");
+    let order = match sort.strip_prefix('-').unwrap_or(sort) {
+        "sku" | "name" => SkuOrder::Sku,
+        "quantity" => SkuOrder::Quantity,
+        "sales" => SkuOrder::Sales,
+        "days" => SkuOrder::DaysLeft,
+        _ => {
+            let why = "sort: sku, name, quantity, sales or days; with - before it, the highest comes first";
+            return Err(Problem::unprocessable("invalid", why));
+        }
+    };
+    let search = SkuSearch {
+        text: wanted.search.as_deref().unwrap_or_default(),
+        order,
+        is_descending: sort.starts_with('-'),
+        location: wanted.location.as_deref(),
+        with_archived: wanted.archived || wanted.shortfall || only == Some(Condition::Oversold),
+        after: wanted.cursor.as_deref().map(view::sku_position).transpose()?,
+        limit: limit + 1,
+    };
+    let is_taken = |sku: &str| only.is_none_or(|only| only.holds(data, sku)) && takes(sku);
+    let mut found = match sort {
+        "name" | "-name" => by_text(data, &search, is_taken, name),
+        "-sku" => by_text(data, &search, is_taken, |_, _| String::new()),
+        _ => data.search(&search, is_taken),
+    };
+    let more = found.len() > limit;
+    found.truncate(limit);
+    let next = found.last().filter(|_| more).map(|last| format!("{}:{}", last.rank, last.sku));
+    let items = found.iter().filter_map(|of| view::stock(data, frozen.index, &of.sku)).collect();
+    Ok(ListPage { items, next })
+}
+
+/// The name by which a SKU is sorted. Without one, lists show the SKU in its place.
+fn name(sku: &str, stock: &Stock) -> String {
+    Some(stock.texts().name.text).filter(|name| !name.is_empty()).unwrap_or(sku).to_lowercase()
+}
+
+/// A search that is sorted by a text and then by SKU. The ranks of the state's own search are numbers.
+fn by_text(
+    data: &Data,
+    search: &SkuSearch<'_>,
+    takes: impl Fn(&str) -> bool,
+    text: fn(&str, &Stock) -> String,
+) -> Vec<SkuPosition> {
+    let key = |sku: &str| {
+        (data.stock.get(sku).map(|stock| text(sku, stock)).unwrap_or_default(), Id::from(sku))
+    };
+    let order =
+        |a: &(String, Id), b: &(String, Id)| if search.is_descending { b.cmp(a) } else { a.cmp(b) };
+    let after = search.after.as_ref().map(|after| key(data.current_sku(&after.sku)));
+    let page = RefCell::new(Vec::new());
+    // While nothing is taken, the state offers each match. Only the best of a page are kept.
+    let each = SkuSearch { after: None, limit: 1, ..search.clone() };
+    let _ = data.search(&each, |sku| {
+        let (own, mut page) = (key(sku), page.borrow_mut());
+        let is_beyond = page.get(search.limit - 1).is_some_and(|last| order(&own, last).is_gt());
+        if !is_beyond && after.as_ref().is_none_or(|after| order(&own, after).is_gt()) && takes(sku)
+        {
+            let place = page.partition_point(|known| order(known, &own).is_lt());
+            page.insert(place, own);
+            page.truncate(search.limit);
+        }
+        false
+    });
+    page.into_inner().into_iter().map(|(_, sku)| SkuPosition { rank: 0, sku }).collect()
+}

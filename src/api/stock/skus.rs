@@ -1,0 +1,195 @@
+//! `/v1/skus`: the definition of a SKU.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use axum::extract::State;
+use serde::Deserialize;
+use state::command::{ListingSpec, SkuSettings};
+use state::limits::{ALSO_LEN_MAX, LISTING_SETTINGS_MAX, NAME_LEN_MAX};
+use state::links::catalogue::Description;
+use state::skus::SkuEdit;
+use state::stock::escrow::Size;
+use state::{Command, Data};
+use utoipa::IntoParams;
+
+use crate::http::extract::{Json, Path, Query};
+use crate::{AdminApi, Problem};
+use model::mapping::{Component, QuotaLimit, SkuDefinition, SkuListing};
+
+fn quota_size(limit: QuotaLimit) -> Result<Size, Problem> {
+    match (limit.max, limit.percent) {
+        (Some(units), None) => Ok(Size::Units(units)),
+        (None, Some(percent)) => Ok(Size::Percent(percent)),
+        _ => Err(Problem::unprocessable("invalid", "escrow: send either max or percent")),
+    }
+}
+
+const fn quota_limit(size: Size) -> QuotaLimit {
+    match size {
+        Size::Units(units) => QuotaLimit { max: Some(units), percent: None },
+        Size::Percent(percent) => QuotaLimit { max: None, percent: Some(percent) },
+    }
+}
+
+/// Converts a listing for the state. Shopify's ids may be given as bare numbers.
+pub(crate) fn spec(listing: &SkuListing, kind: &str) -> ListingSpec {
+    let settings = listing.settings.iter().map(|(key, value)| {
+        let value = match key.as_str() {
+            "variant_id" => gid(kind, "ProductVariant", value),
+            "location_id" => gid(kind, "Location", value),
+            _ => value.clone(),
+        };
+        (key.clone(), value)
+    });
+    ListingSpec { id: gid(kind, "InventoryItem", &listing.id), settings: settings.collect() }
+}
+
+/// Converts an id for the state. Shopify's ids may be given as bare numbers.
+pub(crate) fn gid(kind: &str, what: &str, id: &str) -> String {
+    let is_bare = kind == "shopify" && id.bytes().all(|byte| byte.is_ascii_digit());
+    if is_bare { format!("gid://shopify/{what}/{id}") } else { id.to_string() }
+}
+
+/// Checks that a SKU and its listings have valid lengths.
+pub(crate) fn check<'a>(
+    sku: &String,
+    listings: impl IntoIterator<Item = &'a SkuListing>,
+) -> Result<(), String> {
+    let long = |text: &String| text.is_empty() || text.len() > NAME_LEN_MAX;
+    let wrong = |listed: &SkuListing| {
+        let settings = &listed.settings;
+        let is_wrong = |(name, value): (&String, &String)| match name.as_str() {
+            ListingSpec::ALSO => value.len() > ALSO_LEN_MAX,
+            _ => long(name) || long(value),
+        };
+        long(&listed.id) || settings.len() > LISTING_SETTINGS_MAX || settings.iter().any(is_wrong)
+    };
+    if long(sku) || listings.into_iter().any(wrong) {
+        return Err(format!(
+            "a SKU, an id and a setting have 1 to {NAME_LEN_MAX} bytes (`also` up to {ALSO_LEN_MAX}), \
+             a listing at most {LISTING_SETTINGS_MAX} settings"
+        ));
+    }
+    Ok(())
+}
+
+/// The definition of a SKU: its listings, components, limits and texts.
+#[utoipa::path(get, path = "/v1/skus/{sku}", operation_id = "get_sku",
+    tag = "mapping", params(("sku" = String, Path)),
+    responses((status = 200, body = SkuDefinition), (status = 404, body = Problem)))]
+pub(crate) async fn get(
+    State(admin): State<AdminApi>,
+    Path(sku): Path<String>,
+) -> Result<Json<SkuDefinition>, Problem> {
+    let known = look(&admin, &admin.sku(&sku));
+    known.map(Json).ok_or_else(|| Problem::missing(format!("there is no SKU {sku:?}")))
+}
+
+fn look(admin: &AdminApi, sku: &str) -> Option<SkuDefinition> {
+    let replica = admin.read();
+    let data = replica.state().data();
+    let stock = data.stock.get(sku)?;
+    let mut listings: BTreeMap<String, SkuListing> = BTreeMap::new();
+    let mut more: BTreeMap<String, Vec<SkuListing>> = BTreeMap::new();
+    let mut leaving: Vec<String> = Vec::new();
+    for (key, listing) in stock.listings.iter() {
+        let channel = key.channel().to_string();
+        let ListingSpec { id, settings } = listing.spec;
+        let listed = SkuListing { id, settings };
+        if listing.leaves {
+            leaving.push(channel);
+            continue;
+        }
+        match listings.entry(channel) {
+            Entry::Vacant(first) => drop(first.insert(listed)),
+            Entry::Occupied(first) => more.entry(first.key().clone()).or_default().push(listed),
+        }
+    }
+    leaving.dedup();
+    let Description { name, barcode, picture } = data.description(sku);
+    Some(SkuDefinition {
+        listings: Some(listings),
+        more_listings: (!more.is_empty()).then_some(more),
+        leaving,
+        components: Some(components(data, sku)),
+        name,
+        barcode,
+        picture,
+        no_stock: stock.status.is_stockless.then_some(true),
+        archived: stock.status.is_archived.then_some(true),
+        backorder: Some(stock.margins.get().backorder),
+        low_at: stock.margins.get().low_at,
+        escrow: data.escrow.skus().get(sku).map(|shares| quota_limit(shares.size)),
+    })
+}
+
+/// The components of a kit; none for another SKU.
+pub(crate) fn components(data: &Data, sku: &str) -> Vec<Component> {
+    let components = data.kits.components(sku).into_iter().flatten();
+    components.map(|(sku, quantity)| Component { sku: sku.clone(), quantity: *quantity }).collect()
+}
+
+/// How removed listings are handled.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct Left {
+    /// Delete removed listings at once, whatever they still show. Use this if they have already ended, or if nothing is
+    /// pushed to them.
+    #[serde(default)]
+    abandon: bool,
+}
+
+/// Sets the definition of a SKU. A new SKU is created with no stock.
+///
+/// From now on, quantities are pushed to its listings.
+#[utoipa::path(put, path = "/v1/skus/{sku}", operation_id = "put_sku",
+    tag = "mapping", params(("sku" = String, Path), Left),
+    request_body = SkuDefinition, responses((status = 200, body = SkuDefinition), (status = 422, body = Problem)))]
+pub(crate) async fn put(
+    State(admin): State<AdminApi>,
+    Path(sku): Path<String>,
+    Query(Left { abandon }): Query<Left>,
+    Json(wanted): Json<SkuDefinition>,
+) -> Result<Json<SkuDefinition>, Problem> {
+    let sku = admin.sku(&sku);
+    let more = wanted.more_listings.iter().flat_map(BTreeMap::values).flatten();
+    check(&sku, wanted.listings.iter().flat_map(BTreeMap::values).chain(more))
+        .map_err(|why| Problem::unprocessable("too_long", why))?;
+    let kind = |channel: &String| {
+        let replica = admin.read();
+        let known = replica.state().data().channels.get(channel);
+        known.map(|known| known.definition.kind.clone()).unwrap_or_default()
+    };
+    let listings = wanted.listings.map(|listings| {
+        let specs = listings.iter().map(|(name, listed)| (name.clone(), spec(listed, &kind(name))));
+        specs.collect()
+    });
+    let more = wanted.more_listings.map(|more| {
+        let specs = more.iter().map(|(name, listed)| {
+            let kind = kind(name);
+            (name.clone(), listed.iter().map(|listed| spec(listed, &kind)).collect())
+        });
+        specs.collect()
+    });
+    let components = wanted.components.map(|parts| {
+        let parts =
+            parts.into_iter().map(|Component { sku, quantity }| (admin.sku(&sku), quantity));
+        parts.collect()
+    });
+    let description =
+        Description { name: wanted.name, barcode: wanted.barcode, picture: wanted.picture };
+    let settings = SkuSettings {
+        edit: SkuEdit { description, is_stockless: wanted.no_stock, is_archived: wanted.archived },
+        listings,
+        more,
+        components,
+        backorder: wanted.backorder,
+        low_at: wanted.low_at,
+        escrow: wanted.escrow.map(quota_size).transpose()?,
+        abandon,
+    };
+    admin.change(&Command::Map { sku: sku.clone(), settings }).await?;
+    let known = look(&admin, &sku);
+    known.map(Json).ok_or_else(|| Problem::internal(format!("{sku:?} is gone again")))
+}

@@ -1,0 +1,204 @@
+//! The commands of `stockraft channel` that concern its catalogue.
+
+use std::time::Duration;
+
+use clap::Args;
+
+use crate::cli::ask::{ask, ask_all, show_all};
+use crate::cli::import::change::Consent;
+use crate::cli::output::{Rows, cell, headings, progress, show};
+use crate::cli::{CommandError, NodeAddress, import};
+use client::{Answer, ApiCall};
+use model::catalogue::{
+    CatalogueDetails, CatalogueListing, CatalogueQuery, CatalogueSettings, Link, Links, Unlinks,
+};
+use model::channels::ChannelDetails;
+
+/// The pause between two looks at a reading.
+const LOOK: Duration = Duration::from_millis(300);
+/// How many looks a reading may take to begin, or to say how far it is.
+const SILENT_LOOKS_MAX: u32 = 200;
+
+#[derive(Args)]
+pub(crate) struct CatalogueArgs {
+    /// The channel.
+    channel: String,
+    /// Reads the catalogue now, and waits for that.
+    #[arg(long)]
+    read: bool,
+    /// How far listings link themselves: not at all, to SKUs that exist, or also to new ones.
+    #[arg(long, value_parser = ["manual", "match", "create"])]
+    linking: Option<String>,
+    /// Lists all its listings.
+    #[arg(long)]
+    list: bool,
+    /// Lists only those that have this text in their id, SKU, name or barcode.
+    #[arg(long, requires = "list")]
+    search: Option<String>,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+#[derive(Args)]
+pub(crate) struct LinkArgs {
+    /// The channel.
+    channel: String,
+    /// Listings and their SKUs, each as ID=SKU.
+    #[arg(value_parser = link_of, required_unless_present_any = ["suggested", "new_skus"])]
+    links: Vec<Link>,
+    /// Also links each unlinked listing that has exactly one suggestion.
+    #[arg(long)]
+    suggested: bool,
+    /// Makes a SKU of each unlinked listing without a suggestion. With ID=SKU, only allows these SKUs to be new.
+    #[arg(long)]
+    new_skus: bool,
+    #[command(flatten)]
+    consent: Consent,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+#[derive(Args)]
+pub(crate) struct UnlinkArgs {
+    /// The channel.
+    channel: String,
+    /// The ids of the listings.
+    #[arg(required = true)]
+    ids: Vec<String>,
+    /// Leaves the quantities that they show. Otherwise they are lowered to 0.
+    #[arg(long)]
+    abandon: bool,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+fn link_of(text: &str) -> Result<Link, &'static str> {
+    let (id, sku) = text.split_once('=').ok_or("write it as ID=SKU")?;
+    Ok(Link { id: id.into(), sku: sku.into() })
+}
+
+/// The state of a catalogue in one line.
+pub(crate) fn summary(channel: &str, catalogue: &CatalogueDetails) -> String {
+    let CatalogueDetails { listings, unlinked, .. } = catalogue;
+    let read =
+        catalogue.read_at.as_ref().map_or("never read".into(), |at| format!("read {}", cell(at)));
+    let line =
+        format!("catalogue: {listings} listings, {read}, linking: {}", cell(&catalogue.linking));
+    if *unlinked == 0 {
+        return line;
+    }
+    format!(
+        "{line}; {unlinked} are not linked, or in doubt: stockraft channel listings {channel} --unlinked"
+    )
+}
+
+pub(crate) async fn catalogue(args: CatalogueArgs) -> Result<(), CommandError> {
+    let CatalogueArgs { channel, read: is_read, linking, list, search, target } = args;
+    let path = ["v1", "channels", &channel, "catalogue"];
+    if let Some(linking) = linking {
+        ask::<CatalogueDetails>(&target, ApiCall::put(&path).body(&CatalogueSettings { linking }))
+            .await?;
+    }
+    if is_read {
+        read(&target, &channel).await?;
+    }
+    if list {
+        return show_all(&target, listings(&channel, false, search), rows).await;
+    }
+    let answer = ask::<CatalogueDetails>(&target, ApiCall::get(&path)).await?;
+    show(&target, &answer, |answer| vec![vec![summary(&channel, answer)]]);
+    Ok(())
+}
+
+async fn read(target: &NodeAddress, channel: &str) -> Result<(), CommandError> {
+    let call = ApiCall::post(&["v1", "channels", channel, "catalogue", "read"]);
+    ask::<CatalogueDetails>(target, call).await?;
+    let (bar, mut silent, mut failed) = (progress(0), 0, 0);
+    let outcome = loop {
+        tokio::time::sleep(LOOK).await;
+        let known =
+            ask::<ChannelDetails>(target, ApiCall::get(&["v1", "channels", channel])).await?;
+        let note = known.notes.iter().find(|note| note.starts_with("catalogue: "));
+        let is_failed = note.is_some_and(|note| !note.contains("is being read"));
+        // The note may be that of an earlier reading.
+        failed = if is_failed { failed + 1 } else { 0 };
+        silent = if note.is_some() { 0 } else { silent + 1 };
+        bar.set_message(note.map(cell).unwrap_or_default());
+        if known.catalogue.as_ref().is_none_or(|of| !of.requested) {
+            break Ok(());
+        } else if let Some(note) = note.filter(|_| failed > SILENT_LOOKS_MAX / 10) {
+            break Err(cell(note));
+        } else if silent > SILENT_LOOKS_MAX {
+            break Err(format!(
+                "it is not read yet: ask the channel's owner with `stockraft channel status {channel}`"
+            ));
+        }
+    };
+    bar.finish_and_clear();
+    outcome.map_err(CommandError::Operation)
+}
+
+fn listings(channel: &str, unlinked: bool, search: Option<String>) -> ApiCall {
+    ApiCall::get(&["v1", "channels", channel, "catalogue", "listings"])
+        .query(&CatalogueQuery { unlinked, search })
+}
+
+fn rows(listings: &[Answer<CatalogueListing>]) -> Rows {
+    let row = |of: &Answer<CatalogueListing>| {
+        let suggested = Some(of.suggestions.join(", ")).filter(|all| !all.is_empty());
+        let [channel, id, status] = [&of.channel, &of.listed.id, &of.status].map(cell);
+        let [text, name, sku, suggested, reason] =
+            [&of.channel_sku, &of.name, &of.sku, &suggested, &of.reason].map(cell);
+        vec![channel, id, text, name, cell(&of.quantity), status, sku, suggested, reason]
+    };
+    let header = [
+        "channel",
+        "id",
+        "channel_sku",
+        "name",
+        "quantity",
+        "status",
+        "sku",
+        "suggestions",
+        "reason",
+    ];
+    std::iter::once(headings(&header)).chain(listings.iter().map(row)).collect()
+}
+
+/// Prints the listings of one channel, or of all, that need a person.
+pub(crate) async fn unlinked(
+    target: &NodeAddress,
+    channel: Option<String>,
+) -> Result<(), CommandError> {
+    let channels = if let Some(channel) = channel {
+        vec![channel]
+    } else {
+        let all = ask_all::<ChannelDetails>(target, ApiCall::get(&["v1", "channels"])).await?;
+        all.items.iter().map(|known| known.name.clone()).collect()
+    };
+    let mut items: Vec<Answer<CatalogueListing>> = Vec::new();
+    for channel in channels {
+        items.extend(ask_all(target, listings(&channel, true, None)).await?.items);
+    }
+    items.sort_by_cached_key(|of| {
+        (of.channel.clone(), of.channel_sku.clone(), of.listed.id.clone())
+    });
+    show(target, &model::page::ListPage { items, next: None }, |all| rows(&all.items));
+    Ok(())
+}
+
+pub(crate) async fn link(args: LinkArgs) -> Result<(), CommandError> {
+    let LinkArgs { channel, links, suggested, new_skus, consent, target } = args;
+    let call = ApiCall::post(&["v1", "channels", &channel, "links"]);
+    import::links(call, &Links { links, suggested, new_skus }, consent, &target).await
+}
+
+pub(crate) async fn unlink(args: UnlinkArgs) -> Result<(), CommandError> {
+    let UnlinkArgs { channel, ids, abandon, target } = args;
+    let count = ids.len();
+    let call =
+        ApiCall::post(&["v1", "channels", &channel, "unlink"]).body(&Unlinks { ids, abandon });
+    let answer = ask::<CatalogueDetails>(&target, call).await?;
+    show(&target, &answer, |_| vec![vec![format!("{count} listings unlinked")]]);
+    Ok(())
+}

@@ -1,0 +1,323 @@
+//! `stockraft channel connect`. The cluster does the work: this asks, shows the progress, and can be repeated at any time.
+
+mod questions;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use hyper::StatusCode;
+
+use super::{erp, live};
+use crate::cli::ask::{ask_patiently, client, patiently};
+use crate::cli::import::change::{self, Consent, PATIENCE};
+use crate::cli::output::{Rows, cell, headings, line, lines, progress, show};
+use crate::cli::{CommandError, NodeAddress, Output, channel};
+use base::terminal::say_error;
+use client::{Answer, ApiCall, ClientError};
+use config::{ChannelKind, ChannelSettings};
+use model::changes::Imported;
+use model::connect::{
+    ConnectRequest, ConnectionDetails, ConnectionStep, OpeningChoice, OpeningDetails,
+};
+
+/// The pause between two looks at the progress.
+const LOOK: Duration = Duration::from_millis(200);
+/// How long the command waits while nothing changes.
+const STALLED: Duration = Duration::from_secs(600);
+/// How often the progress is printed if there is no terminal.
+const TOLD_EVERY: Duration = Duration::from_secs(10);
+/// Differences that are printed.
+const SHOWN_MAX: usize = 20;
+
+#[derive(Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
+pub(crate) struct ConnectArgs {
+    /// A name for the channel: letters, digits, - and _.
+    channel: String,
+    /// Its kind: shopify, woocommerce, amazon, ebay, walmart, odoo or generic.
+    #[arg(long, value_parser = |name: &str| ChannelKind::parse(name).map(|kind| kind.name().to_owned()))]
+    kind: Option<String>,
+    /// A key of its API, such as base_url=https://shop.example. Write a credential as env:NAME or file:PATH.
+    #[expect(clippy::doc_markdown, reason = "it is a help text")]
+    #[arg(long, value_name = "KEY=VALUE")]
+    api: Vec<String>,
+    /// Any other key of a channel in a config file, such as location=north or poll.reach=14d. An empty value removes it.
+    #[arg(long, value_name = "KEY=VALUE")]
+    set: Vec<String>,
+    /// The public address of the nodes. Without one, polls find the sales.
+    #[arg(long, value_name = "URL")]
+    webhook_url: Option<String>,
+    /// The location of another place of the channel, such as a shop beside the warehouse. Name a place again for a sum.
+    #[arg(long, value_name = "ID=LOCATION")]
+    place: Vec<String>,
+    /// The locations whose sum it shows, such as main,north. An order takes the first one that can ship all of it.
+    #[arg(long, value_name = "LOCATIONS")]
+    sells_from: Option<String>,
+    /// How far its listings link themselves. By default they create their SKUs.
+    #[arg(long, value_parser = ["manual", "match", "create"])]
+    linking: Option<String>,
+    /// The opening count: the shop's quantities, the ledger's, or the shop's for SKUs that were never counted.
+    #[arg(long, value_parser = ["shop", "ledger", "new"])]
+    opening: Option<String>,
+    /// Go live at the end: from then on the shop is told the ledger's quantities.
+    #[arg(long)]
+    live: bool,
+    /// Get the credentials by the seller's consent in a browser, also without a terminal.
+    #[arg(long)]
+    consent: bool,
+    /// Ask for new credentials of a connected channel.
+    #[arg(long)]
+    renew: bool,
+    /// Do not ask.
+    #[arg(long, short)]
+    yes: bool,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+/// Divides an argument at its `=`. The error does not repeat it, since it may be a credential.
+fn pair<'a>(flag: &str, text: &'a str) -> Result<(&'a str, &'a str), CommandError> {
+    let pair = text.split_once('=').map(|(key, value)| (key.trim(), value));
+    pair.ok_or_else(|| CommandError::Usage(format!("--{flag}: write KEY=VALUE")))
+}
+
+impl ConnectArgs {
+    const fn asking(&self) -> Consent {
+        Consent { dry_run: false, yes: self.yes }
+    }
+
+    fn path<'a>(&'a self, last: &'a str) -> [&'a str; 4] {
+        ["v1", "channels", &self.channel, last]
+    }
+
+    /// The settings on the command line, with the values of their credentials.
+    fn request(&self) -> Result<ConnectRequest, CommandError> {
+        let mut request = ConnectRequest {
+            kind: self.kind.clone(),
+            linking: self.linking.clone(),
+            ..ConnectRequest::default()
+        };
+        let given = self
+            .api
+            .iter()
+            .map(|text| ("api", text))
+            .chain(self.set.iter().map(|text| ("set", text)));
+        for (flag, text) in given {
+            let (key, value) = pair(flag, text)?;
+            let is_own = flag == "set" || key == "secret" || key.contains('.');
+            let key = if is_own { key.into() } else { format!("api.{key}") };
+            let value = if let Some(named) = config::named_text(value) {
+                let named = named.map_err(|why| CommandError::Usage(format!("{key}: {why}")))?;
+                named.trim_start_matches('\u{feff}').into()
+            } else {
+                if ChannelSettings::is_credential(&key) && !value.is_empty() {
+                    say_error(&format!(
+                        "{key}: others can see a command line, so better write env:NAME or file:PATH"
+                    ));
+                }
+                value.into()
+            };
+            request.settings.insert(key, value);
+        }
+        request.settings.extend(self.webhook_url.clone().map(|url| ("webhook_url".into(), url)));
+        request.settings.extend(self.sells_from.clone().map(|sum| ("sells_from".into(), sum)));
+        Ok(request)
+    }
+
+    /// The connection, if there is one.
+    async fn connection(&self) -> Result<Option<Answer<ConnectionDetails>>, CommandError> {
+        let (client, call) = (client(&self.target)?, ApiCall::get(&self.path("connection")));
+        match patiently(async || client.fetch(&call).await).await {
+            Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => Ok(None),
+            answer => Ok(Some(answer?)),
+        }
+    }
+
+    async fn connected(&self) -> Result<Answer<ConnectionDetails>, CommandError> {
+        let name = &self.channel;
+        let again = |_: &CommandError| {
+            say_error(&format!(
+                "the cluster goes on by itself: `stockraft channel connect {name}` shows how far it is"
+            ));
+        };
+        self.connection()
+            .await
+            .inspect_err(again)?
+            .ok_or_else(|| CommandError::Operation(format!("{name:?} was removed")))
+    }
+}
+
+pub(crate) async fn run(args: ConnectArgs) -> Result<(), CommandError> {
+    let (mut request, mut places) = (args.request()?, BTreeMap::<String, Vec<String>>::new());
+    for text in &args.place {
+        let (id, location) = pair("place", text)?;
+        places.entry(id.into()).or_default().push(location.into());
+    }
+    let known = args.connection().await?;
+    questions::complete(&args, known.as_deref(), &mut request).await?;
+    check(&args, &request).await?;
+    if !args.place.is_empty() {
+        channel::put_places(&args.target, &args.channel, places).await?;
+    }
+    let details = follow(&args).await?;
+    let is_done = |name: &str| details.steps.iter().any(|step| step.step == name && step.done);
+    let is_repeated = is_done("opening") && (is_done("live") || args.opening.is_none());
+    let is_opened = is_repeated || opening(&args, details.kind == ChannelKind::Odoo.name()).await?;
+    if !is_done("live") && is_opened && (args.live || args.asking().asks()) {
+        match live::make_live(&args.target, &args.channel, args.asking()).await {
+            Err(CommandError::Operation(why)) if why == change::DECLINED => {}
+            outcome => drop(outcome?),
+        }
+    }
+    let details = args.connected().await?;
+    if args.target.output == Output::Table {
+        say_error("");
+    }
+    show(&args.target, &details, |details| {
+        let step = |of: &ConnectionStep| {
+            vec![of.step.clone(), if of.done { "done" } else { "open" }.into(), line(&of.detail)]
+        };
+        let notes = details.notes.iter().flat_map(|note| [Vec::new(), vec![line(note)]]);
+        details.steps.iter().map(step).chain(notes).collect()
+    });
+    if args.live && !is_opened {
+        return Err(CommandError::Operation(
+            "it is not live: choose the opening count with --opening".into(),
+        ));
+    }
+    Ok(())
+}
+
+/// Has the channel checked and connected, and prints the results.
+async fn check(args: &ConnectArgs, request: &ConnectRequest) -> Result<(), CommandError> {
+    say_error("checking the address, the credentials and the shop's settings");
+    let (client, call) = (
+        client(&args.target)?.patient(PATIENCE),
+        ApiCall::put(&args.path("connection")).body(request),
+    );
+    let details: Answer<ConnectionDetails> = match patiently(async || client.fetch(&call).await)
+        .await
+    {
+        Err(ClientError::Refused { status: StatusCode::UNPROCESSABLE_ENTITY, detail, .. }) => {
+            detail.lines().for_each(|fault| say_error(&format!("  fault    {}", line(fault))));
+            return Err(CommandError::Operation("nothing was changed".into()));
+        }
+        answer => answer?,
+    };
+    for check in &details.checks {
+        say_error(&line(&match &check.cure {
+            Some(cure) => format!("  warning  {}. {cure}", check.what.trim_end_matches('.')),
+            None => format!("  good     {}", check.what),
+        }));
+    }
+    Ok(())
+}
+
+/// Waits for the steps that the cluster does by itself, and prints each when it is done.
+async fn follow(args: &ConnectArgs) -> Result<Answer<ConnectionDetails>, CommandError> {
+    let (bar, mut said, mut last) = (progress(0), BTreeSet::new(), (None, Instant::now()));
+    let mut told = Instant::now();
+    loop {
+        let details = args.connected().await?;
+        let own = details.steps.iter().take_while(|of| of.step != "opening");
+        let words = |of: &ConnectionStep| line(&format!("{}: {}", of.step, of.detail));
+        let current = own.clone().find(|of| !of.done).map(words);
+        for step in own.take_while(|of| of.done).filter(|of| said.insert(of.step.clone())) {
+            bar.suspend(|| say_error(&words(step)));
+        }
+        // A count in a note is progress, and a wait for the rate is usual.
+        let is_news = |note: &&String| {
+            !note.contains("is being read")
+                && !note.contains("limits the rate")
+                && said.insert((*note).clone())
+        };
+        details
+            .notes
+            .iter()
+            .filter(is_news)
+            .for_each(|note| bar.suspend(|| say_error(&line(note))));
+        let Some(current) = current else {
+            bar.finish_and_clear();
+            return Ok(details);
+        };
+        if last.0.as_ref() != Some(&current) {
+            last = (Some(current.clone()), Instant::now());
+        } else if last.1.elapsed() > STALLED {
+            bar.abandon();
+            let name = &args.channel;
+            return Err(CommandError::Operation(format!(
+                "{current}. That has not changed for 10 minutes. The cluster goes on by itself: `stockraft channel status \
+                 {name}` says what hinders it, and `stockraft channel connect {name}` goes on here"
+            )));
+        }
+        if bar.is_hidden() && told.elapsed() > TOLD_EVERY {
+            say_error(&current);
+            told = Instant::now();
+        }
+        bar.set_message(current);
+        tokio::time::sleep(LOOK).await;
+    }
+}
+
+fn differences(name: &str, found: &OpeningDetails) -> Rows {
+    let OpeningDetails { same, uncounted, different, differences, .. } = found;
+    let mut rows = vec![vec![format!(
+        "{name} and the ledger: {different} quantities differ, {same} agree, {uncounted} have no count in the ledger yet"
+    )]];
+    if *different > 0 {
+        rows.push(Vec::new());
+        rows.push(headings(&["sku", "location", "shop", "ledger"]));
+        rows.extend(differences.iter().take(SHOWN_MAX).map(|of| {
+            vec![cell(&of.sku), cell(&of.locations()), cell(&of.shop), cell(&of.ledger)]
+        }));
+    }
+    rows
+}
+
+/// Shows where shop and ledger differ, and takes the opening count. Returns false if nobody has chosen one.
+async fn opening(args: &ConnectArgs, is_erp: bool) -> Result<bool, CommandError> {
+    let (target, name) = (&args.target, &args.channel);
+    let found =
+        ask_patiently::<OpeningDetails>(target, ApiCall::get(&args.path("opening")), PATIENCE)
+            .await?;
+    let rows = [vec![Vec::new()], differences(name, &found)].concat();
+    if found.shows_ledger && args.opening.as_deref() == Some("shop") {
+        say_error(&format!("{name} was live before, so its quantities are not counted again"));
+        return Ok(true);
+    } else if args.opening.as_deref() == Some("shop") && found.different > 0 {
+        say_error(
+            "`--opening new` would keep the ledger's counts, and take the shop's only for the other SKUs",
+        );
+        args.asking()
+            .require(&rows, &format!("Overwrite the ledger's counts with those of {name}?"))?;
+    } else {
+        say_error(&lines(&rows).join("\n"));
+    }
+    let source = match &args.opening {
+        Some(source) => source.clone(),
+        None if args.asking().asks() => questions::opening(found.different > 0)?,
+        None => return Ok(false),
+    };
+    let call = ApiCall::post(&args.path("opening")).body(&OpeningChoice { source: source.clone() });
+    let done = ask_patiently::<Imported>(target, call, PATIENCE).await?;
+    done.faults.iter().for_each(|fault| say_error(&line(fault)));
+    if let Some((id, preview)) = done.change.zip(done.preview.as_ref()) {
+        change::say_done(id, preview);
+    }
+    if is_erp && source != "ledger" {
+        erp::await_count(target, name).await?;
+    }
+    let left =
+        ask_patiently::<OpeningDetails>(target, ApiCall::get(&args.path("opening")), PATIENCE)
+            .await?;
+    if left.unknown > 0 {
+        say_error(&line(&format!(
+            "{name} gives no quantity of {} SKUs, such as {}. Count them with `stockraft stock count`; `stockraft channel \
+             status {name}` and `stockraft queue dlq deliveries` may say why",
+            left.unknown,
+            left.unknown_skus.join(", ")
+        )));
+    }
+    Ok(true)
+}

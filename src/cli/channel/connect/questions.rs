@@ -1,0 +1,202 @@
+//! The questions of `channel connect` on a terminal, and the seller's consent.
+
+use std::io::{Read as _, Write as _};
+
+use hyper::StatusCode;
+use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
+
+use super::{ConnectArgs, LOOK};
+use crate::cli::CommandError;
+use crate::cli::ask::{ask, client};
+use crate::cli::import::change::PATIENCE;
+use crate::cli::output::line;
+use base::terminal::say_error;
+use client::{Answer, ApiCall, ClientError};
+use config::ChannelKind;
+use model::connect::{
+    ConnectRequest, ConnectionDetails, ConsentPage, ConsentState, KindDetails, KindKey,
+    PastedConsent,
+};
+use model::stock::Locations;
+
+/// The byte of Ctrl-C.
+const INTERRUPT: u8 = 3;
+
+/// Reads one line. What is hidden does not appear on the terminal.
+fn answer(question: &str, is_hidden: bool) -> Result<String, CommandError> {
+    let (stdin, mut bytes) = (std::io::stdin(), Vec::new());
+    let usual = tcgetattr(&stdin).ok().filter(|_| is_hidden);
+    if let Some(mut hidden) = usual.clone() {
+        // A signal would end the process, and leave the terminal without its echo. So Ctrl-C only ends the line.
+        hidden.local_modes.remove(LocalModes::ECHO | LocalModes::ISIG);
+        hidden.local_modes.insert(LocalModes::ECHONL);
+        hidden.special_codes[SpecialCodeIndex::VEOL] = INTERRUPT;
+        let _ = tcsetattr(&stdin, OptionalActions::Now, &hidden);
+    }
+    let _ = write!(std::io::stderr(), "{}: ", line(question));
+    for byte in stdin.lock().bytes().map_while(Result::ok) {
+        bytes.push(byte);
+        if matches!(byte, b'\n' | INTERRUPT) {
+            break;
+        }
+    }
+    if let Some(usual) = usual {
+        let _ = tcsetattr(&stdin, OptionalActions::Now, &usual);
+    }
+    if bytes.last().is_none_or(|last| *last == INTERRUPT) {
+        say_error("");
+        return Err(CommandError::Operation("there was no answer".into()));
+    }
+    Ok(String::from_utf8_lossy(&bytes).trim().into())
+}
+
+/// Asks until the answer is one of some words. An empty one is `usual`.
+fn choice(question: &str, words: &[&str], usual: Option<&str>) -> Result<String, CommandError> {
+    let question = format!(
+        "{question} ({}){}",
+        words.join(", "),
+        usual.map(|of| format!(" [{of}]")).unwrap_or_default()
+    );
+    loop {
+        let given = answer(&question, false)?.to_lowercase();
+        if let Some(word) =
+            words.iter().copied().find(|word| *word == given).or(usual.filter(|_| given.is_empty()))
+        {
+            return Ok(word.into());
+        }
+        say_error("type one of the words in brackets");
+    }
+}
+
+pub(super) fn opening(has_differences: bool) -> Result<String, CommandError> {
+    say_error(
+        "\nshop: take the shop's quantities as the count\nledger: keep the ledger's; SKUs that it never counted stay as \
+         the shop has them, and are not kept in step\nnew: keep the ledger's, and take the shop's for SKUs that it never counted",
+    );
+    choice("Opening count", &["shop", "ledger", "new"], (!has_differences).then_some("shop"))
+}
+
+fn ask_key(key: &KindKey, note: &str, request: &mut ConnectRequest) -> Result<(), CommandError> {
+    let note = key.usually.as_ref().map_or(note.into(), |usual| format!(" [{usual}]"));
+    loop {
+        let given = answer(&format!("{}{note}", key.label), key.credential)?;
+        if !given.is_empty() {
+            request.settings.insert(key.key.clone(), given);
+            return Ok(());
+        } else if !note.is_empty() {
+            return Ok(());
+        }
+    }
+}
+
+/// Asks which locations a new shop sells from, if the ledger lists several.
+async fn ask_locations(
+    args: &ConnectArgs,
+    request: &mut ConnectRequest,
+) -> Result<(), CommandError> {
+    let all = &ask::<Locations>(&args.target, ApiCall::get(&["v1", "locations"])).await?.locations;
+    let is_given = ["location", "sells_from"].iter().any(|key| request.settings.contains_key(*key));
+    if let ([first, _, ..], false) = (all.as_slice(), is_given) {
+        let given = answer(
+            &format!("Locations that it sells from, with commas ({}) [{first}]", all.join(", ")),
+            false,
+        )?;
+        request.settings.extend((!given.is_empty()).then(|| ("sells_from".into(), given)));
+    }
+    Ok(())
+}
+
+/// Asks for the settings that the command line lacks, and gets the seller's consent.
+pub(super) async fn complete(
+    args: &ConnectArgs,
+    known: Option<&ConnectionDetails>,
+    request: &mut ConnectRequest,
+) -> Result<(), CommandError> {
+    let asks = args.asking().asks() && (known.is_none() || args.renew);
+    let kind = match request.kind.clone().or(known.map(|of| of.kind.clone())) {
+        Some(kind) => kind,
+        None if asks => choice("Kind", &ChannelKind::ALL.map(ChannelKind::name), None)?,
+        None => return Err(CommandError::Usage("a new channel needs --kind".into())),
+    };
+    let guide = ask::<KindDetails>(&args.target, ApiCall::get(&["v1", "kinds", &kind])).await?;
+    request.kind = Some(kind);
+    let has = |request: &ConnectRequest, key: &str| {
+        request.settings.contains_key(key) || known.is_some_and(|of| of.settings.contains_key(key))
+    };
+    let lacks = |of: &KindKey| {
+        matches!(of.need.as_str(), "needed" | "by_consent") && !has(request, &of.key)
+    };
+    let is_complete = !guide.keys.iter().any(lacks)
+        && guide.keys.iter().any(|of| of.credential && has(request, &of.key));
+    if !is_complete && !args.consent && (known.is_none() || args.renew) {
+        (1..).zip(&guide.steps).for_each(|(n, step)| say_error(&line(&format!("{n}. {step}"))));
+    }
+    if asks && !has(request, "webhook_url") && guide.kind != ChannelKind::Amazon.name() {
+        let url =
+            answer("Public address of the nodes, for webhooks (Enter if there is none)", false)?;
+        request.settings.extend((!url.is_empty()).then(|| ("webhook_url".into(), url)));
+    }
+    if asks && known.is_none() && guide.kind != ChannelKind::Odoo.name() {
+        ask_locations(args, request).await?;
+    }
+    let can_consent =
+        guide.consent.as_deref().is_some_and(|way| way == "pasted" || has(request, "webhook_url"));
+    let mut consents = args.consent;
+    for key in guide.keys.iter().filter(|_| asks && !is_complete) {
+        match key.need.as_str() {
+            _ if has(request, &key.key) => {}
+            "for_consent" => ask_key(key, " (Enter if you have a refresh token)", request)?,
+            "by_consent"
+                if consents
+                    || guide
+                        .keys
+                        .iter()
+                        .any(|of| of.need == "for_consent" && has(request, &of.key)) =>
+            {
+                consents = true;
+            }
+            "by_consent" if can_consent && guide.consent.as_deref() == Some("posted") => {
+                ask_key(key, " (Enter to grant one in a browser)", request)?;
+                consents = !has(request, &key.key);
+            }
+            "optional" => ask_key(key, " (optional)", request)?,
+            _ => ask_key(key, "", request)?,
+        }
+    }
+    if consents { consent(args, &guide, request).await } else { Ok(()) }
+}
+
+/// Sends the seller to the service's page, and waits for the result.
+async fn consent(
+    args: &ConnectArgs,
+    guide: &KindDetails,
+    request: &ConnectRequest,
+) -> Result<(), CommandError> {
+    let (target, path) = (&args.target, args.path("consent"));
+    let page = ask::<ConsentPage>(target, ApiCall::post(&path).body(request)).await?;
+    say_error(&format!(
+        "\nOpen this page in a browser, log in as the seller, and agree:\n\n  {}\n",
+        line(&page.url)
+    ));
+    if guide.consent.as_deref() == Some("pasted") {
+        loop {
+            let address = answer("Address at which the browser ends", false)?;
+            let call = ApiCall::put(&path).body(&PastedConsent { address });
+            match client(target)?.patient(PATIENCE).fetch::<Answer<ConsentState>>(&call).await {
+                Err(ClientError::Refused {
+                    status: StatusCode::UNPROCESSABLE_ENTITY,
+                    detail,
+                    ..
+                }) => say_error(&line(&detail)),
+                outcome => return Ok(outcome.map(drop)?),
+            }
+        }
+    }
+    say_error(
+        "waiting for the shop to send its key; if it cannot reach the nodes, press Ctrl-C and type a key instead",
+    );
+    while !ask::<ConsentState>(target, ApiCall::get(&path)).await?.granted {
+        tokio::time::sleep(LOOK).await;
+    }
+    Ok(())
+}

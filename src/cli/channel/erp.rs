@@ -1,0 +1,104 @@
+//! The commands of `stockraft channel` that concern the stock of an ERP.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::cli::ask::{ask, ask_all};
+use crate::cli::output::{progress, show, table};
+use crate::cli::{CommandError, NodeAddress};
+use client::{Answer, ApiCall};
+use model::channels::{ChannelDetails, PushSwitch, StockDifference};
+use model::page::ListPage;
+
+/// The pause between two looks at an opening count.
+const LOOK: Duration = Duration::from_secs(1);
+/// How long an opening count may make no progress before the command stops waiting for it.
+const PATIENCE: Duration = Duration::from_secs(300);
+
+type Differences = ListPage<Answer<StockDifference>>;
+
+async fn differences(target: &NodeAddress, channel: &str) -> Result<Differences, CommandError> {
+    ask_all(target, ApiCall::get(&["v1", "channels", channel, "differences"])).await
+}
+
+async fn details(
+    target: &NodeAddress,
+    channel: &str,
+) -> Result<Answer<ChannelDetails>, CommandError> {
+    ask(target, ApiCall::get(&["v1", "channels", channel])).await
+}
+
+fn print(target: &NodeAddress, differences: &Differences) {
+    show(target, differences, |all| {
+        table!(&all.items, [sku, location, ledger, erp, status, cause])
+    });
+}
+
+/// Lists the stock that differs.
+pub(crate) async fn compare(target: &NodeAddress, channel: &str) -> Result<(), CommandError> {
+    print(target, &differences(target, channel).await?);
+    Ok(())
+}
+
+/// Takes the opening count, waits for it, and lists the stock that still differs.
+pub(crate) async fn count(target: &NodeAddress, channel: &str) -> Result<(), CommandError> {
+    ask::<ChannelDetails>(target, ApiCall::post(&["v1", "channels", channel, "count"])).await?;
+    print(target, &await_count(target, channel).await?);
+    Ok(())
+}
+
+/// Waits for the opening count, and returns the stock that still differs.
+pub(crate) async fn await_count(
+    target: &NodeAddress,
+    channel: &str,
+) -> Result<ListPage<Answer<StockDifference>>, CommandError> {
+    let bar = progress(0);
+    let (mut most, mut last, mut gives_up) = (0, 0, Instant::now() + PATIENCE);
+    loop {
+        let is_reading =
+            details(target, channel).await?.erp.as_ref().is_some_and(|erp| erp.opening);
+        let found = differences(target, channel).await?;
+        let counting = found.items.iter().filter(|found| found.status == "counting").count();
+        let counting = u64::try_from(counting).unwrap_or(u64::MAX);
+        if !is_reading && counting == 0 {
+            bar.finish_and_clear();
+            return Ok(found);
+        }
+        most = most.max(counting);
+        bar.set_length(most);
+        bar.set_position(most - counting);
+        if std::mem::replace(&mut last, counting) != counting {
+            gives_up = Instant::now() + PATIENCE;
+        } else if gives_up <= Instant::now() {
+            bar.abandon();
+            return Err(CommandError::Operation(format!(
+                "the count is not finished, and goes on once {channel} is polled: `stockraft channel status {channel}` \
+                 says what hinders that"
+            )));
+        }
+        tokio::time::sleep(LOOK).await;
+    }
+}
+
+/// Lists the quantities that pushes would overwrite in an ERP. That is an error unless the switch allows it.
+pub(crate) async fn check_overwritten(
+    target: &NodeAddress,
+    channel: &str,
+    switch: &PushSwitch,
+) -> Result<(), CommandError> {
+    let known = details(target, channel).await?;
+    if !switch.pushes || switch.overwrite || known.erp.is_none() || !known.definition.fetches {
+        return Ok(());
+    }
+    let found = differences(target, channel).await?;
+    if found.items.is_empty() {
+        return Ok(());
+    }
+    print(target, &found);
+    Err(CommandError::Operation(format!(
+        "nothing was changed: pushes would overwrite these {} quantities in {channel} with the ledger's. If {channel} is \
+         right, accept their drifts. If the ledger is, repeat this with --overwrite",
+        found.items.len()
+    )))
+}

@@ -1,0 +1,108 @@
+//! `stockraft channel live` and `channel export`: going live as a change, and the quantities from before.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use crate::cli::ask::{ask_patiently, client};
+use crate::cli::import::change::{Consent, PATIENCE, confirm};
+use crate::cli::output::{Rows, line, lines, show, table};
+use crate::cli::stock::export::{self, ExportedFormat};
+use crate::cli::{CommandError, NodeAddress, channel};
+use base::terminal::say_error;
+use client::{Answer, ApiCall};
+use model::changes::DryRun;
+use model::manage::{ChannelExportQuery, LiveChannel, LivePreview};
+
+#[derive(Args)]
+pub(crate) struct ExportArgs {
+    /// The channel.
+    channel: String,
+    /// The file to write, or - for standard output. The file appears only when it is complete.
+    #[arg(default_value = "-")]
+    file: PathBuf,
+    /// The change that made it live; the newest one if not given.
+    #[arg(long)]
+    change: Option<u64>,
+    /// The format; by the file's name if not given, or else CSV.
+    #[arg(long, value_enum)]
+    format: Option<ExportedFormat>,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+pub(crate) async fn export(args: ExportArgs) -> Result<(), CommandError> {
+    let ExportArgs { channel, file, change, format, target } = args;
+    let format = format.or_else(|| ExportedFormat::of(&file)).map(Into::into);
+    let call = ApiCall::get(&["v1", "channels", &channel, "export"])
+        .query(&ChannelExportQuery { change, format });
+    let download = client(&target)?.download(call.target()?).await?;
+    export::save(&target, download, &file, "quantities", export::SHARED).await
+}
+
+fn preview_rows(channel: &str, preview: Option<&LivePreview>) -> Rows {
+    let Some(preview) = preview else { return vec![vec![format!("{channel} is live already")]] };
+    let large = preview.large.iter().map(|why| format!("large: {why}"));
+    let age = preview.oldest_reading.iter().map(|time| {
+        format!("the oldest reading is of {time}; `stockraft channel reconcile {channel}` reads all listings again")
+    });
+    let sentences = [preview.summary.clone()].into_iter().chain(large).chain(age);
+    let mut rows: Rows = sentences.map(|sentence| vec![line(&sentence)]).collect();
+    if !preview.largest.is_empty() {
+        rows.push(Vec::new());
+        rows.extend(table!(&preview.largest, [sku, name, listing, before, after]));
+    }
+    rows
+}
+
+/// Prints the preview, asks on a terminal, and ends the shadow mode of a channel.
+pub(crate) async fn go_live(
+    target: &NodeAddress,
+    channel: &str,
+    consent: &Consent,
+) -> Result<(), CommandError> {
+    if let Some(done) = make_live(target, channel, *consent).await? {
+        show(target, &done, |done| channel::line(&done.channel));
+    }
+    Ok(())
+}
+
+/// The same without the channel's table. Returns `None` after a dry run.
+pub(crate) async fn make_live(
+    target: &NodeAddress,
+    channel: &str,
+    consent: Consent,
+) -> Result<Option<Answer<LiveChannel>>, CommandError> {
+    let call = ApiCall::post(&["v1", "channels", channel, "live"]);
+    let mut is_shown = false;
+    if consent.dry_run || consent.asks() {
+        let dry_run = call.clone().query(&DryRun { dry_run: true });
+        match ask_patiently::<LiveChannel>(target, dry_run, PATIENCE).await {
+            // A node of release 0.2 has no preview.
+            Err(CommandError::Operation(why))
+                if !consent.dry_run && why.contains("unknown parameter") => {}
+            planned => {
+                let planned = planned?;
+                let rows = preview_rows(channel, planned.preview.as_ref());
+                if consent.dry_run {
+                    show(target, &planned, |_| rows);
+                    return Ok(None);
+                } else if planned.preview.is_some() {
+                    confirm(&rows, "Go live?")?;
+                    is_shown = true;
+                }
+            }
+        }
+    }
+    let done = ask_patiently::<LiveChannel>(target, call, PATIENCE).await?;
+    if done.preview.is_some() && !is_shown {
+        say_error(&(lines(&preview_rows(channel, done.preview.as_ref())).join("\n") + "\n"));
+    }
+    if let Some(id) = done.change {
+        say_error(&format!(
+            "change {id}: {channel} is live. Its quantities from before: stockraft channel export {channel} FILE"
+        ));
+        say_error(&format!("to put it back into shadow mode: stockraft change undo {id}"));
+    }
+    Ok(Some(done))
+}

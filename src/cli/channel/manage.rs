@@ -1,0 +1,247 @@
+//! `stockraft channel list`, `set`, `close` and `remove`.
+
+use std::time::Duration;
+
+use clap::{ArgGroup, Args};
+use hyper::StatusCode;
+
+use crate::cli::ask::{ask, ask_all, client};
+use crate::cli::import::change::{Consent, confirm};
+use crate::cli::output::{cell, line, progress, show, table};
+use crate::cli::{CommandError, NodeAddress, channel};
+use base::terminal::say_error;
+use client::{Answer, ApiCall, ClientError};
+use model::channels::ChannelDetails;
+use model::manage::{ChannelEdit, CloseRequest, MissingChannels, RemovalProgress};
+use node::leader::chores::missing_channel_hint;
+
+/// The pause between two looks at a removal.
+const LOOK: Duration = Duration::from_millis(200);
+/// Looks without progress after which the command ends: two minutes, since a listing may wait one for its push.
+const IDLE_LOOKS_MAX: u32 = 600;
+
+#[derive(Args)]
+#[command(group(ArgGroup::new("settings").required(true).multiple(true)))]
+pub(crate) struct SetArgs {
+    /// The channel.
+    channel: String,
+    /// Calls a second in the long run, such as 0.5.
+    #[arg(long, group = "settings", value_parser = rate)]
+    rate: Option<f64>,
+    /// Calls at once after a pause.
+    #[arg(long, group = "settings")]
+    burst: Option<u64>,
+    /// Calls a day, from midnight UTC; 0 for no limit.
+    #[arg(long, group = "settings")]
+    per_day: Option<u64>,
+    /// The id of the node that pushes to it and polls it.
+    #[arg(long, group = "settings")]
+    home: Option<u64>,
+    /// Leave that to the voter with the lowest id.
+    #[arg(long, group = "settings", conflicts_with = "home")]
+    no_home: bool,
+    /// How long a repeated delivery is recognised, such as 7d.
+    #[arg(long, group = "settings")]
+    dedup_window: Option<humantime::Duration>,
+    /// Whether its orders are fetched and polled.
+    #[arg(long, group = "settings", value_parser = ["on", "off"])]
+    fetches: Option<String>,
+    /// The locations whose sum it shows, such as main,north. An order takes the first one that can ship all of it.
+    #[arg(long, group = "settings", value_name = "LOCATIONS")]
+    sells_from: Option<String>,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+/// JSON has no infinite number, and would leave the rate out.
+fn rate(text: &str) -> Result<f64, &'static str> {
+    text.parse().ok().filter(|rate: &f64| rate.is_finite()).ok_or("write a number, such as 0.5")
+}
+
+#[derive(Args)]
+pub(crate) struct CloseArgs {
+    /// The channel.
+    channel: String,
+    /// When it opens by itself: 2027-01-07T08:00:00+01:00, or a day, which means its beginning.
+    #[arg(long)]
+    until: Option<String>,
+    /// The zone of a time that names none: Europe/Berlin or +01:00. UTC if not given.
+    #[arg(long, requires = "until")]
+    time_zone: Option<String>,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+#[derive(Args)]
+pub(crate) struct RemoveArgs {
+    /// The channel.
+    channel: String,
+    /// Remove it at once, and leave the quantities that it shows.
+    #[arg(long)]
+    abandon: bool,
+    #[command(flatten)]
+    consent: Consent,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+/// The states of a channel, in words.
+fn state(channel: &ChannelDetails) -> String {
+    let states = [
+        (channel.listings_left.is_some(), "leaving"),
+        (channel.closed.is_some(), "closed"),
+        (channel.paused.is_some(), "paused"),
+        (channel.definition.shadow, "shadow"),
+    ];
+    let states: Vec<&str> =
+        states.into_iter().filter_map(|(is, name)| is.then_some(name)).collect();
+    if states.is_empty() { "live".into() } else { states.join(",") }
+}
+
+pub(crate) async fn list(target: &NodeAddress) -> Result<(), CommandError> {
+    let all = ask_all::<ChannelDetails>(target, ApiCall::get(&["v1", "channels"])).await?;
+    show(target, &all, |all| {
+        let mut rows = table!(&all.items, [name, definition.kind, owner, backlog, in_flight]);
+        let states = ["state".into()].into_iter().chain(all.items.iter().map(|of| state(of)));
+        rows.iter_mut().zip(states).for_each(|(row, state)| row.push(state));
+        rows
+    });
+    // A node of release 0.2 lacks this route.
+    if let Ok(file) =
+        ask::<MissingChannels>(target, ApiCall::get(&["v1", "config", "channels"])).await
+    {
+        file.missing.iter().for_each(|name| say_error(&missing_channel_hint(&cell(name))));
+    }
+    Ok(())
+}
+
+pub(crate) async fn set(args: SetArgs) -> Result<(), CommandError> {
+    let SetArgs {
+        channel,
+        rate,
+        burst,
+        per_day,
+        home,
+        no_home,
+        dedup_window,
+        fetches,
+        sells_from,
+        target,
+    } = args;
+    let sells_from = sells_from.as_deref().map(channel::locations);
+    let dedup_window_ms =
+        dedup_window.map(|window| u64::try_from(window.as_millis()).unwrap_or(u64::MAX));
+    let fetches = fetches.map(|switch| switch == "on");
+    let edit = ChannelEdit {
+        per_second: rate,
+        burst,
+        per_day,
+        home,
+        no_home,
+        dedup_window_ms,
+        fetches,
+        sells_from,
+    };
+    let call = ApiCall::post(&["v1", "channels", &channel, "settings"]).body(&edit);
+    let changed = ask::<ChannelDetails>(&target, call).await?;
+    show(&target, &changed, |of| {
+        let mut rows = table!(
+            [of],
+            [
+                name,
+                rate.per_second,
+                rate.burst,
+                definition.per_day,
+                definition.home,
+                definition.dedup_window_ms,
+                definition.fetches
+            ]
+        );
+        let sources = ["sells_from".into(), cell(&of.definition.sources().join(","))];
+        rows.iter_mut().zip(sources).for_each(|(row, sources)| row.push(sources));
+        rows
+    });
+    changed
+        .notes
+        .iter()
+        .filter(|_| edit.sells_from.is_some())
+        .for_each(|note| say_error(&line(note)));
+    Ok(())
+}
+
+pub(crate) async fn close(args: CloseArgs) -> Result<(), CommandError> {
+    let CloseArgs { channel, until, time_zone, target } = args;
+    let call = ApiCall::post(&["v1", "channels", &channel, "close"])
+        .body(&CloseRequest { until, time_zone });
+    let closed = ask::<ChannelDetails>(&target, call).await?;
+    show(&target, &closed, |of| channel::line(of));
+    closed.notes.iter().for_each(|note| say_error(&cell(note)));
+    Ok(())
+}
+
+/// The effect of a removal, in words.
+fn removal_effect(channel: &ChannelDetails, abandon: bool) -> String {
+    let name = &channel.name;
+    let how = if abandon {
+        "is removed at once, and goes on selling what it shows"
+    } else if config::ChannelKind::named(&channel.definition.kind)
+        .is_some_and(config::ChannelKind::is_master)
+    {
+        "is removed, and keeps its quantities"
+    } else if !channel.definition.pushes || channel.definition.shadow {
+        "gets no pushes, so it is removed only if all its listings show 0 already. --abandon leaves them as they are"
+    } else if channel.paused.is_some() {
+        "is paused. Once it is resumed, all its listings go to 0, and then it is removed"
+    } else {
+        "is removed once all its listings are lowered to 0"
+    };
+    format!(
+        "{name} {how}.\nThe other channels get its share. Its later sales are not booked. Its links are kept for 30 days."
+    )
+}
+
+pub(crate) async fn remove(args: RemoveArgs) -> Result<(), CommandError> {
+    let RemoveArgs { channel, abandon, consent, target } = args;
+    let path = ["v1", "channels", &channel];
+    let known = ask::<ChannelDetails>(&target, ApiCall::get(&path)).await?;
+    let effect = removal_effect(&known, abandon);
+    if consent.dry_run {
+        show(&target, &known, |_| vec![vec![effect]]);
+        return Ok(());
+    } else if consent.asks() {
+        confirm(&vec![vec![effect]], "Remove it?")?;
+    } else {
+        say_error(&effect);
+    }
+    let begun = ask(&target, ApiCall::delete(&path).query(&[("abandon", abandon)])).await;
+    let mut done: Answer<RemovalProgress> = begun.map_err(|error| match error {
+        CommandError::Operation(why) => {
+            CommandError::Operation(why.replace("abandon=true", "--abandon"))
+        }
+        usage @ CommandError::Usage(_) => usage,
+    })?;
+    let (client, all, mut idle) = (client(&target)?, done.listings_left, 0);
+    let bar = progress(all);
+    while !done.removed {
+        tokio::time::sleep(LOOK).await;
+        let now = match client.fetch::<ChannelDetails>(&ApiCall::get(&path)).await {
+            Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => break,
+            now => now?,
+        };
+        let kept = || CommandError::Operation(format!("somebody has added {channel} again"));
+        let left = now.listings_left.ok_or_else(kept)?;
+        idle = if left < done.listings_left { 0 } else { idle + 1 };
+        if idle == IDLE_LOOKS_MAX || now.paused.is_some() {
+            return Err(CommandError::Operation(format!(
+                "{channel} still has {left} listings, and the cluster goes on removing it. `stockraft channel status \
+                 {channel}` says what they wait for, and --abandon gives them up"
+            )));
+        }
+        done.amend(|done| done.listings_left = left);
+        bar.set_position(all.saturating_sub(left));
+    }
+    bar.finish_and_clear();
+    done.amend(|done| *done = RemovalProgress { removed: true, listings_left: 0 });
+    show(&target, &done, |_| vec![vec![format!("{channel} is removed")]]);
+    Ok(())
+}

@@ -1,0 +1,463 @@
+//! `stockraft channel …`
+
+pub(crate) mod catalogue;
+pub(crate) mod connect;
+pub(crate) mod drift;
+pub(crate) mod erp;
+pub(crate) mod live;
+pub(crate) mod manage;
+pub(crate) mod plan;
+pub(crate) mod policy;
+
+use std::collections::BTreeMap;
+
+use clap::Subcommand;
+use serde::Serialize;
+
+use super::ask::{ask, ask_all, show_all};
+use super::output::{Rows, cell, headings, show, table};
+use super::{CommandError, NodeAddress, import};
+use crate::cli::import::change::Consent;
+use base::terminal::say_error;
+use client::{Answer, ApiCall};
+use model::channels::{
+    ChannelDetails, ChannelPlaces, PauseRequestBody, PlacesQuery, Polls, PushRequest, PushSwitch,
+    RefusedListing,
+};
+use model::mapping::{ListedName, ListingsQuery};
+
+#[derive(Subcommand)]
+pub(super) enum ChannelCommand {
+    /// Connects a shop for all nodes, or changes its settings. On a terminal it asks for what it needs.
+    #[command(after_help = "Example:\n  stockraft channel connect woo --kind woocommerce\n  \
+        stockraft channel connect woo --kind woocommerce --api base_url=https://shop.example \\\n    \
+        --api consumer_key=env:WOO_KEY --api consumer_secret=file:woo.secret \\\n    \
+        --webhook-url https://hooks.example --opening shop --live --yes")]
+    Connect(connect::ConnectArgs),
+    /// Lists the channels and their state.
+    #[command(after_help = "Example:\n  stockraft channel list")]
+    List {
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Shows the state of one channel: its owner, waiting listings, and refused pushes.
+    #[command(after_help = "Example:\n  stockraft channel status shopify-eu")]
+    Status {
+        /// The channel.
+        channel: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Adds a channel of the node's config file to the cluster, or keeps one that is being removed.
+    #[command(after_help = "Example:\n  stockraft channel add ebay")]
+    Add {
+        /// The channel.
+        channel: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Changes settings of a channel. The others stay as they are.
+    #[command(after_help = "Example:\n  stockraft channel set ebay --rate 0.5 --per-day 5000")]
+    Set(manage::SetArgs),
+    /// Lowers all listings of a channel to 0, and then removes it.
+    #[command(after_help = "Example:\n  stockraft channel remove ebay")]
+    Remove(manage::RemoveArgs),
+    /// Stops selling on a channel: its listings go to 0, and the other channels get its share.
+    #[command(after_help = "Example:\n  stockraft channel close ebay --until 2027-01-07")]
+    Close(manage::CloseArgs),
+    /// Opens a closed channel: its listings get their quantities again.
+    #[command(after_help = "Example:\n  stockraft channel open ebay")]
+    Open {
+        /// The channel.
+        channel: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Stops pushing to a channel until it is resumed. It goes on selling what it shows: `close` stops that.
+    #[command(after_help = "Example:\n  stockraft channel pause shopify-eu --why stocktaking")]
+    Pause {
+        /// The channel.
+        channel: String,
+        /// The reason, which is shown with the channel.
+        #[arg(long)]
+        why: Option<String>,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Resumes pushes to a channel.
+    #[command(after_help = "Example:\n  stockraft channel resume shopify-eu")]
+    Resume {
+        /// The channel.
+        channel: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Ends the shadow mode of a channel: from now on it is told its quantities.
+    #[command(after_help = "Example:\n  stockraft channel live shopify-eu --dry-run")]
+    Live {
+        /// The channel.
+        channel: String,
+        #[command(flatten)]
+        consent: Consent,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Writes the quantities that a channel showed before it went live, in a form that `stock import` reads.
+    #[command(after_help = "Example:\n  stockraft channel export shopify-eu before.csv")]
+    Export(live::ExportArgs),
+    /// Puts a channel into shadow mode: it is read and polled, and nothing is sent to it.
+    #[command(after_help = "Example:\n  stockraft channel shadow shopify-eu")]
+    Shadow {
+        /// The channel.
+        channel: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Reads what a channel shows and pushes wrong quantities again: one SKU at once, or all as its rate allows.
+    #[command(after_help = "Example:\n  stockraft channel push shopify-eu MUG-01\n  \
+        stockraft channel push shopify-eu --all")]
+    Push {
+        /// The channel.
+        channel: String,
+        /// The SKU.
+        #[arg(required_unless_present = "all", conflicts_with = "all")]
+        sku: Option<String>,
+        /// All listings of the channel.
+        #[arg(long)]
+        all: bool,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Checks a channel for drift now: asks for changed orders, and reads all quantities.
+    #[command(after_help = "Example:\n  stockraft channel reconcile shopify-eu")]
+    Reconcile {
+        /// The channel.
+        channel: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Switches the pushes to a channel on or off. For an ERP it first lists the quantities that they would overwrite.
+    #[command(after_help = "Example:\n  stockraft channel pushes odoo on\n  \
+        stockraft channel pushes odoo on --overwrite")]
+    Pushes {
+        /// The channel.
+        channel: String,
+        /// Whether quantities are pushed.
+        #[arg(value_parser = ["on", "off"])]
+        switch: String,
+        /// Overwrites the quantities in an ERP that differ from the ledger's.
+        #[arg(long)]
+        overwrite: bool,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Lists the stock on hand that differs between an ERP and the ledger, with the likely causes.
+    #[command(after_help = "Example:\n  stockraft channel compare odoo")]
+    Compare {
+        /// The ERP.
+        channel: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Takes the quantities of an ERP as the opening count of all SKUs that the ledger never counted.
+    #[command(after_help = "Example:\n  stockraft channel count odoo")]
+    Count {
+        /// The ERP.
+        channel: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Sets the location of a channel's place, such as the shop beside the warehouse. Orders of the place take stock
+    /// from it.
+    #[command(after_help = "Example:\n  stockraft channel place shopify-eu 70002 counter\n  \
+        stockraft channel place shopify-eu 70003 north main\n  \
+        stockraft channel place shopify-eu 70002 --close")]
+    Place {
+        /// The channel.
+        channel: String,
+        /// The channel's own id of the place.
+        place: String,
+        /// The location in the ledger, or several for their sum.
+        #[arg(required_unless_present = "close", conflicts_with = "close")]
+        location: Vec<String>,
+        /// Close the place: its listings show 0.
+        #[arg(long)]
+        close: bool,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Shows where the places of a channel are.
+    #[command(after_help = "Example:\n  stockraft channel places shopify-eu --from-channel")]
+    Places {
+        /// The channel.
+        channel: String,
+        /// Asks the channel which places it has: Shopify's locations, Walmart's ship nodes, Amazon's supply sources, Odoo's
+        /// stock locations.
+        #[arg(long)]
+        from_channel: bool,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Shows what a channel's own ids stand for.
+    #[command(after_help = "Example:\n  stockraft channel listings shopify-eu\n  \
+        stockraft channel listings --unlinked")]
+    Listings {
+        /// The channel; all if not given.
+        channel: Option<String>,
+        /// Shows the listings that are not linked, or in doubt, instead, with the reasons and with suggestions.
+        #[arg(long)]
+        unlinked: bool,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Shows the catalogue of a channel, reads it, or sets how its listings link themselves.
+    #[command(after_help = "Example:\n  stockraft channel catalogue shopify-eu --read --list\n  \
+        stockraft channel catalogue shopify-eu --linking create")]
+    Catalogue(catalogue::CatalogueArgs),
+    /// Links listings of a channel's catalogue to SKUs, or corrects their links.
+    #[command(after_help = "Example:\n  stockraft channel link woo 101=TEE-M 102=TEE-L\n  \
+        stockraft channel link woo --suggested --dry-run")]
+    Link(catalogue::LinkArgs),
+    /// Ends the links of listings. They do not link themselves again.
+    #[command(after_help = "Example:\n  stockraft channel unlink woo 101 --abandon")]
+    Unlink(catalogue::UnlinkArgs),
+    /// Maps listings to SKUs from a file with sku, channel, id, and any setting of a listing. Rows with the same SKU and
+    /// channel are several listings there.
+    #[command(after_help = "Example:\n  stockraft channel map listings.csv\n\n\
+        sku,channel,id,variant_id\n\
+        TEE-M,shopify-eu,271878346596884015,40001\n\
+        TEE-M,amazon-us,TEE-M-AMZ,")]
+    Map(import::Mapping),
+}
+
+#[expect(clippy::too_many_lines, reason = "one arm for each command")]
+pub(super) async fn run(command: ChannelCommand) -> Result<(), CommandError> {
+    let operation = |channel: &str, what: &str| ApiCall::post(&["v1", "channels", channel, what]);
+    match command {
+        ChannelCommand::List { target } => manage::list(&target).await?,
+        ChannelCommand::Add { channel, target } => {
+            operate(&target, operation(&channel, "add")).await?;
+        }
+        ChannelCommand::Set(args) => manage::set(args).await?,
+        ChannelCommand::Remove(args) => Box::pin(manage::remove(args)).await?,
+        ChannelCommand::Close(args) => manage::close(args).await?,
+        ChannelCommand::Open { channel, target } => {
+            operate(&target, operation(&channel, "open")).await?;
+        }
+        ChannelCommand::Export(args) => Box::pin(live::export(args)).await?,
+        ChannelCommand::Status { channel, target } => status(&target, &channel).await?,
+        ChannelCommand::Pause { channel, why, target } => {
+            operate(&target, operation(&channel, "pause").body(&PauseRequestBody { why })).await?;
+            say_error(&format!(
+                "{channel} goes on selling what it shows. To stop that, resume it and run `stockraft channel close {channel}`"
+            ));
+        }
+        ChannelCommand::Resume { channel, target } => {
+            operate(&target, operation(&channel, "resume")).await?;
+        }
+        ChannelCommand::Live { channel, consent, target } => {
+            Box::pin(live::go_live(&target, &channel, &consent)).await?;
+        }
+        ChannelCommand::Shadow { channel, target } => {
+            operate(&target, operation(&channel, "shadow")).await?;
+        }
+        ChannelCommand::Push { channel, sku, all: _, target } => {
+            operate(&target, operation(&channel, "push").body(&PushRequest { sku })).await?;
+        }
+        ChannelCommand::Reconcile { channel, target } => {
+            operate(&target, operation(&channel, "reconcile")).await?;
+        }
+        ChannelCommand::Pushes { channel, switch, overwrite, target } => {
+            let switch = PushSwitch { pushes: switch == "on", overwrite };
+            erp::check_overwritten(&target, &channel, &switch).await?;
+            let call = ApiCall::put(&["v1", "channels", &channel, "pushes"]).body(&switch);
+            operate(&target, call).await?;
+        }
+        ChannelCommand::Compare { channel, target } => erp::compare(&target, &channel).await?,
+        ChannelCommand::Count { channel, target } => erp::count(&target, &channel).await?,
+        ChannelCommand::Place { channel, place, location, close: _, target } => {
+            let places = [(place, location)].into();
+            show(&target, &put_places(&target, &channel, places).await?, |answer| mapped(answer));
+        }
+        ChannelCommand::Places { channel, from_channel, target } => {
+            let query = PlacesQuery { listed: from_channel };
+            let call = ApiCall::get(&["v1", "channels", &channel, "places"]).query(&query);
+            show(&target, &ask::<ChannelPlaces>(&target, call).await?, |answer| {
+                places(answer, &channel)
+            });
+        }
+        ChannelCommand::Connect(args) => Box::pin(connect::run(args)).await?,
+        ChannelCommand::Catalogue(args) => catalogue::catalogue(args).await?,
+        ChannelCommand::Link(args) => Box::pin(catalogue::link(args)).await?,
+        ChannelCommand::Unlink(args) => catalogue::unlink(args).await?,
+        ChannelCommand::Listings { channel, unlinked: true, target } => {
+            catalogue::unlinked(&target, channel).await?;
+        }
+        ChannelCommand::Listings { channel, unlinked: false, target } => {
+            let query = ListingsQuery { channel, ..ListingsQuery::default() };
+            let call = ApiCall::get(&["v1", "listings"]).query(&query);
+            show_all::<ListedName>(&target, call, |names| {
+                table!(names, [channel, id, sku, source])
+            })
+            .await?;
+        }
+        ChannelCommand::Map(mapping) => Box::pin(import::listings(mapping)).await?,
+    }
+    Ok(())
+}
+
+/// The locations in an argument, which commas divide.
+pub(super) fn locations(text: &str) -> Vec<String> {
+    config::ChannelSettings::items(text).map(Into::into).collect()
+}
+
+/// Sets the locations of some places. A place without any is closed.
+pub(super) async fn put_places(
+    target: &NodeAddress,
+    channel: &str,
+    places: BTreeMap<String, Vec<String>>,
+) -> Result<Answer<ChannelPlaces>, CommandError> {
+    let path = ["v1", "channels", channel, "places"];
+    let (known, mut request) =
+        (ask::<ChannelPlaces>(target, ApiCall::get(&path)).await?, ChannelPlaces::default());
+    for (place, locations) in places {
+        request.places.insert(place.clone(), locations.first().cloned());
+        // A node of release 0.2 refuses this field.
+        if locations.len() > 1 || !known.sells_from.is_empty() {
+            request.sells_from.insert(place, locations);
+        }
+    }
+    ask(target, ApiCall::put(&path).body(&request)).await
+}
+
+/// The locations of a place, if it has any.
+fn sources(answer: &ChannelPlaces, place: &str, first: Option<&String>) -> Option<String> {
+    answer.sells_from.get(place).map(|sum| sum.join(",")).or_else(|| first.cloned())
+}
+
+/// The places of a channel that the ledger knows.
+fn mapped(answer: &ChannelPlaces) -> Rows {
+    let row = |(place, at): (&String, &Option<String>)| {
+        vec![
+            place.clone(),
+            sources(answer, place, at.as_ref()).unwrap_or_else(|| "(closed)".into()),
+        ]
+    };
+    answer.places.iter().map(row).collect()
+}
+
+/// The same, with the places that the channel lists.
+fn places(answer: &ChannelPlaces, channel: &str) -> Rows {
+    let Some(listed) = &answer.listed else { return mapped(answer) };
+    let mut rows = vec![headings(&["place", "name", "location"])];
+    let mut missing = None;
+    for place in listed {
+        let is_off = place.active == Some(false);
+        let is_closed = answer.places.get(&place.id).is_some_and(Option::is_none);
+        let location = match (sources(answer, &place.id, place.location.as_ref()), is_closed) {
+            (Some(location), _) => location,
+            (None, true) => "(closed)".into(),
+            (None, false) => {
+                missing = missing.or_else(|| (!is_off).then(|| cell(&place.id)));
+                "(none)".into()
+            }
+        };
+        let note = if is_off { " (not in use)" } else { "" };
+        rows.push(vec![cell(&place.id), cell(&place.name) + note, location]);
+    }
+    if let Some(place) = missing {
+        let hint =
+            format!("say where a place is: stockraft channel place {channel} {place} LOCATION");
+        rows.extend([Vec::new(), vec![hint]]);
+    }
+    rows
+}
+
+/// A channel, with the listings whose pushes it refuses.
+#[derive(Serialize)]
+struct ChannelStatus {
+    #[serde(flatten)]
+    channel: Answer<ChannelDetails>,
+    failures: Vec<Answer<RefusedListing>>,
+}
+
+async fn status(target: &NodeAddress, name: &str) -> Result<(), CommandError> {
+    let channel = ask(target, ApiCall::get(&["v1", "channels", name])).await?;
+    let failures =
+        ask_all(target, ApiCall::get(&["v1", "channels", name, "failures"])).await?.items;
+    show(target, &ChannelStatus { channel, failures }, status_rows);
+    Ok(())
+}
+
+fn status_rows(ChannelStatus { channel, failures }: &ChannelStatus) -> Rows {
+    let mut rows = line(channel);
+    rows.push(Vec::new());
+    for class in ["sale", "return", "adjustment"] {
+        let Some(window) = channel.classes.get(class) else { continue };
+        let in_time = window.in_time.map_or_else(|| "null".into(), |share| cell(&share));
+        rows.push(vec![format!(
+            "{class}: {} pushes, p50 {} ms, p99 {} ms, in time {in_time}",
+            window.count, window.p50_ms, window.p99_ms
+        )]);
+    }
+    rows.extend(channel.polls.iter().flat_map(poll_lines).map(|line| vec![line]));
+    if let Some(erp) = channel.erp.as_ref().filter(|erp| erp.deliveries) {
+        let (due, waiting) = (erp.deliveries_due, erp.deliveries_waiting);
+        rows.push(vec![format!("deliveries: {due} due, {waiting} wait for a person")]);
+    }
+    let known = channel.catalogue.iter().filter(|of| of.listings > 0 || of.read_at.is_some());
+    rows.extend(known.map(|of| vec![catalogue::summary(&channel.name, of)]));
+    if let Some(paused) = &channel.paused {
+        rows.push(vec![format!("paused: {}", cell(&paused.why))]);
+    }
+    rows.extend(channel.notes.iter().map(|note| vec![cell(note)]));
+    for failure in failures {
+        let [sku, reason, cure] = [&failure.sku, &failure.reason, &failure.cure].map(cell);
+        rows.push(vec![format!("{sku}: {reason} ({cure})")]);
+    }
+    rows
+}
+
+/// How late the webhooks are, and how often the channel is polled.
+fn poll_lines(polls: &Polls) -> Vec<String> {
+    let seconds = |ms: u64| format!("{}.{} s", ms / 1_000, ms % 1_000 / 100);
+    let delay = polls.webhook_delay_ms.map(|ms| format!("{} late (median)", seconds(ms)));
+    let every = (polls.every_ms > 0).then(|| format!("every {}", seconds(polls.every_ms)));
+    let mut lines = vec![
+        format!("webhooks: {}", delay.as_deref().unwrap_or("no delay measured")),
+        format!("polls: {} ({})", every.as_deref().unwrap_or("none"), cell(&polls.reason)),
+    ];
+    if polls.unreadable_webhooks > 0 {
+        let count = polls.unreadable_webhooks;
+        lines.push(format!("unreadable webhooks: {count} (stockraft queue dlq deliveries)"));
+    }
+    lines
+}
+
+/// One channel as a table.
+pub(super) fn line(channel: &ChannelDetails) -> Rows {
+    table!(
+        [channel],
+        [
+            name,
+            owner,
+            backlog,
+            urgent,
+            in_flight,
+            failing,
+            uncounted,
+            missing,
+            held,
+            breaker,
+            calls_today,
+            pushed,
+            last_push
+        ]
+    )
+}
+
+/// Sends an operation on a channel, and shows the channel.
+async fn operate(target: &NodeAddress, call: ApiCall) -> Result<(), CommandError> {
+    show(target, &ask::<ChannelDetails>(target, call).await?, |of| line(of));
+    Ok(())
+}

@@ -1,0 +1,165 @@
+//! `stockraft policy …`
+
+mod edit;
+mod list;
+
+use std::path::PathBuf;
+
+use clap::Subcommand;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use state::allocation::policy::Policy;
+
+use crate::cli::ask::{ask, ask_all, ask_patiently};
+use crate::cli::import::change::{self, Consent, PATIENCE};
+use crate::cli::output::{line, lines, show};
+use crate::cli::{CommandError, NodeAddress};
+use base::terminal::{say, say_error};
+use client::{Answer, ApiCall};
+use config::PolicyConfig;
+use model::changes::{DryRun, Preview};
+use model::channels::ChannelDetails;
+
+#[derive(Subcommand)]
+pub(crate) enum PolicyCommand {
+    /// Lists the allocation policies. The first one that matches a SKU counts.
+    #[command(after_help = "Example:\n  stockraft policy list")]
+    List {
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Prints the allocation policies as JSON.
+    #[command(after_help = "Example:\n  stockraft policy get > policies.json")]
+    Get {
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Changes settings of some SKUs, or replaces all policies by those of a file.
+    #[command(after_help = "Example:\n  stockraft policy set --channel ebay --keep-back 2\n  \
+        stockraft policy set --sku 'TEE-*' --max none\n  stockraft policy set policies.json --dry-run")]
+    Set {
+        /// A file in the form that `policy get` prints.
+        file: Option<PathBuf>,
+        #[command(flatten)]
+        edit: Box<edit::PolicyEdit>,
+        #[command(flatten)]
+        consent: Consent,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Removes a policy. Its SKUs get the next one that matches.
+    #[command(after_help = "Example:\n  stockraft policy remove 'TEE-*'")]
+    Remove {
+        /// Its SKUs, as `policy list` shows them.
+        pattern: String,
+        #[command(flatten)]
+        consent: Consent,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+}
+
+/// The part of the answer that is not the policies themselves.
+#[derive(Deserialize)]
+struct PoliciesSet {
+    #[serde(default)]
+    warnings: Vec<String>,
+    change: Option<u64>,
+    preview: Option<Preview>,
+}
+
+/// The policies with their version, so that nobody overwrites a change that they have not seen.
+#[derive(Deserialize, Serialize)]
+struct Policies {
+    version: u64,
+    policies: Vec<PolicyConfig>,
+}
+
+impl Policies {
+    async fn read(target: &NodeAddress) -> Result<Answer<Self>, CommandError> {
+        ask(target, ApiCall::get(&["v1", "policies"])).await
+    }
+
+    fn rules(&self) -> Vec<Policy> {
+        self.policies.iter().map(Into::into).collect()
+    }
+
+    /// Replaces them by these rules, and shows the rules.
+    async fn replace(
+        &self,
+        target: &NodeAddress,
+        rules: &[Policy],
+        consent: Consent,
+    ) -> Result<(), CommandError> {
+        let body = Self { version: self.version, policies: rules.iter().map(Into::into).collect() };
+        say_error(&(lines(&list::table(rules)).join("\n") + "\n"));
+        put(target, ApiCall::put(&["v1", "policies"]).body(&body), consent).await
+    }
+}
+
+pub(crate) async fn run(command: PolicyCommand) -> Result<(), CommandError> {
+    match command {
+        PolicyCommand::List { target } => {
+            show(&target, &Policies::read(&target).await?, |known| list::table(&known.rules()));
+        }
+        PolicyCommand::Get { target } => {
+            say(&format!("{:#}", *ask::<Value>(&target, ApiCall::get(&["v1", "policies"])).await?));
+        }
+        PolicyCommand::Set { file: Some(file), consent, target, .. } => {
+            let wrong = |why: String| CommandError::Usage(format!("{}: {why}", file.display()));
+            let text = std::fs::read_to_string(&file).map_err(|error| wrong(error.to_string()))?;
+            let body: Value = serde_json::from_str(text.trim_start_matches('\u{feff}'))
+                .map_err(|error| wrong(error.to_string()))?;
+            put(&target, ApiCall::put(&["v1", "policies"]).body(&body), consent).await?;
+        }
+        PolicyCommand::Set { file: None, edit, consent, target } => {
+            let channels =
+                ask_all::<ChannelDetails>(&target, ApiCall::get(&["v1", "channels"])).await?;
+            let channels: Vec<String> = channels.items.iter().map(|of| of.name.clone()).collect();
+            let known = Policies::read(&target).await?;
+            let mut rules = known.rules();
+            let notes = edit.apply(&mut rules, &channels).map_err(CommandError::Usage)?;
+            for note in &notes {
+                say_error(&line(note));
+            }
+            known.replace(&target, &rules, consent).await?;
+        }
+        PolicyCommand::Remove { pattern, consent, target } => {
+            let known = Policies::read(&target).await?;
+            let mut rules = known.rules();
+            rules.retain(|policy| policy.sku != pattern);
+            if rules.len() == known.policies.len() {
+                let why = format!("there is no policy {pattern:?}: see `stockraft policy list`");
+                return Err(CommandError::Operation(why));
+            }
+            known.replace(&target, &rules, consent).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Sends new policies, after a preview if one is wanted.
+async fn put(target: &NodeAddress, call: ApiCall, consent: Consent) -> Result<(), CommandError> {
+    if consent.dry_run || consent.asks() {
+        let planned = ask_patiently::<PoliciesSet>(
+            target,
+            call.clone().query(&DryRun { dry_run: true }),
+            PATIENCE,
+        )
+        .await?;
+        let rows = planned.preview.iter().flat_map(change::preview).skip(1).collect();
+        if consent.dry_run {
+            show(target, &planned, |_| rows);
+            return Ok(());
+        } else if planned.preview.as_ref().is_some_and(|preview| !preview.large.is_empty()) {
+            change::confirm(&rows, "This is a large change. Go ahead?")?;
+        }
+    }
+    let done = ask_patiently::<PoliciesSet>(target, call, PATIENCE).await?;
+    show(target, &done, |_| vec![vec!["the policies are set".into()]]);
+    done.warnings.iter().for_each(|warning| say_error(&line(warning)));
+    if let Some((id, preview)) = done.change.zip(done.preview.as_ref()) {
+        change::say_done(id, preview);
+    }
+    Ok(())
+}

@@ -1,0 +1,323 @@
+//! The commands of `stockraft cluster` that write, find, check and restore backups.
+
+use std::fs::File;
+use std::io::{BufReader, Read};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Args;
+use state::limits::HOUR_MS;
+use tempfile::TempDir;
+use tokio_util::sync::CancellationToken;
+
+use crate::cli::ask::{ask, ask_all, client, one_node};
+use crate::cli::output::{cell, progress, show, table};
+use crate::cli::stock::export;
+use crate::cli::{CommandError, NodeAddress, cluster};
+use base::clock::now_ms;
+use base::http::Authorities;
+use base::terminal::{say, say_error};
+use client::{Answer, ApiCall};
+use config::{BackupKey, Config, S3, aws_variable};
+use model::channels::ChannelDetails;
+use model::cluster::{BackupStatus, ClusterStatus, Confirmation, RestoreQuery};
+use node::backup::{self, BackupName, Guard, Opener, S3Bucket};
+
+/// How long a node may take to start a backup.
+const BACKUP_MAX: Duration = Duration::from_secs(10 * 60);
+/// How long a backup may take to be sent and restored.
+const RESTORE_MAX: Duration = Duration::from_secs(60 * 60);
+
+/// Where a backup is, as the command line names it.
+#[derive(Args)]
+pub(crate) struct BackupSource {
+    /// A backup's file or URL. A directory or a bucket means the newest backup in it.
+    #[arg(required_unless_present = "config")]
+    file: Option<PathBuf>,
+    /// The key of an encrypted backup.
+    #[arg(long, value_name = "env:NAME|file:PATH", value_parser = key)]
+    key: Option<BackupKey>,
+    /// A node's config, whose section `[backup]` has the place, the credentials and the key. Without it, the credentials
+    /// are `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and `AWS_CA_BUNDLE` names an own authority.
+    #[arg(long)]
+    config: Option<PathBuf>,
+}
+
+fn key(source: &str) -> Result<BackupKey, String> {
+    BackupKey::parse(config::named_secret(source)?.expose())
+}
+
+/// A directory or a bucket, and perhaps one backup in it.
+struct Place {
+    /// The directory or the bucket in words, and the start of its backups' names.
+    folder: String,
+    bucket: Option<S3Bucket>,
+    name: Option<String>,
+    key: Option<BackupKey>,
+}
+
+/// A backup on this machine's disk.
+struct LocalBackup {
+    /// Its path or URL, for messages.
+    name: String,
+    file: PathBuf,
+    key: Option<BackupKey>,
+    /// The directory of a download, which goes with this value.
+    _download: Option<TempDir>,
+}
+
+impl BackupSource {
+    fn place(self) -> Result<Place, String> {
+        let config = self
+            .config
+            .map(|file| Config::load(&file).map_err(|faults| faults.to_string()))
+            .transpose()?;
+        if let Some(config) = &config {
+            server::outgoing_authorities(config)?.trust_too();
+            config::allow_plain_http(&config.outgoing.plain_http);
+        }
+        let settings = config
+            .as_ref()
+            .map(|config| config.backup.as_ref().ok_or("the config has no section [backup]"))
+            .transpose()?;
+        let own_key = settings
+            .and_then(|settings| settings.key.as_ref())
+            .map(|key| BackupKey::parse(key.expose()));
+        let key = self.key.map(Ok).or(own_key).transpose()?;
+        let given = self.file.map(|file| file.to_string_lossy().into_owned());
+        let at = match (given, settings) {
+            // A name that `list-backups` has printed.
+            (Some(name), Some(settings)) if !name.contains('/') && !Path::new(&name).exists() => {
+                format!("{}/{name}", settings.to.trim_end_matches('/'))
+            }
+            (given, settings) => {
+                given.or(settings.map(|settings| settings.to.clone())).unwrap_or_default()
+            }
+        };
+        let at = with_endpoint(at);
+        let is_url = at.starts_with("https://") || at.starts_with("http://");
+        let is_file = if is_url { at.ends_with(backup::SUFFIX) } else { !Path::new(&at).is_dir() };
+        let (folder, name) = match at.rfind('/') {
+            _ if !is_file => (format!("{}/", at.trim_end_matches('/')), None),
+            slash => {
+                let (folder, name) = at.split_at(slash.map_or(0, |slash| slash + 1));
+                (folder.into(), Some(name.into()))
+            }
+        };
+        let bucket = is_url
+            .then(|| bucket(&folder, settings.and_then(|settings| settings.s3.clone())))
+            .transpose()?;
+        Ok(Place { folder, bucket, name, key })
+    }
+
+    /// Finds the backup, and downloads it if it is in a bucket.
+    async fn fetch(self) -> Result<LocalBackup, CommandError> {
+        let place = self.place().map_err(CommandError::Usage)?;
+        let name = if let Some(name) = place.name.clone() {
+            name
+        } else {
+            let mut all = place.backups().await?;
+            while let Some(later) = all.pop_if(|backup| backup.is_later_than(now_ms() + HOUR_MS)) {
+                say_error(&format!(
+                    "warning: {} is dated in the future, and is left out",
+                    later.name
+                ));
+            }
+            let newest = all.pop();
+            let newest = newest.ok_or_else(|| {
+                CommandError::Operation(format!("{}: there is no backup", place.folder))
+            })?;
+            say_error(&format!("the newest backup is {}", newest.name));
+            newest.name
+        };
+        let whole = format!("{}{name}", place.folder);
+        let Some(bucket) = place.bucket else {
+            return Ok(LocalBackup {
+                file: whole.clone().into(),
+                name: whole,
+                key: place.key,
+                _download: None,
+            });
+        };
+        let failed =
+            |why: &dyn std::fmt::Display| CommandError::Operation(format!("{whole}: {why}"));
+        let dir = tempfile::Builder::new()
+            .permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700))
+            .tempdir();
+        let dir = dir.map_err(|error| failed(&error))?;
+        let (file, bar) = (dir.path().join(&name), progress(1));
+        let show = |done, length| {
+            bar.set_length(length);
+            bar.set_position(done);
+        };
+        let got =
+            bucket.get(&name, &File::create(&file).map_err(|error| failed(&error))?, show).await;
+        bar.finish_and_clear();
+        got.map_err(|why| failed(&why))?;
+        Ok(LocalBackup { name: whole, file, key: place.key, _download: Some(dir) })
+    }
+}
+
+/// Turns `s3://BUCKET/PREFIX` into the URL that Amazon's tools would call.
+fn with_endpoint(at: String) -> String {
+    let Some(path) = at.strip_prefix("s3://") else { return at };
+    let endpoint = aws_variable("ENDPOINT_URL_S3").or_else(|| aws_variable("ENDPOINT_URL"));
+    let endpoint = endpoint.unwrap_or_else(|| format!("https://s3.{}.amazonaws.com", region("")));
+    format!("{}/{path}", endpoint.trim_end_matches('/'))
+}
+
+/// The region of a host at Amazon, or else of the environment.
+fn region(host: &str) -> String {
+    let of_host = host
+        .strip_suffix(".amazonaws.com")
+        .and_then(|rest| rest.rsplit('.').next())
+        .filter(|part| *part != "s3");
+    let named = of_host
+        .map(Into::into)
+        .or_else(|| aws_variable("REGION"))
+        .or_else(|| aws_variable("DEFAULT_REGION"));
+    named.unwrap_or_else(|| "us-east-1".into())
+}
+
+fn bucket(url: &str, of_config: Option<S3>) -> Result<S3Bucket, String> {
+    if let Some(s3) = of_config {
+        return S3Bucket::new(url, &s3).map_err(|why| format!("{url}: {why}"));
+    }
+    let uri: hyper::Uri = url.parse().map_err(|_| format!("{url}: this is no URL"))?;
+    let host = uri.host().unwrap_or_default();
+    // A person who types http:// has asked for it by name.
+    config::allow_plain_http(&[host.into()]);
+    let cure = "name a node's --config, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
+    let s3 = S3::of_environment(region(host))
+        .map_err(|why| format!("a bucket needs credentials ({why}): {cure}"))?;
+    if let Some(file) = aws_variable("CA_BUNDLE") {
+        Authorities::read(Path::new(&file))?.trust_too();
+    }
+    S3Bucket::new(url, &s3).map_err(|why| format!("{url}: {why}"))
+}
+
+impl Place {
+    async fn backups(&self) -> Result<Vec<BackupName>, CommandError> {
+        let all = match &self.bucket {
+            Some(bucket) => bucket.backups().await,
+            None => {
+                backup::in_directory(Path::new(&self.folder)).map_err(|error| error.to_string())
+            }
+        };
+        all.map_err(|why| CommandError::Operation(format!("{}: {why}", self.folder)))
+    }
+}
+
+impl LocalBackup {
+    fn failed(&self, error: &std::io::Error) -> CommandError {
+        CommandError::Operation(format!("{}: {error}", self.name))
+    }
+
+    /// The key that the file needs; `None` if it is not encrypted.
+    fn needed_key(&self) -> std::io::Result<Option<&BackupKey>> {
+        let mut first = Vec::new();
+        File::open(&self.file)?.take(16).read_to_end(&mut first)?;
+        if !backup::is_sealed(&first) {
+            return Ok(None);
+        }
+        let missing = "it is encrypted: name its key, as in --key env:STOCKRAFT_BACKUP_KEY";
+        self.key.as_ref().map(Some).ok_or_else(|| std::io::Error::other(missing))
+    }
+
+    /// Opens the backup for reading, and decrypts it if necessary.
+    fn open(&self) -> std::io::Result<Box<dyn Read + Send>> {
+        let from = BufReader::new(File::open(&self.file)?);
+        if let Some(key) = self.needed_key()? {
+            return Ok(Box::new(Opener::new(from, key)?));
+        }
+        Ok(Box::new(from))
+    }
+}
+
+pub(crate) async fn save(target: &NodeAddress, file: &Path) -> Result<(), CommandError> {
+    let other = |error: &dyn std::fmt::Display| {
+        CommandError::Operation(format!("{}: {error}", file.display()))
+    };
+    let is_there = std::fs::metadata(file).is_ok_and(|found| found.is_file() && found.len() > 0);
+    if is_there && !backup::is_backup(file).map_err(|error| other(&error))? {
+        return Err(other(&"it is there and is no backup, so it is not overwritten"));
+    }
+    // The node writes a snapshot before it answers.
+    let backup = client(target)?.patient(BACKUP_MAX).download("/cluster/backup").await?;
+    if backup.header("x-stockraft-current") == Some("false") {
+        say_error("warning: this node reaches no leader, so the backup may lack committed changes");
+    }
+    export::save(target, backup, file, "all", export::PRIVATE).await
+}
+
+pub(crate) async fn status(target: &NodeAddress) -> Result<(), CommandError> {
+    let status = ask::<BackupStatus>(target, ApiCall::get(&["cluster", "backup-status"])).await?;
+    show(target, &status, |status| {
+        if status.schedule.is_none() {
+            return vec![vec![
+                "this node makes no backups: add [backup] to its config file".into(),
+            ]];
+        }
+        table!([status], [schedule, to, encrypted, made_at, due_at, failures, failed_at, failure])
+    });
+    Ok(())
+}
+
+pub(crate) async fn list(source: BackupSource) -> Result<(), CommandError> {
+    let place = source.place().map_err(CommandError::Usage)?;
+    if let Some(name) = &place.name {
+        return Err(CommandError::Usage(format!(
+            "{}{name} is no directory and no bucket",
+            place.folder
+        )));
+    }
+    place.backups().await?.iter().for_each(|backup| say(&backup.name));
+    Ok(())
+}
+
+pub(crate) async fn check(source: BackupSource) -> Result<(), CommandError> {
+    let found = source.fetch().await?;
+    let check = move || {
+        let key = found.needed_key().map_err(|error| found.failed(&error))?;
+        let mut scratch = found.file.clone().into_os_string();
+        scratch.push(".check");
+        let guard = Guard::new(&found.file.with_file_name("."), 0, CancellationToken::new());
+        let index = backup::check(&found.file, key, Path::new(&scratch), &guard)
+            .map_err(CommandError::Operation)?;
+        say(&format!("{}: it can be restored, as of log index {index}", found.name));
+        Ok(())
+    };
+    tokio::task::spawn_blocking(check)
+        .await
+        .map_err(|error| CommandError::Operation(error.to_string()))?
+}
+
+pub(crate) async fn restore(
+    target: &NodeAddress,
+    source: BackupSource,
+    shadow: bool,
+) -> Result<(), CommandError> {
+    one_node(target)?;
+    let client = client(target)?.patient(RESTORE_MAX);
+    let found = source.fetch().await?;
+    let backup = found.open().map_err(|error| found.failed(&error))?;
+    let call = ApiCall::post(&["cluster", "restore"]).query(&RestoreQuery { shadow });
+    let answer = if cluster::status(target).await?.role == ClusterStatus::UNINITIALISED {
+        client.decode(&client.upload(call.target()?, backup).await?)?
+    } else {
+        // This node will refuse. Ask without the file, because a refusal during the upload would look like a broken
+        // connection.
+        client.fetch(&call).await?
+    };
+    // A token for the cluster need not be allowed to read channels.
+    let channels = ask_all::<ChannelDetails>(target, ApiCall::get(&["v1", "channels"])).await;
+    let channels = channels.map(|all| all.items).unwrap_or_default();
+    show(target, &answer, |_: &Answer<Confirmation>| {
+        let in_shadow = channels.iter().filter(|channel| channel.definition.shadow).map(|channel| {
+            let name = cell(&channel.name);
+            format!("nothing is sent to {name}: book what happened since the backup, then `stockraft channel live {name}`")
+        });
+        std::iter::once("done".into()).chain(in_shadow).map(|line| vec![line]).collect()
+    });
+    Ok(())
+}

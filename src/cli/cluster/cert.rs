@@ -1,0 +1,96 @@
+//! `stockraft cert …`: the cluster's own certificate authority, and the nodes' certificates.
+
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use clap::Subcommand;
+use state::limits::{DAY_MS, SECOND_MS};
+
+use crate::cli::CommandError;
+use base::clock::now_ms;
+use base::terminal::say;
+use node::tls::Authority;
+
+const LIFE_MS_MAX: u64 = 30 * 366 * DAY_MS;
+
+#[derive(Subcommand)]
+pub(crate) enum CertCommand {
+    /// Creates the certificate authority: ca.pem for every node, and its key ca.key.
+    #[command(after_help = "Example:\n  stockraft cert ca --dir certs")]
+    Ca {
+        /// The directory to write to.
+        #[arg(long, default_value = ".")]
+        dir: PathBuf,
+    },
+    /// Creates the certificate and key of one node, signed by the authority in the same directory.
+    #[command(
+        after_help = "Example:\n  stockraft cert node --dir certs --id 1 --host eu.example.net"
+    )]
+    Node {
+        /// The directory of the authority, which is also written to.
+        #[arg(long, default_value = ".")]
+        dir: PathBuf,
+        /// The node's id.
+        #[arg(long)]
+        id: u64,
+        /// Names or addresses of the node. Peers check only the id, and clients of its admin listener check these.
+        #[arg(long = "host")]
+        hosts: Vec<String>,
+        /// The certificate's life. Nothing renews it.
+        #[arg(long, default_value = "10years", value_parser = life)]
+        valid_for: u64,
+    },
+}
+
+pub(crate) fn run(command: CertCommand) -> Result<(), CommandError> {
+    let (made, dir, name) = match command {
+        CertCommand::Ca { dir } => {
+            std::fs::create_dir_all(&dir)
+                .map_err(|error| CommandError::Operation(format!("{}: {error}", dir.display())))?;
+            (Authority::create(now_ms()), dir, "ca".to_owned())
+        }
+        CertCommand::Node { dir, id, hosts, valid_for } => {
+            let read = |name: &str| {
+                let path = dir.join(name);
+                std::fs::read(&path).map_err(|error| {
+                    let hint = "make the authority first: stockraft cert ca";
+                    CommandError::Operation(format!("{}: {error}; {hint}", path.display()))
+                })
+            };
+            let key = read("ca.key")?;
+            // The key of an authority that `cert ca` has made is enough.
+            let certificate = read("ca.pem")
+                .or_else(|error| Authority::certificate_of(&key, now_ms()).map_err(|_| error))?;
+            let authority =
+                Authority::open(&certificate, &key).map_err(|why| format!("ca.key: {why}"));
+            (
+                authority.and_then(|authority| authority.issue(id, hosts, now_ms(), valid_for)),
+                dir,
+                format!("node-{id}"),
+            )
+        }
+    };
+    let made = made.map_err(CommandError::Operation)?;
+    write(&dir.join(format!("{name}.key")), &made.key, 0o600)?;
+    write(&dir.join(format!("{name}.pem")), &made.cert, 0o644)
+}
+
+/// Parses the life of a certificate into milliseconds.
+fn life(text: &str) -> Result<u64, String> {
+    let life = humantime::parse_duration(text).map_err(|error| error.to_string())?;
+    let ms =
+        u64::try_from(life.as_millis()).ok().filter(|ms| (SECOND_MS..=LIFE_MS_MAX).contains(ms));
+    ms.ok_or_else(|| "between 1s and 30years".into())
+}
+
+/// Writes a new file. An existing one is never overwritten, because lost keys cannot be restored.
+fn write(path: &Path, text: &str, mode: u32) -> Result<(), CommandError> {
+    let failed =
+        |error: std::io::Error| CommandError::Operation(format!("{}: {error}", path.display()));
+    let mut options = std::fs::OpenOptions::new();
+    let mut file = options.write(true).create_new(true).mode(mode).open(path).map_err(failed)?;
+    file.write_all(text.as_bytes()).map_err(failed)?;
+    say(&format!("wrote {}", path.display()));
+    Ok(())
+}

@@ -1,0 +1,43 @@
+//! `stockraft cluster export-key` and `import-key`.
+
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+
+use crate::cli::ask::ask;
+use crate::cli::output::show;
+use crate::cli::stock::export;
+use crate::cli::{CommandError, NodeAddress};
+use base::terminal::{say, say_error};
+use client::ApiCall;
+use model::cluster::Confirmation;
+use model::connect::ClusterKey;
+
+fn failed(file: &Path, error: &std::io::Error) -> CommandError {
+    CommandError::Operation(format!("{}: {error}", file.display()))
+}
+
+pub(crate) async fn export(target: &NodeAddress, file: &Path) -> Result<(), CommandError> {
+    let answer = ask::<ClusterKey>(target, ApiCall::post(&["cluster", "key", "export"])).await?;
+    if file == Path::new("-") {
+        say(answer.key.trim_end());
+        return Ok(());
+    }
+    // A file that is there may be the only copy of another cluster's key.
+    let new =
+        std::fs::File::options().write(true).create_new(true).mode(export::PRIVATE).open(file);
+    let written =
+        new.and_then(|mut new| new.write_all(answer.key.as_bytes()).and_then(|()| new.sync_all()));
+    written.map_err(|error| failed(file, &error))?;
+    say_error(&format!("the key is in {}. Keep it apart from the backups", file.display()));
+    Ok(())
+}
+
+pub(crate) async fn import(target: &NodeAddress, file: &Path) -> Result<(), CommandError> {
+    let key = std::fs::read_to_string(file).map_err(|error| failed(file, &error))?;
+    let call = ApiCall::put(&["cluster", "key"]).body(&ClusterKey { key });
+    show(target, &ask::<Confirmation>(target, call).await?, |_| {
+        vec![vec!["the cluster has the key".into()]]
+    });
+    Ok(())
+}

@@ -1,0 +1,430 @@
+//! `stockraft cluster …`
+
+pub(crate) mod backup;
+pub(crate) mod cert;
+pub(crate) mod check;
+pub(crate) mod doctor;
+pub(crate) mod key;
+pub(crate) mod setup;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Subcommand;
+
+use super::ask::{ask, ask_patiently, member_client, one_node};
+use super::output::{Rows, cell, headings, line, show};
+use super::{CommandError, NodeAddress};
+use crate::cli::cluster::backup::BackupSource;
+use base::terminal::say_error;
+use client::{Answer, ApiCall};
+use model::cluster::{
+    CheckVerdict, ClusterStatus, Confirmation, Founding, LeadershipTransfer, MemberSpec,
+    MemberView, NodeRemoval, Recovered, Recovery, VerifyQuery,
+};
+use model::joining::{InvitationRequest, NewInvitation};
+
+/// How long the last node may take to see that the others are gone, and to lead.
+const RECOVERY_MAX: Duration = Duration::from_secs(60);
+/// How long the leader may take to report the progress of the members.
+const LEADER_ANSWERS: Duration = Duration::from_secs(2);
+
+#[derive(Subcommand)]
+pub(super) enum ClusterCommand {
+    /// Shows a node's view of the cluster.
+    #[command(after_help = "Example:\n  stockraft cluster status --output json")]
+    Status {
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Creates a cluster from this node alone, or with the nodes named.
+    #[command(
+        after_help = "Example:\n  stockraft cluster init --member 2,us,127.0.0.1:8092,127.0.0.1:8091"
+    )]
+    Init {
+        /// Another node that votes from the start: ID,REGION,PEER,ADMIN.
+        #[arg(long = "member", value_parser = member)]
+        members: Vec<MemberSpec>,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Prints the command with which one new machine joins the cluster.
+    #[command(after_help = "Example:\n  stockraft cluster invite --valid-for 10m")]
+    Invite {
+        /// How long the token can be used, a day at most.
+        #[arg(long, default_value = "1h", value_parser = humantime::parse_duration)]
+        valid_for: Duration,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Adds a node that was set up by hand. It copies the log and does not vote yet.
+    #[command(after_help = "Example:\n  stockraft cluster join 4,us2,10.0.0.4:8082,10.0.0.4:8081")]
+    Join {
+        /// ID,REGION,PEER,ADMIN.
+        #[arg(value_parser = member)]
+        member: MemberSpec,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Makes a learner a voter.
+    #[command(after_help = "Example:\n  stockraft cluster promote 4")]
+    Promote {
+        /// The node's id.
+        id: u64,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Makes a voter a learner.
+    #[command(after_help = "Example:\n  stockraft cluster demote 4")]
+    Demote {
+        /// The node's id.
+        id: u64,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Removes a node permanently.
+    #[command(
+        after_help = "Example:\n  stockraft cluster remove 4\n  stockraft cluster remove 4 --destroyed"
+    )]
+    Remove {
+        /// The node's id.
+        id: u64,
+        /// The node and its disk are destroyed: its quotas become available to all again. You can also report this
+        /// after the node was removed.
+        #[arg(long)]
+        destroyed: bool,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Asks the leader to hand over to a voter.
+    #[command(after_help = "Example:\n  stockraft cluster transfer-leader 2")]
+    TransferLeader {
+        /// The new leader.
+        to: u64,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Has all nodes check their replicas, and compares them. Exit code 1 if anything is wrong.
+    #[command(after_help = "Example:\n  stockraft cluster verify --wait-s 600")]
+    Verify {
+        /// Seconds to wait for the nodes.
+        #[arg(long, default_value_t = 60)]
+        wait_s: u64,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Writes all data that the node has applied to one file. Keep it on another machine.
+    #[command(after_help = "Example:\n  stockraft cluster backup monday.stockraft")]
+    Backup {
+        /// The file to write, or - for standard output. Only you may read it, because it holds the data of webhooks.
+        file: PathBuf,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Shows the node's scheduled backups: the newest one, the next one, and the last failure.
+    #[command(after_help = "Example:\n  stockraft cluster backup-status")]
+    BackupStatus {
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Creates a cluster from a backup, on a node that belongs to none. All nodes of the old cluster must be gone, with
+    /// their data directories.
+    #[command(
+        after_help = "Example:\n  stockraft cluster restore monday.stockraft\n  stockraft cluster restore --config /etc/stockraft/node.toml"
+    )]
+    Restore {
+        #[command(flatten)]
+        source: BackupSource,
+        /// Sends nothing to any channel until `channel live`. Book what happened since the backup before that.
+        #[arg(long)]
+        shadow: bool,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Writes the key that encrypts the credentials of connected channels. No backup has it, so keep it apart from them.
+    #[command(after_help = "Example:\n  stockraft cluster export-key cluster.key")]
+    ExportKey {
+        /// The file to write, which must be new, or - for standard output.
+        file: PathBuf,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Gives a restored cluster the key of the former one, so that its channels need not be connected again.
+    #[command(after_help = "Example:\n  stockraft cluster import-key cluster.key")]
+    ImportKey {
+        /// A file that `cluster export-key` wrote.
+        file: PathBuf,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Checks a backup by restoring it to a temporary directory beside it. No node is needed.
+    #[command(after_help = "Example:\n  stockraft cluster check-backup monday.stockraft")]
+    CheckBackup {
+        #[command(flatten)]
+        source: BackupSource,
+    },
+    /// Lists the scheduled backups in a directory or a bucket, the newest last. No node is needed.
+    #[command(
+        after_help = "Example:\n  stockraft cluster list-backups --config /etc/stockraft/node.toml"
+    )]
+    ListBackups {
+        #[command(flatten)]
+        source: BackupSource,
+    },
+    /// Makes a cluster of this node alone, after the disks of all others were lost.
+    #[command(after_help = "Example:\n  stockraft cluster recover --others-destroyed")]
+    Recover {
+        /// No other member will ever run with its data again. If one did, the same units would be sold twice.
+        #[arg(long, required = true)]
+        others_destroyed: bool,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Builds a snapshot on the node now.
+    #[command(after_help = "Example:\n  stockraft cluster snapshot")]
+    Snapshot {
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+}
+
+fn member(text: &str) -> Result<MemberSpec, String> {
+    let parts: Vec<&str> = text.split(',').map(str::trim).collect();
+    let [id, region, peer, admin] = parts[..] else {
+        return Err("write ID,REGION,PEER,ADMIN, as in 2,us,127.0.0.1:8092,127.0.0.1:8091".into());
+    };
+    let id: u64 = id.parse().map_err(|_| format!("{id:?} is no node id"))?;
+    Ok(MemberSpec { id, region: region.into(), peer: peer.into(), admin: admin.into() })
+}
+
+pub(super) async fn run(command: ClusterCommand) -> Result<(), CommandError> {
+    let change =
+        |id: u64, what: &str| ApiCall::post(&["cluster", "members", &id.to_string(), what]);
+    let (target, call) = match command {
+        ClusterCommand::Status { target } => {
+            let mut status = status(&target).await?;
+            add_lag(&target, &mut status).await;
+            show(&target, &status, |status| status_rows(status));
+            return Ok(());
+        }
+        ClusterCommand::Verify { wait_s, target } => return verify(&target, wait_s).await,
+        ClusterCommand::ExportKey { file, target } => return key::export(&target, &file).await,
+        ClusterCommand::ImportKey { file, target } => return key::import(&target, &file).await,
+        ClusterCommand::Backup { file, target } => return backup::save(&target, &file).await,
+        ClusterCommand::BackupStatus { target } => return backup::status(&target).await,
+        ClusterCommand::Restore { source, shadow, target } => {
+            return backup::restore(&target, source, shadow).await;
+        }
+        ClusterCommand::CheckBackup { source } => return backup::check(source).await,
+        ClusterCommand::ListBackups { source } => return backup::list(source).await,
+        ClusterCommand::Invite { valid_for, target } => return invite(&target, valid_for).await,
+        ClusterCommand::Recover { target, .. } => return recover(&target).await,
+        ClusterCommand::Init { members, target } => {
+            one_node(&target)?;
+            (target, ApiCall::post(&["cluster", "init"]).body(&Founding { members }))
+        }
+        ClusterCommand::Join { member, target } => {
+            let call = ApiCall::post(&["cluster", "members"]).body(&member);
+            let id = member.id;
+            show(&target, &ask::<Confirmation>(&target, call).await?, |_| {
+                let next =
+                    format!("node {id} learns; `stockraft cluster promote {id}` gives it a vote");
+                vec![vec![next]]
+            });
+            return Ok(());
+        }
+        ClusterCommand::Promote { id, target } => (target, change(id, "promote")),
+        ClusterCommand::Demote { id, target } => (target, change(id, "demote")),
+        ClusterCommand::Remove { id, destroyed, target } => {
+            if !destroyed {
+                is_member(&target, id).await?;
+            }
+            let call = ApiCall::delete(&["cluster", "members", &id.to_string()]);
+            (target, call.query(&NodeRemoval { destroyed }))
+        }
+        ClusterCommand::TransferLeader { to, target } => {
+            let call = ApiCall::post(&["cluster", "transfer-leadership"]);
+            (target, call.body(&LeadershipTransfer { to }))
+        }
+        ClusterCommand::Snapshot { target } => (target, ApiCall::post(&["cluster", "snapshot"])),
+    };
+    show_done(&target, &ask(&target, call).await?);
+    Ok(())
+}
+
+fn show_done(target: &NodeAddress, answer: &Answer<Confirmation>) {
+    show(target, answer, |_| vec![vec!["done".into()]]);
+}
+
+pub(super) async fn status(target: &NodeAddress) -> Result<Answer<ClusterStatus>, CommandError> {
+    ask(target, ApiCall::get(&["cluster", "status"])).await
+}
+
+/// Adds how far each member is behind, which only the leader knows.
+async fn add_lag(target: &NodeAddress, status: &mut Answer<ClusterStatus>) {
+    let other_leader = status.leader.filter(|leader| *leader != status.id);
+    let leader = status.members.iter().find(|member| Some(member.id) == other_leader);
+    let Some(Ok(client)) = leader.map(|leader| member_client(target, &leader.addresses.admin))
+    else {
+        return;
+    };
+    let call = ApiCall::get(&["cluster", "status"]);
+    // Do not wait for a leader that cannot be reached from here.
+    let asked = tokio::time::timeout(LEADER_ANSWERS, client.fetch::<ClusterStatus>(&call));
+    let Ok(Ok(of_leader)) = asked.await else { return };
+    status.amend(|status| {
+        for member in &mut status.members {
+            if let Some(known) = of_leader.members.iter().find(|known| known.id == member.id) {
+                (member.matched, member.lag) = (known.matched, known.lag);
+            }
+        }
+    });
+}
+
+/// Returns an error if there is no such member. After a mistyped id, an operator would believe that the node was
+/// removed.
+async fn is_member(target: &NodeAddress, id: u64) -> Result<(), CommandError> {
+    let members: Vec<u64> = status(target).await?.members.iter().map(|member| member.id).collect();
+    if members.contains(&id) {
+        return Ok(());
+    }
+    let members: Vec<String> = members.iter().map(u64::to_string).collect();
+    let members = members.join(", ");
+    Err(CommandError::Operation(format!("node {id} is no member; the members are {members}")))
+}
+
+async fn invite(target: &NodeAddress, valid_for: Duration) -> Result<(), CommandError> {
+    let call = ApiCall::post(&["cluster", "invitations"])
+        .body(&InvitationRequest { valid_s: Some(valid_for.as_secs()) });
+    show(target, &ask::<NewInvitation>(target, call).await?, |invitation| {
+        say_error(&format!(
+            "Run this on the new machine. It works once, until {}.",
+            invitation.ends_at
+        ));
+        vec![vec![format!(
+            "stockraft join {} --region REGION --host HOST",
+            cell(&invitation.token)
+        )]]
+    });
+    Ok(())
+}
+
+async fn recover(target: &NodeAddress) -> Result<(), CommandError> {
+    one_node(target)?;
+    let call = ApiCall::post(&["cluster", "recover"]).body(&Recovery { others_destroyed: true });
+    show(target, &ask_patiently::<Recovered>(target, call, RECOVERY_MAX).await?, |recovered| {
+        let removed: Vec<String> =
+            recovered.removed.iter().map(|id| format!("node {id}")).collect();
+        let removed = if removed.is_empty() { "none".into() } else { removed.join(", ") };
+        vec![vec![format!(
+            "this node is the only member (removed: {removed}); `stockraft cluster invite` adds others"
+        )]]
+    });
+    Ok(())
+}
+
+async fn verify(target: &NodeAddress, wait_s: u64) -> Result<(), CommandError> {
+    let call = ApiCall::get(&["cluster", "verify"]).query(&VerifyQuery { wait_s: Some(wait_s) });
+    let verdict = ask_patiently::<CheckVerdict>(target, call, Duration::from_secs(wait_s)).await?;
+    show(target, &verdict, |verdict| {
+        let header = ["id", "region", "reported", "movements", "chain", "differs", "fault"];
+        let mut rows = vec![headings(&header)];
+        rows.extend(verdict.nodes.iter().map(|node| {
+            vec![
+                cell(&node.id),
+                cell(&node.region),
+                cell(&node.reported),
+                cell(&node.movements),
+                cell(&node.chain),
+                cell(&node.differs.join(" ")),
+                cell(&node.fault),
+            ]
+        }));
+        rows
+    });
+    if verdict.ok {
+        return Ok(());
+    }
+    let silent: Vec<String> = verdict
+        .nodes
+        .iter()
+        .filter(|node| !node.reported)
+        .map(|node| format!("node {}", node.id))
+        .collect();
+    let is_wrong = verdict
+        .nodes
+        .iter()
+        .any(|node| node.fault.is_some() || (node.reported && !node.differs.is_empty()));
+    Err(CommandError::Operation(if is_wrong || silent.is_empty() {
+        "the nodes do not all hold the same, or not what happened".into()
+    } else {
+        format!("no report came from {}; the others hold the same", silent.join(", "))
+    }))
+}
+
+/// The members that keep the others from using newer commands.
+fn to_upgrade(status: &ClusterStatus) -> Option<Vec<String>> {
+    let latest = status.members.iter().map(|member| member.command_version).max()?;
+    let older = status.members.iter().filter(|member| member.command_version < latest);
+    let named = older.map(|member| format!("node {} ({})", member.id, cell(&member.region)));
+    let named = named.collect::<Vec<_>>().join(", ");
+    (!named.is_empty()).then(|| vec!["to upgrade".into(), named])
+}
+
+/// The release of a member. A node of 0.2 names none, but it knows the version of commands that each member reported.
+fn release(member: &MemberView) -> Option<&str> {
+    member.release.as_deref().or_else(|| state::machine::versions::release(member.command_version))
+}
+
+/// The leader. A node remembers one that has died, and one without a majority commits nothing.
+fn leader(status: &ClusterStatus) -> String {
+    let voters = || status.members.iter().filter(|member| member.voter);
+    let has_majority = 2 * voters().filter(|voter| voter.reachable).count() > voters().count();
+    match status.leader {
+        Some(id) if !has_majority || voters().any(|voter| voter.id == id && !voter.reachable) => {
+            format!("- (it was node {id})")
+        }
+        leader => cell(&leader),
+    }
+}
+
+fn status_rows(status: &ClusterStatus) -> Rows {
+    let mut rows = vec![
+        vec![format!("node {} ({})", status.id, cell(&status.region)), cell(&status.role)],
+        vec!["leader".into(), leader(status)],
+        vec!["term".into(), cell(&status.term)],
+        vec!["applied".into(), cell(&status.applied)],
+        vec!["digest".into(), format!("{} at {}", cell(&status.digest), status.index)],
+    ];
+    rows.extend(to_upgrade(status));
+    rows.extend(status.not_ready.iter().map(|why| vec!["not ready".into(), line(why)]));
+    for certificate in &status.certificates {
+        let renews = if certificate.renews { ", and renews itself" } else { "" };
+        let usual =
+            || format!("{} ends at {}{renews}", certificate.purpose, cell(&certificate.ends_at));
+        rows.push(vec![
+            "certificate".into(),
+            line(&certificate.fault.clone().unwrap_or_else(usual)),
+        ]);
+    }
+    rows.push(vec![]);
+    rows.push(headings(&["id", "region", "votes", "match", "lag", "reachable", "peer", "release"]));
+    rows.extend(status.members.iter().map(|member| {
+        vec![
+            cell(&member.id),
+            cell(&member.region),
+            cell(&member.voter),
+            cell(&member.matched),
+            cell(&member.lag),
+            cell(&member.reachable),
+            cell(&member.addresses.peer),
+            cell(&release(member)),
+        ]
+    }));
+    let failures = status
+        .members
+        .iter()
+        .filter_map(|member| Some(format!("node {}: {}", member.id, member.failure.as_ref()?)));
+    rows.extend(failures.flat_map(|failure| [vec![], vec![line(&failure)]]));
+    rows
+}

@@ -1,0 +1,256 @@
+//! `stockraft setup` and `stockraft join`: from an empty machine to a node of a cluster.
+//!
+//! `files` writes the config and the keys.
+
+mod files;
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Args;
+
+use crate::cli::CommandError;
+use crate::cli::ask::patiently;
+use crate::cli::serve::{self, random_secret};
+use base::clock::now_ms;
+use base::http::{Authorities, is_loopback};
+use base::terminal::{say, say_error};
+use client::{ApiCall, ApiClient};
+use config::Invitation;
+use model::cluster::ClusterStatus;
+use model::joining::{AuthorityFiles, GrantedToken, JoinRequest, NodeGrant};
+use node::tls::Authority;
+use server::FirstStart;
+
+/// The config that the package's unit starts.
+const PACKAGED_CONFIG: &str = "/etc/stockraft/node.toml";
+/// How long a node that systemd has started is watched, and the pause between two looks.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+const LOOK: Duration = Duration::from_millis(250);
+
+/// The settings of a new node.
+#[derive(Args)]
+struct NewNode {
+    /// A name for where the node runs.
+    #[arg(long)]
+    region: String,
+    /// The DNS name or the address at which the other nodes and people reach this machine.
+    #[arg(long, value_parser = host)]
+    host: String,
+    /// A DNS name that leads shops to this machine's port 443. The node gets a certificate for it from Let's Encrypt,
+    /// whose terms you accept by this.
+    #[arg(long = "domain", value_name = "NAME")]
+    domains: Vec<String>,
+    /// The address to listen on. By default all, or loopback if the host is.
+    #[arg(long, value_name = "ADDRESS")]
+    listen: Option<IpAddr>,
+    /// The port for webhooks. By default 8080, or 443 with a domain.
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    public_port: Option<u16>,
+    /// The port of the API and the console.
+    #[arg(long, value_name = "PORT", default_value_t = 8081, value_parser = clap::value_parser!(u16).range(1..))]
+    admin_port: u16,
+    /// The port for the other nodes.
+    #[arg(long, value_name = "PORT", default_value_t = 8082, value_parser = clap::value_parser!(u16).range(1..))]
+    peer_port: u16,
+    /// The config file to write. Keys and tokens are put beside it.
+    #[arg(long, default_value = PACKAGED_CONFIG)]
+    config: PathBuf,
+    /// The node's data directory, which must be empty.
+    #[arg(long, default_value = "/var/lib/stockraft")]
+    data_dir: PathBuf,
+    /// Runs the node in this process. Without it, systemd starts the package's service.
+    #[arg(long)]
+    serve: bool,
+}
+
+#[derive(Args)]
+pub(crate) struct SetupArgs {
+    #[command(flatten)]
+    node: NewNode,
+    /// Founds no cluster, so that `cluster restore` can.
+    #[arg(long)]
+    for_restore: bool,
+}
+
+#[derive(Args)]
+pub(crate) struct JoinArgs {
+    /// The token of `cluster invite`, or `env:NAME` or `file:PATH`.
+    token: String,
+    #[command(flatten)]
+    node: NewNode,
+    /// A PEM file with the authority of the inviting node's certificate, if that is neither the cluster's nor the system's.
+    #[arg(long, value_name = "FILE")]
+    ca: Option<PathBuf>,
+}
+
+/// Parses a host. An IPv6 address gets the brackets that it has before a port.
+fn host(text: &str) -> Result<String, String> {
+    match text.parse::<Ipv6Addr>() {
+        _ if text.trim_matches(['[', ']']).parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()) => {
+            Err("others cannot connect to it".into())
+        }
+        Ok(address) => Ok(format!("[{address}]")),
+        Err(_) if config::is_host(text) && text.is_ascii() => Ok(text.to_lowercase()),
+        Err(_) => {
+            Err("write a name or an address without scheme and port, as in eu.example.net".into())
+        }
+    }
+}
+
+impl NewNode {
+    /// The addresses of the public, the admin and the peer listener.
+    fn addresses(&self) -> [SocketAddr; 3] {
+        let own = self.host.trim_matches(['[', ']']).parse::<IpAddr>().ok();
+        let ip = self.listen.unwrap_or_else(|| match own {
+            _ if is_loopback(&self.host) => own.unwrap_or(Ipv4Addr::LOCALHOST.into()),
+            Some(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
+            _ => Ipv4Addr::UNSPECIFIED.into(),
+        });
+        let public = self.public_port.unwrap_or(if self.domains.is_empty() { 8080 } else { 443 });
+        [public, self.admin_port, self.peer_port].map(|port| SocketAddr::new(ip, port))
+    }
+
+    fn advertised(&self, port: u16) -> String {
+        format!("{}:{port}", self.host)
+    }
+
+    /// Checks all that can fail on this machine, so that no invitation is used up in vain.
+    fn check(&self) -> Result<(), CommandError> {
+        if self.region.trim().is_empty() {
+            return Err(CommandError::Usage("--region: name where the node runs, as in eu".into()));
+        }
+        files::prepare(self).map_err(CommandError::Operation)?;
+        let bind = |(address, flag): (SocketAddr, &str)| {
+            TcpListener::bind(address).map_err(|error| {
+                let cure = server::listen_cure(&error);
+                CommandError::Operation(format!(
+                    "cannot listen on {address}: {error}{cure}. {flag} names another port"
+                ))
+            })
+        };
+        let all =
+            self.addresses().into_iter().zip(["--public-port", "--admin-port", "--peer-port"]);
+        all.map(bind).collect::<Result<Vec<_>, _>>().map(drop)
+    }
+}
+
+pub(crate) async fn setup(SetupArgs { node, for_restore }: SetupArgs) -> Result<(), CommandError> {
+    node.check()?;
+    let made = Authority::create(now_ms()).map_err(CommandError::Operation)?;
+    let token = |name: &str, scopes: &[&str]| {
+        let secret = random_secret().map_err(|error| CommandError::Operation(error.to_string()))?;
+        Ok::<_, CommandError>(GrantedToken {
+            name: name.into(),
+            secret,
+            scopes: scopes.iter().map(ToString::to_string).collect(),
+        })
+    };
+    let grant = NodeGrant {
+        id: 1,
+        cluster: "stockraft".into(),
+        authority: Some(AuthorityFiles { certificate: made.cert, key: made.key }),
+        tokens: vec![token("ops", &["read", "write", "admin"])?, token("monitoring", &["read"])?],
+        sections_to_copy: Vec::new(),
+    };
+    let step = (!for_restore).then_some(FirstStart::Found);
+    files::write(&node, &grant, step).map_err(CommandError::Operation)?;
+    start(node, &grant, step.is_some()).await
+}
+
+pub(crate) async fn join(JoinArgs { token, node, ca }: JoinArgs) -> Result<(), CommandError> {
+    let token = config::named_text(&token).unwrap_or(Ok(token));
+    let invitation =
+        token.and_then(|token| Invitation::parse(&token)).map_err(CommandError::Usage)?;
+    let own = ca.map(|file| {
+        std::fs::read_to_string(&file).map_err(|error| format!("{}: {error}", file.display()))
+    });
+    let trusted: String = invitation
+        .authority_pem()
+        .into_iter()
+        .chain(own.transpose().map_err(CommandError::Usage)?)
+        .collect();
+    if !trusted.is_empty() {
+        Authorities::parse(trusted.as_bytes())
+            .map_err(|why| CommandError::Usage(format!("the token or --ca: {why}")))?
+            .trust();
+    }
+    node.check()?;
+    let request = JoinRequest {
+        token: invitation.to_string(),
+        attempt: random_secret().map_err(|error| CommandError::Operation(error.to_string()))?,
+        region: node.region.clone(),
+        peer: node.advertised(node.peer_port),
+        admin: node.advertised(node.admin_port),
+    };
+    let (client, call) = (
+        ApiClient::new(&[&invitation.node], "none")?,
+        ApiCall::post(&["cluster", "join"]).body(&request),
+    );
+    let grant: NodeGrant = patiently(async || client.fetch(&call).await).await?;
+    files::write(&node, &grant, Some(FirstStart::Vote)).map_err(|why| {
+        CommandError::Operation(format!(
+            "{why}. Run `stockraft cluster remove {}` on a member, and join with a new token",
+            grant.id
+        ))
+    })?;
+    if !grant.sections_to_copy.is_empty() {
+        let sections = grant.sections_to_copy.join(", ");
+        say_error(&format!(
+            "note: copy these sections from the config file of {}, and reload: {sections}",
+            invitation.node
+        ));
+    }
+    start(node, &grant, true).await
+}
+
+/// Starts the node, or says how to.
+async fn start(node: NewNode, grant: &NodeGrant, awaits_vote: bool) -> Result<(), CommandError> {
+    let (config, client_file) = (node.config.display(), files::beside(&node, files::CLIENT));
+    say(&format!("This is node {} ({}). Its config is {config}.", grant.id, node.region));
+    say(&format!(
+        "The console is at {}/. Its token and the settings for commands: . {}",
+        files::admin_url(&node, grant),
+        client_file.display()
+    ));
+    if node.serve {
+        return Box::pin(serve::run(Some(node.config), false)).await;
+    }
+    if node.config != Path::new(PACKAGED_CONFIG) || !Path::new("/run/systemd/system").exists() {
+        say(&format!("Start it: stockraft serve --config {config}"));
+        return Ok(());
+    }
+    let started =
+        std::process::Command::new("systemctl").args(["enable", "--now", "stockraft"]).status();
+    if !started.is_ok_and(|status| status.success()) {
+        return Err(CommandError::Operation(
+            "the config is written, but `systemctl enable --now stockraft` has failed".into(),
+        ));
+    }
+    if awaits_vote && tokio::time::timeout(START_TIMEOUT, votes(&node, grant)).await.is_err() {
+        let cure = "It goes on trying: `journalctl -u stockraft` says what it waits for";
+        return Err(CommandError::Operation(format!("the node has no vote yet. {cure}")));
+    }
+    say("It runs.");
+    Ok(())
+}
+
+/// Returns once the node on this machine is a voter, or at once if no token may ask it.
+async fn votes(node: &NewNode, grant: &NodeGrant) {
+    let Some(token) = files::best_token(grant) else { return };
+    let pem = grant
+        .authority
+        .as_ref()
+        .map(|authority| Authorities::parse(authority.certificate.as_bytes()));
+    pem.and_then(Result::ok).unwrap_or_default().trust();
+    let Ok(client) = ApiClient::new(&[files::admin_url(node, grant)], &token.secret) else {
+        return;
+    };
+    let is_voter = |status: ClusterStatus| {
+        status.members.iter().any(|member| member.id == status.id && member.voter)
+    };
+    while !client.fetch(&ApiCall::get(&["cluster", "status"])).await.is_ok_and(is_voter) {
+        tokio::time::sleep(LOOK).await;
+    }
+}

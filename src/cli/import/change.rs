@@ -1,0 +1,248 @@
+//! `stockraft change …`, and the previews and questions of all commands that make a change.
+
+use std::io::{IsTerminal as _, Write as _};
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+
+use crate::cli::ask::{ask, ask_at_most, ask_patiently};
+use crate::cli::output::{Rows, cell, line, lines, progress, show, table};
+use crate::cli::{CommandError, NodeAddress};
+use base::terminal::say_error;
+use client::{Answer, ApiCall};
+use model::changes::{ChangeDetails, DryRun, NewName, Preview, Undone};
+
+/// The pause between two looks at an undo.
+const LOOK: Duration = Duration::from_millis(200);
+/// The error if a person says no.
+pub(crate) const DECLINED: &str = "nothing was changed";
+/// How much longer than other requests a preview may take.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(600);
+
+#[derive(Subcommand)]
+pub(crate) enum ChangeCommand {
+    /// Lists the changes of the last 90 days, newest first.
+    #[command(after_help = "Example:\n  stockraft change list --limit 100")]
+    List {
+        /// The most changes to show.
+        #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..))]
+        limit: u64,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Shows one change.
+    #[command(after_help = "Example:\n  stockraft change show last")]
+    Show {
+        /// Its id, or `last`.
+        id: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Books the opposite of a change. Sales, shipments and receipts since then stay.
+    #[command(
+        after_help = "Example:\n  stockraft change undo last\n  stockraft change undo 4711 --yes"
+    )]
+    Undo {
+        /// Its id, or `last`.
+        id: String,
+        #[command(flatten)]
+        consent: Consent,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+}
+
+/// Whether a change is made, and whether a person is asked first.
+#[derive(Args, Clone, Copy)]
+pub(crate) struct Consent {
+    /// Show what it would do, and change nothing.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Do not ask.
+    #[arg(long, short)]
+    pub(crate) yes: bool,
+}
+
+impl Consent {
+    /// Returns true if a person is there to be asked. A script is never asked, also if it runs in a terminal and its
+    /// output is collected.
+    pub(crate) fn asks(self) -> bool {
+        let is_terminal = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
+        is_terminal && std::io::stderr().is_terminal() && !self.yes && !self.dry_run
+    }
+
+    /// Shows a preview, and returns if the change is to be made: a person says so, or `--yes`.
+    pub(crate) fn require(self, preview: &Rows, question: &str) -> Result<(), CommandError> {
+        if self.asks() {
+            return confirm(preview, question);
+        }
+        say_error(&lines(preview).join("\n"));
+        if self.yes {
+            Ok(())
+        } else {
+            Err(CommandError::Operation("nothing was changed: repeat this with --yes".into()))
+        }
+    }
+}
+
+/// Shows a preview on the terminal, and asks.
+pub(crate) fn confirm(preview: &Rows, question: &str) -> Result<(), CommandError> {
+    say_error(&lines(preview).join("\n"));
+    let mut answer = String::new();
+    let asked = write!(std::io::stderr(), "\n{} [y/N] ", base::terminal::harmless(question))
+        .and_then(|()| std::io::stdin().read_line(&mut answer));
+    if asked.is_ok() && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes") {
+        return Ok(());
+    }
+    Err(CommandError::Operation(DECLINED.into()))
+}
+
+/// A sentence about the first of so many new names.
+fn new_names(what: &str, names: &[NewName], count: u64) -> Option<String> {
+    let name = |new: &NewName| match &new.nearest {
+        Some(nearest) => format!("{:?} (is {nearest:?} meant?)", new.name),
+        None => format!("{:?}", new.name),
+    };
+    let more =
+        if usize::try_from(count).is_ok_and(|count| count > names.len()) { ", …" } else { "" };
+    (!names.is_empty()).then(|| {
+        format!("new {what}: {}{more}", names.iter().map(name).collect::<Vec<_>>().join(", "))
+    })
+}
+
+/// The sentences of a preview that a person must not miss.
+fn warnings(preview: &Preview) -> impl Iterator<Item = String> {
+    let new = [
+        new_names("SKUs", &preview.new_skus, preview.new_sku_count),
+        new_names("locations", &preview.new_locations, 0),
+    ];
+    let sample = preview.sample.map(|skus| format!("these figures are of {skus} of the SKUs"));
+    new.into_iter()
+        .flatten()
+        .chain(sample)
+        .chain(preview.large.iter().map(|why| format!("large: {why}")))
+}
+
+/// A preview as tables.
+pub(crate) fn preview(preview: &Preview) -> Rows {
+    let mut rows = vec![Vec::new(), vec![line(&preview.summary)]];
+    rows.extend(warnings(preview).map(|warning| vec![line(&warning)]));
+    let channels = table!(&preview.channels, [channel, to_zero, on_sale, changed, added, removed]);
+    for table in [channels, table!(&preview.largest, [sku, location, before, after])] {
+        if table.len() > 1 {
+            rows.push(Vec::new());
+            rows.extend(table);
+        }
+    }
+    rows
+}
+
+/// Says what a change has done, and how to undo it.
+pub(crate) fn say_done(id: u64, preview: &Preview) {
+    say_error(&line(&format!("change {id}: {}", preview.summary)));
+    warnings(preview).for_each(|warning| say_error(&line(&warning)));
+    say_error(&format!("to undo it: stockraft change undo {id}"));
+}
+
+/// All that an undo leaves as it is.
+fn kept(change: &ChangeDetails) -> Rows {
+    let Some(undo) = &change.undo else { return Rows::new() };
+    let counts =
+        [("new SKUs that stay", change.new_skus), ("rows that cannot be undone", undo.kept)];
+    let counts = counts.iter().filter(|(_, n)| *n > 0).map(|(what, n)| format!("{what}: {n}"));
+    counts.chain(undo.reasons.iter().map(|why| line(why))).map(|row| vec![row]).collect()
+}
+
+fn described(change: &ChangeDetails) -> Rows {
+    let ChangeDetails {
+        id,
+        kind,
+        name,
+        by,
+        feed,
+        time,
+        status,
+        rows,
+        rows_done,
+        refused,
+        summary,
+        ..
+    } = change;
+    let undone = change.undo.as_ref().map(|undo| format!("{} by {}", undo.time, cell(&undo.by)));
+    let cure = match (status.as_str(), kind.as_str()) {
+        ("unfinished", "live") => ": repeat `stockraft channel live`, or undo it",
+        ("unfinished", _) => ": send its file again, or undo it",
+        _ => "",
+    };
+    let facts = [
+        ("change", Some(format!("{id}: {kind}, {name}"))),
+        ("made", Some(format!("{time} by {}", cell(&by.as_ref().or(feed.as_ref()))))),
+        ("status", Some(format!("{status}{cure}"))),
+        ("rows", Some(format!("{rows_done} of {rows}, {refused} refused"))),
+        ("effect", Some(summary.clone())),
+        ("large", change.large.clone()),
+        ("undo until", change.undo_until.clone()),
+        ("undone", undone),
+    ];
+    facts.into_iter().filter_map(|(name, fact)| Some(vec![name.into(), line(&fact?)])).collect()
+}
+
+pub(crate) async fn run(command: ChangeCommand) -> Result<(), CommandError> {
+    match command {
+        ChangeCommand::List { limit, target } => {
+            let page =
+                ask_at_most::<ChangeDetails>(&target, ApiCall::get(&["v1", "changes"]), limit)
+                    .await?;
+            show(&target, &page, |page| {
+                table!(&page.items, [id, time, kind, name, by, status, summary])
+            });
+        }
+        ChangeCommand::Show { id, target } => {
+            let change =
+                ask::<ChangeDetails>(&target, ApiCall::get(&["v1", "changes", &id])).await?;
+            show(&target, &change, |change| [described(change), kept(change)].concat());
+        }
+        ChangeCommand::Undo { id, consent, target } => undo(&target, &id, consent).await?,
+    }
+    Ok(())
+}
+
+async fn undo(target: &NodeAddress, id: &str, consent: Consent) -> Result<(), CommandError> {
+    let call = |id: &str, dry_run| {
+        ApiCall::post(&["v1", "changes", id, "undo"]).query(&DryRun { dry_run })
+    };
+    let planned: Answer<Undone> = ask_patiently(target, call(id, true), PATIENCE).await?;
+    let ChangeDetails { id, kind, name, time, .. } = &planned.change;
+    let mut rows = vec![vec![line(&format!("the undo of change {id} ({kind}, {name}, {time}):"))]];
+    rows.extend(planned.preview.iter().flat_map(preview).chain(kept(&planned.change)));
+    if consent.dry_run && !planned.repeated {
+        show(target, &planned, |_| rows);
+        return Ok(());
+    }
+    if !planned.repeated {
+        consent.require(&rows, "Undo it?")?;
+    }
+    // `last` may be another change by now.
+    let id = id.to_string();
+    let mut done: Answer<Undone> = ask(target, call(&id, consent.dry_run)).await?;
+    let left =
+        |change: &ChangeDetails| change.undo.as_ref().map_or(0, |undo| u64::from(undo.parts_left));
+    let (all, bar) = (left(&done.change), progress(left(&done.change)));
+    while left(&done.change) > 0 {
+        tokio::time::sleep(LOOK).await;
+        let now: Answer<ChangeDetails> =
+            ask(target, ApiCall::get(&["v1", "changes", &id])).await.inspect_err(|_| {
+                say_error(&format!(
+                    "the cluster finishes the undo by itself: see `stockraft change show {id}`"
+                ));
+            })?;
+        bar.set_position(all.saturating_sub(left(&now)));
+        done.amend(|done| done.change = now.into_inner());
+    }
+    bar.finish_and_clear();
+    let said = if done.repeated { "was undone before" } else { "is undone" };
+    show(target, &done, |done| {
+        [vec![vec![format!("change {id} {said}")]], kept(&done.change)].concat()
+    });
+    Ok(())
+}

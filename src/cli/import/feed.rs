@@ -1,0 +1,209 @@
+//! `stockraft feed …`
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+
+use super::change::{self, Consent, PATIENCE};
+use crate::cli::ask::{ask, ask_patiently, client};
+use crate::cli::import::{self, File, FileArgs, LocationArgs};
+use crate::cli::output::{Rows, cell, line, show, table};
+use crate::cli::{CommandError, NodeAddress};
+use client::{Answer, ApiCall};
+use model::changes::DryRun;
+use model::feeds::{FeedDefinition, FeedDetails, FeedResult};
+use model::page::ListPage;
+
+#[derive(Subcommand)]
+pub(crate) enum FeedCommand {
+    /// Sets a feed up, or replaces its settings. Without --url it prints an address to upload to.
+    #[command(
+        after_help = "Example:\n  stockraft feed set warehouse --location north --missing zero --every 1h\n  \
+        stockraft feed set supplier --url https://supplier.example/stock.csv --columns sku=Item --location supplier"
+    )]
+    Set(Box<FeedArgs>),
+    /// Lists the feeds.
+    #[command(after_help = "Example:\n  stockraft feed list")]
+    List {
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Shows one feed.
+    #[command(after_help = "Example:\n  stockraft feed show warehouse")]
+    Show(NamedFeed),
+    /// Takes a file as if the feed had sent it, or fetches its URL now.
+    #[command(after_help = "Example:\n  stockraft feed run warehouse levels.csv --dry-run")]
+    Run {
+        #[command(flatten)]
+        feed: NamedFeed,
+        /// The file, for a feed without a URL.
+        file: Option<PathBuf>,
+        /// Show what it would do, and change nothing.
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Shows the file that is held, and books it.
+    #[command(after_help = "Example:\n  stockraft feed accept warehouse")]
+    Accept {
+        #[command(flatten)]
+        feed: NamedFeed,
+        #[command(flatten)]
+        consent: Consent,
+    },
+    /// Drops the file that is held.
+    #[command(after_help = "Example:\n  stockraft feed reject warehouse")]
+    Reject(NamedFeed),
+    /// Removes a feed. Its levels stay as they are.
+    #[command(after_help = "Example:\n  stockraft feed remove supplier")]
+    Remove(NamedFeed),
+}
+
+#[derive(Args)]
+pub(crate) struct NamedFeed {
+    /// The feed.
+    name: String,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+#[derive(Args)]
+pub(crate) struct FeedArgs {
+    #[command(flatten)]
+    feed: NamedFeed,
+    /// The URL to fetch, with user:password@ before the host if it needs that.
+    #[arg(long)]
+    url: Option<String>,
+    /// The time between two files; 1h for a URL if not given. An upload that is twice as late is a fault.
+    #[arg(long, value_parser = humantime::parse_duration)]
+    every: Option<Duration>,
+    /// What becomes of a level at the feed's locations that a file lacks.
+    #[arg(long, value_parser = ["keep", "zero"], default_value = "keep")]
+    missing: String,
+    /// Create the SKUs that are unknown. Otherwise their rows are left out.
+    #[arg(long)]
+    new_skus: bool,
+    /// Book a file however much it changes. Otherwise a large change waits for a person.
+    #[arg(long)]
+    never_hold: bool,
+    /// Replace the address to upload to.
+    #[arg(long)]
+    new_secret: bool,
+    #[command(flatten)]
+    places: LocationArgs,
+    #[command(flatten)]
+    reading: FileArgs,
+}
+
+impl FeedArgs {
+    fn definition(&self) -> FeedDefinition {
+        FeedDefinition {
+            url: self.url.clone(),
+            every_s: self.every.map(|every| every.as_secs()),
+            file: self.reading.query(),
+            places: self.places.query(),
+            missing: Some(self.missing.clone()),
+            new_skus: self.new_skus,
+            never_hold: self.never_hold,
+            new_secret: self.new_secret,
+        }
+    }
+}
+
+fn described(feed: &Answer<FeedDetails>) -> Rows {
+    let FeedDefinition { url, every_s, file, places, missing, .. } = &feed.definition;
+    let upload =
+        |path: &String| format!("curl -T FILE https://WEBHOOK-HOST{path}   (it is shown only now)");
+    let facts = [
+        ("feed", Some(feed.name.clone())),
+        ("status", Some(feed.status.clone())),
+        ("trouble", feed.trouble.clone()),
+        ("url", url.clone()),
+        ("upload", feed.upload_path.as_ref().map(upload)),
+        (
+            "every",
+            every_s.map(|seconds| {
+                humantime::format_duration(Duration::from_secs(seconds)).to_string()
+            }),
+        ),
+        ("columns", file.columns.clone()),
+        ("location", places.location.clone()),
+        ("locations", places.locations.clone()),
+        ("missing", missing.clone()),
+        ("last file", feed.tried.clone()),
+        ("last change", feed.change.as_ref().map(cell)),
+    ];
+    facts.into_iter().filter_map(|(name, fact)| Some(vec![name.into(), line(&fact?)])).collect()
+}
+
+fn outcome(result: &Answer<FeedResult>) -> Rows {
+    let mut rows = vec![vec![line(&result.status)]];
+    if let Some(import) = &result.import {
+        rows.extend(import::notes(import).into_iter().chain(import::details(import)));
+    }
+    rows
+}
+
+fn report(target: &NodeAddress, result: &Answer<FeedResult>) {
+    show(target, result, outcome);
+    if let Some((id, preview)) =
+        result.import.as_ref().and_then(|of| of.change.zip(of.preview.as_ref()))
+    {
+        change::say_done(id, preview);
+    }
+}
+
+pub(crate) async fn run(command: FeedCommand) -> Result<(), CommandError> {
+    let post = |name: &str, what, dry_run| {
+        ApiCall::post(&["v1", "feeds", name, what]).query(&DryRun { dry_run })
+    };
+    let (target, call) = match command {
+        FeedCommand::Set(args) => {
+            let call = ApiCall::put(&["v1", "feeds", &args.feed.name]).body(&args.definition());
+            (args.feed.target, call)
+        }
+        FeedCommand::Show(NamedFeed { name, target }) => {
+            (target, ApiCall::get(&["v1", "feeds", &name]))
+        }
+        FeedCommand::Reject(NamedFeed { name, target }) => {
+            (target, ApiCall::post(&["v1", "feeds", &name, "reject"]))
+        }
+        FeedCommand::Remove(NamedFeed { name, target }) => {
+            (target, ApiCall::delete(&["v1", "feeds", &name]))
+        }
+        FeedCommand::List { target } => {
+            let feeds =
+                ask::<ListPage<FeedDetails>>(&target, ApiCall::get(&["v1", "feeds"])).await?;
+            show(&target, &feeds, |feeds| {
+                table!(&feeds.items, [name, status, tried, change, trouble])
+            });
+            return Ok(());
+        }
+        FeedCommand::Run { feed: NamedFeed { name, target }, file, dry_run } => {
+            let call = post(&name, "files", dry_run);
+            let result = match file {
+                Some(path) => {
+                    File::read(&path)
+                        .await
+                        .map_err(CommandError::Operation)?
+                        .send(&client(&target)?, &call)
+                        .await?
+                }
+                None => ask_patiently(&target, call, PATIENCE).await?,
+            };
+            report(&target, &result);
+            return Ok(());
+        }
+        FeedCommand::Accept { feed: NamedFeed { name, target }, consent } => {
+            let mut result = ask_patiently(&target, post(&name, "accept", true), PATIENCE).await?;
+            if !consent.dry_run {
+                consent.require(&outcome(&result), "Book it?")?;
+                result = ask_patiently(&target, post(&name, "accept", false), PATIENCE).await?;
+            }
+            report(&target, &result);
+            return Ok(());
+        }
+    };
+    show(&target, &ask(&target, call).await?, described);
+    Ok(())
+}

@@ -1,0 +1,560 @@
+//! `stockraft stock …`
+
+pub(crate) mod export;
+pub(crate) mod reorder;
+pub(crate) mod reservation;
+pub(crate) mod sku;
+
+use clap::{Args, Subcommand};
+
+use super::ask::{ask, ask_all, ask_at_most, show_all};
+use super::import::{FileArgs, LocationArgs, ReceiptArgs};
+use super::output::{Rows, cell, headings, show, table};
+use super::{CommandError, NodeAddress, import};
+use crate::cli::import::change::Consent;
+use base::terminal::say_error;
+use client::{Answer, ApiCall};
+use model::changes::{ReceiptDetails, ReceiptSummary};
+use model::explain::{At, ExplainQuery, Explained};
+use model::movements::{
+    MovementDetails, MovementInput, MovementResult, MovementResults, MovementsRequest,
+};
+use model::stock::{
+    Consistency, DaysQuery, Locations, PreorderQueue, Shortfall, SkuFilters, StockDays,
+    StockDetails, StockQuery, UnitsByKind,
+};
+use state::ledger::MovementKind;
+
+#[derive(Subcommand)]
+pub(super) enum StockCommand {
+    /// Shows one SKU.
+    #[command(after_help = "Example:\n  stockraft stock get MUG-01 --at 2026-11-20T10:00:00+01:00")]
+    Get {
+        /// The SKU.
+        sku: String,
+        /// Show the quantities at this past time (RFC 3339).
+        #[arg(long)]
+        at: Option<String>,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Lists SKUs.
+    #[command(
+        after_help = "Example:\n  stockraft stock list --sku 'TEE-*' --location main --below 5\n  \
+        stockraft stock list --search 'blue mug' --sort days --limit 20"
+    )]
+    List(StockFilterArgs),
+    /// Shows the movements of a SKU, newest first.
+    #[command(after_help = "Example:\n  stockraft stock movements MUG-01 --limit 500")]
+    Movements {
+        /// The SKU.
+        sku: String,
+        /// The most movements to show.
+        #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
+        limit: u64,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Shows the stock and the sales of a SKU by day.
+    #[command(after_help = "Example:\n  stockraft stock days MUG-01 --days 90")]
+    Days {
+        /// The SKU.
+        sku: String,
+        /// The number of days, today included.
+        #[arg(long, default_value_t = 30)]
+        days: u32,
+        /// The zone in which days begin, such as Europe/Berlin; this computer's if not given.
+        #[arg(long, allow_hyphen_values = true)]
+        time_zone: Option<String>,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Lists the SKUs that run out next, and how many units to order.
+    #[command(after_help = "Example:\n  stockraft stock reorder --limit 10\n  \
+        stockraft stock reorder --days 60 --export po.csv")]
+    Reorder(reorder::ReorderArgs),
+    /// Books received goods: of one SKU, which is created if it is new, or those of a file.
+    #[command(after_help = "Example:\n  stockraft stock receive MUG-01 100 --reference PO-7\n  \
+        stockraft stock receive --file po.csv --reference PO-101\n\nsku,expected,arrived\nMUG-01,24,24\nTEE-M,50,20")]
+    Receive(Box<ReceiveArgs>),
+    /// Shows what is expected and has arrived of a purchase order that was received from files.
+    #[command(after_help = "Example:\n  stockraft stock receipt PO-101")]
+    Receipt {
+        /// The purchase order. Without one, those of the last 90 days are listed.
+        reference: Option<String>,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Corrects the stock on hand, up or down.
+    #[command(
+        after_help = "Example:\n  stockraft stock adjust MUG-01 -2 --reason broken",
+        allow_negative_numbers = true
+    )]
+    Adjust(StockChangeArgs),
+    /// Sends units to another location. They are on their way until you receive them there with the same reference.
+    #[command(
+        after_help = "Example:\n  stockraft stock transfer MUG-01 20 --to outlet --reference T-9\n  \
+                      stockraft stock receive MUG-01 20 --location outlet --reference T-9"
+    )]
+    Transfer {
+        #[command(flatten)]
+        change: StockChangeArgs,
+        /// The destination.
+        #[arg(long)]
+        to: String,
+    },
+    /// Sets the stock on hand to a counted quantity. Refused if anything was shipped, received or corrected there
+    /// since.
+    #[command(
+        after_help = "Example:\n  stockraft stock count MUG-01 97 --location outlet --as-of 4711"
+    )]
+    Count {
+        #[command(flatten)]
+        change: StockChangeArgs,
+        /// The log index (`as_of`) of the reading at which you counted; the newest if not given.
+        #[arg(long)]
+        as_of: Option<u64>,
+    },
+    /// Lists units that were sold and are not there, and the orders that wait for them.
+    #[command(after_help = "Example:\n  stockraft stock shortfalls")]
+    Shortfalls {
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Lists the orders that were sold ahead of stock, in the sequence in which receipts serve them.
+    #[command(after_help = "Example:\n  stockraft stock preorders")]
+    Preorders {
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Explains how the quantity that a channel shows is computed.
+    #[command(after_help = "Example:\n  stockraft stock explain shopify-eu MUG-01")]
+    Explain {
+        /// The channel.
+        channel: String,
+        /// The SKU.
+        sku: String,
+        /// The channel's own id, if the SKU has several listings there; the first one if not given.
+        #[arg(long)]
+        listing: Option<String>,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Writes all levels or all movements to a file, as of one moment.
+    #[command(after_help = "Example:\n  stockraft stock export levels.csv\n  \
+                      stockraft stock export - --what movements --format jsonl")]
+    Export(export::Export),
+    /// Imports levels or movements from a file. Nothing is imported if any row is invalid.
+    #[command(after_help = "Example:\n  stockraft stock import levels.csv --dry-run\n\n\
+        sku,location,on_hand\nMUG-01,main,97\nTEE-M,outlet,12")]
+    Import(Box<import::Import>),
+}
+
+#[derive(Args)]
+pub(super) struct StockFilterArgs {
+    /// SKUs that match: * stands for any characters, ? for one.
+    #[arg(long)]
+    sku: Option<String>,
+    /// SKUs that have stock at this location, had some, or expect some.
+    #[arg(long)]
+    location: Option<String>,
+    /// SKUs with fewer available units than this, at the location if one is given.
+    #[arg(long, allow_negative_numbers = true)]
+    below: Option<i64>,
+    /// SKUs of which more was sold than is there.
+    #[arg(long)]
+    shortfall: bool,
+    /// SKUs of which nothing or little is available, that were oversold, or that have no listing and are in no kit.
+    #[arg(long, value_parser = ["out", "low", "oversold", "unlinked"])]
+    only: Option<String>,
+    /// Words that must all be in the SKU, its name or its barcode, in any letter case.
+    #[arg(long)]
+    search: Option<String>,
+    /// The order: by SKU, name, available units, sales a day, or days of stock left. With -, the highest comes first.
+    #[arg(long, allow_hyphen_values = true, value_parser = ["sku", "-sku", "name", "-name", "quantity", "-quantity", "sales", "-sales", "days", "-days"])]
+    sort: Option<String>,
+    /// Archived SKUs too.
+    #[arg(long)]
+    archived: bool,
+    /// The most SKUs to show; all if not given.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
+    limit: Option<u64>,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+#[derive(Args)]
+pub(super) struct StockChangeArgs {
+    /// The SKU.
+    sku: String,
+    /// Whole units.
+    quantity: i64,
+    /// The location; the first configured one if not given.
+    #[arg(long)]
+    location: Option<String>,
+    /// Your own id. The same id is booked only once. Random if not given.
+    #[arg(long)]
+    id: Option<String>,
+    /// Your reference, such as a purchase order.
+    #[arg(long)]
+    reference: Option<String>,
+    /// The reason.
+    #[arg(long)]
+    reason: Option<String>,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+#[derive(Args)]
+pub(super) struct ReceiveArgs {
+    /// The SKU.
+    #[arg(required_unless_present = "file", conflicts_with_all = ["dry_run", "locations", "FileArgs"])]
+    sku: Option<String>,
+    /// Whole units.
+    #[arg(required_unless_present = "file")]
+    quantity: Option<i64>,
+    /// Your own id. The same id is booked only once. Random if not given.
+    #[arg(long)]
+    id: Option<String>,
+    /// Your reference, such as a purchase order.
+    #[arg(long)]
+    pub(super) reference: Option<String>,
+    /// The reason.
+    #[arg(long)]
+    reason: Option<String>,
+    #[command(flatten)]
+    pub(super) places: LocationArgs,
+    #[command(flatten)]
+    pub(super) receipt: ReceiptArgs,
+    #[command(flatten)]
+    pub(super) reading: FileArgs,
+    #[command(flatten)]
+    pub(super) consent: Consent,
+    #[command(flatten)]
+    pub(super) target: NodeAddress,
+}
+
+async fn receive(args: ReceiveArgs) -> Result<(), CommandError> {
+    if let Some(file) = &args.receipt.file {
+        return import::receipt(file, &args).await;
+    }
+    let ReceiveArgs { sku, quantity, id, reference, reason, places, target, .. } = args;
+    let (sku, quantity, location) =
+        (sku.unwrap_or_default(), quantity.unwrap_or(0), places.location);
+    let change = StockChangeArgs { sku, quantity, location, id, reference, reason, target };
+    book(&change.target, change.movement(MovementKind::Receipt)?).await
+}
+
+async fn list(args: StockFilterArgs) -> Result<(), CommandError> {
+    let StockFilterArgs {
+        sku,
+        location,
+        below,
+        shortfall,
+        only,
+        search,
+        sort,
+        archived,
+        limit,
+        target,
+    } = args;
+    let filters = SkuFilters {
+        sku,
+        location,
+        below,
+        shortfall,
+        only,
+        search,
+        sort,
+        archived,
+        ..SkuFilters::default()
+    };
+    let call = ApiCall::get(&["v1", "stock"]).query(&filters);
+    let Some(limit) = limit else { return show_all(&target, call, described_levels).await };
+    show(&target, &ask_at_most(&target, call, limit).await?, |page| described_levels(&page.items));
+    Ok(())
+}
+
+async fn by_day(
+    target: &NodeAddress,
+    sku: &str,
+    days: u32,
+    time_zone: Option<String>,
+) -> Result<(), CommandError> {
+    let query = DaysQuery { days: Some(days), time_zone: time_zone.or_else(import::own_zone) };
+    let call = ApiCall::get(&["v1", "stock", sku, "days"]).query(&query);
+    let answer = ask::<StockDays>(target, call).await?;
+    show(target, &answer, |answer| table!(&answer.days, [day, on_hand, available, sold]));
+    if !answer.complete {
+        say_error(
+            "earlier days are missing, because too much was booked since: see `stock export`",
+        );
+    }
+    Ok(())
+}
+
+pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
+    match command {
+        StockCommand::Get { sku, at, target } => {
+            let query = StockQuery { at, ..StockQuery::default() };
+            let stock = ask(&target, ApiCall::get(&["v1", "stock", &sku]).query(&query)).await?;
+            show(&target, &stock, |stock| levels(std::slice::from_ref(stock)));
+        }
+        StockCommand::Explain { channel, sku, listing, target } => {
+            let call =
+                ApiCall::get(&["v1", "explain", &channel, &sku]).query(&ExplainQuery { listing });
+            show(&target, &ask::<Explained>(&target, call).await?, |answer| explained(answer));
+        }
+        StockCommand::List(args) => list(args).await?,
+        StockCommand::Movements { sku, limit, target } => {
+            let call = ApiCall::get(&["v1", "stock", &sku, "movements"]);
+            let page = ask_at_most::<MovementDetails>(&target, call, limit).await?;
+            show(&target, &page, |page| movements_with_origin(&page.items));
+            if page.next.is_some() {
+                say_error(&format!("there are more than these {limit}: see --limit"));
+            }
+        }
+        StockCommand::Days { sku, days, time_zone, target } => {
+            by_day(&target, &sku, days, time_zone).await?;
+        }
+        StockCommand::Reorder(args) => reorder::run(args).await?,
+        StockCommand::Receive(args) => Box::pin(receive(*args)).await?,
+        StockCommand::Receipt { reference: None, target } => {
+            let all = ask_all::<ReceiptSummary>(&target, ApiCall::get(&["v1", "receipts"])).await?;
+            show(&target, &all, |all| table!(&all.items, [reference, time, lines, arrived, open]));
+        }
+        StockCommand::Receipt { reference: Some(reference), target } => {
+            let receipt =
+                ask::<ReceiptDetails>(&target, ApiCall::get(&["v1", "receipts", &reference]))
+                    .await?;
+            show(&target, &receipt, |receipt| import::receipt_lines(&receipt.lines));
+        }
+        StockCommand::Adjust(change) => {
+            book(&change.target, change.movement(MovementKind::Adjustment)?).await?;
+        }
+        StockCommand::Transfer { change, to } => {
+            let transfer = change.movement(MovementKind::Transfer)?;
+            book(&change.target, MovementInput { to_location: Some(to), ..transfer }).await?;
+        }
+        StockCommand::Count { change, as_of } => {
+            let index = match as_of {
+                Some(index) => index,
+                None => newest(&change).await?,
+            };
+            let count = MovementInput {
+                quantity: None,
+                count: Some(change.quantity),
+                as_of: Some(index),
+                ..change.movement(MovementKind::Adjustment)?
+            };
+            book(&change.target, count).await?;
+        }
+        StockCommand::Shortfalls { target } => {
+            let all = ask_all(&target, ApiCall::get(&["v1", "shortfalls"])).await?;
+            show(&target, &all, |all| shortfalls(&all.items));
+        }
+        StockCommand::Preorders { target } => {
+            let all = ask_all(&target, ApiCall::get(&["v1", "preorders"])).await?;
+            show(&target, &all, |all| preorders(&all.items));
+        }
+        StockCommand::Export(export) => export::run(export).await?,
+        StockCommand::Import(import) => Box::pin(import::stock(*import)).await?,
+    }
+    Ok(())
+}
+
+impl StockChangeArgs {
+    /// The change as a movement of its quantity.
+    fn movement(&self, kind: MovementKind) -> Result<MovementInput, CommandError> {
+        Ok(MovementInput {
+            id: self.id.clone().map_or_else(random_id, Ok)?,
+            kind: kind.name().into(),
+            sku: self.sku.clone(),
+            quantity: Some(self.quantity),
+            location: self.location.clone(),
+            reference: self.reference.clone(),
+            reason: self.reason.clone(),
+            ..MovementInput::default()
+        })
+    }
+}
+
+fn random_id() -> Result<String, CommandError> {
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes).map_err(|error| CommandError::Operation(error.to_string()))?;
+    Ok(connectors::hex(&bytes))
+}
+
+/// The log index of a new reading.
+async fn newest(change: &StockChangeArgs) -> Result<u64, CommandError> {
+    let query = StockQuery { consistency: Consistency::Linearizable, at: None };
+    let call = ApiCall::get(&["v1", "stock", &change.sku]).query(&query);
+    Ok(ask::<StockDetails>(&change.target, call).await?.as_of.index)
+}
+
+/// Warns if a location is not configured, since it may be a typing error.
+async fn warn_of_unknown_location(target: &NodeAddress, location: &String) {
+    let Ok(answer) = ask::<Locations>(target, ApiCall::get(&["v1", "locations"])).await else {
+        return;
+    };
+    let known: Vec<String> = answer.locations.iter().map(cell).collect();
+    if !known.is_empty() && !known.contains(location) {
+        let known = known.join(", ");
+        say_error(&format!("{location:?} is none of the configured locations: {known}"));
+    }
+}
+
+/// Books one movement.
+async fn book(target: &NodeAddress, movement: MovementInput) -> Result<(), CommandError> {
+    if let Some(location) = &movement.location {
+        warn_of_unknown_location(target, location).await;
+    }
+    let (id, sku) = (movement.id.clone(), movement.sku.clone());
+    let request = MovementsRequest { movements: vec![movement], atomic: false };
+    let call = ApiCall::post(&["v1", "movements"]).body(&request);
+    let answer = ask::<MovementResults>(target, call).await?;
+    let Some(MovementResult { outcome, why, open_orders, .. }) = answer.results.first() else {
+        let why =
+            format!("the node's answer has no result: send the movement again with --id {id}");
+        return Err(CommandError::Operation(why));
+    };
+    let orders = open_orders.iter().flat_map(|open| {
+        [vec![], vec![super::order::counted(&sku, open)], vec![super::order::COUNTED_ADVICE.into()]]
+    });
+    show(target, &answer, |_| std::iter::once(vec![cell(outcome), id]).chain(orders).collect());
+    match outcome.as_str() {
+        MovementResult::APPLIED | MovementResult::DUPLICATE => Ok(()),
+        _ => Err(CommandError::Operation(format!("{}: {}", cell(outcome), cell(why)))),
+    }
+}
+
+fn levels(skus: &[Answer<StockDetails>]) -> Rows {
+    table!(
+        skus,
+        [
+            sku,
+            total.on_hand,
+            total.committed,
+            total.reserved,
+            total.escrowed,
+            total.available,
+            shortfall
+        ]
+    )
+}
+
+/// The same table, with the pace and the texts of each SKU. The name comes last, because it has spaces.
+fn described_levels(skus: &[Answer<StockDetails>]) -> Rows {
+    let texts = table!(skus, [sales_per_day, days_left, barcode, name]);
+    levels(skus).into_iter().zip(texts).map(|(row, texts)| [row, texts].concat()).collect()
+}
+
+fn movements<'a>(movements: impl Iterator<Item = &'a MovementDetails>) -> Rows {
+    table!(movements, [time, kind, quantity, location, on_hand, available, delivery])
+}
+
+/// The same table, with who booked each movement and why.
+fn movements_with_origin(items: &[Answer<MovementDetails>]) -> Rows {
+    let origins = items.iter().map(|movement| {
+        let booker = movement.booked_by.as_ref().map(ToString::to_string);
+        vec![cell(&booker), cell(&movement.reference), cell(&movement.reason)]
+    });
+    let origins = std::iter::once(headings(&["booked_by", "reference", "reason"])).chain(origins);
+    let rows = movements(items.iter().map(|movement| &**movement));
+    rows.into_iter().zip(origins).map(|(row, origin)| [row, origin].concat()).collect()
+}
+
+/// One row for each waiting order, and one for units without a known order.
+fn shortfalls(shortfalls: &[Answer<Shortfall>]) -> Rows {
+    let mut rows =
+        vec![headings(&["sku", "location", "short", "channel", "order", "missing", "time"])];
+    for short in shortfalls {
+        let place = [cell(&short.sku), cell(&short.location), cell(&short.units)];
+        for owed in &short.orders {
+            let names = [&owed.order, &owed.reservation, &owed.reference];
+            let name = names.into_iter().flatten().next().unwrap_or(&owed.delivery);
+            let order = [cell(&owed.channel), cell(name), cell(&owed.missing), cell(&owed.time)];
+            rows.push([&place[..], &order].concat());
+        }
+        if short.untraced != 0 {
+            let untraced = ["-".into(), "-".into(), cell(&short.untraced), "-".into()];
+            rows.push([&place[..], &untraced].concat());
+        }
+    }
+    rows
+}
+
+/// One row for each order that waits.
+fn preorders(queues: &[Answer<PreorderQueue>]) -> Rows {
+    let mut rows = vec![headings(&[
+        "sku", "location", "incoming", "channel", "order", "waiting", "lacking", "placed",
+    ])];
+    for queue in queues {
+        let place = [cell(&queue.sku), cell(&queue.location), cell(&queue.incoming)];
+        rows.extend(queue.orders.iter().map(|of| {
+            let order = [
+                cell(&of.channel),
+                cell(&of.order),
+                cell(&of.waiting),
+                cell(&of.lacking),
+                cell(&of.placed),
+            ];
+            [&place[..], &order].concat()
+        }));
+    }
+    rows
+}
+
+/// The computation, what was pushed to the channel, and why it is not raised.
+fn explained(answer: &Explained) -> Rows {
+    let line = |name: &str, units: Option<i64>, why: Option<&String>| {
+        vec![name.into(), cell(&units), cell(&why)]
+    };
+    let timed =
+        |name: &str, at: Option<&At>| line(name, at.map(|at| at.quantity), at.map(|at| &at.time));
+    let mut rows = Rows::new();
+    for part in &answer.parts {
+        let UnitsByKind { on_hand, committed, reserved, escrowed, available, .. } = part.quantities;
+        let counts = format!(
+            "{on_hand} on hand, {committed} committed, {reserved} reserved, {escrowed} escrowed, {available} available"
+        );
+        rows.push(vec![cell(&part.sku), format!("{} of each", part.each), counts]);
+    }
+    rows.push(Vec::new());
+    for step in &answer.steps {
+        rows.push(line(&cell(&step.what).replace('_', " "), step.units, Some(&step.why)));
+    }
+    rows.extend([
+        Vec::new(),
+        line("shown", answer.shown, None),
+        line("sent", answer.sent, None),
+        timed("confirmed", answer.confirmed.as_ref()),
+        timed("observed", answer.observed.as_ref()),
+        timed("told", answer.told.as_ref()),
+        line("exposure", answer.exposure, None),
+        Vec::new(),
+    ]);
+    let policy = answer.policy.as_ref().map_or_else(
+        || "none: shared".into(),
+        |matched| {
+            format!(
+                "policies[{}] of version {}: {}",
+                matched.place, matched.version, matched.policy
+            )
+        },
+    );
+    rows.push(vec!["policy".into(), policy]);
+    let remarks = [
+        ("not raised", &answer.not_raised),
+        ("not lowered", &answer.not_lowered),
+        ("stale since", &answer.stale_since),
+        ("deadline", &answer.deadline),
+        ("fault", &answer.fault),
+    ];
+    for (name, remark) in remarks {
+        rows.extend(remark.as_ref().map(|remark| vec![name.into(), cell(remark)]));
+    }
+    rows.push(Vec::new());
+    rows.extend(movements(answer.movements.iter()));
+    rows
+}

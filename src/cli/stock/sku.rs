@@ -1,0 +1,198 @@
+//! `stockraft sku …` and `stockraft kit …`
+
+use clap::{ArgGroup, Args, Subcommand};
+
+use crate::cli::ask::{ask, show_all};
+use crate::cli::import::{self, SkuFile};
+use crate::cli::output::{Rows, cell, headings, show};
+use crate::cli::{CommandError, NodeAddress};
+use client::{Answer, ApiCall};
+use model::mapping::{Component, KitDetails, MergeRequest, RenameRequest, SkuDefinition};
+use model::stock::StockDetails;
+
+#[derive(Subcommand)]
+pub(crate) enum SkuCommand {
+    /// Shows the name, the barcode, the picture and the former names of a SKU.
+    #[command(after_help = "Example:\n  stockraft sku show MUG-01")]
+    Show(OneSku),
+    /// Sets the name, the barcode or the picture of a SKU, or says that it has no stock. A new SKU is created.
+    #[command(
+        after_help = "Example:\n  stockraft sku set MUG-01 --name 'Mug, blue' --barcode 4006381333931\n  \
+        stockraft sku set EBOOK --no-stock"
+    )]
+    Set(SkuChanges),
+    /// Sets names, barcodes and pictures from a file. Nothing is set if any row is invalid.
+    #[command(after_help = "Example:\n  stockraft sku import skus.csv --dry-run\n\n\
+        sku,name,barcode,picture\nMUG-01,Blue mug,4006381333931,https://example.com/mug.jpg")]
+    Import(SkuFile),
+    /// Renames a SKU. Its stock, orders, kits, listings and history follow, and the old name goes on working.
+    #[command(after_help = "Example:\n  stockraft sku rename MUG-01 MUG-BLUE")]
+    Rename {
+        #[command(flatten)]
+        old: OneSku,
+        /// Its new name.
+        new: String,
+    },
+    /// Merges a SKU into another, which gets its stock, orders, listings and history. This cannot be undone.
+    #[command(after_help = "Example:\n  stockraft sku merge mug-01 MUG-01")]
+    Merge {
+        #[command(flatten)]
+        from: OneSku,
+        /// The SKU that stays.
+        into: String,
+    },
+    /// Hides a SKU from lists, and lowers its listings to 0. Its sales are still booked.
+    #[command(after_help = "Example:\n  stockraft sku archive MUG-01")]
+    Archive(OneSku),
+    /// Lists and offers an archived SKU again.
+    #[command(after_help = "Example:\n  stockraft sku unarchive MUG-01")]
+    Unarchive(OneSku),
+}
+
+#[derive(Subcommand)]
+pub(crate) enum KitCommand {
+    /// Lists the kits, with a row for each component.
+    #[command(after_help = "Example:\n  stockraft kit list")]
+    List {
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Sets all components of a kit. A new SKU is created. Earlier sales keep the components of their time.
+    #[command(after_help = "Example:\n  stockraft kit set TEA-SET MUG-01=2 POT")]
+    Set {
+        #[command(flatten)]
+        kit: OneSku,
+        /// The components: SKU=UNITS, or a SKU alone for one unit.
+        #[arg(required = true)]
+        components: Vec<String>,
+    },
+    /// Makes a kit an ordinary SKU, with no units. Its listings go to 0.
+    #[command(after_help = "Example:\n  stockraft kit remove TEA-SET")]
+    Remove(OneSku),
+    /// Sets the components of the kits in a file. Nothing is set if any row is invalid.
+    #[command(after_help = "Example:\n  stockraft kit import kits.csv --dry-run\n\n\
+        kit,component,quantity\nTEA-SET,MUG-01,2\nTEA-SET,POT,1")]
+    Import(SkuFile),
+}
+
+#[derive(Args)]
+pub(crate) struct OneSku {
+    /// The SKU.
+    sku: String,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+#[derive(Args)]
+#[command(group = ArgGroup::new("change").required(true).multiple(true))]
+pub(crate) struct SkuChanges {
+    #[command(flatten)]
+    of: OneSku,
+    /// Its name. An empty text removes it, and a channel may set it again.
+    #[arg(long, group = "change")]
+    name: Option<String>,
+    /// Its barcode: a GTIN, EAN, UPC or ISBN.
+    #[arg(long, group = "change")]
+    barcode: Option<String>,
+    /// The address of its picture.
+    #[arg(long, group = "change")]
+    picture: Option<String>,
+    /// It has no stock, as a service or a download: its sales book nothing, and nothing is pushed to its listings.
+    #[arg(long, group = "change", conflicts_with = "stock")]
+    no_stock: bool,
+    /// It has stock.
+    #[arg(long, group = "change")]
+    stock: bool,
+}
+
+impl OneSku {
+    fn post(&self, verb: &str) -> ApiCall {
+        ApiCall::post(&["v1", "skus", &self.sku, verb])
+    }
+
+    async fn put(&self, wanted: &SkuDefinition) -> Result<Answer<SkuDefinition>, CommandError> {
+        ask(&self.target, ApiCall::put(&["v1", "skus", &self.sku]).body(wanted)).await
+    }
+
+    /// Sets the components, and shows them.
+    async fn compose(&self, components: Vec<Component>) -> Result<(), CommandError> {
+        let wanted = SkuDefinition { components: Some(components), ..SkuDefinition::default() };
+        show(&self.target, &self.put(&wanted).await?, |set| match set.components.as_deref() {
+            None | Some([]) => vec![vec![format!("{} is no kit any more", cell(&self.sku))]],
+            Some(components) => kit_rows([(self.sku.as_str(), components)].into_iter()),
+        });
+        Ok(())
+    }
+}
+
+pub(crate) async fn run(command: SkuCommand) -> Result<(), CommandError> {
+    let get = |of: &OneSku| ApiCall::get(&["v1", "stock", &of.sku]);
+    let (call, of) = match command {
+        SkuCommand::Import(file) => return import::skus("skus", file).await,
+        SkuCommand::Show(of) => (get(&of), of),
+        SkuCommand::Set(SkuChanges { of, name, barcode, picture, no_stock, stock }) => {
+            let no_stock = (no_stock || stock).then_some(no_stock);
+            of.put(&SkuDefinition { name, barcode, picture, no_stock, ..SkuDefinition::default() })
+                .await?;
+            (get(&of), of)
+        }
+        SkuCommand::Rename { old, new } => {
+            (old.post("rename").body(&RenameRequest { to: new }), old)
+        }
+        SkuCommand::Merge { from, into } => (from.post("merge").body(&MergeRequest { into }), from),
+        SkuCommand::Archive(of) => (of.post("archive"), of),
+        SkuCommand::Unarchive(of) => (of.post("unarchive"), of),
+    };
+    show(&of.target, &ask::<StockDetails>(&of.target, call).await?, |sku| details(sku));
+    Ok(())
+}
+
+fn details(sku: &StockDetails) -> Rows {
+    let former = Some(sku.former_names.join(", ")).filter(|names| !names.is_empty());
+    let rows = [
+        ("sku", cell(&sku.sku)),
+        ("name", cell(&sku.name)),
+        ("barcode", cell(&sku.barcode)),
+        ("picture", cell(&sku.picture)),
+        ("available", if sku.no_stock { "no stock".into() } else { cell(&sku.total.available) }),
+        ("archived", cell(&sku.archived)),
+        ("former names", cell(&former)),
+    ];
+    rows.into_iter().map(|(name, value)| vec![name.into(), value]).collect()
+}
+
+pub(crate) async fn run_kit(command: KitCommand) -> Result<(), CommandError> {
+    match command {
+        KitCommand::List { target } => {
+            let rows = |kits: &[Answer<KitDetails>]| {
+                kit_rows(kits.iter().map(|of| (of.kit.as_str(), of.components.as_slice())))
+            };
+            show_all(&target, ApiCall::get(&["v1", "kits"]), rows).await
+        }
+        KitCommand::Set { kit, components } => {
+            let component = |text: &String| {
+                let units =
+                    text.rsplit_once('=').and_then(|(sku, units)| Some((sku, units.parse().ok()?)));
+                let (sku, quantity) = units.unwrap_or((text, 1));
+                Component { sku: sku.into(), quantity }
+            };
+            kit.compose(components.iter().map(component).collect()).await
+        }
+        KitCommand::Remove(kit) => {
+            let known =
+                ask::<SkuDefinition>(&kit.target, ApiCall::get(&["v1", "skus", &kit.sku])).await?;
+            if known.components.as_ref().is_none_or(Vec::is_empty) {
+                return Err(CommandError::Operation(format!("{:?} is no kit", kit.sku)));
+            }
+            kit.compose(Vec::new()).await
+        }
+        KitCommand::Import(file) => import::skus("kits", file).await,
+    }
+}
+
+fn kit_rows<'a>(kits: impl Iterator<Item = (&'a str, &'a [Component])>) -> Rows {
+    let rows = kits.flat_map(|(kit, components)| {
+        components.iter().map(move |part| vec![cell(&kit), cell(&part.sku), cell(&part.quantity)])
+    });
+    std::iter::once(headings(&["kit", "component", "quantity"])).chain(rows).collect()
+}

@@ -1,0 +1,653 @@
+//! Allocation: how much of the available stock each channel may show.
+
+pub mod policy;
+pub mod shares;
+pub mod sums;
+pub mod velocity;
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+pub use crate::allocation::policy::{Mode, Policy, policy_of};
+use crate::allocation::shares::portion;
+use crate::allocation::sums::{Placements, narrow, spread};
+use crate::channel::Channel;
+use crate::ledger::{Level, LevelUnits};
+use crate::listing::{Listing, ListingKey};
+use crate::machine::data::Data;
+use crate::{Id, PackedMap, PackedRef};
+
+/// The allocation of one listing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Allocation {
+    /// Units allocated to it, before the buffer.
+    pub allocated: i64,
+    /// Units of these that are held back.
+    pub buffer: i64,
+    /// The quantity that it may show: allocated less buffer, within the bounds of the policy.
+    pub available_to_sell: i64,
+    /// The quantity that it should show now: `wanted`, but raised no further than the exposure of other listings
+    /// allows. A kit shows no more than its components leave.
+    pub desired: i64,
+    /// The target before the limits of `desired`: `available_to_sell`, less units that are missing on a channel and
+    /// whose order has not arrived, and less those that other listings hold.
+    pub wanted: i64,
+    /// How far it may be raised, if the SKU is split and a raise is wanted.
+    pub room: RaiseLimit,
+}
+
+/// How far a quantity may be raised.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum RaiseLimit {
+    /// No raise is wanted, or nothing limits it.
+    #[default]
+    Open,
+    /// Another listing was never read, so nobody knows what it may sell. No raise is allowed.
+    Unknown,
+    /// Up to this quantity.
+    To(i64),
+    /// A kit and its components together show more than there is. The kit is lowered to this quantity.
+    Left(i64),
+    /// The channel showed stock that the ledger never counted. The listing keeps its quantity until a person counts the
+    /// SKU.
+    Uncounted,
+    /// A backup was restored, and some channel has not listed the orders since. No raise is allowed.
+    Restored,
+    /// An ERP had another quantity before it was pushed to. The listing keeps it until a person decides.
+    Disputed,
+}
+
+/// A listing that sells from the stock of a SKU, and how much it may still sell.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Other {
+    /// The listed SKU: the same, or a kit that contains it.
+    pub sku: Id,
+    /// The listing's key.
+    pub key: ListingKey,
+    /// Units of stock that one unit of the listed SKU takes.
+    pub each: i64,
+    /// Units that the listing may still sell; `None` while that is unknown.
+    pub exposure: Option<i64>,
+    /// Units that are missing there and count as sold, although their order has not arrived. Of a listing that shows a
+    /// sum, only those count here and in `held` that would be drawn from the location.
+    pub missing: i64,
+    /// Units that its channel holds.
+    pub held: i64,
+}
+
+/// A cache for each SKU and location: the units that all its listings may still sell, and the units that kits give up.
+/// It is valid while no listing changes. Without it, the work would grow with the square of the number of listings.
+#[derive(Debug, Default)]
+pub struct Exposures {
+    /// By SKU and location.
+    sums: BTreeMap<(Id, Id), Sum>,
+    /// The units that each listing of a kit gives up, by component and location.
+    given: BTreeMap<(Id, Id), BTreeMap<(Id, ListingKey), i64>>,
+    placements: Placements,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Sum {
+    units: i128,
+    /// The units among these that are missing on a channel.
+    missing: i64,
+    /// The units among these that a channel holds.
+    held: i64,
+    /// Listings whose exposure is unknown.
+    unknown: usize,
+}
+
+impl Sum {
+    /// The sum is wider than its terms, so that subtracting one of them is exact.
+    fn of(exposure: Option<i64>, each: i64) -> Self {
+        let units = i128::from(exposure.unwrap_or(0)) * i128::from(each);
+        Self { units, missing: 0, held: 0, unknown: usize::from(exposure.is_none()) }
+    }
+
+    const fn add(&mut self, other: Self) {
+        self.units += other.units;
+        self.missing = self.missing.saturating_add(other.missing);
+        self.held = self.held.saturating_add(other.held);
+        self.unknown += other.unknown;
+    }
+}
+
+/// The stock that a listing ties up once it shows no more than its share.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct TiedUpUnits {
+    /// Shown and missing units.
+    pub(crate) units: i64,
+    /// Shown units, if they are of a kit and may be lowered; otherwise 0.
+    of_kit: i64,
+}
+
+impl Data {
+    /// Units of a SKU that may still be sold at a location. For a kit, the scarcest component decides. Below zero it is
+    /// a shortfall.
+    #[must_use]
+    pub fn available(&self, sku: &str, location: &str) -> i64 {
+        self.scarcest(sku, |part| self.available_part(part, location))
+    }
+
+    pub(crate) fn available_part(&self, part: &str, location: &str) -> i64 {
+        self.units(part, location).map_or(0, LevelUnits::available)
+    }
+
+    /// The units of a SKU that a channel may sell from some locations: the available ones, and pre-orders.
+    #[must_use]
+    pub fn saleable(&self, sku: &str, channel: &str, sources: &[String]) -> i64 {
+        self.saleable_less(sku, channel, sources, |_, _| 0)
+    }
+
+    /// The same, less some units of each stocked SKU at each location.
+    fn saleable_less(
+        &self,
+        sku: &str,
+        channel: &str,
+        sources: &[String],
+        mut less: impl FnMut(&str, &str) -> i64,
+    ) -> i64 {
+        let at = |(n, location): (usize, &String)| {
+            self.scarcest(sku, |part| {
+                self.saleable_at(part, Some(channel), location, n == 0)
+                    .saturating_sub(less(part, location))
+            })
+        };
+        sources.iter().enumerate().map(at).fold(0, i64::saturating_add)
+    }
+
+    /// The units that all channels may sell at a location, less those that they [hold](Listing::held).
+    pub(crate) fn free(&self, sku: &str, location: &str, is_first: bool) -> i64 {
+        let mut exposures = Exposures::default();
+        self.scarcest(sku, |part| {
+            let held = self.held_at(part, location, &mut exposures);
+            self.saleable_at(part, None, location, is_first).saturating_sub(held)
+        })
+    }
+
+    /// The units of a stocked SKU that channels hold at a location.
+    pub(crate) fn held_at(&self, part: &str, location: &str, exposures: &mut Exposures) -> i64 {
+        self.exposed(part, location, exposures).held
+    }
+
+    /// The held units, and those that are missing on a channel: they are sold, and their orders are on their way.
+    fn gone_at(&self, part: &str, location: &str, exposures: &mut Exposures) -> i64 {
+        let Sum { missing, held, .. } = self.exposed(part, location, exposures);
+        missing.saturating_add(held)
+    }
+
+    /// Units of a SKU. For a kit, `units_of` its components decide.
+    fn scarcest(&self, sku: &str, mut units_of: impl FnMut(&str) -> i64) -> i64 {
+        if self.kits.components(sku).is_none() {
+            return units_of(sku);
+        }
+        let parts = self.stocked_parts(sku);
+        parts.iter().map(|(part, each)| units_of(part).div_euclid(*each)).min().unwrap_or(0)
+    }
+
+    /// The level of a SKU at a location.
+    #[must_use]
+    pub fn level(&self, sku: &str, location: &str) -> Option<Level> {
+        self.stock.get(sku)?.levels.get(location)
+    }
+
+    fn units(&self, sku: &str, location: &str) -> Option<LevelUnits> {
+        self.stock.get(sku)?.levels.head(location)
+    }
+
+    /// Units of a SKU on hand at a location, sold or not; 0 for a kit.
+    pub(crate) fn on_hand(&self, sku: &str, location: &str) -> i64 {
+        self.units(sku, location).map_or(0, |units| units.on_hand)
+    }
+
+    /// Returns true if a channel shows the stock on hand, as an ERP does.
+    pub(crate) fn shows_on_hand(&self, channel: &str) -> bool {
+        self.channels.get(channel).is_some_and(|known| known.definition.shows_on_hand())
+    }
+
+    /// Returns true if the listings of a SKU on a channel are read and pushed. An ERP adds up a kit from its components
+    /// by itself.
+    #[must_use]
+    pub fn is_pushed(&self, channel: &str, sku: &str) -> bool {
+        let is_pushed = self.channels.get(channel).is_some_and(|known| known.definition.pushes);
+        is_pushed
+            && !(self.shows_on_hand(channel) && self.kits.components(sku).is_some())
+            && !self.takes_no_stock(sku)
+    }
+
+    /// Returns true if a person ever stated how much of a SKU there is at a location. If more was shipped since than
+    /// that, the statement was wrong and does not count.
+    #[must_use]
+    pub fn is_counted(&self, sku: &str, location: &str) -> bool {
+        let is_count = |level: Level| level.is_counted && level.on_hand >= 0;
+        let counted = |part: &str| self.level(part, location).is_some_and(is_count);
+        self.stocked_parts(sku).iter().all(|(part, _)| counted(part))
+    }
+
+    /// The allocation of a listing, by its [name](ListingKey::name) on the channel; `None` if there is no such listing.
+    #[must_use]
+    pub fn allocation(&self, channel: &str, name: &str) -> Option<Allocation> {
+        let (key, sku) = ListingKey::parse(channel, name);
+        let listing = self.listing(channel, name)?;
+        self.allocation_of((&key, sku), &listing, &mut Exposures::default())
+    }
+
+    /// The allocation of a listing that was already looked up. Several calls can share `exposures` while nothing
+    /// changes.
+    #[must_use]
+    pub fn allocation_of(
+        &self,
+        (key, sku): (&ListingKey, &str),
+        listing: &Listing,
+        exposures: &mut Exposures,
+    ) -> Option<Allocation> {
+        let known = self.channels.get(key.channel())?;
+        let (location, sources) = (known.location_of(listing), known.sources_of(listing));
+        let (mut allocation, is_split) = if known.definition.shows_on_hand() {
+            (self.as_on_hand(sku, location, listing), false)
+        } else {
+            self.share_of((key, sku), listing, exposures)?
+        };
+        let wanted = allocation.wanted;
+        let is_disputed =
+            known.definition.is_told() && self.is_disputed(key.channel(), sku, location);
+        if listing.uncounted || is_disputed {
+            let shown =
+                if known.closed.is_some() { 0 } else { self.own_quantity(sku, sources, listing) };
+            let room = if listing.uncounted { RaiseLimit::Uncounted } else { RaiseLimit::Disputed };
+            return Some(Allocation { desired: shown, wanted: shown, room, ..allocation });
+        }
+        // Units of open orders may be off sale already. To show them again is a raise.
+        let least = listing.least().unwrap_or(0).max(0);
+        let less = if is_split { self.gives_way((sku, key), sources, exposures) } else { 0 };
+        if less > 0 {
+            let shows = listing.in_flight.map_or(least, |push| push.quantity);
+            let left = (shows.clamp(0, wanted) - less).max(0);
+            (allocation.desired, allocation.room) = (left, RaiseLimit::Left(left));
+        } else if is_split && wanted > least {
+            (allocation.desired, allocation.room) =
+                match self.room((sku, key), known, listing, exposures) {
+                    None => (least, RaiseLimit::Unknown),
+                    Some(room) => {
+                        let room = room.saturating_sub(listing.missing() + listing.doubtful());
+                        // A lost push may still set more than is left. Then the listing is not raised at all.
+                        let may_land = listing.unanswered.map_or(0, |push| push.most);
+                        let most = if may_land > room { least } else { room };
+                        (most.clamp(least, wanted), RaiseLimit::To(room))
+                    }
+                };
+        }
+        let shows = if known.definition.shows_on_hand() { listing.shown } else { Some(least) };
+        let shows = shows.unwrap_or(0).max(0);
+        if self.awaits_orders().is_some() && allocation.desired > shows {
+            (allocation.desired, allocation.room) = (shows, RaiseLimit::Restored);
+        }
+        Some(allocation)
+    }
+
+    /// Returns true if a listing shows less than nothing, and the ledger agrees that units are owed. To set it to 0
+    /// would make up stock there.
+    #[must_use]
+    pub fn owes(&self, sku: &str, channel: &Channel, listing: &Listing) -> bool {
+        let mut exposures = Exposures::default();
+        let unsold = |at: &String| {
+            self.scarcest(sku, |part| {
+                self.available_part(part, at).saturating_sub(self.gone_at(part, at, &mut exposures))
+            })
+        };
+        listing.expected().is_some_and(|shown| shown < 0)
+            && !channel.definition.shows_on_hand()
+            && channel.sources_of(listing).iter().map(unsold).fold(0, i64::saturating_add) < 0
+    }
+
+    /// The allocation on a channel that shows the stock on hand, such as an ERP. If it shows another quantity, somebody
+    /// may have counted or moved stock there. So the difference is not overwritten until the channel has reported the
+    /// movement, or the time for that is over.
+    fn as_on_hand(&self, sku: &str, location: &str, listing: &Listing) -> Allocation {
+        let on_hand = self.on_hand(sku, location).max(0);
+        let wanted = (self.on_hand(sku, location) + listing.unexplained.net()).max(0);
+        Allocation {
+            allocated: on_hand,
+            buffer: 0,
+            available_to_sell: on_hand,
+            desired: wanted,
+            wanted,
+            room: RaiseLimit::Open,
+        }
+    }
+
+    /// A listing's allocation before the exposure of other listings limits it, and whether the SKU is split.
+    fn share_of(
+        &self,
+        (key, sku): (&ListingKey, &str),
+        listing: &Listing,
+        exposures: &mut Exposures,
+    ) -> Option<(Allocation, bool)> {
+        let channel = key.channel();
+        let known = self.channels.get(channel)?;
+        let policy = policy_of(&self.policies, sku);
+        let is_split = policy.is_some_and(|policy| policy.mode == Mode::Split);
+        let sources = known.sources_of(listing);
+        // Missing units of a split SKU come off the share of the listing that sold them, otherwise off what all may
+        // show.
+        let (allocated, unsold) = if is_split {
+            (listing.allocated, listing.allocated - listing.missing())
+        } else {
+            let unsold = self
+                .saleable_less(sku, channel, sources, |part, at| self.gone_at(part, at, exposures));
+            let overwritten = listing.unexplained.overwritten();
+            (self.saleable(sku, channel, sources).max(0), unsold.saturating_sub(overwritten))
+        };
+        let leaves = listing.leaves
+            || known.leaving.is_some()
+            || known.closed.is_some()
+            || self.is_archived(sku);
+        let may_show = |units: i64| {
+            let auto = listing.pace.buffer;
+            let shown = policy.map_or((0, units), |policy| policy.shown_of(channel, units, auto));
+            if leaves { (shown.0, 0) } else { shown }
+        };
+        let (buffer, available_to_sell) = may_show(allocated);
+        let mut wanted =
+            if unsold == allocated { available_to_sell } else { may_show(unsold.max(0)).1 };
+        if listing.held() > 0 && !leaves {
+            // The channel subtracts its held units itself. So they come on top, as far as they are there.
+            let free = self
+                .saleable_less(sku, channel, sources, |part, at| self.held_at(part, at, exposures));
+            let lacking = unsold.min(free).min(0);
+            wanted += listing.held().saturating_add(lacking).max(0);
+        }
+        let room = RaiseLimit::Open;
+        let share =
+            Allocation { allocated, buffer, available_to_sell, desired: wanted, wanted, room };
+        Some((share, is_split))
+    }
+
+    /// The units that a listing of a kit must give up. When stock falls, each listing falls to its own share. Shares of
+    /// kits overlap with those of their components, so together they may still show more than there is. Then the kits
+    /// give way.
+    fn gives_way(
+        &self,
+        of: (&str, &ListingKey),
+        sources: &[String],
+        exposures: &mut Exposures,
+    ) -> i64 {
+        let mut parts = self.kits.recipe(of.0);
+        parts.retain(|(part, _)| self.is_split(part));
+        let Some(location) = sources.first().filter(|_| !parts.is_empty()) else { return 0 };
+        if self.is_summed(sources) {
+            let shows = self.tied_up(of.1, of.0).unwrap_or_default().of_kit;
+            return exposures.placements.unplaced(self, of).min(shows);
+        }
+        let over = |part: &str| self.stock.get(part).is_some_and(|stock| stock.overlap > 0);
+        let parts = parts.into_iter().filter(|(part, _)| over(part));
+        let of: (Id, ListingKey) = (of.0.into(), of.1.clone());
+        let gives = parts.map(|(part, _)| {
+            let place = (part.as_str().into(), location.into());
+            let of_part = exposures.given.entry(place);
+            let of_part = of_part.or_insert_with(|| self.given_to(&part, location));
+            of_part.get(&of).copied().unwrap_or(0)
+        });
+        gives.max().unwrap_or(0)
+    }
+
+    /// The units that each listing gives up for one component. The excess over the available units is spread over all
+    /// listings of kits, in proportion to what they show of the component.
+    fn given_to(&self, part: &str, location: &str) -> BTreeMap<(Id, ListingKey), i64> {
+        let others = self.others(part, location, None);
+        let held: Vec<TiedUpUnits> = others
+            .iter()
+            .map(|other| self.tied_up(&other.key, &other.sku).unwrap_or_default())
+            .collect();
+        let with = || others.iter().zip(&held);
+        let all = |(other, held): (&Other, &TiedUpUnits)| held.units.saturating_mul(other.each);
+        let over = with().map(all).fold(0, i64::saturating_add);
+        let over = over.saturating_sub(self.saleable_at(part, None, location, true).max(0));
+        let kits = |(other, held): (&Other, &TiedUpUnits)| {
+            i128::from(held.of_kit) * i128::from(other.each)
+        };
+        let kits: Vec<i128> = with().map(kits).collect();
+        let most = i64::try_from(kits.iter().sum::<i128>()).unwrap_or(i64::MAX);
+        let mut owed = 0_i64;
+        let mut given = BTreeMap::new();
+        for ((other, held), part) in with().zip(portion(over.min(most), &kits)) {
+            owed = owed.saturating_add(part);
+            // One unit of a kit may free several of the component. The next listings give up less for that.
+            let units = owed.max(0).unsigned_abs().div_ceil(other.each.unsigned_abs().max(1));
+            let units = i64::try_from(units).unwrap_or(i64::MAX).min(held.of_kit);
+            given.insert((other.sku.clone(), other.key.clone()), units);
+            owed = owed.saturating_sub(units.saturating_mul(other.each));
+        }
+        given
+    }
+
+    pub(crate) fn tied_up(&self, key: &ListingKey, sku: &str) -> Option<TiedUpUnits> {
+        let listing = self.stock.get(sku)?.listings.get(key)?;
+        let (share, is_split) = self.share_of((key, sku), &listing, &mut Exposures::default())?;
+        let shows = listing.expected().unwrap_or(0).clamp(0, share.wanted);
+        let pushes = self.channels.get(key.channel())?.definition.pushes;
+        // Nobody controls what a channel without pushes shows, so its share is held back.
+        let least = if pushes { 0 } else { listing.allocated };
+        let gives = pushes && is_split && self.kits.components(sku).is_some();
+        Some(TiedUpUnits {
+            units: shows.max(least) + listing.missing(),
+            of_kit: if gives { shows } else { 0 },
+        })
+    }
+
+    /// The highest quantity that a listing may show, so that it and the exposure of all other listings stay within the
+    /// available units of each SKU that it takes out of stock. `None` while that exposure is unknown.
+    fn room(
+        &self,
+        (sku, key): (&str, &ListingKey),
+        channel: &Channel,
+        listing: &Listing,
+        exposures: &mut Exposures,
+    ) -> Option<i64> {
+        let sources = channel.sources_of(listing);
+        let is_counted = channel.leaving.is_none_or(|leaving| !leaving.is_abandoned);
+        let own = if is_counted { Self::exposure_of(channel, listing) } else { Some(0) };
+        let mut room = i64::MAX;
+        for (part, units) in self.stocked_parts(sku) {
+            for location in sources {
+                let all = self.exposed(&part, location, exposures);
+                let own = Sum::of(own, units);
+                if all.unknown > own.unknown {
+                    return None;
+                }
+                let left = i128::from(self.saleable_at(&part, None, location, true))
+                    - (all.units - own.units);
+                room = room.min(narrow(left).div_euclid(units));
+            }
+        }
+        Some(if self.is_summed(sources) {
+            exposures.placements.room(self, (sku, key), sources)
+        } else {
+            room
+        })
+    }
+
+    /// The units of a SKU that all listings at a location may still sell, those of kits included.
+    fn exposed(&self, part: &str, location: &str, exposures: &mut Exposures) -> Sum {
+        let place = (part.into(), location.into());
+        *exposures.sums.entry(place).or_insert_with(|| {
+            let mut sum = Sum::default();
+            for other in self.others(part, location, None) {
+                let missing = other.missing.saturating_mul(other.each);
+                let held = other.held.saturating_mul(other.each);
+                sum.add(Sum { missing, held, ..Sum::of(other.exposure, other.each) });
+            }
+            sum
+        })
+    }
+
+    /// The most units that a listing may still sell. Nobody controls what a channel without pushes shows, so its share
+    /// is held back.
+    pub(crate) fn exposure_of(channel: &Channel, listing: &Listing) -> Option<i64> {
+        let exposure = listing.exposure();
+        if channel.definition.pushes {
+            exposure
+        } else {
+            Some(exposure.unwrap_or(0).max(listing.allocated))
+        }
+    }
+
+    /// The most units that customers may still buy from a listing, judging by what it shows; `None` before its first
+    /// reading.
+    #[must_use]
+    pub fn exposure(&self, channel: &str, listing: &Listing) -> Option<i64> {
+        if self.shows_on_hand(channel) { Some(0) } else { listing.exposure() }
+    }
+
+    /// The listings at a location that sell a SKU, alone or as a part of a kit, except one.
+    #[must_use]
+    pub fn others(
+        &self,
+        part: &str,
+        location: &str,
+        except: Option<(&str, &ListingKey)>,
+    ) -> Vec<Other> {
+        let mut others = Vec::new();
+        for holder in core::iter::once(part.into()).chain(self.kits.containing(part)) {
+            let each = self.kits.units_of(&holder, part);
+            let listings = self.stock.get(holder.as_str()).map(|stock| &stock.listings);
+            // The units that earlier listings of sums take from each location.
+            let mut taken: BTreeMap<&str, i64> = BTreeMap::new();
+            for (key, listing) in listings.into_iter().flat_map(PackedMap::packed) {
+                let Some(known) = self.channels.get(key.channel()).filter(|of| of.sells()) else {
+                    continue;
+                };
+                let listing = listing.get();
+                let sources = known.sources_of(&listing);
+                let mut gone =
+                    [listing.held(), listing.missing() - listing.unexplained.overwritten()];
+                for units in gone.iter_mut().filter(|units| sources.len() > 1 && **units > 0) {
+                    let left = |at: &str| {
+                        self.available(&holder, at) - taken.get(at).copied().unwrap_or(0)
+                    };
+                    for (at, part) in spread(sources, core::mem::take(units), left) {
+                        *taken.entry(at).or_default() += part;
+                        *units += if at == location { part } else { 0 };
+                    }
+                }
+                if Some((holder.as_str(), &key)) != except
+                    && sources.iter().any(|at| at == location)
+                {
+                    let ([held, missing], exposure) = (gone, Self::exposure_of(known, &listing));
+                    others.push(Other {
+                        sku: holder.as_str().into(),
+                        key,
+                        each,
+                        exposure,
+                        missing,
+                        held,
+                    });
+                }
+            }
+        }
+        others
+    }
+
+    /// Units of a SKU that may be sold at the moment and are not there: how far the exposure of all listings exceeds
+    /// the available units, summed over all locations. With `shared` allocation this is the price of showing all stock
+    /// everywhere.
+    #[must_use]
+    pub fn overlap(&self, sku: &str) -> i64 {
+        self.overlap_of(sku, &mut Exposures::default())
+    }
+
+    pub(crate) fn overlap_of(&self, sku: &str, exposures: &mut Exposures) -> i64 {
+        if self.is_stockless(sku) {
+            return 0;
+        }
+        let listings = core::iter::once(sku.into()).chain(self.kits.containing(sku));
+        let mut places: Vec<&[String]> = Vec::new();
+        for holder in listings {
+            let stock = self.stock.get(holder.as_str());
+            let listings = stock.into_iter().flat_map(|stock| stock.listings.packed());
+            places.extend(listings.map(|(key, listing)| self.sources_of(&key, &listing)));
+        }
+        places.sort_unstable();
+        places.dedup();
+        let count = places.len();
+        places.retain(|sources| !self.is_summed(sources));
+        let in_sums = if places.len() < count { self.overlap_in_sums(sku) } else { 0 };
+        let over = |location: &String| {
+            let exposed = self.exposed(sku, location, exposures).units;
+            let there = self.scarcest(sku, |part| self.covered_at(part, location));
+            narrow((exposed - i128::from(there.max(0))).max(0))
+        };
+        places.into_iter().flatten().map(over).fold(in_sums, i64::saturating_add)
+    }
+
+    /// The locations that a listing sells from.
+    #[must_use]
+    pub fn sources_of(&self, key: &ListingKey, listing: &PackedRef<'_, Listing>) -> &[String] {
+        let known = self.channels.get(key.channel());
+        known.map(|known| known.sources_of(&known.placed(listing))).unwrap_or_default()
+    }
+
+    /// Returns true if the policy of a SKU is `split`.
+    pub(crate) fn is_split(&self, sku: &str) -> bool {
+        policy_of(&self.policies, sku).is_some_and(|policy| policy.mode == Mode::Split)
+    }
+
+    /// Returns true if a SKU or one of its components is split, so that a raise may wait for a lowering of its listings.
+    #[must_use]
+    pub fn takes_split_stock(&self, sku: &str) -> bool {
+        self.is_split(sku) || self.kits.parts(sku).iter().any(|(part, _)| self.is_split(part))
+    }
+}
+
+/// Returns true if a glob of `*` and `?` matches all of a text. Takes time proportional to the product of their lengths
+/// at most, whatever the pattern, and no memory.
+#[must_use]
+pub fn matches(glob: &str, text: &str) -> bool {
+    let (mut glob, mut text) = (glob.chars(), text.chars());
+    // The glob after the last `*`, and the text after what this `*` has matched so far.
+    let mut star = None;
+    loop {
+        let (mut rest_of_glob, mut rest_of_text) = (glob.clone(), text.clone());
+        match (rest_of_glob.next(), rest_of_text.next()) {
+            (None, None) => return true,
+            (Some('*'), _) => {
+                star = Some((rest_of_glob.clone(), text.clone()));
+                glob = rest_of_glob;
+            }
+            (Some(wanted), Some(found)) if wanted == '?' || wanted == found => {
+                (glob, text) = (rest_of_glob, rest_of_text);
+            }
+            _ => {
+                let Some((behind, swallowed)) = &mut star else { return false };
+                if swallowed.next().is_none() {
+                    return false;
+                }
+                (glob, text) = (behind.clone(), swallowed.clone());
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn globs_match_whole_texts() {
+        // If a prefix counted as a match, a SKU would get another's policy.
+        for (glob, text, expected) in [
+            ("*", "", true),
+            ("*", "TEE-M", true),
+            ("TEE-*", "TEE-M", true),
+            ("TEE-*", "XTEE-M", false),
+            ("TEE-?", "TEE-XL", false),
+            ("*-M", "TEE-M-M", true),
+            ("", "a", false),
+            ("a*b*c", "aXXbYYc", true),
+            ("a*b*c", "aXXbYY", false),
+        ] {
+            assert_eq!(matches(glob, text), expected, "{glob} {text}");
+        }
+    }
+}

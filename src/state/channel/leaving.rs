@@ -1,0 +1,189 @@
+//! Removing a channel or a listing. It must not vanish while it still shows something, because that can be sold.
+//!
+//! The other listings get its share, and its own quantity is lowered to 0. Units that may still be sold from it still
+//! limit what the others show. A listing is removed once nothing can be sold from it any more, and a channel with its
+//! last listing. With `abandon` it is removed at once, whatever it shows, and limits the others no longer.
+//!
+//! The [catalogue](crate::links::catalogue) keeps the links of a removed channel for a time.
+//!
+//! If a channel's own id stands for another SKU by now, its sales are sales of that SKU. The listing that had the id
+//! before is removed at once, and nothing is lowered.
+
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use crate::channel::Leaving;
+use crate::command::ListingSpec;
+use crate::limits::CHANNELS_MAX;
+use crate::listing::{Listing, Place};
+use crate::machine::{Stamp, State, Work};
+use crate::sync::dues::Times;
+use crate::{Id, Reply};
+
+impl State {
+    /// Begins to remove a channel.
+    pub(crate) fn remove_channel(&mut self, work: &mut Work, name: &str, abandon: bool) -> Reply {
+        let Some(channel) = self.data.channels.get(name) else {
+            return Reply::Rejected(alloc::format!("there is no channel {name:?}"));
+        };
+        let now = work.stamp.now;
+        let since = channel.leaving.map_or(now, |leaving| leaving.since);
+        let is_abandoned = abandon || channel.leaving.is_some_and(|leaving| leaving.is_abandoned);
+        // Nobody buys by what a channel of stock on hand shows.
+        let sells = !channel.definition.shows_on_hand();
+        let open = if sells { self.counts(name).open } else { 0 };
+        if open > 0 && !is_abandoned && !channel.definition.is_told() {
+            return Reply::Rejected(alloc::format!(
+                "{name:?} may still show something of {open} SKUs, and nothing is pushed to it: end its listings \
+                 there, then repeat this with abandon=true"
+            ));
+        }
+        if let Some(channel) = self.data.channels.get_mut(name) {
+            channel.leaving = Some(Leaving { since, is_abandoned });
+        }
+        self.walk(work);
+        self.forget_if_gone(name);
+        Reply::Done
+    }
+
+    /// Keeps a channel that was being removed, because it was defined again. Returns the reason if it cannot stay.
+    pub(crate) fn stay(&mut self, work: &mut Work, name: &str) -> Option<&'static str> {
+        let channel = self.data.channels.get_mut(name)?;
+        let leaving = channel.leaving?;
+        if leaving.is_abandoned {
+            return Some("it is being removed; what it shows was given up already");
+        }
+        channel.leaving = None;
+        self.resume_catalogue(name);
+        self.walk(work);
+        None
+    }
+
+    /// Returns the reason why a listing cannot be removed from its SKU, if there is one: it may still sell units, and
+    /// no push can lower it.
+    pub(crate) fn is_still_shown(&self, place: &Place) -> Option<String> {
+        let (channel, sku) = (place.0.channel(), place.1.as_str());
+        let known = self.data.channels.get(channel)?;
+        let listing = self.data.listing_at(place)?;
+        let leaves = listing.leaves || known.leaving.is_some();
+        let may_sell = listing.is_open() && !known.definition.shows_on_hand();
+        if leaves || known.definition.is_told() || !may_sell {
+            return None;
+        }
+        let is_its_own = self.data.names.is_of(channel, &listing.spec.id, sku);
+        is_its_own.then(|| {
+            alloc::format!(
+                "{channel:?} may still show {sku:?}, and nothing is pushed to it: end the listing there, then repeat \
+                 this with abandon=true"
+            )
+        })
+    }
+
+    /// Removes a listing from its SKU: once nothing can be sold from it any more, or at once with `abandon`.
+    pub(crate) fn unlist(&mut self, stamp: Stamp, place: &Place, abandon: bool) {
+        let (channel, sku) = (place.0.channel(), place.1.as_str());
+        let id = self.change_listing(place, |listing| {
+            // Units may have been put back on sale without notice, so the listing is read before it is removed.
+            (listing.leaves, listing.must_read, listing.fault) = (true, true, None);
+            listing.uncounted = false;
+            listing.request(stamp);
+            listing.spec.id.clone()
+        });
+        if let Some(id) = &id {
+            self.note_renamed(channel, id);
+        }
+        let is_its_own = id.is_some_and(|id| self.data.names.is_of(channel, &id, sku));
+        if abandon || !is_its_own {
+            self.drop_listing(place);
+            self.forget_if_gone(channel);
+        }
+    }
+
+    /// Removes the former listings of an id that stands for another SKU by now. A listing that has the id only beside
+    /// its own stays, unless it is leaving.
+    pub(crate) fn pass_on(&mut self, work: &mut Work, id: &str, to: &Place, from: &Id) {
+        let listings = self.data.listed_on(to.0.channel(), from);
+        let listings = listings.map(|(key, listing)| (key.clone(), listing.get()));
+        let listings: Vec<_> =
+            listings.filter(|(_, former)| former.leaves || former.spec.id == id).collect();
+        for (key, mut former) in listings {
+            self.unlist(work.stamp, &(key, from.clone()), false);
+            // The other listings get its share.
+            work.shares.full.insert(from.clone());
+            work.touch(from, None);
+            // Sales and pushes that are on their way still arrive.
+            former.lose(work.stamp.now);
+            self.change_listing(to, |listing| {
+                if listing.spec.id == former.spec.id {
+                    listing.unexplained = former.unexplained;
+                    listing.unanswered = former.unanswered;
+                }
+            });
+        }
+    }
+
+    /// Removes those listings of a SKU that are leaving and from which nothing can be sold any more.
+    pub(crate) fn remove_leaving_listings(&mut self, sku: &str) {
+        let leaving = |name: &str| self.data.channels.get(name)?.leaving;
+        let of_channels = self.data.channels.values().any(|channel| channel.leaving.is_some());
+        if self.dues.leaving == 0 && !of_channels {
+            return;
+        }
+        let Some(stock) = self.data.stock.get(sku) else { return };
+        let mut gone = Vec::new();
+        for (key, listing) in stock.listings.iter() {
+            let leaving = leaving(key.channel());
+            let leaves = listing.leaves || leaving.is_some();
+            let may_sell = listing.is_open() && !self.data.shows_on_hand(key.channel());
+            let may_sell = may_sell && !self.data.takes_no_stock(sku);
+            if leaving.is_some_and(|known| known.is_abandoned) || leaves && !may_sell {
+                gone.push((key, Id::from(sku)));
+            }
+        }
+        for place in gone {
+            self.keep_link(&place);
+            self.drop_listing(&place);
+            self.forget_if_gone(place.0.channel());
+        }
+    }
+
+    /// Removes a listing.
+    pub(crate) fn drop_listing(&mut self, place: &Place) {
+        let mut old = ListingSpec::default();
+        self.change_listing(place, |listing| old = core::mem::take(listing).spec);
+        self.data.drifts.forget(place);
+        if self.stock_mut(&place.1).listings.remove(&place.0) {
+            self.dues.change(place, Times::of(&Listing::default()), Times::default());
+        }
+        self.forget_ids(place, &old);
+    }
+
+    /// Forgets the SKU behind the ids of a former listing, except ids that another listing of the SKU has.
+    pub(crate) fn forget_ids(&mut self, (key, sku): &Place, old: &ListingSpec) {
+        let listings = self.data.listed_on(key.channel(), sku);
+        let others: Vec<ListingSpec> = listings.map(|(_, listing)| listing.get().spec).collect();
+        let is_kept = |id: &str| others.iter().flat_map(ListingSpec::ids).any(|known| known == id);
+        for id in old.ids().filter(|id| !is_kept(id)) {
+            self.data.names.unset(&(key.channel().into(), id.into()), sku);
+            self.note_renamed(key.channel(), id);
+        }
+    }
+
+    pub(crate) fn forget_if_gone(&mut self, name: &str) {
+        let leaving = self.data.channels.get(name).and_then(|channel| channel.leaving);
+        if leaving.is_some() && self.counts(name).listed == 0 {
+            if let Some(gone) = self.data.channels.remove(name) {
+                self.keep_catalogue(name, &gone.definition);
+            }
+            self.data.connections.forget(name);
+            if self.data.former.len() < CHANNELS_MAX {
+                self.data.former.insert(name.to_string());
+            }
+            let first = (name.to_string(), alloc::string::String::new());
+            let orders = self.data.reloads.range(first..).take_while(|((of, _), _)| of == name);
+            for place in orders.map(|(place, _)| place.clone()).collect::<Vec<_>>() {
+                self.data.reloads.remove(&place);
+            }
+        }
+    }
+}

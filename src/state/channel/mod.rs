@@ -1,0 +1,370 @@
+//! Channels as the cluster knows them, without their secrets.
+
+pub mod closing;
+pub mod connections;
+pub(crate) mod leaving;
+pub(crate) mod setup;
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::allocation::velocity::Lag;
+use crate::channel::closing::Closure;
+use crate::command::origin::Lane;
+use crate::erp::ErpChannel;
+use crate::limits::{self, DAY_MS};
+use crate::listing::{Class, Listing};
+use crate::sync::writers::SecondWriter;
+use crate::{Millis, NodeId};
+
+/// One in this many of a day's calls is kept for sales.
+const CALLS_KEPT_FOR_SALES: u64 = 5;
+
+/// The definition of a channel. Seeded from the first leader's config file, and changed through the API after that.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a question of its own")]
+pub struct Definition {
+    /// The kind of marketplace. It decides how deliveries are signed and parsed.
+    pub kind: String,
+    /// The location that its orders draw from, unless it has `sells_from`.
+    pub location: String,
+    /// The node that pushes to it while that node lives; `None` for the voter with the lowest id.
+    pub home: Option<NodeId>,
+    /// True if quantities are pushed to it; false if no API is configured.
+    pub pushes: bool,
+    /// True if its orders can be fetched; false if no API is configured.
+    pub fetches: bool,
+    /// How long the keys of its deliveries are kept.
+    pub dedup_window_ms: Millis,
+    /// Allowed rate, in thousandths of a call a second.
+    pub rate_milli: u64,
+    /// Calls allowed at once after a pause.
+    pub burst: u64,
+    /// Calls allowed a day; 0 for no limit.
+    pub per_day: u64,
+    /// True if the channel takes a quantity only together with the one that it replaces.
+    pub compares: bool,
+    /// True for shadow mode: pushes are noted, and nothing is sent.
+    pub shadow: bool,
+    /// Settings of its kind that are no secrets, `base_url` among them.
+    pub settings: BTreeMap<String, String>,
+    /// The locations whose [sum](crate::allocation::sums) it shows, the first choice for an order first.
+    #[serde(with = "formats::since_3")]
+    pub sells_from: Vec<String>,
+}
+
+impl Definition {
+    /// A channel with default settings: it pushes and fetches, with two calls a second, and compares.
+    #[must_use]
+    pub fn new(kind: impl Into<String>, location: impl Into<String>) -> Self {
+        Self {
+            kind: kind.into(),
+            location: location.into(),
+            home: None,
+            pushes: true,
+            fetches: true,
+            dedup_window_ms: limits::DEDUP_WINDOW_DEFAULT_MS,
+            rate_milli: 2_000,
+            burst: 40,
+            per_day: 0,
+            compares: true,
+            shadow: false,
+            settings: BTreeMap::new(),
+            sells_from: Vec::new(),
+        }
+    }
+
+    /// Returns true if quantities are really sent to it: not in shadow mode.
+    #[must_use]
+    pub const fn is_told(&self) -> bool {
+        self.pushes && !self.shadow
+    }
+
+    /// Returns true if a push of this class is allowed after so many calls of a day.
+    #[must_use]
+    pub const fn allows(&self, class: Class, spent: u64) -> bool {
+        let kept =
+            if matches!(class, Class::Sale) { 0 } else { self.per_day / CALLS_KEPT_FOR_SALES };
+        self.per_day == 0 || self.per_day.saturating_sub(spent) > kept
+    }
+
+    /// Returns true if it shows the stock on hand at its location, sold or not. Nobody buys by that number, so it takes
+    /// no share and adds no exposure.
+    #[must_use]
+    pub fn shows_on_hand(&self) -> bool {
+        self.kind == "odoo"
+    }
+
+    /// Returns true if it has orders and stock in one database, so that it lists an order as soon as it takes its units.
+    /// Odoo has too, but another channel may report its shipments minutes later, and it must not be set back meanwhile.
+    pub(crate) fn lists_at_once(&self) -> bool {
+        self.kind == "woocommerce"
+    }
+
+    /// Returns true if it lists a purchase only once it is paid.
+    pub(crate) fn lists_when_paid(&self) -> bool {
+        self.kind == "ebay"
+    }
+
+    /// Returns true if it holds units for unpaid orders, which no reading shows.
+    pub(crate) fn holds_unpaid(&self) -> bool {
+        self.kind == "woocommerce"
+    }
+}
+
+/// The owner of a channel: the node that may push to it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Owner {
+    /// The node that claimed the channel last.
+    pub node: NodeId,
+    /// Log index of the claim, so it grows with each claim. An intent under an older epoch is refused.
+    pub epoch: u64,
+    /// Log index of the last intent of each lane whose outcomes were reported; 0 before the first.
+    pub settled: Lanes,
+    /// Until when no other node may claim the channel.
+    pub lease_until: Millis,
+    /// The node that asked for the channel while the lease ran.
+    pub wanted_by: Option<NodeId>,
+}
+
+/// A log index for each lane.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lanes {
+    urgent: u64,
+    normal: u64,
+}
+
+impl Lanes {
+    /// Notes the index of a lane. Returns false if it is not newer than all before.
+    pub(crate) const fn advance(&mut self, lane: Lane, index: u64) -> bool {
+        let last = match lane {
+            Lane::Urgent => &mut self.urgent,
+            Lane::Normal => &mut self.normal,
+        };
+        if index <= *last {
+            return false;
+        }
+        *last = index;
+        true
+    }
+}
+
+impl Owner {
+    /// Renews the lease.
+    pub(crate) const fn renew(&mut self, now: Millis) {
+        self.lease_until = now + limits::CLAIM_AFTER_MS;
+    }
+}
+
+/// A pause of the pushes to a channel.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Paused {
+    /// When it began.
+    pub since: Millis,
+    /// When pushes are tried again; `None` if a person must resume them.
+    pub until: Option<Millis>,
+    /// The reason.
+    pub why: String,
+}
+
+/// Calls made to a channel today.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Spent {
+    /// The day, in UTC: days since the Unix epoch.
+    pub day: u64,
+    /// The calls, as far as they were reported.
+    pub calls: u64,
+}
+
+/// A channel in the replicated state.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Channel {
+    /// Its definition.
+    pub definition: Definition,
+    /// Its owner, once a node has claimed it.
+    pub owner: Option<Owner>,
+    /// When it became known. Of earlier orders, only units that are still owed move stock.
+    pub since: Millis,
+    /// Where the next poll begins, by the channel's clock. It never goes back.
+    pub cursor: Option<Millis>,
+    /// How late it shows changes that were made elsewhere, once that was measured.
+    pub lag: Option<Lag>,
+    /// Set while it is being removed.
+    pub leaving: Option<Leaving>,
+    /// Set while pushes are paused.
+    pub paused: Option<Paused>,
+    /// API calls made today, which count towards the daily limit.
+    pub spent: Spent,
+    /// Set while all its listings are being read, some with each command.
+    pub reading: Option<Reading>,
+    /// When it was last checked for drift.
+    pub reconciled: Millis,
+    /// When it last took a quantity.
+    pub pushed: Option<Millis>,
+    /// The locations of its places.
+    pub places: Places,
+    /// Signs of another program that writes its quantities.
+    #[serde(with = "formats::since_3")]
+    pub second_writer: SecondWriter,
+    /// The state that only an ERP has.
+    #[serde(with = "formats::since_3")]
+    pub erp: ErpChannel,
+    /// Set while it is closed.
+    #[serde(with = "formats::since_3")]
+    pub closed: Option<Closure>,
+}
+
+/// The places from which a channel sells, such as a warehouse and a shop. In the ledger they are locations.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Places {
+    /// Locations by the channel's own ids of places. A closed place has an empty one.
+    pub known: BTreeMap<String, String>,
+    /// Places in orders that are closed, or have no location. Their sales are booked at the channel's own location.
+    pub unknown: BTreeSet<String>,
+    /// The locations of the places that show a [sum](crate::allocation::sums). `known` has the first of each.
+    #[serde(with = "formats::since_3")]
+    pub sums: BTreeMap<String, Vec<String>>,
+    /// Locations that were in one of the channel's sums before a change. Open orders may have units there.
+    #[serde(with = "formats::since_3")]
+    pub former: BTreeSet<String>,
+}
+
+impl Places {
+    /// The location of a place that an order names. `None` if the order is booked at the channel's own location,
+    /// because it names the channel's own place, a closed one or an unknown one. Notes unknown places.
+    pub(crate) fn find(&mut self, place: &str, own: Option<&str>) -> Option<&str> {
+        let found = self.known.get(place).filter(|location| !location.is_empty());
+        let is_noted = found.is_some() || own == Some(place) || self.known.is_empty();
+        if !is_noted && self.unknown.len() < limits::PLACES_MAX {
+            self.unknown.insert(place.into());
+        }
+        found.map(String::as_str)
+    }
+
+    /// Notes a place in an order of a channel of which no place was entered yet, unless it is the channel's own.
+    pub(crate) fn note_first(&mut self, place: &str, own: Option<&str>) {
+        if own != Some(place) && self.unknown.len() < limits::PLACES_MAX {
+            self.unknown.insert(place.into());
+        }
+    }
+}
+
+/// How far a reading of all listings of a channel has come.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reading {
+    /// The next bucket in the map of all SKUs.
+    pub bucket: usize,
+    /// Listings that were read or set after this time are left out, and so are those that take no push. `None` if a
+    /// person asked for a push of all.
+    pub known_by: Option<Millis>,
+}
+
+/// A channel that is being removed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Leaving {
+    /// When the removal began.
+    pub since: Millis,
+    /// True if it is removed at once, whatever its listings show.
+    pub is_abandoned: bool,
+}
+
+impl Channel {
+    /// A channel that becomes known now.
+    pub(crate) fn new(definition: Definition, since: Millis) -> Self {
+        let spent = Spent { day: 0, calls: 0 };
+        Self {
+            definition,
+            owner: None,
+            since,
+            cursor: None,
+            lag: None,
+            leaving: None,
+            paused: None,
+            spent,
+            reading: None,
+            reconciled: since,
+            pushed: None,
+            places: Places::default(),
+            second_writer: SecondWriter::default(),
+            erp: ErpChannel::default(),
+            closed: None,
+        }
+    }
+
+    /// Returns true if customers may buy there by its quantities.
+    pub(crate) fn sells(&self) -> bool {
+        !self.definition.shows_on_hand() && self.leaving.is_none_or(|leaving| !leaving.is_abandoned)
+    }
+
+    /// The location of a listing's place, or else of the channel. A [sum](Self::sources_of) goes before it.
+    pub(crate) fn location_of(&self, listing: &Listing) -> &str {
+        let place = listing.spec.settings.get("location_id");
+        let location = place.and_then(|place| self.places.known.get(place));
+        location.unwrap_or(&self.definition.location)
+    }
+
+    /// The place of listings that name none.
+    pub(crate) fn own_place(&self) -> Option<&str> {
+        self.definition.settings.get("location_id").map(String::as_str)
+    }
+
+    /// Returns true if an event happened before the channel became known, by the channel's clock. Every reading since
+    /// then includes it.
+    pub(crate) const fn is_before(&self, at: Millis) -> bool {
+        at.saturating_add(limits::LATE_MS) < self.since
+    }
+
+    /// The longest time that the channel takes to list an order after it took the order's units off sale.
+    pub(crate) fn lists_within_ms(&self) -> Millis {
+        if self.definition.lists_when_paid() {
+            limits::PAID_WITHIN_MS
+        } else {
+            limits::LISTED_WITHIN_MS
+        }
+    }
+
+    /// The time within which the channel lists most orders.
+    pub(crate) fn lists_most_within_ms(&self) -> Millis {
+        if self.definition.lists_at_once() { limits::SECOND_MS } else { limits::ASKED_AFTER_MS }
+    }
+
+    /// How long missing units may wait for their order, if the channel's orders cannot be polled.
+    pub(crate) fn patience_ms(&self) -> Millis {
+        limits::UNEXPLAINED_KEEP_MS.max(self.lists_within_ms() + limits::UNEXPLAINED_KEEP_MS / 3)
+    }
+
+    /// Returns true while pushes are paused.
+    #[must_use]
+    pub fn is_paused(&self, now: Millis) -> bool {
+        self.paused.as_ref().is_some_and(|paused| paused.until.is_none_or(|until| now < until))
+    }
+
+    /// Calls made on the day of this time.
+    #[must_use]
+    pub const fn spent(&self, now: Millis) -> u64 {
+        if self.spent.day == now / DAY_MS { self.spent.calls } else { 0 }
+    }
+
+    /// Returns true if today's calls allow a push of this class. The last ones are kept for sales.
+    #[must_use]
+    pub const fn has_calls_for(&self, class: Class, now: Millis) -> bool {
+        self.definition.allows(class, self.spent(now))
+    }
+
+    /// When pushes can go on, if they only wait for time: after a pause, or on the next day.
+    pub(crate) fn goes_on_at(&self, now: Millis) -> Option<Millis> {
+        let rest =
+            self.paused.as_ref().and_then(|paused| paused.until).filter(|until| now < *until);
+        let bounded = self.definition.per_day > 0 && self.spent(now) > 0;
+        let day = bounded.then_some((self.spent.day + 1).saturating_mul(DAY_MS));
+        rest.into_iter().chain(day).min()
+    }
+
+    pub(crate) const fn spend(&mut self, calls: u64, now: Millis) {
+        let calls = self.spent(now).saturating_add(calls);
+        self.spent = Spent { day: now / DAY_MS, calls };
+    }
+}

@@ -1,0 +1,171 @@
+//! Settings of the whole cluster: its channels, policies and locations.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use crate::allocation::Policy;
+use crate::channel::{Channel, Definition};
+use crate::machine::{State, Work};
+use crate::{Reply, limits};
+
+impl State {
+    pub(crate) fn put_locations(&mut self, locations: Vec<String>) -> Reply {
+        if locations.len() > limits::LOCATIONS_MAX {
+            return Reply::Rejected("too many locations".into());
+        }
+        self.data.locations = locations;
+        Reply::Done
+    }
+
+    pub(crate) fn seed(
+        &mut self,
+        work: &mut Work,
+        channels: BTreeMap<String, Definition>,
+        policies: Vec<Policy>,
+        locations: Vec<String>,
+    ) -> Reply {
+        if self.data.seeded {
+            return Reply::Done;
+        }
+        let known = &self.data.channels;
+        let new = channels.keys().filter(|name| !known.contains_key(*name)).count();
+        let too_many = known.len() + new > limits::CHANNELS_MAX
+            || policies.len() > limits::POLICIES_MAX
+            || locations.len() > limits::LOCATIONS_MAX;
+        if too_many {
+            return Reply::Rejected("too many channels, policies or locations".into());
+        }
+        if let Err(why) = channels.values().try_for_each(Definition::check_sum) {
+            return Reply::Rejected(why);
+        }
+        for (name, definition) in channels {
+            let channel = Channel::new(definition, work.stamp.now);
+            self.data.channels.entry(name).or_insert(channel);
+        }
+        self.data.policies = policies;
+        self.data.policies_version = work.stamp.index;
+        self.data.locations = locations;
+        self.data.seeded = true;
+        self.walk(work);
+        Reply::Done
+    }
+
+    pub(crate) fn put_channel(
+        &mut self,
+        work: &mut Work,
+        name: &str,
+        definition: Definition,
+    ) -> Reply {
+        let known = self.data.channels.get(name);
+        if known.is_some_and(|known| known.definition.location != definition.location) {
+            return Reply::Rejected("the location of a channel cannot be changed".into());
+        }
+        if known.is_some_and(|known| known.erp.delivers) && definition.is_told() {
+            let why = "pushes would take each shipment off a second time: set odoo.deliveries to false first";
+            return Reply::Rejected(why.into());
+        }
+        if let Err(why) = definition.check_sum() {
+            return Reply::Rejected(why);
+        }
+        if let Some(why) = self.stay(work, name) {
+            return Reply::Rejected(why.into());
+        }
+        if let Some(channel) = self.data.channels.get_mut(name) {
+            let how = |known: &Definition| {
+                (known.pushes, known.shadow, known.compares, known.shows_on_hand())
+            };
+            let differs = how(&channel.definition) != how(&definition)
+                || channel.definition.sells_from != definition.sells_from;
+            channel.note_sums();
+            channel.definition = definition;
+            if differs {
+                self.walk(work);
+                self.resume_catalogue(name);
+            }
+        } else if self.data.channels.len() >= limits::CHANNELS_MAX {
+            return Reply::Rejected("too many channels".into());
+        } else {
+            self.data.former.remove(name);
+            self.data.channels.insert(name.into(), Channel::new(definition, work.stamp.now));
+            self.resume_catalogue(name);
+        }
+        Reply::Done
+    }
+
+    /// Assigns places of a channel to locations. Earlier sales at a place stay booked where they were.
+    pub(crate) fn put_places(
+        &mut self,
+        work: &mut Work,
+        channel: &str,
+        places: BTreeMap<String, Option<String>>,
+        mut sums: BTreeMap<String, Vec<String>>,
+    ) -> Reply {
+        if let Err(why) = sums.values().try_for_each(|sum| crate::allocation::sums::check(sum)) {
+            return Reply::Rejected(why);
+        }
+        let Some(known) = self.data.channels.get_mut(channel) else {
+            return Reply::Rejected(alloc::format!("there is no channel {channel:?}"));
+        };
+        if known.definition.shows_on_hand() {
+            return Reply::Rejected("an ERP's places are set in its config: odoo.locations".into());
+        }
+        let own = known.own_place().map(String::from);
+        if let Some(place) = places.keys().find(|place| Some(*place) == own.as_ref()) {
+            let location = &known.definition.location;
+            return Reply::Rejected(alloc::format!(
+                "{place:?} is the channel's own place, which is at {location:?}"
+            ));
+        }
+        let new = places.keys().filter(|place| !known.places.known.contains_key(*place)).count();
+        if known.places.known.len() + new > limits::PLACES_MAX {
+            return Reply::Rejected(alloc::format!("places: at most {}", limits::PLACES_MAX));
+        }
+        known.note_sums();
+        for (place, location) in places {
+            known.places.unknown.remove(&place);
+            known.places.sums.remove(&place);
+            let sum = sums.remove(&place).filter(|sum| !sum.is_empty());
+            let first = sum.as_ref().and_then(|sum| sum.first()).cloned();
+            known.places.known.insert(place.clone(), first.or(location).unwrap_or_default());
+            known.places.sums.extend(sum.map(|sum| (place, sum)));
+        }
+        self.walk(work);
+        Reply::Done
+    }
+
+    pub(crate) fn put_policies(
+        &mut self,
+        work: &mut Work,
+        policies: Vec<Policy>,
+        replaces: Option<u64>,
+    ) -> Reply {
+        let version = self.data.policies_version;
+        if replaces.is_some_and(|replaces| replaces != version) {
+            return Reply::Superseded { version };
+        }
+        if policies.len() > limits::POLICIES_MAX {
+            return Reply::Rejected("too many policies".into());
+        }
+        // A removed channel may stay in the policies that name it.
+        let before = self.data.policies.iter().flat_map(Policy::channels);
+        let known: BTreeSet<&str> =
+            before.chain(self.data.channels.keys().map(String::as_str)).collect();
+        for policy in &policies {
+            // Errors quote the policy's `sku`, cut if it is too long.
+            let sku: String = policy.sku.chars().take(limits::NAME_LEN_MAX).collect();
+            if let Err(why) = policy.check() {
+                return Reply::Rejected(alloc::format!("policy {sku:?}: {why}"));
+            }
+            if let Some(name) = policy.channels().find(|name| !known.contains(name)) {
+                return Reply::Rejected(alloc::format!(
+                    "policy {sku:?}: there is no channel {name:?}"
+                ));
+            }
+        }
+        self.data.policies = policies;
+        self.data.policies_version = work.stamp.index;
+        self.walk(work);
+        Reply::Done
+    }
+}

@@ -1,0 +1,76 @@
+//! Links that made themselves, and that a listing's text or barcode now contradicts. Only a change of the listing moves a
+//! link. Any other contradiction is shown to a person.
+
+use alloc::string::ToString;
+
+use super::{CatalogueEntry, EntrySet, Hindrance, Presence};
+use crate::Id;
+use crate::links::names::Listed;
+use crate::machine::{State, Work};
+use crate::notices::NoticeEvent;
+
+impl State {
+    /// Returns true if another listing of the channel has a text, and is linked to a SKU.
+    fn has_other(&self, key: &Listed, text: Option<&str>, sku: &str) -> bool {
+        let others = text.map(|text| self.others_in(EntrySet::Text(&key.0, text), key));
+        others.into_iter().flatten().any(|other| {
+            let name = self.data.names.firm(&key.0, &other.item.spec.id);
+            other.presence == Presence::Listed
+                && other.parent().is_none()
+                && name.is_some_and(|name| name.sku == sku)
+        })
+    }
+
+    /// The SKU of a linked listing after a change; `None` if it must find one anew.
+    ///
+    /// If its new text or barcode names another SKU, the old link was probably wrong. But if that SKU has a listing on the
+    /// channel, two may be swapping their names.
+    pub(super) fn relabelled(
+        &self,
+        work: &mut Work,
+        key: &Listed,
+        [before, entry]: [&CatalogueEntry; 2],
+        sku: Id,
+    ) -> Option<Id> {
+        let (is_renamed, named) = (before.text() != entry.text(), self.data.sku_of_text(entry));
+        // A product begins as a copy of another, and then gets its own SKU.
+        if is_renamed && named != Some(&sku) && self.has_other(key, before.text(), &sku) {
+            return None;
+        }
+        let other = match named {
+            Some(named) => is_renamed.then(|| Id::from(named)),
+            None if before.barcode() == entry.barcode() => None,
+            None => self.sku_of_barcode(key, entry).ok().flatten(),
+        };
+        let Some(other) = other.filter(|other| *other != sku && self.links_itself(&key.0)) else {
+            return Some(sku);
+        };
+        let is_taken = self.data.listed_on(&key.0, &other).next().is_some()
+            || [before, entry].iter().any(|of| self.has_other(key, of.text(), &other));
+        let (channel, listing) = (key.0.to_string(), key.1.to_string());
+        let event = NoticeEvent::Relabelled {
+            channel,
+            listing,
+            other: other.to_string(),
+            is_moved: !is_taken,
+        };
+        work.noted.push((sku.to_string(), event));
+        Some(if is_taken { sku } else { other })
+    }
+
+    /// Returns the reason why a person should look at a link that made itself.
+    pub(super) fn check_link(
+        &self,
+        key: &Listed,
+        entry: &CatalogueEntry,
+        sku: &str,
+    ) -> Result<(), Hindrance> {
+        if self.shares_its_text(key, entry) {
+            Err(Hindrance::SharedSku)
+        } else if self.data.sku_of_text(entry).is_some_and(|named| named != sku) {
+            Err(Hindrance::OtherSku)
+        } else {
+            Ok(())
+        }
+    }
+}

@@ -1,0 +1,200 @@
+//! One listing of a catalogue, as it is stored.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::{CatalogueItem, Product, Tracking};
+use crate::Millis;
+use crate::command::ListingSpec;
+use crate::links::names::NamedSku;
+
+/// Digits of the shortest barcode, without its leading zeros.
+const BARCODE_LEN_MIN: usize = 6;
+
+/// One listing of a catalogue.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CatalogueEntry {
+    /// All that the channel has said about it.
+    pub item: CatalogueItem,
+    /// The id of its product.
+    pub product: Option<String>,
+    /// The version of the newest report, by the channel's clock.
+    pub version: Millis,
+    /// Whether the channel has it.
+    pub presence: Presence,
+    /// Whether it is linked.
+    pub link: LinkState,
+    /// The id of the listing whose stock it has sold before.
+    pub(super) former_parent: Option<String>,
+    /// How its ids were linked when it was last looked at.
+    pub(super) tie: Tie,
+    /// The link that it had when it was deleted, or when its channel was removed.
+    pub(super) kept: Option<KeptLink>,
+}
+
+/// How the ids of a listing are linked.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Tie {
+    /// Not at all.
+    #[default]
+    None,
+    /// By a person, or to the SKU of its text.
+    Sure,
+    /// By themselves, to a SKU of another name.
+    Apart,
+}
+
+/// Whether a channel has a listing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Presence {
+    /// Only a mapping has named it.
+    #[default]
+    Unreported,
+    /// The channel has it.
+    Listed,
+    /// The channel deleted it at this time.
+    Deleted(Millis),
+}
+
+/// Whether a listing is linked.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum LinkState {
+    /// Its ids stand for a SKU.
+    Linked,
+    /// A person has unlinked it.
+    Excluded,
+    /// It is not linked, or its link is in doubt.
+    Open(Hindrance),
+}
+
+impl Default for LinkState {
+    fn default() -> Self {
+        Self::Open(Hindrance::Unreviewed)
+    }
+}
+
+/// Why a listing is not linked, or why its link is in doubt.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Hindrance {
+    /// Its text is no SKU, and its barcode is tried once the whole catalogue is read.
+    Unreviewed,
+    /// Only a person links the listings of its channel.
+    Manual,
+    /// Neither its text nor its barcode is that of a SKU.
+    NoMatch,
+    /// Its text is also that of other variants of its product, of very many listings, or of other goods.
+    SharedSku,
+    /// It has linked itself, and its text names another SKU.
+    OtherSku,
+    /// It replaces a listing that a person has unlinked.
+    Successor,
+    /// Several SKUs, or several listings of one channel, have its barcode.
+    SharedBarcode,
+    /// It sells the stock of a listing that is not linked.
+    Parent,
+    /// Its sales are booked on a SKU with stock, but the channel keeps no quantity of it.
+    Untracked,
+    /// Its SKU cannot have it, for this reason.
+    Refused(String),
+}
+
+/// A link that comes back with its listing or its channel.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct KeptLink {
+    pub(super) name: NamedSku,
+    /// Log index of the newest rename of any SKU at that time.
+    pub(super) renamed: u64,
+    /// One for each place.
+    pub(super) specs: Vec<ListingSpec>,
+}
+
+fn filled(text: Option<&String>) -> Option<&str> {
+    text.map(String::as_str).filter(|text| !text.is_empty())
+}
+
+impl CatalogueEntry {
+    /// Its SKU as the channel spells it, if it has one.
+    #[must_use]
+    pub fn text(&self) -> Option<&str> {
+        filled(self.item.sku.as_ref())
+    }
+
+    /// Its barcode, if it has one that tells goods apart. Shops also have fillers, such as 0 or "Does not apply".
+    #[must_use]
+    pub fn barcode(&self) -> Option<&str> {
+        let is_code = |code: &&str| {
+            // The check digit of an old ISBN may be an X.
+            let digits = code.trim_start_matches('0').trim_end_matches('X');
+            digits.len() >= BARCODE_LEN_MIN && digits.bytes().all(|byte| byte.is_ascii_digit())
+        };
+        filled(self.item.description.barcode.as_ref()).filter(is_code)
+    }
+
+    /// The id of the listing whose stock it sells.
+    #[must_use]
+    pub fn parent(&self) -> Option<&str> {
+        match &self.item.tracking {
+            Some(Tracking::Parent(parent)) => Some(parent),
+            _ => None,
+        }
+    }
+
+    /// Returns true if it is still to be reviewed, or may replace a listing whose deletion is not known yet.
+    pub(super) const fn may_link_soon(&self) -> bool {
+        matches!(
+            self.link,
+            LinkState::Open(
+                Hindrance::Unreviewed | Hindrance::SharedSku | Hindrance::SharedBarcode
+            )
+        )
+    }
+
+    /// Returns true if its link waits to come back.
+    pub(crate) const fn is_kept(&self) -> bool {
+        self.kept.is_some()
+    }
+
+    /// Returns true if it has a quantity of its own, as far as is known.
+    #[must_use]
+    pub const fn has_quantity(&self) -> bool {
+        matches!(self.item.tracking, None | Some(Tracking::Own))
+    }
+
+    /// Returns true if it may be sold beyond the ledger's stock, and nobody has decided so.
+    #[must_use]
+    pub fn needs_person(&self) -> bool {
+        let LinkState::Open(why) = &self.link else { return false };
+        self.presence == Presence::Listed && (self.has_quantity() || *why == Hindrance::Untracked)
+    }
+
+    /// The entry after a report. What the report is silent about stays.
+    #[must_use]
+    pub fn merged(&self, product: &Product, item: &CatalogueItem) -> Self {
+        fn take<T: Clone>(known: &mut Option<T>, told: Option<&T>) {
+            if let Some(told) = told {
+                *known = Some(told.clone());
+            }
+        }
+        let mut entry = Self { presence: Presence::Listed, ..self.clone() };
+        let (known, told) = (&mut entry.item.description, &item.description);
+        take(&mut known.name, told.name.as_ref());
+        take(&mut known.barcode, told.barcode.as_ref());
+        take(&mut known.picture, told.picture.as_ref());
+        let known = &mut entry.item;
+        known.spec.id.clone_from(&item.spec.id);
+        known.spec.settings.extend(item.spec.settings.clone());
+        take(&mut known.sku, item.sku.as_ref());
+        take(&mut known.quantity, item.quantity.as_ref());
+        take(&mut known.tracking, item.tracking.as_ref());
+        if !item.places.is_empty() {
+            known.places.clone_from(&item.places);
+        }
+        if entry.parent().is_none() {
+            take(&mut entry.former_parent, self.parent().map(String::from).as_ref());
+        }
+        take(&mut entry.product, product.id.as_ref());
+        entry
+    }
+}

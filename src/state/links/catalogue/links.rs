@@ -1,0 +1,389 @@
+//! Brings the names of a listing's ids, and the listings of its SKU, into line with its entry.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::entry::Tie;
+use super::{CatalogueEntry, EntrySet, Hindrance, LinkState, Presence, Tracking};
+use crate::command::ListingSpec;
+use crate::links::names::{Listed, NameSource};
+use crate::listing::Place;
+use crate::machine::{State, Work};
+use crate::{Data, Id, Packed};
+
+/// Why an entry is looked at.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Occasion<'a> {
+    /// The entry before a report that has just changed it.
+    pub(super) before: Option<&'a CatalogueEntry>,
+    /// True while the catalogue is being read.
+    pub(super) is_partial: bool,
+}
+
+impl Data {
+    /// Returns true if a variation sells the stock of a parent with this SKU, or once did.
+    pub(crate) fn was_parent(&self, channel: &str, id: &str, sku: &str) -> bool {
+        let entry = self.catalogues.entries.get(&(channel.into(), id.into())).map(Packed::get);
+        entry.is_some_and(|entry| {
+            let parent = entry.parent().or(entry.former_parent.as_deref());
+            parent.and_then(|id| self.names.firm(channel, id)).is_some_and(|name| name.sku == sku)
+        })
+    }
+
+    /// The listings that a link to an entry needs: one for each place that stocks it and has a location.
+    #[must_use]
+    pub fn specs_of(&self, channel: &str, entry: &CatalogueEntry) -> Vec<ListingSpec> {
+        let (spec, places) = (&entry.item.spec, &entry.item.places);
+        let Some(known) = self.channels.get(channel) else { return Vec::new() };
+        let is_open =
+            |place: &&String| known.places.known.get(*place).is_some_and(|at| !at.is_empty());
+        let at = |place: &String| {
+            let mut spec = spec.clone();
+            spec.settings.insert("location_id".into(), place.clone());
+            spec
+        };
+        let mut specs: Vec<_> = places.iter().filter(is_open).map(at).collect();
+        // Only a node's config may name the channel's own place. Then it is one that has no location.
+        let is_own = |place: &String| {
+            known.own_place().map_or(!known.places.known.contains_key(place), |own| own == place)
+        };
+        if specs.is_empty() || places.iter().any(is_own) {
+            specs.insert(0, spec.clone());
+        }
+        specs
+    }
+}
+
+impl State {
+    /// Notes that an id may have another name now. Its entry follows at the end of the command.
+    pub(crate) fn note_renamed(&mut self, channel: &str, id: &str) {
+        if !self.data.catalogues.entries.is_empty() {
+            self.catalogue.renamed.insert((channel.into(), id.into()));
+        }
+    }
+
+    /// Follows the ids whose names have changed, and links the listings that have waited for one of these SKUs.
+    pub(crate) fn follow_catalogues(&mut self, work: &mut Work, skus: &[String]) {
+        if self.data.catalogues.entries.is_empty() {
+            self.catalogue.renamed.clear();
+            return;
+        }
+        for sku in skus {
+            if !self.data.is_established(sku) {
+                continue;
+            }
+            let barcode = self.data.description(sku).barcode;
+            let sets = barcode.as_deref().map(EntrySet::AwaitingBarcode);
+            let sets = sets.into_iter().chain([EntrySet::AwaitingSku(sku)]);
+            let keys: Vec<_> = sets
+                .flat_map(|set| self.entries_in(set, None))
+                .map(|(key, _)| key.clone())
+                .collect();
+            self.catalogue.renamed.extend(keys);
+        }
+        while let Some((channel, id)) = self.catalogue.renamed.pop_first() {
+            let Some(entry) = self.entry_named(&channel, &id) else { continue };
+            let is_partial = entry.link == LinkState::default();
+            let key = (channel, entry.item.spec.id.into());
+            self.follow_entry(work, &key, Occasion { is_partial, ..Occasion::default() });
+        }
+    }
+
+    /// Follows the listings that have left at the end of a command, when nothing can be linked any more.
+    pub(crate) fn follow_removals(&mut self) {
+        for (channel, id) in core::mem::take(&mut self.catalogue.renamed) {
+            let key = (channel, id);
+            let entry = self.data.catalogues.entries.get(&key).map(Packed::get);
+            let entry = entry.filter(|entry| {
+                entry.kept.is_none() && self.data.names.firm(&key.0, &key.1).is_none()
+            });
+            let Some(entry) = entry else { continue };
+            self.forget_links(&key, &entry);
+            self.put_entry(&key, Some(&CatalogueEntry { link: LinkState::Excluded, ..entry }));
+            let below = self.entries_in(EntrySet::Below(&key.0, &key.1), None);
+            for (below, entry) in
+                below.map(|(key, entry)| (key.clone(), entry.get())).collect::<Vec<_>>()
+            {
+                if entry.parent() == Some(&key.1) && entry.link == LinkState::Linked {
+                    self.forget_links(&below, &entry);
+                    let link = LinkState::Open(Hindrance::Parent);
+                    self.put_entry(&below, Some(&CatalogueEntry { link, tie: Tie::None, ..entry }));
+                }
+            }
+        }
+    }
+
+    pub(super) fn follow_entry(&mut self, work: &mut Work, key: &Listed, occasion: Occasion<'_>) {
+        let is_live = self.data.channels.get(key.0.as_str()).is_some_and(|of| of.leaving.is_none());
+        let entry = self.data.catalogues.entries.get(key).filter(|_| is_live);
+        let Some(mut entry) = entry.map(Packed::get) else { return };
+        if matches!(entry.presence, Presence::Deleted(_)) {
+            return;
+        }
+        let was_kept = entry.kept.take().map(|kept| self.restore_link(work, key, kept)).is_some();
+        if entry.presence == Presence::Unreported {
+            return self
+                .put_entry(key, Some(&entry).filter(|entry| entry.link == LinkState::Excluded));
+        }
+        let is_named = self.data.names.firm(&key.0, &key.1).is_some();
+        let is_leaving = |place: &Place| self.data.listing_at(place).is_some_and(|of| of.leaves);
+        let places = self.places_of(key);
+        let is_removed = if is_named {
+            !places.is_empty() && places.iter().all(is_leaving)
+        } else {
+            entry.link == LinkState::Excluded || entry.tie != Tie::None && !was_kept
+        };
+        entry.link = if is_removed {
+            if !is_named {
+                self.forget_links(key, &entry);
+            }
+            LinkState::Excluded
+        } else {
+            self.link(work, key, &entry, occasion)
+                .map_or_else(LinkState::Open, |()| LinkState::Linked)
+        };
+        entry.tie = match self.data.names.firm(&key.0, &key.1) {
+            None => Tie::None,
+            Some(name) if name.source == NameSource::Set || entry.text() == Some(&name.sku) => {
+                Tie::Sure
+            }
+            Some(_) => Tie::Apart,
+        };
+        self.put_entry(key, Some(&entry));
+        let below = self.entries_in(EntrySet::Below(&key.0, &key.1), None);
+        let sku = |id: &str| self.data.names.firm(&key.0, id).map(|name| name.sku);
+        let below = below.filter(|(other, _)| *other != key && sku(&other.1) != sku(&key.1));
+        let below = below.filter(|(_, other)| other.get().parent() == Some(&key.1));
+        // A variation has none below it, so this ends.
+        let below: Vec<_> =
+            below.filter(|_| entry.parent().is_none()).map(|(key, _)| key.clone()).collect();
+        self.catalogue.renamed.extend(below);
+    }
+
+    fn link(
+        &mut self,
+        work: &mut Work,
+        key: &Listed,
+        entry: &CatalogueEntry,
+        occasion: Occasion<'_>,
+    ) -> Result<(), Hindrance> {
+        let (channel, id) = (key.0.as_str(), key.1.as_str());
+        let name = self.data.names.firm(channel, id);
+        let is_set = name.as_ref().is_some_and(|name| name.source == NameSource::Set);
+        let sku = match (name, entry.parent()) {
+            (Some(name), _) if is_set => name.sku,
+            (_, Some(parent)) => {
+                self.end_listings(work, key);
+                let Some(name) = self.data.names.firm(channel, parent) else {
+                    self.forget_links(key, entry);
+                    if !occasion.is_partial && self.entry_named(channel, parent).is_none() {
+                        self.want(channel, parent);
+                    }
+                    return Err(Hindrance::Parent);
+                };
+                name.sku
+            }
+            (Some(name), None) => {
+                let before = occasion.before.unwrap_or(entry);
+                if let Some(sku) = self.relabelled(work, key, [before, entry], name.sku) {
+                    sku
+                } else {
+                    self.end_listings(work, key);
+                    self.forget_links(key, entry);
+                    self.find_sku(key, entry, occasion.is_partial)?
+                }
+            }
+            (None, None) => self.find_sku(key, entry, occasion.is_partial)?,
+        };
+        let is_untracked = entry.item.tracking == Some(Tracking::Untracked);
+        if is_untracked && !self.data.is_established(&sku) {
+            self.set_stockless_by_channel(work, &sku, true);
+        } else if entry.item.tracking == Some(Tracking::Own) && self.data.is_stockless(&sku) {
+            self.set_stockless_by_channel(work, &sku, false);
+        }
+        // A listing that is never pushed would take a share. That of an ERP takes none, and names the product of deliveries.
+        let definition = self.data.channels.get(channel).map(|of| &of.definition);
+        let has_listings = definition.is_some_and(|of| of.pushes || of.shows_on_hand());
+        if !is_set && entry.has_quantity() && has_listings {
+            self.add_listings(work, key, entry, &sku).map_err(Hindrance::Refused)?;
+        } else if !is_set
+            && self
+                .data
+                .names
+                .firm(channel, id)
+                .is_some_and(|of| of.sku != sku || !entry.has_quantity())
+        {
+            self.end_listings(work, key);
+        }
+        if self.data.stock.get(&sku).is_none() {
+            self.stock_mut(&sku);
+            work.touch(&sku, None);
+        }
+        for id in entry.item.spec.ids() {
+            self.name_id(channel, id, &sku, NameSource::Linked);
+        }
+        // Several listings of a SKU would overwrite each other's texts.
+        let first = self.data.listed_on(channel, &sku).next().map(|(_, first)| first.get().spec.id);
+        if entry.parent().is_none() && first.is_none_or(|first| first == id) {
+            self.describe_by_channel(work, channel, &sku, &entry.item.description);
+        }
+        if is_untracked && !self.data.takes_no_stock(&sku) {
+            Err(Hindrance::Untracked)
+        } else if is_set || entry.parent().is_some() {
+            Ok(())
+        } else {
+            self.check_link(key, entry, &sku)
+        }
+    }
+
+    /// The SKU to which a listing links itself. If other listings stand in its way, they are fetched once, because it may
+    /// replace one that is deleted.
+    fn find_sku(
+        &mut self,
+        key: &Listed,
+        entry: &CatalogueEntry,
+        is_partial: bool,
+    ) -> Result<Id, Hindrance> {
+        let found = self.matching_sku(key, entry, is_partial);
+        let shared = match &found {
+            Err(why) if entry.link == LinkState::Open(why.clone()) => None,
+            Err(Hindrance::SharedSku) => entry.text().map(|text| EntrySet::Text(&key.0, text)),
+            Err(Hindrance::SharedBarcode) => {
+                entry.barcode().map(|code| EntrySet::Barcode(&key.0, code))
+            }
+            _ => None,
+        };
+        for twin in shared.map(|set| self.others_in(set, key)).unwrap_or_default() {
+            if twin.presence == Presence::Listed
+                && (twin.tie != Tie::None || twin.link == LinkState::Excluded)
+            {
+                self.want(&key.0, &twin.item.spec.id);
+            }
+        }
+        found
+    }
+
+    /// Gives a SKU the listings of an entry, or brings their ids up to date.
+    fn add_listings(
+        &mut self,
+        work: &mut Work,
+        key: &Listed,
+        entry: &CatalogueEntry,
+        sku: &str,
+    ) -> Result<(), String> {
+        let known = self.data.listed_on(&key.0, sku).map(|(_, listing)| listing.get().spec);
+        let (own, others): (Vec<_>, Vec<_>) = known.partition(|spec| spec.id == key.1);
+        let mut specs = own.clone();
+        for spec in &mut specs {
+            spec.settings.extend(entry.item.spec.settings.clone());
+        }
+        if own.is_empty() {
+            specs = self.data.specs_of(&key.0, entry);
+            // It may replace a listing whose deletion was never reported.
+            for other in others.iter().take(crate::limits::SAME_TEXT_MAX) {
+                self.want(&key.0, &other.id);
+            }
+        } else if specs == own {
+            return Ok(());
+        }
+        for (place, spec) in self.assign(sku, &key.0, specs, false, false)? {
+            self.map_as(work, &place, spec, NameSource::Linked);
+        }
+        Ok(())
+    }
+
+    /// The listings that have an id as their own, one for each place.
+    pub(super) fn places_of(&self, (channel, id): &Listed) -> Vec<Place> {
+        let Some(name) = self.data.names.firm(channel, id) else { return Vec::new() };
+        let own = self.data.listed_on(channel, &name.sku).filter(|(_, of)| of.get().spec.id == *id);
+        own.map(|(key, _)| (key.clone(), name.sku.clone())).collect()
+    }
+
+    /// Removes the listings of an id at once, because it has no quantity any more. Its ids keep their names.
+    pub(super) fn end_listings(&mut self, work: &mut Work, key: &Listed) {
+        let Some(name) = self.data.names.firm(&key.0, &key.1) else { return };
+        for place in self.places_of(key) {
+            let Some(listing) = self.data.listing_at(&place) else { continue };
+            self.drop_listing(&place);
+            for id in listing.spec.ids().filter(|_| !listing.leaves) {
+                self.data.names.set(&(key.0.clone(), id.into()), &name.sku, NameSource::Linked);
+            }
+            work.shares.full.insert(place.1.clone());
+            work.touch(&place.1, None);
+            self.forget_if_gone(&key.0);
+        }
+    }
+
+    /// Forgets the names that a link has given to the ids of an entry.
+    pub(super) fn forget_links(&mut self, (channel, _): &Listed, entry: &CatalogueEntry) {
+        for id in entry.item.spec.ids() {
+            let name =
+                self.data.names.firm(channel, id).filter(|of| of.source == NameSource::Linked);
+            if let Some(sku) = name.map(|name| name.sku.clone()) {
+                self.data.names.unset(&(channel.clone(), id.into()), &sku);
+            }
+        }
+    }
+
+    /// Parts a variation that has got stock of its own from the SKU of its parent.
+    pub(super) fn leave_parent(
+        &mut self,
+        work: &mut Work,
+        key: &Listed,
+        entry: &mut CatalogueEntry,
+    ) {
+        let (channel, id) = (key.0.as_str(), key.1.as_str());
+        let sku = self.data.names.firm(channel, id).map(|name| name.sku.clone());
+        let Some(sku) = sku.filter(|sku| self.data.was_parent(channel, id, sku)) else { return };
+        let listings =
+            self.data.listed_on(channel, &sku).map(|(key, of)| (key.clone(), of.get().spec));
+        for (listed, spec) in listings.filter(|(_, spec)| spec.sells_for(id)).collect::<Vec<_>>() {
+            self.map_one(work, &(listed, sku.clone()), spec.without_also(id));
+        }
+        self.forget_links(key, entry);
+        (entry.link, entry.tie) = (LinkState::default(), Tie::None);
+    }
+
+    /// Ends the links of listings, all or none, and keeps them from linking themselves.
+    pub(super) fn unlink(
+        &mut self,
+        work: &mut Work,
+        channel: &str,
+        ids: &[String],
+        abandon: bool,
+    ) -> Result<(), String> {
+        let mut entries = Vec::new();
+        for id in ids {
+            let mut entry = self.entry_named(channel, id).unwrap_or_default();
+            if entry.presence == Presence::Unreported {
+                entry.item.spec.id.clone_from(id);
+            }
+            let key: Listed = (channel.into(), entry.item.spec.id.as_str().into());
+            let places = self.places_of(&key);
+            if entry.presence == Presence::Unreported && places.is_empty() {
+                return Err(alloc::format!("{channel:?} has no listing {id:?}"));
+            }
+            let shown =
+                places.iter().filter(|_| !abandon).find_map(|place| self.is_still_shown(place));
+            shown.map_or(Ok(()), Err)?;
+            entries.push((key, entry));
+        }
+        for (key, entry) in entries {
+            let places = self.places_of(&key);
+            for place in &places {
+                self.unlist(work.stamp, place, abandon);
+                work.shares.full.insert(place.1.clone());
+                work.touch(&place.1, None);
+            }
+            if places.is_empty() {
+                self.forget_links(&key, &entry);
+            }
+            self.put_entry(
+                &key,
+                Some(&CatalogueEntry { link: LinkState::Excluded, kept: None, ..entry }),
+            );
+            self.note_renamed(channel, &key.1);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,163 @@
+//! Finds the SKU of a listing: that of the deleted listing that it replaces, that of its text, or that of its barcode.
+
+use alloc::vec::Vec;
+
+use super::{CatalogueEntry, EntrySet, Hindrance, LinkMode, LinkState, Presence, Tracking};
+use crate::ledger::Level;
+use crate::links::names::Listed;
+use crate::machine::State;
+use crate::{Data, Id, limits};
+
+impl Data {
+    /// Returns true if a SKU is more than a text in an order. A link to a SKU that an order made up would hide that the
+    /// listing's goods have another name in the ledger.
+    pub(super) fn is_established(&self, sku: &str) -> bool {
+        let Some(stock) = self.stock.get(sku).filter(|_| !self.is_archived(sku)) else {
+            return false;
+        };
+        let was_stocked = |level: Level| {
+            level.is_counted
+                || !level.incoming.is_empty()
+                || level.counted > 0 && level.on_hand >= 0
+        };
+        stock.levels.is_empty()
+            || !stock.listings.is_empty()
+            || stock.levels.values().any(was_stocked)
+            || self.kits.components(sku).is_some()
+    }
+
+    /// The SKU that the text of a listing names, if that is established.
+    pub(super) fn sku_of_text<'a>(&'a self, entry: &'a CatalogueEntry) -> Option<&'a str> {
+        entry.text().map(|text| self.sku_named(text)).filter(|sku| self.is_established(sku))
+    }
+
+    fn skus_of_barcode(&self, entry: &CatalogueEntry) -> Vec<Id> {
+        entry.barcode().map(|code| self.skus_with_barcode(code)).unwrap_or_default()
+    }
+
+    /// Returns true if a SKU exists, and is not archived.
+    fn is_on_sale(&self, sku: &str) -> bool {
+        self.stock.get(sku).is_some() && !self.is_archived(sku)
+    }
+}
+
+impl State {
+    fn mode(&self, channel: &str) -> LinkMode {
+        self.data.catalogues.channels.get(channel).map(|of| of.mode).unwrap_or_default()
+    }
+
+    pub(super) fn links_itself(&self, channel: &str) -> bool {
+        self.mode(channel) != LinkMode::Manual
+    }
+
+    /// The SKU to which a listing links itself. It is new if the channel creates SKUs. `is_partial` says that other
+    /// listings with its barcode may still come.
+    pub(super) fn matching_sku(
+        &self,
+        key: &Listed,
+        entry: &CatalogueEntry,
+        is_partial: bool,
+    ) -> Result<Id, Hindrance> {
+        if !self.links_itself(&key.0) {
+            return Err(Hindrance::Manual);
+        } else if let Some(sku) = self.sku_by_text(key, entry)? {
+            return Ok(sku);
+        } else if is_partial {
+            return Err(Hindrance::Unreviewed);
+        } else if let Some(sku) = self.sku_of_barcode(key, entry)? {
+            return Ok(sku);
+        }
+        let creates = self.mode(&key.0) == LinkMode::Create
+            && entry.item.tracking != Some(Tracking::Marketplace)
+            && self.suggestions(entry).is_empty();
+        let new = entry.text().map(|text| self.data.sku_named(text));
+        new.filter(|sku| creates && !self.data.is_archived(sku))
+            .map(Into::into)
+            .ok_or(Hindrance::NoMatch)
+    }
+
+    /// The SKU of the deleted listing that had the same text, or else that of the text.
+    fn sku_by_text(&self, key: &Listed, entry: &CatalogueEntry) -> Result<Option<Id>, Hindrance> {
+        let Some(text) = entry.text() else { return Ok(None) };
+        let (data, own) = (&self.data, self.data.sku_named(text));
+        let sku_of =
+            |twin: &CatalogueEntry| Some(data.names.firm(&key.0, &twin.item.spec.id)?.sku.clone());
+        let twins = self.others_in(EntrySet::Text(&key.0, text), key);
+        let twins = twins.iter().filter(|twin| twin.parent().is_none());
+        let (live, deleted): (Vec<_>, Vec<_>) =
+            twins.partition(|twin| twin.presence == Presence::Listed);
+        let is_excluded = |twin: &&CatalogueEntry| twin.link == LinkState::Excluded;
+        // It may replace that listing, whose deletion is reported later.
+        let is_other = |twin: &&CatalogueEntry| {
+            is_excluded(twin) || sku_of(twin).is_some_and(|sku| sku != own)
+        };
+        if self.shares_its_text(key, entry) || live.iter().any(is_other) {
+            return Err(Hindrance::SharedSku);
+        } else if deleted.iter().any(is_excluded) {
+            return Err(Hindrance::Successor);
+        }
+        let mut former = deleted.into_iter().filter_map(sku_of);
+        let former = former
+            .next()
+            .filter(|first| former.all(|other| other == *first) && data.is_on_sale(first));
+        // A SKU that the orders of a download have made up becomes one without stock.
+        let is_untracked = entry.item.tracking == Some(Tracking::Untracked);
+        let is_named = data.is_established(own) || is_untracked && data.is_on_sale(own);
+        Ok(former.or_else(|| is_named.then(|| own.into())))
+    }
+
+    pub(super) fn sku_of_barcode(
+        &self,
+        key: &Listed,
+        entry: &CatalogueEntry,
+    ) -> Result<Option<Id>, Hindrance> {
+        match self.data.skus_of_barcode(entry).as_slice() {
+            [] => Ok(None),
+            [sku] if !self.shares_its_barcode(key, entry) => Ok(Some(sku.clone())),
+            _ => Err(Hindrance::SharedBarcode),
+        }
+    }
+
+    /// Returns true if a listing's barcode does not tell its goods: another listing of its channel has it too, or two
+    /// listings of any channel that have different texts.
+    #[must_use]
+    pub fn shares_its_barcode(&self, key: &Listed, entry: &CatalogueEntry) -> bool {
+        let Some(code) = entry.barcode() else { return false };
+        self.data.channels.keys().any(|channel| {
+            let mut twins = self.others_in(EntrySet::Barcode(channel, code), key);
+            twins.retain(CatalogueEntry::has_quantity);
+            let Some(first) = twins.first() else { return false };
+            key.0 == *channel || twins.iter().any(|twin| twin.text() != first.text())
+        })
+    }
+
+    /// Returns true if a listing's text does not tell its goods: another variant of its product has it too, or very many
+    /// listings have.
+    #[must_use]
+    pub fn shares_its_text(&self, key: &Listed, entry: &CatalogueEntry) -> bool {
+        let twins = entry.text().map(|text| self.others_in(EntrySet::Text(&key.0, text), key));
+        let mut twins = twins.unwrap_or_default();
+        twins.retain(|twin| twin.presence == Presence::Listed && twin.parent().is_none());
+        let is_sibling =
+            |twin: &CatalogueEntry| entry.product.is_some() && twin.product == entry.product;
+        twins.len() >= limits::SAME_TEXT_MAX || twins.iter().any(is_sibling)
+    }
+
+    /// The SKUs that a listing may stand for: those that are spelt like its text, and those that have its barcode.
+    #[must_use]
+    pub fn suggestions(&self, entry: &CatalogueEntry) -> Vec<Id> {
+        let data = &self.data;
+        let named = entry.text().map(|text| Id::from(data.sku_named(text)));
+        let alike = entry.text().into_iter().flat_map(|text| self.skus_spelt_like(text)).cloned();
+        let mut found: Vec<Id> = Vec::new();
+        for sku in named.into_iter().chain(alike).chain(data.skus_of_barcode(entry)) {
+            if found.len() < limits::SAME_TEXT_MAX
+                && data.is_established(&sku)
+                && !found.contains(&sku)
+            {
+                found.push(sku);
+            }
+        }
+        found
+    }
+}

@@ -1,0 +1,153 @@
+//! Sweeps look at all entries of a channel again, some with each tick: after a reading, after a change of the channel,
+//! and at the end of the time for which a removed channel keeps its links.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::Presence;
+use super::entry::KeptLink;
+use super::links::Occasion;
+use crate::channel::Definition;
+use crate::links::names::Listed;
+use crate::listing::Place;
+use crate::machine::versions::Feature;
+use crate::machine::{State, Work};
+use crate::{Millis, Packed, limits};
+
+/// A sweep that waits or runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Sweep {
+    /// When it begins.
+    pub(super) at: Millis,
+    /// The next bucket of the entries.
+    bucket: usize,
+}
+
+/// The settings that tell one shop from another. In another shop, the same ids stand for other goods.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct ShopIdentity {
+    kind: String,
+    address: Option<String>,
+}
+
+impl ShopIdentity {
+    fn of(definition: &Definition) -> Self {
+        Self {
+            kind: definition.kind.clone(),
+            address: definition.settings.get("base_url").cloned(),
+        }
+    }
+
+    fn is_not(&self, other: &Self) -> bool {
+        let addresses = self.address.as_ref().zip(other.address.as_ref());
+        self.kind != other.kind || addresses.is_some_and(|(one, other)| one != other)
+    }
+}
+
+impl State {
+    pub(super) fn begin_sweep(&mut self, channel: &str, at: Millis) {
+        self.catalogue_mut(channel).sweep = Some(Sweep { at, bucket: 0 });
+    }
+
+    /// Continues a sweep. Returns false if none is due.
+    pub(crate) fn continue_sweep(&mut self, work: &mut Work) -> bool {
+        let mut sweeps =
+            self.data.catalogues.channels.iter().filter_map(|(name, of)| Some((name, of.sweep?)));
+        let Some((channel, sweep)) = sweeps.find(|(_, sweep)| sweep.at <= work.stamp.now) else {
+            return false;
+        };
+        let (channel, mut keys, mut next) = (channel.clone(), Vec::new(), Some(sweep));
+        while let Some(sweep) = next.filter(|_| keys.len() < limits::WALKED_SKUS_MAX) {
+            next = self.data.catalogues.entries.keys_in(sweep.bucket).map(|bucket| {
+                keys.extend(bucket.filter(|key| key.0 == channel).cloned());
+                Sweep { bucket: sweep.bucket + 1, ..sweep }
+            });
+        }
+        let is_gone = !self.data.channels.contains_key(&channel);
+        for key in keys {
+            let Some(entry) = self.data.catalogues.entries.get(&key).map(Packed::get) else {
+                continue;
+            };
+            let is_old = |at| at + limits::LINKS_KEEP_MS <= work.stamp.now;
+            if is_gone || matches!(entry.presence, Presence::Deleted(at) if is_old(at)) {
+                self.forget_entry(&key);
+            } else {
+                self.follow_entry(work, &key, Occasion::default());
+            }
+        }
+        self.catalogue_mut(&channel).sweep = next;
+        if is_gone && next.is_none() {
+            self.data.catalogues.channels.remove(&channel);
+        }
+        true
+    }
+
+    fn forget_entry(&mut self, key: &Listed) {
+        if let Some(entry) = self.data.catalogues.entries.get(key).map(Packed::get) {
+            self.forget_links(key, &entry);
+            self.put_entry(key, None);
+        }
+    }
+
+    /// Keeps the link of a listing that is about to be removed, unless a person has ended it.
+    pub(crate) fn keep_link(&mut self, place: &Place) {
+        let listing = self.data.listing_at(place).filter(|_| self.uses(Feature::Catalogue));
+        let Some(spec) = listing.filter(|of| !of.leaves).map(|of| of.spec) else { return };
+        let key: Listed = (place.0.channel().into(), spec.id.as_str().into());
+        let Some(name) = self.data.names.firm(&key.0, &key.1) else { return };
+        let mut entry = self.data.catalogues.entries.get(&key).map(Packed::get).unwrap_or_default();
+        entry.item.spec.id.clone_from(&spec.id);
+        let renamed = self.data.names.renames.last();
+        let kept = entry.kept.get_or_insert(KeptLink { name, renamed, specs: Vec::new() });
+        if !kept.specs.contains(&spec) {
+            kept.specs.push(spec);
+        }
+        self.put_entry(&key, Some(&entry));
+        self.catalogue_mut(&key.0);
+    }
+
+    /// Brings a link back, unless a person has made another meanwhile.
+    pub(super) fn restore_link(&mut self, work: &mut Work, key: &Listed, kept: KeptLink) {
+        let name = self.data.names.firm(&key.0, &key.1);
+        let sku = String::from(self.data.names.renames.since(&kept.name.sku, kept.renamed));
+        let is_replaced = name.is_some_and(|name| name.sku != sku);
+        if is_replaced || self.data.stock.get(sku.as_str()).is_none() {
+            return;
+        }
+        for (place, spec) in self.assign(&sku, &key.0, kept.specs, false, true).unwrap_or_default()
+        {
+            self.map_as(work, &place, spec, kept.name.source);
+        }
+    }
+
+    /// Notes that a channel is gone. Its links are kept for a time.
+    pub(crate) fn keep_catalogue(&mut self, channel: &str, definition: &Definition) {
+        let catalogues = &mut self.data.catalogues;
+        catalogues.wanted.retain(|key| key.0 != channel);
+        if catalogues.channels.contains_key(channel) || self.catalogue_counts(channel).listings > 0
+        {
+            self.catalogue_mut(channel).former = Some(ShopIdentity::of(definition));
+            self.begin_sweep(channel, self.data.now + limits::LINKS_KEEP_MS);
+        }
+    }
+
+    /// Follows a channel that was added, has stayed after all, or is pushed to now.
+    pub(crate) fn resume_catalogue(&mut self, channel: &str) {
+        let has_one = self.data.catalogues.channels.contains_key(channel)
+            || self.catalogue_counts(channel).listings > 0;
+        let Some(known) = self.data.channels.get(channel).filter(|_| has_one) else { return };
+        let (shop, now) = (ShopIdentity::of(&known.definition), self.data.now);
+        self.begin_sweep(channel, now);
+        let Some(former) = self.catalogue_mut(channel).former.take() else { return };
+        self.catalogue_mut(channel).asked = now;
+        if former.is_not(&shop) {
+            let keys = self.data.catalogues.entries.iter().map(|(key, _)| key);
+            for key in keys.filter(|key| key.0 == channel).cloned().collect::<Vec<_>>() {
+                self.forget_entry(&key);
+            }
+            self.data.catalogues.channels.remove(channel);
+        }
+    }
+}

@@ -1,0 +1,331 @@
+//! Names: the SKUs behind the channels' own ids.
+//!
+//! An id is *set* by a person, *linked* by the [catalogue](crate::links::catalogue), or *learned* from a payload that names both
+//! id and SKU. A set or linked id is *firm*. It wins over the SKU in a payload, and that SKU over a learned id.
+
+mod table;
+
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::collections::buckets::Buckets;
+use crate::command::StockMove;
+use crate::machine::data::Data;
+use crate::machine::{State, Work};
+use crate::notices::NoticeEvent;
+use crate::order::{Order, OrderLine};
+use crate::skus::Renames;
+use crate::{Id, Millis, limits};
+
+pub use table::NameTable;
+
+/// The SKU behind one id of a channel.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NamedSku {
+    /// The SKU. It is the first field, which the table searches in place.
+    pub sku: Id,
+    /// The source of the SKU.
+    pub source: NameSource,
+}
+
+impl NamedSku {
+    const fn is_firm(&self) -> bool {
+        !matches!(self.source, NameSource::Learned(_))
+    }
+}
+
+/// The source of an id's SKU.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum NameSource {
+    /// A person set it.
+    Set,
+    /// A payload named it at this time of the channel's clock. A newer payload may name another SKU.
+    Learned(Millis),
+    /// The catalogue linked it.
+    #[serde(rename = "since 3: Linked")]
+    Linked,
+}
+
+/// A channel, and the channel's own id.
+pub type Listed = (Id, Id);
+
+/// A booking that waits for a name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Waiter {
+    /// Lines of this order.
+    Order(Id),
+    /// A movement, with the delivery that reported it and the dead letter that lists it.
+    Movement {
+        /// The movement.
+        moved: StockMove,
+        /// The delivery's id.
+        delivery: String,
+        /// When it was received.
+        received: Millis,
+        /// The position of the dead letter.
+        letter: (u64, u32),
+    },
+}
+
+/// All names, and the bookings that wait for one.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Names {
+    pub(crate) known: NameTable,
+    waiting: Buckets<Listed, VecDeque<Waiter>>,
+    /// Ids that have a name by now, and whose waiters are still being booked.
+    ready: Vec<Listed>,
+    /// The number of all waiting bookings.
+    pub(crate) waiters: usize,
+    /// SKUs with spaces around them, which releases up to 0.2 have stored, by their trimmed name.
+    #[serde(with = "formats::since_3")]
+    spaced: BTreeMap<Id, SpacedSku>,
+    /// The former names of SKUs.
+    #[serde(with = "formats::since_3")]
+    pub renames: Renames,
+}
+
+/// A stored SKU with spaces around it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SpacedSku {
+    /// The SKU.
+    pub sku: Id,
+    /// True if its trimmed name is a SKU too. Otherwise that name stands for it.
+    pub has_twin: bool,
+}
+
+/// A SKU without the white space and the invisible characters around it.
+#[must_use]
+pub fn trimmed(sku: &str) -> &str {
+    sku.trim_matches(|c: char| {
+        c.is_whitespace() || matches!(c, '\u{200b}' | '\u{2060}' | '\u{feff}')
+    })
+}
+
+pub(crate) fn is_number(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+impl Data {
+    /// The SKU that a text in a file or a request names: a stored one with just these spaces, or that of its trimmed name.
+    #[must_use]
+    pub fn sku_named<'a>(&'a self, text: &'a str) -> &'a str {
+        let name = trimmed(text);
+        let is_stored = name.len() < text.len() && self.stock.get(text).is_some();
+        if is_stored { text } else { self.names.stored(name) }
+    }
+}
+
+impl State {
+    /// Finds the stored SKUs with spaces around them. No new one is made from now on.
+    pub(crate) fn find_spaced_skus(&mut self, work: &mut Work) {
+        let Data { stock, names, .. } = &mut self.data;
+        for (sku, _) in stock.iter().filter(|(sku, _)| trimmed(sku).len() < sku.len()) {
+            let name = trimmed(sku);
+            let spaced = SpacedSku { sku: sku.clone(), has_twin: stock.get(name).is_some() };
+            let first = names.spaced.entry(name.into()).or_insert(spaced);
+            if first.has_twin || first.sku != *sku {
+                let other = if first.has_twin { name } else { &first.sku };
+                work.noted.push((sku.to_string(), NoticeEvent::Twin(other.into())));
+            }
+        }
+    }
+}
+
+impl Names {
+    /// The names.
+    #[must_use]
+    pub const fn names(&self) -> &NameTable {
+        &self.known
+    }
+
+    /// Waiting bookings, by id.
+    #[must_use]
+    pub const fn waiting(&self) -> &Buckets<Listed, VecDeque<Waiter>> {
+        &self.waiting
+    }
+
+    /// Ids whose waiters are being booked.
+    #[must_use]
+    pub const fn ready(&self) -> &Vec<Listed> {
+        &self.ready
+    }
+
+    /// The SKU of an item that a payload names by id, by SKU or by both; `None` if it is not known yet.
+    #[must_use]
+    pub fn resolve(
+        &self,
+        channel: &str,
+        listing: Option<&str>,
+        sku: Option<&str>,
+    ) -> Option<String> {
+        let listed = listing.and_then(|id| self.known.get(channel, id));
+        // Some channels use their SKUs as ids. Where ids are numbers, a SKU may be the id of another listing by chance.
+        let as_id = |text: &str| {
+            self.firm(channel, text)
+                .filter(|name| !is_number(text) || name.source == NameSource::Set)
+        };
+        let set = listed.clone().filter(NamedSku::is_firm).or_else(|| sku.and_then(as_id));
+        let told = || sku.or_else(|| listed.as_ref().map(|name| name.sku.as_str()));
+        set.map(|name| name.sku.into()).or_else(|| told().map(|sku| self.stored(sku).into()))
+    }
+
+    /// The SKU of an id that is set or linked.
+    #[must_use]
+    pub fn firm(&self, channel: &str, id: &str) -> Option<NamedSku> {
+        self.known.get(channel, id).filter(NamedSku::is_firm)
+    }
+
+    /// The stored SKUs with spaces around them, by their trimmed name.
+    #[must_use]
+    pub const fn spaced(&self) -> &BTreeMap<Id, SpacedSku> {
+        &self.spaced
+    }
+
+    /// The SKU that a trimmed name stands for.
+    fn stored<'a>(&'a self, name: &'a str) -> &'a str {
+        let spaced = self.spaced.get(name).filter(|spaced| !spaced.has_twin);
+        self.renames.current(spaced.map_or(name, |spaced| &spaced.sku))
+    }
+
+    /// Lets all ids of a SKU stand for another.
+    pub(crate) fn merge(&mut self, from: &Id, into: &Id) {
+        for id in self.known.ids_of(from) {
+            let Some(name) = self.known.get(&id.0, &id.1) else { continue };
+            self.known.put(&id, Some(&NamedSku { sku: into.clone(), ..name }));
+        }
+        self.spaced.get_mut(into).into_iter().for_each(|spaced| spaced.has_twin = true);
+        self.spaced.retain(|_, spaced| !spaced.has_twin || spaced.sku != *from);
+    }
+
+    /// Returns true if an id stands for this SKU or for none.
+    pub(crate) fn is_of(&self, channel: &str, id: &str, sku: &str) -> bool {
+        self.known.get(channel, id).is_none_or(|name| name.sku == sku)
+    }
+
+    /// Sets or links the SKU of an id.
+    pub(crate) fn set(&mut self, listed: &Listed, sku: &str, source: NameSource) {
+        self.put(listed, &NamedSku { sku: sku.into(), source });
+    }
+
+    /// Forgets the SKU of an id, if it was this one.
+    pub(crate) fn unset(&mut self, listed: &Listed, sku: &str) {
+        if self.known.get(&listed.0, &listed.1).is_some_and(|name| name.sku == sku) {
+            self.known.put(listed, None);
+            self.ready.retain(|ready| ready != listed);
+        }
+    }
+
+    /// Learns the SKU of an id from a payload. A firm SKU stays. The newer of two payloads wins. If their times are
+    /// equal, the greater SKU wins, so that the order of arrival does not matter.
+    pub(crate) fn learn(&mut self, listed: &Listed, sku: &str, version: Millis) {
+        let newer = |name: NamedSku| match name.source {
+            NameSource::Set | NameSource::Linked => false,
+            NameSource::Learned(known) => (version, sku) > (known, name.sku.as_str()),
+        };
+        let known = self.known.get(&listed.0, &listed.1);
+        let room = self.known.len() < limits::NAMES_MAX;
+        if known.map_or(room, newer) {
+            self.put(listed, &NamedSku { sku: sku.into(), source: NameSource::Learned(version) });
+        }
+    }
+
+    fn put(&mut self, listed: &Listed, name: &NamedSku) {
+        self.wake(listed);
+        self.known.put(listed, Some(name));
+    }
+
+    /// Lets the bookings that wait for an id go on.
+    pub(crate) fn wake(&mut self, listed: &Listed) {
+        if self.waiting.get(listed).is_some() && !self.ready.contains(listed) {
+            self.ready.push(listed.clone());
+        }
+    }
+
+    /// Returns true if all lines of another order can wait.
+    pub(crate) const fn has_room(&self) -> bool {
+        self.waiters + limits::ORDER_LINES_MAX < limits::WAITING_MAX
+    }
+
+    /// Lets a booking wait for a name. Returns false if too many wait already; then it is not noted.
+    pub(crate) fn wait(&mut self, listed: Listed, waiter: Waiter) -> bool {
+        let room = self.waiters < limits::WAITING_MAX;
+        if room {
+            self.waiters += 1;
+            self.waiting.entry(listed).push_back(waiter);
+        }
+        room
+    }
+
+    /// Lets bookings be done by the next commands, for an id that has a name.
+    pub(crate) fn make_ready(&mut self, listed: &Listed, waiters: impl Iterator<Item = Waiter>) {
+        let before = self.waiters;
+        for waiter in waiters {
+            // They leave within moments, so they need no room beside those that wait for a mapping.
+            self.waiters += 1;
+            self.waiting.entry(listed.clone()).push_back(waiter);
+        }
+        if self.waiters > before && !self.ready.contains(listed) {
+            self.ready.push(listed.clone());
+        }
+    }
+
+    /// Lets a line of an order wait only while it would move stock, so that closed lines leave their places to open
+    /// ones.
+    pub(crate) fn note(&mut self, (channel, order): &(Id, Id), line: &mut OrderLine, moves: bool) {
+        let Some(listing) = line.listing.as_deref().filter(|_| moves != line.noted) else { return };
+        let listed = (channel.clone(), listing.into());
+        let waiter = Waiter::Order(order.clone());
+        if moves {
+            line.noted = self.wait(listed, waiter);
+        } else {
+            line.noted = false;
+            self.wait_no_more(&listed, &waiter);
+        }
+    }
+
+    /// Searches from the end, because the waiter was mostly added last: a closed order's image comes right before its
+    /// shipments.
+    fn wait_no_more(&mut self, listed: &Listed, waiter: &Waiter) {
+        let Some(waiting) = self.waiting.get_mut(listed) else { return };
+        let Some(place) = waiting.iter().rposition(|known| known == waiter) else { return };
+        waiting.remove(place);
+        self.waiters = self.waiters.saturating_sub(1);
+        if waiting.is_empty() {
+            self.waiting.remove(listed);
+        }
+    }
+
+    /// Removes the waiters of an order that is forgotten.
+    pub(crate) fn forget(&mut self, (channel, id): &(Id, Id), order: &Order) {
+        for line in order.lines.values().filter(|line| line.noted) {
+            let Some(listing) = &line.listing else { continue };
+            let listed = (channel.clone(), listing.as_str().into());
+            let Some(waiting) = self.waiting.get_mut(&listed) else { continue };
+            let before = waiting.len();
+            waiting.retain(|waiter| !matches!(waiter, Waiter::Order(known) if known == id));
+            self.waiters = self.waiters.saturating_sub(before - waiting.len());
+            if waiting.is_empty() {
+                self.waiting.remove(&listed);
+            }
+        }
+    }
+
+    /// Takes the oldest booking that waited for an id which has a SKU by now.
+    pub(crate) fn next_ready(&mut self) -> Option<(Listed, Waiter)> {
+        loop {
+            let listed = self.ready.last()?.clone();
+            let waiter = self.waiting.get_mut(&listed).and_then(VecDeque::pop_front);
+            if self.waiting.get(&listed).is_none_or(VecDeque::is_empty) {
+                self.waiting.remove(&listed);
+                self.ready.pop();
+            }
+            if let Some(waiter) = waiter {
+                self.waiters = self.waiters.saturating_sub(1);
+                return Some((listed, waiter));
+            }
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! A state that comes from a backup. Its beliefs about channels are old, and its ledger lacks the sales since.
+//!
+//! So the first reading of each listing is a new beginning and no difference, and no listing is raised until the
+//! channels have listed their orders.
+
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+
+use serde::{Deserialize, Serialize};
+
+use crate::allocation::shares::SkuWalk;
+use crate::channel::Reading;
+use crate::listing::Listing;
+use crate::machine::data::Data;
+use crate::machine::versions::Feature;
+use crate::machine::{State, Work};
+use crate::{Millis, limits};
+
+/// How a backup is restored.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestorePlan {
+    /// The time, by the clock of the node that restores.
+    pub now: Millis,
+    /// The channels that this node polls for orders.
+    pub polled: BTreeSet<String>,
+    /// The channels that begin in shadow mode; `None` for all.
+    pub shadow: Option<BTreeSet<String>>,
+}
+
+/// The last restore.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Restored {
+    /// When it was made. All earlier readings and pushes are from the backup.
+    pub at: Millis,
+    /// The channels that have not listed their orders since.
+    pub awaited: BTreeSet<String>,
+}
+
+impl Data {
+    /// Turns the data of a backup into those of a new cluster. This is no command, so that no push can come before it.
+    pub fn restore(&mut self, plan: &RestorePlan) {
+        self.now = plan.now.max(self.now + 1).min(limits::TIME_MAX);
+        // The new cluster has one member, which knows these rules.
+        self.versions.switch(Feature::Offers.since());
+        let mut awaited = BTreeSet::new();
+        for (name, channel) in &mut self.channels {
+            let (definition, delivers) = (&mut channel.definition, channel.erp.delivers);
+            definition.shadow |= (definition.pushes || delivers)
+                && plan.shadow.as_ref().is_none_or(|all| all.contains(name));
+            let is_polled = plan.polled.contains(name)
+                || self.connections.known.get(name).is_some_and(|of| of.is_polled);
+            if definition.fetches && is_polled {
+                awaited.insert(name.clone());
+            }
+            channel.reading = definition.pushes.then(Reading::default);
+            channel.reconciled = self.now;
+        }
+        self.walk = Some(SkuWalk { bucket: 0, began: self.now });
+        self.restored = Some(Restored { at: self.now, awaited });
+    }
+
+    /// Returns true if all that is known of a listing's quantity comes from a backup.
+    #[must_use]
+    pub fn is_outdated(&self, listing: &Listing) -> bool {
+        let is_old = |restored: &Restored| listing.known_at() < restored.at;
+        self.restored.as_ref().is_some_and(is_old) && listing.shown.is_some() && !listing.uncounted
+    }
+
+    /// The restore, while raises wait for the orders since its backup.
+    #[must_use]
+    pub fn awaits_orders(&self) -> Option<&Restored> {
+        self.restored.as_ref().filter(|restored| !restored.awaited.is_empty())
+    }
+}
+
+impl Restored {
+    /// When raises stop waiting for channels that do not answer.
+    #[must_use]
+    pub const fn waits_until(&self) -> Millis {
+        self.at + limits::UNEXPLAINED_KEEP_MS
+    }
+}
+
+impl State {
+    /// Stops waiting for the channels that `is_over` picks. After the last one, all listings get their targets.
+    pub(crate) fn stop_awaiting(
+        &mut self,
+        work: &mut Work,
+        is_over: impl Fn(&Restored, &str) -> bool,
+    ) {
+        let Some(mut restored) = self.data.awaits_orders().cloned() else { return };
+        let left = restored.awaited.iter().filter(|name| !is_over(&restored, name));
+        restored.awaited = left.cloned().collect();
+        let is_complete = restored.awaited.is_empty();
+        self.data.restored = Some(restored);
+        if is_complete {
+            self.walk(work);
+        }
+    }
+}

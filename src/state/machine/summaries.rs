@@ -1,0 +1,312 @@
+//! Summaries: 16 bytes that stand for an entry of a full table, so that it is still recognised.
+//!
+//! A whole order takes about 300 bytes with its key, and 100,000 a day are 18 million in 180 days. So a full table gives up its oldest
+//! finished entries, and never one that is still needed. Summaries are found by a hash of 64 bits: a new entry is taken for
+//! a known one with a chance of 1 in 600,000,000,000.
+//!
+//! | entry | its summary has | a later fact |
+//! | --- | --- | --- |
+//! | an order whose lines were all shipped or cancelled whole | for each line, the shipped units | is booked as usual |
+//! | any other finished order | the time of its last change | is a dead letter |
+//! | the id of a movement | 16 bits of its content | is a repetition or a conflict |
+
+use alloc::vec::Vec;
+use core::hash::Hash;
+
+use serde::{Deserialize, Serialize};
+
+use crate::collections::buckets::{Buckets, hash_of};
+use crate::collections::dedup::KeyMeaning;
+use crate::limits::{self, MOVEMENT_ID_KEEP_MS, ORDER_KEEP_MS};
+use crate::machine::State;
+use crate::machine::data::Data;
+use crate::machine::versions::Feature;
+use crate::order::{LineBefore, Order, OrderLine, OrderPlace, OrderStatus, Removal};
+use crate::{Key, Millis};
+
+/// A large bucket is searched for expired summaries with one of so many new ones.
+const SWEPT_EVERY: u8 = 32;
+
+/// A time in the upper 48 bits, and a number in the lower 16. It is kept for [`ORDER_KEEP_MS`] after that time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Summary(u64);
+
+impl Summary {
+    fn new(time: Millis, number: u16) -> Self {
+        Self(time.min(limits::TIME_MAX) << 16 | u64::from(number))
+    }
+
+    const fn time(self) -> Millis {
+        self.0 >> 16
+    }
+
+    const fn number(self) -> u16 {
+        let [low, high, ..] = self.0.to_le_bytes();
+        u16::from_le_bytes([low, high])
+    }
+}
+const _: () = assert!(limits::TIME_MAX < 1 << 48, "a summary must hold any time");
+
+/// The entry that a summary stands for.
+#[derive(Clone, Copy)]
+enum Subject<'a> {
+    /// An order whose lines are no longer known.
+    Order(&'a OrderPlace),
+    /// A line of an order, by its id.
+    Line(&'a OrderPlace, &'a str),
+    /// A movement that a channel reported, by channel and id.
+    Reported(&'a str, &'a str),
+    /// A movement that a client requested.
+    Requested(&'a Key),
+}
+
+impl Subject<'_> {
+    fn hash(self) -> u64 {
+        fn of(kind: u32, names: &impl Hash) -> u64 {
+            hash_of(&(kind, names))
+        }
+        match self {
+            Self::Order((channel, order)) => of(0, &(channel.as_str(), order.as_str())),
+            Self::Line((channel, order), line) => of(1, &(channel.as_str(), order.as_str(), line)),
+            Self::Reported(channel, id) => of(2, &(channel, id)),
+            Self::Requested(key) => of(3, key),
+        }
+    }
+}
+
+/// The summaries of all tables.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Summaries {
+    pub(crate) known: Buckets<u64, Summary>,
+    /// Summaries that were dropped early, because there were too many.
+    pub(crate) forgotten: u64,
+}
+
+impl Summaries {
+    fn get(&self, subject: Subject<'_>) -> Option<Summary> {
+        if self.known.is_empty() { None } else { self.known.get(&subject.hash()).copied() }
+    }
+
+    /// Adds a summary. Now and then it drops the expired ones of its bucket: a list by time would double the memory.
+    fn put(&mut self, subject: Subject<'_>, summary: Summary, now: Millis) {
+        let hash = subject.hash();
+        let beside = self.known.beside(&hash);
+        let is_full = self.known.len() >= limits::SUMMARIES_MAX;
+        if is_full || beside.len() < SWEPT_EVERY.into() || hash.is_multiple_of(SWEPT_EVERY.into()) {
+            let expired = beside.iter().filter(|(_, known)| known.time() + ORDER_KEEP_MS < now);
+            for hash in expired.map(|(hash, _)| *hash).collect::<Vec<_>>() {
+                self.known.remove(&hash);
+            }
+        }
+        if self.known.len() >= limits::SUMMARIES_MAX {
+            let oldest = self.known.beside(&hash).iter().min_by_key(|(_, known)| *known);
+            if let Some((oldest, _)) = oldest.copied() {
+                self.known.remove(&oldest);
+                self.forgotten += 1;
+            }
+        }
+        self.known.insert(hash, summary);
+    }
+
+    fn put_order(&mut self, place: &OrderPlace, order: &Order, now: Millis) {
+        let version = order.version();
+        let is_alone = order.same_sale.is_empty() && order.erp.is_none();
+        let units = |line| shipped_whole(line, order.whole).filter(|_| is_alone);
+        if order.is_history || !order.lines.values().all(|line| units(line).is_some()) {
+            // Its lines may have summaries from an earlier time. Refunds raise no version, but came before the last change.
+            return self.put(
+                Subject::Order(place),
+                Summary::new(version.max(order.touched), 0),
+                now,
+            );
+        }
+        for (id, line) in order.lines.iter().filter(|(_, line)| line.version > 0) {
+            let summary = Summary::new(version, units(line).unwrap_or(0));
+            self.put(Subject::Line(place, id), summary, now);
+        }
+    }
+
+    /// The last change of an order whose lines are no longer known.
+    pub(crate) fn closed_at(&self, place: &OrderPlace) -> Option<Millis> {
+        self.get(Subject::Order(place)).map(Summary::time)
+    }
+
+    /// A line as it was when its order became a summary. Its units left before the ledger's new record of it, as those of
+    /// an order from before the channel was known.
+    pub(crate) fn line(&self, place: &OrderPlace, id: &str) -> Option<OrderLine> {
+        let summary = self.get(Subject::Line(place, id))?;
+        let (version, units) = (summary.time(), i64::from(summary.number()));
+        Some(OrderLine {
+            version,
+            quantity: units,
+            fulfilled: units,
+            before: LineBefore { ordered: (version, units), fulfilled: units, returned: 0 },
+            undiscarded: (version, units),
+            ..OrderLine::default()
+        })
+    }
+
+    /// Prepares an order for lines that come back from summaries. Older images then add no line, and no line counts as taken
+    /// out because its summary is older than another's.
+    pub(crate) fn prepare<'a>(
+        &self,
+        place: &OrderPlace,
+        order: &mut Order,
+        ids: impl Iterator<Item = &'a str>,
+    ) {
+        let new = ids.filter(|id| !order.lines.contains_key(*id));
+        let newest =
+            new.filter_map(|id| self.get(Subject::Line(place, id))).map(Summary::time).max();
+        let Some(newest) = newest.filter(|newest| *newest > order.whole) else { return };
+        for line in order.lines.values_mut().filter(|line| line.version >= order.whole.max(1)) {
+            line.version = line.version.max(newest);
+        }
+        order.whole = newest;
+    }
+
+    /// Drops the summaries of an earlier order with the number of one that was placed at this time.
+    pub(crate) fn give_way<'a>(
+        &mut self,
+        place: &'a OrderPlace,
+        lines: impl Iterator<Item = &'a str>,
+        placed: Millis,
+    ) {
+        for subject in lines.map(|id| Subject::Line(place, id)).chain([Subject::Order(place)]) {
+            if self.get(subject).is_some_and(|known| known.time() < placed) {
+                self.known.remove(&subject.hash());
+            }
+        }
+    }
+
+    /// Returns true if a movement that a channel reported was booked.
+    pub(crate) fn has_reported(&self, channel: &str, id: &str) -> bool {
+        self.get(Subject::Reported(channel, id)).is_some()
+    }
+}
+
+/// The units of a line that were shipped, if nothing else happened to it, or 0 if it was cancelled as a whole. The ids of
+/// refunds are not kept, so a line with one could not tell it from the next.
+fn shipped_whole(line: &OrderLine, whole: u64) -> Option<u16> {
+    let ordered = if line.version < whole { 0 } else { line.quantity };
+    let shipped = line.removals.values().map(|(_, units)| units).sum::<i64>().max(line.fulfilled);
+    let is_plain = line.removals.values().all(|(removal, _)| *removal == Removal::Fulfilled)
+        && line.returned == 0
+        && line.part.is_none()
+        && line.status != OrderStatus::Discarded;
+    u16::try_from(ordered).ok().filter(|_| is_plain && shipped == ordered)
+}
+
+fn content_number(body: &Key) -> u16 {
+    let [.., low, high] = hash_of(body).to_le_bytes();
+    u16::from_le_bytes([low, high])
+}
+
+impl Order {
+    /// Returns true if it holds units, or if a mapping, an ERP or a person still has to act on it.
+    fn is_needed(&self) -> bool {
+        self.is_unfinished()
+            || self.lines.values().any(|line| line.waits)
+            || self.delivery.as_ref().is_some_and(|of| of.is_due() || of.waits.is_some())
+    }
+}
+
+impl Data {
+    /// An order, or else what its summary tells of one of its lines.
+    #[must_use]
+    pub fn recognised_order(&self, place: &OrderPlace, line: &str) -> Option<Order> {
+        if let Some(known) = self.orders.get(place) {
+            return Some(known.get());
+        } else if let Some(whole) = self.summaries.closed_at(place) {
+            return Some(Order { whole, ..Order::default() });
+        }
+        let known = self.summaries.line(place, line)?;
+        Some(Order {
+            whole: known.version,
+            lines: [(line.into(), known)].into(),
+            ..Order::default()
+        })
+    }
+
+    /// The meaning of the id of a requested movement that arrives with this content.
+    pub(crate) fn movement_verdict(&self, key: &Key, body: &Key) -> KeyMeaning {
+        let summary = self.summaries.get(Subject::Requested(key));
+        match summary.filter(|known| known.time() + ORDER_KEEP_MS >= self.now) {
+            None => self.booked.verdict(key, body),
+            Some(known) if known.number() == content_number(body) => KeyMeaning::Duplicate,
+            Some(_) => KeyMeaning::Conflict,
+        }
+    }
+
+    /// Lets the id of a requested movement be booked again.
+    pub(crate) fn forget_movement(&mut self, key: &Key) {
+        self.booked.remove(key);
+        self.summaries.known.remove(&Subject::Requested(key).hash());
+    }
+}
+
+impl State {
+    /// Lets the tables keep only so many whole entries. All replicas must do the same, so it is for tests.
+    pub fn shrink_tables(&mut self, entries_max: usize) {
+        self.entries_max = Some(entries_max);
+    }
+
+    /// The number of entries at which an insert drops the oldest, as it did in release 0.2.
+    pub(crate) fn evicts_at(&self, entries_max: usize) -> usize {
+        if self.uses(Feature::Summaries) { usize::MAX } else { entries_max }
+    }
+
+    /// Replaces the oldest entries of full tables by their summaries.
+    pub(crate) fn summarise(&mut self, now: Millis) {
+        if !self.uses(Feature::Summaries) {
+            return;
+        }
+        let [orders_max, reported_max, requested_max] =
+            [limits::ORDERS_MAX, limits::MOVED_MAX, limits::MOVEMENT_IDS_MAX]
+                .map(|most| self.entries_max.unwrap_or(most));
+        let orders = self.data.orders.take_surplus(orders_max, |order, due| {
+            let order = order.get();
+            let until = order.touched + ORDER_KEEP_MS;
+            if order.is_needed() {
+                Some(now + ORDER_KEEP_MS)
+            } else {
+                (until >= due).then_some(until)
+            }
+        });
+        for (place, order) in orders {
+            let order = order.get();
+            self.forget_order(&place, &order);
+            self.data.summaries.put_order(&place, &order, now);
+        }
+        let Data { stock_moves, booked, summaries, .. } = &mut self.data;
+        let waits = |is_booked: &bool, _| (!is_booked).then_some(now + ORDER_KEEP_MS);
+        for ((channel, id), _) in stock_moves.take_surplus(reported_max, waits) {
+            summaries.put(Subject::Reported(&channel, &id), Summary::new(now, 0), now);
+        }
+        for (key, seen) in booked.take_surplus(requested_max, |_, _| None) {
+            let time = (seen.time + MOVEMENT_ID_KEEP_MS).saturating_sub(ORDER_KEEP_MS);
+            let summary = Summary::new(time, content_number(&seen.body));
+            summaries.put(Subject::Requested(&key), summary, now);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // Otherwise the table would fill with summaries that nobody needs, and forget those that are.
+    #[test]
+    fn expired_summaries_leave_a_large_bucket() {
+        let bucket = |key: &Key| {
+            crate::collections::buckets::bucket_of_hash(hash_of(&Subject::Requested(key).hash()))
+        };
+        let mut keys = (0_u128..).map(u128::to_le_bytes).filter(|key| bucket(key) == 0);
+        let mut summaries = Summaries::default();
+        for now in [0, ORDER_KEEP_MS + 1] {
+            for key in keys.by_ref().take(4 * usize::from(SWEPT_EVERY)) {
+                summaries.put(Subject::Requested(&key), Summary::new(now, 0), now);
+            }
+            assert_eq!(summaries.known.len(), 4 * usize::from(SWEPT_EVERY));
+        }
+    }
+}

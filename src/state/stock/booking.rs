@@ -1,0 +1,393 @@
+//! Bookings: lines of the ledger that are being written, for facts and for requests.
+
+use alloc::string::{String, ToString};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use crate::ledger::{Booker, BookingRefusal, Level, Movement, MovementKind, Stock};
+use crate::listing::{Listing, ListingKey, Place, Stale};
+use crate::machine::versions::Feature;
+use crate::machine::{State, Work};
+use crate::notices::SkuBefore;
+use crate::{Millis, PackedRef};
+
+/// A movement that is about to be booked.
+pub(crate) struct Booking<'a> {
+    pub(crate) kind: MovementKind,
+    pub(crate) sku: &'a str,
+    /// The stock that one unit takes, by SKU, if this is a kit; otherwise empty.
+    pub(crate) parts: &'a [(String, i64)],
+    pub(crate) quantity: i64,
+    pub(crate) location: &'a str,
+    pub(crate) to_location: Option<&'a str>,
+    pub(crate) channel: Option<&'a str>,
+    /// True if the channel reported it. Otherwise it follows from a request, or from the passing of time.
+    pub(crate) is_reported: bool,
+    /// The channel's id of the item, if it names one.
+    pub(crate) listing: Option<&'a str>,
+    /// The id of the delivery or request behind it.
+    pub(crate) cause: &'a str,
+    pub(crate) reference: Option<String>,
+    pub(crate) reason: Option<&'a str>,
+    /// When it happened, by the clock of the channel or client that reported it.
+    pub(crate) occurred: Option<Millis>,
+    /// When that was received. The deadlines of pushes count from then.
+    pub(crate) since: u64,
+}
+
+impl<'a> Booking<'a> {
+    /// A movement of a SKU that is no kit, which no channel has reported.
+    pub(crate) const fn new(
+        work: &Work,
+        kind: MovementKind,
+        sku: &'a str,
+        quantity: i64,
+        location: &'a str,
+        cause: &'a str,
+    ) -> Self {
+        Self {
+            kind,
+            sku,
+            parts: &[],
+            quantity,
+            location,
+            to_location: None,
+            channel: None,
+            is_reported: false,
+            listing: None,
+            cause,
+            reference: None,
+            reason: None,
+            occurred: None,
+            since: work.stamp.now,
+        }
+    }
+
+    /// The units that it moves, by SKU.
+    pub(crate) fn moves(&self) -> impl Iterator<Item = (&str, i64)> {
+        let own = self.parts.is_empty().then_some((self.sku, self.quantity));
+        let each = self.parts.iter();
+        let parts = each.map(|(sku, units)| (sku.as_str(), units.saturating_mul(self.quantity)));
+        own.into_iter().chain(parts)
+    }
+
+    /// Changes the levels of a SKU, and returns the line of the ledger.
+    fn write(
+        &self,
+        work: &Work,
+        stock: &mut Stock,
+        (sku, quantity): (&str, i64),
+        booked_by: Option<Booker>,
+    ) -> Result<Movement, BookingRefusal> {
+        let Booking { kind, location, .. } = *self;
+        let stamp = work.stamp;
+        let reference = self.reference.as_deref();
+        let previous = stock.newest;
+        let line = |level: &mut Level, arrived| {
+            if kind.changes_on_hand() {
+                level.counted = stamp.index;
+            }
+            if let Some((compared, sign)) = level.compared.as_mut().zip(kind.on_hand_sign())
+                && self.channel != Some(&compared.channel)
+                && !work.is_sale_in_erp
+            {
+                compared.note_other(self.occurred.unwrap_or(stamp.now), sign * quantity);
+            }
+            Movement {
+                time: stamp.now,
+                kind,
+                sku: sku.into(),
+                quantity,
+                location: location.into(),
+                to_location: self.to_location.map(Into::into),
+                channel: self.channel.map(Into::into),
+                cause: self.cause.into(),
+                reference: self.reference.clone(),
+                reason: self.reason.map(Into::into),
+                occurred: self.occurred,
+                on_hand: level.on_hand,
+                available: level.available(),
+                previous,
+                kit: (!self.parts.is_empty()).then(|| (self.sku.to_string(), self.quantity)),
+                arrived,
+                booked_by,
+            }
+        };
+        let movement =
+            stock.book_then(kind, quantity, (location, self.to_location), reference, line)?;
+        stock.newest = stamp.index;
+        Ok(movement)
+    }
+
+    /// Adds one of its lines to the results of the command.
+    fn record(&self, work: &mut Work, movement: Movement) {
+        let since = self.since.min(work.stamp.now);
+        work.touch(&movement.sku, Some(Stale::new(self.kind.class(), since)));
+        work.effects.movements.push(movement);
+    }
+}
+
+impl State {
+    /// Books a movement. If a count has it already, the units on hand stay as they are.
+    pub(crate) fn book(
+        &mut self,
+        work: &mut Work,
+        booking: &Booking<'_>,
+    ) -> Result<(), BookingRefusal> {
+        self.write_lines(work, booking)?;
+        if booking.kind == MovementKind::Receipt {
+            self.arrive_elsewhere(work, booking);
+        }
+        self.take_back_counted(work, booking);
+        Ok(())
+    }
+
+    /// Books a movement, and notes it at the listings.
+    pub(crate) fn book_and_hear(
+        &mut self,
+        work: &mut Work,
+        booking: &Booking<'_>,
+    ) -> Result<(), BookingRefusal> {
+        self.book(work, booking).map(|()| self.hear(booking))
+    }
+
+    /// Writes one line of the ledger, or one for each component of a kit: all or none.
+    pub(crate) fn write_lines(
+        &mut self,
+        work: &mut Work,
+        booking: &Booking<'_>,
+    ) -> Result<(), BookingRefusal> {
+        if !booking.parts.is_empty() && booking.kind.is_physical() {
+            return Err(BookingRefusal::Kit);
+        }
+        // Adjustments that a channel reports include those that carry an order's units to another location.
+        let is_carried = booking.is_reported && booking.kind == MovementKind::Adjustment;
+        if booking.kind.is_physical() && !is_carried {
+            self.admit_stock(work, booking.sku)?;
+        }
+        let (origin, mut booked) = (self.booker(work, booking), Vec::new());
+        // Most bookings concern one SKU that has stock already. It is changed in place.
+        let is_plain = booking.parts.is_empty() && !self.data.is_stockless(booking.sku);
+        if is_plain && let Some(stock) = self.data.stock.get(booking.sku) {
+            let is_first = !work.before.contains_key(booking.sku);
+            let before = is_first.then(|| SkuBefore::of(&self.data, booking.sku, stock));
+            let stock = Arc::make_mut(self.data.stock.entry(booking.sku.into()));
+            let movement = booking.write(work, stock, (booking.sku, booking.quantity), origin)?;
+            let owes = stock.owes();
+            work.before.extend(before.map(|before| (booking.sku.into(), before)));
+            self.note_short(booking.sku, owes);
+            self.note_share(work, booking);
+            booking.record(work, movement);
+            return Ok(());
+        }
+        // Copies are changed, so that a refusal of one component leaves all as they were.
+        for (sku, quantity) in booking.moves().filter(|(sku, _)| !self.data.is_stockless(sku)) {
+            let mut stock = self.data.stock.get(sku).cloned().unwrap_or_default();
+            let movement =
+                booking.write(work, Arc::make_mut(&mut stock), (sku, quantity), origin.clone())?;
+            booked.push((stock, movement));
+        }
+        self.note_share(work, booking);
+        if !booking.parts.is_empty() {
+            // The kit may have other components by now, so mark the kit itself as changed too.
+            work.touch(booking.sku, None);
+        }
+        for (stock, movement) in booked {
+            self.put_stock(work, &movement.sku, stock);
+            booking.record(work, movement);
+        }
+        Ok(())
+    }
+
+    /// Books the sale that a SKU lacks where more was shipped or cancelled than was committed. Otherwise units that are
+    /// gone would be available.
+    pub(crate) fn cover_committed(&mut self, work: &mut Work, sku: &str) {
+        let Some(stock) = self.data.stock.get(sku).filter(|_| self.uses(Feature::Erp)) else {
+            return;
+        };
+        if stock.units().all(|units| units.committed >= 0) {
+            return;
+        }
+        let short = stock.levels.iter().filter(|(_, level)| level.committed < 0);
+        for (location, quantity) in short.map(|(at, of)| (at, -of.committed)).collect::<Vec<_>>() {
+            let booking = Booking {
+                reason: Some("more was shipped or cancelled than was committed"),
+                ..Booking::new(work, MovementKind::Sale, sku, quantity, &location, "unknown sale")
+            };
+            // The level moves towards 0, so it stays within its bounds.
+            let _ = self.book(work, &booking);
+        }
+    }
+
+    fn booker(&self, work: &Work, booking: &Booking<'_>) -> Option<Booker> {
+        if !self.uses(Feature::Bookers) {
+            return None;
+        }
+        match booking.channel {
+            Some(channel) if booking.is_reported => Some(Booker::Channel(channel.into())),
+            _ => work.token.clone().map(Booker::Token),
+        }
+    }
+
+    /// Replaces a SKU's levels.
+    fn put_stock(&mut self, work: &mut Work, sku: &str, stock: Arc<Stock>) {
+        let short = stock.owes();
+        let before = self.data.stock.insert(sku.into(), stock).unwrap_or_else(|| {
+            self.catalogue.add_sku(sku);
+            Arc::default()
+        });
+        work.note(&self.data, sku, &before);
+        self.note_short(sku, short);
+    }
+
+    fn note_short(&mut self, sku: &str, owes: bool) {
+        if owes {
+            self.short.insert(sku.into());
+        } else {
+            self.short.remove(sku);
+        }
+    }
+
+    /// Notes which listings a movement may have changed on their channel.
+    pub(crate) fn hear(&mut self, booking: &Booking<'_>) {
+        self.note_on_hand(booking);
+        self.note_on_sale(booking);
+    }
+
+    /// Notes stock that came, left or was counted, whoever reported it. A channel that shows the stock on hand may have
+    /// changed its quantity already, may do so later, or may need a push. Only a reading can tell.
+    pub(crate) fn note_on_hand(&mut self, booking: &Booking<'_>) {
+        let Some(sign) = booking.kind.on_hand_sign() else { return };
+        for (sku, units) in booking.moves() {
+            for place in self.listed_at(sku, booking.location) {
+                if self.data.shows_on_hand(place.0.channel()) {
+                    self.note_own_move(&place, sign * units, booking.occurred);
+                }
+            }
+        }
+    }
+
+    /// Notes units that a channel itself took off sale or put back. It does that with its own sales and returns.
+    pub(crate) fn note_on_sale(&mut self, booking: &Booking<'_>) {
+        self.explain_moved(booking);
+        let Some(channel) = booking.channel else { return };
+        let Some(known) = self.data.channels.get(channel) else { return };
+        if booking.occurred.is_some_and(|at| known.is_before(at)) {
+            return;
+        }
+        let sign = match booking.kind {
+            MovementKind::Sale | MovementKind::Transfer => -1,
+            MovementKind::Cancellation
+            | MovementKind::Return
+            | MovementKind::Receipt
+            | MovementKind::Adjustment => 1,
+            _ => return,
+        };
+        let shows_on_hand = known.definition.shows_on_hand();
+        let moved = self.moved_by(channel, booking);
+        let paced = paced(booking, &moved).filter(|_| booking.kind == MovementKind::Sale);
+        let now = self.data.now;
+        for (place, units) in &moved {
+            let (units, is_paced) = (sign * units, paced == Some(place));
+            if shows_on_hand && !is_paced {
+                continue;
+            }
+            let is_in_doubt = units < 0 && self.is_in_doubt(booking, place, &moved);
+            // One change for both, because each unpacks the listing and packs it again.
+            let rest = self.change_listing(place, |listing| {
+                if is_paced {
+                    listing.pace.sold = listing.pace.sold.saturating_add(sold(booking));
+                }
+                match (shows_on_hand, is_in_doubt) {
+                    (true, _) => None,
+                    (false, true) => Some(-listing.maybe_sold(-units, now)),
+                    (false, false) => Some(listing.moved(units, now)),
+                }
+            });
+            if let Some(rest) = rest.flatten() {
+                self.note_explained(place, units, rest, booking.occurred);
+            }
+        }
+    }
+
+    /// Notes that a channel did not make these sales at the booking's location, as was assumed, but at another one.
+    pub(crate) fn note_sold_elsewhere(&mut self, booking: &Booking<'_>) {
+        let Some(channel) = booking.channel else { return };
+        let moved = self.moved_by(channel, booking);
+        for (place, units) in &moved {
+            if self.is_in_doubt(booking, place, &moved) {
+                continue;
+            }
+            let known = self.data.channels.get(channel).zip(self.data.listing_at(place));
+            let Some((known, listing)) = known else { continue };
+            let (terms, now) = (self.reading_terms(known, &listing), self.data.now);
+            self.change_listing(place, |listing| listing.was_not_sold(*units, terms, now));
+        }
+        if let Some(place) = paced(booking, &moved) {
+            self.change_listing(place, |listing| {
+                listing.pace.sold = listing.pace.sold.saturating_sub(sold(booking));
+            });
+        }
+    }
+
+    /// Returns true for a listing that the channel may or may not have lowered: that of a kit's component, or one of several.
+    fn is_in_doubt(&self, booking: &Booking<'_>, (_, sku): &Place, all: &[(Place, i64)]) -> bool {
+        let has_several = || all.iter().filter(|((_, of), _)| of == sku).nth(1).is_some();
+        (*sku != booking.sku || has_several()) && self.uses(Feature::Offers)
+    }
+
+    /// The listings that the channel may lower itself, and by how many units. Units that it sold at another
+    /// location, such as a shop, are not in these quantities.
+    fn moved_by(&self, channel: &str, booking: &Booking<'_>) -> Vec<(Place, i64)> {
+        // A channel that knows the components of a kit takes them off sale too.
+        let parts = booking.moves().filter(|(part, _)| *part != booking.sku);
+        let all = parts.chain(core::iter::once((booking.sku, booking.quantity)));
+        let places = all.flat_map(|(sku, units)| {
+            self.meant(channel, sku, booking.location, booking.listing)
+                .into_iter()
+                .map(move |place| (place, units))
+        });
+        places.collect()
+    }
+
+    /// The listings that a movement on a channel is about, among those of the SKU that sell from its site: the one with
+    /// this id. If it names none of them, it may be any, and only readings can tell.
+    pub(crate) fn meant(
+        &self,
+        channel: &str,
+        sku: &str,
+        site: &str,
+        id: Option<&str>,
+    ) -> Vec<Place> {
+        let Some(known) = self.data.channels.get(channel) else { return Vec::new() };
+        let distance =
+            |listing: &PackedRef<'_, Listing>| known.distance(&known.placed(listing), site);
+        let mut found: Vec<_> = self
+            .data
+            .listed_on(channel, sku)
+            .filter_map(|(key, of)| distance(&of).map(|distance| (key, of, distance)))
+            .collect();
+        let nearest = found.iter().map(|(.., distance)| *distance).min();
+        found.retain(|(.., distance)| Some(*distance) == nearest);
+        if found.len() > 1
+            && let Some(id) = id
+        {
+            let is_named = |(_, listing, _): &(ListingKey, PackedRef<'_, Listing>, u8)| {
+                listing.get().spec.ids().any(|known| known == id)
+            };
+            if found.iter().any(is_named) {
+                found.retain(is_named);
+            }
+        }
+        found.into_iter().map(|(key, ..)| (key, sku.into())).collect()
+    }
+}
+
+/// The listing whose velocity follows a sale: the first one of the sold SKU.
+fn paced<'a>(booking: &Booking<'_>, moved: &'a [(Place, i64)]) -> Option<&'a Place> {
+    moved.iter().map(|(place, _)| place).find(|(_, sku)| *sku == booking.sku)
+}
+
+fn sold(booking: &Booking<'_>) -> u64 {
+    u64::try_from(booking.quantity).unwrap_or(0)
+}

@@ -1,0 +1,399 @@
+//! Events of quotas, as their holders report them. They are recorded, never refused.
+
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::Holder;
+use crate::command::Confirm;
+use crate::command::reply::{AnsweredRequest, RequestRefusal};
+use crate::ledger::MovementKind;
+use crate::limits::{self, RESERVATION_TTL_MAX_MS, TIME_MAX};
+use crate::machine::answers::{FirstAnswer, Of};
+use crate::machine::{State, Work};
+use crate::stock::reservation::{Reservation, ReservationStatus, ReservedLine, part_of};
+use crate::{Key, Millis, Reply};
+
+/// An event of a holder's quotas.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QuotaEvent {
+    /// The holder.
+    pub holder: Holder,
+    /// Its number among all events of the holder: 1, 2, 3 …
+    pub serial: u64,
+    /// When it happened, by that node's clock. The node's answer to its caller has the same time.
+    pub at: Millis,
+    /// Hashes of the `Idempotency-Key` and of the request, if it had a key.
+    pub idempotency: Option<(Key, Key)>,
+    /// The kind of event.
+    pub what: QuotaEventKind,
+    /// The name of the token of the request; `None` if the holder acted by itself.
+    #[serde(with = "formats::since_3")]
+    pub token: Option<String>,
+}
+
+/// The kinds of events.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum QuotaEventKind {
+    /// The holder has a journal, and may be granted quotas.
+    Opened,
+    /// It reserved units.
+    Held(QuotaReservation),
+    /// It sold reserved units.
+    Confirmed {
+        /// The reservation.
+        id: String,
+        /// Units sold of each line since the reservation was granted. If two reports name the same units, they count
+        /// once.
+        sold: Vec<i64>,
+        /// The caller's new reference.
+        reference: Option<String>,
+    },
+    /// It released a reservation.
+    Released(String),
+    /// A reservation expired, by that node's monotonic clock.
+    Expired(String),
+    /// A reservation lasts this long from then on.
+    Extended(String, Millis),
+    /// It returns units of its quota, and has taken them out already.
+    Returned {
+        /// The SKU.
+        sku: String,
+        /// The location.
+        location: String,
+        /// The units.
+        units: i64,
+    },
+}
+
+/// Units reserved from quotas.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QuotaReservation {
+    /// The reservation's id.
+    pub id: String,
+    /// The units, by SKU and location.
+    pub lines: Vec<ReservedLine>,
+    /// The channel that will sell them.
+    pub channel: Option<String>,
+    /// How long they are reserved.
+    pub ttl_ms: Millis,
+    /// The caller's own reference.
+    pub reference: Option<String>,
+}
+
+/// The part of a reservation that concerns its holder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Escrowed {
+    /// The holder that granted it, and that releases it.
+    pub holder: Holder,
+    /// How long it lasts, from when its holder began to count.
+    pub ttl_ms: Millis,
+}
+
+impl QuotaEventKind {
+    /// The reservation that the event is about.
+    #[must_use]
+    pub fn id(&self) -> Option<&str> {
+        match self {
+            Self::Opened | Self::Returned { .. } => None,
+            Self::Held(held) => Some(&held.id),
+            Self::Confirmed { id, .. }
+            | Self::Released(id)
+            | Self::Expired(id)
+            | Self::Extended(id, _) => Some(id),
+        }
+    }
+
+    /// The units that the event takes from quotas, by SKU and location.
+    pub fn takes(&self) -> impl Iterator<Item = (&str, &str, i64)> {
+        let lines = match self {
+            Self::Held(held) => held.lines.as_slice(),
+            _ => &[],
+        };
+        let returned = match self {
+            Self::Returned { sku, location, units } => {
+                Some((sku.as_str(), location.as_str(), *units))
+            }
+            _ => None,
+        };
+        let held = lines.iter().map(|line| (line.sku.as_str(), line.location.as_str(), line.held));
+        held.chain(returned)
+    }
+
+    /// Its size in bytes, roughly.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        let lines = match self {
+            Self::Held(held) => held.lines.as_slice(),
+            _ => &[],
+        };
+        lines.iter().map(|line| line.sku.len() + line.location.len() + 32).sum::<usize>() + 1024
+    }
+
+    /// Always false.
+    #[must_use]
+    pub const fn is_empty(&self) -> bool {
+        false
+    }
+}
+
+impl Reservation {
+    /// A reservation that a holder granted at a time of its own clock.
+    #[must_use]
+    pub fn of(holder: Holder, held: &QuotaReservation, at: Millis) -> Self {
+        let at = at.min(TIME_MAX);
+        Self {
+            lines: held.lines.clone(),
+            channel: held.channel.clone(),
+            reference: held.reference.clone(),
+            created: at,
+            expires: at.saturating_add(held.ttl_ms).min(TIME_MAX),
+            status: ReservationStatus::Held,
+            ended: None,
+            escrow: Some(Escrowed { holder, ttl_ms: held.ttl_ms.min(RESERVATION_TTL_MAX_MS) }),
+        }
+    }
+
+    /// The event that sells a reservation, or a part of it.
+    pub fn to_confirm(&self, asked: &Confirm) -> Result<QuotaEventKind, RequestRefusal> {
+        self.is_held()?;
+        let units = match &asked.lines {
+            Some(wanted) => part_of(&self.lines, wanted)?,
+            None => self.lines.iter().map(|line| line.held).collect(),
+        };
+        let sold = self.lines.iter().zip(units).map(|(line, units)| line.confirmed + units);
+        let (id, reference) = (asked.id.clone(), asked.reference.clone());
+        Ok(QuotaEventKind::Confirmed { id, sold: sold.collect(), reference })
+    }
+
+    /// Returns an error unless the reservation still holds units.
+    pub fn is_held(&self) -> Result<(), RequestRefusal> {
+        if self.status == ReservationStatus::Held {
+            Ok(())
+        } else {
+            Err(RequestRefusal::Ended(self.status))
+        }
+    }
+
+    /// Applies an event that the holder reported. `at` is the time by the holder's clock.
+    pub fn tell(&mut self, what: &QuotaEventKind, at: Millis) {
+        let at = at.min(TIME_MAX);
+        let ends = match what {
+            QuotaEventKind::Opened | QuotaEventKind::Held(_) | QuotaEventKind::Returned { .. } => {
+                return;
+            }
+            QuotaEventKind::Confirmed { sold, reference, .. } => {
+                for (line, sold) in self.lines.iter_mut().zip(sold) {
+                    let units = sold.saturating_sub(line.confirmed).min(line.held).max(0);
+                    (line.held, line.confirmed) = (line.held - units, line.confirmed + units);
+                }
+                self.reference = reference.clone().or_else(|| self.reference.take());
+                self.lines.iter().all(|line| line.held == 0).then_some(ReservationStatus::Confirmed)
+            }
+            QuotaEventKind::Released(_) => Some(ReservationStatus::Released),
+            QuotaEventKind::Expired(_) => Some(ReservationStatus::Expired),
+            QuotaEventKind::Extended(_, ttl_ms) => {
+                self.expires = at.saturating_add(*ttl_ms).min(TIME_MAX);
+                if let Some(escrow) = &mut self.escrow {
+                    escrow.ttl_ms = (*ttl_ms).min(RESERVATION_TTL_MAX_MS);
+                }
+                None
+            }
+        };
+        if let Some(status) = ends.filter(|_| self.status == ReservationStatus::Held) {
+            self.lines.iter_mut().for_each(|line| line.held = 0);
+            (self.status, self.ended) = (status, Some(at));
+        }
+    }
+}
+
+impl State {
+    /// Records an event of a holder. Returns the reason for a dead letter if its reservation is not known any more.
+    pub(crate) fn quota_event(
+        &mut self,
+        work: &mut Work,
+        event: &QuotaEvent,
+    ) -> Result<(), String> {
+        let holder = event.holder;
+        let known = self.hear_of(work, holder);
+        let again = event.serial <= known.serial;
+        if let Some(standing) = self.data.escrow.holders.get_mut(&holder) {
+            standing.serial = standing.serial.max(event.serial);
+        }
+        let done = match &event.what {
+            QuotaEventKind::Opened => Ok(()),
+            // The serial was reported before. Either this reservation ended and was forgotten since, or another event
+            // had the serial. It is unknown which.
+            QuotaEventKind::Held(held) if again && self.is_forgotten(work, event.at, &held.id) => {
+                Err(alloc::format!(
+                    "too_old: reservation {} may have been forgotten already",
+                    held.id
+                ))
+            }
+            QuotaEventKind::Held(held) => {
+                self.held(work, event, held);
+                Ok(())
+            }
+            QuotaEventKind::Confirmed { id, sold, reference } => {
+                self.sold(work, id, sold, reference.as_ref())
+            }
+            QuotaEventKind::Released(id) => {
+                self.let_go(work, holder, id, ReservationStatus::Released);
+                Ok(())
+            }
+            QuotaEventKind::Expired(id) => {
+                self.let_go(work, holder, id, ReservationStatus::Expired);
+                Ok(())
+            }
+            QuotaEventKind::Extended(id, _) => {
+                if let Some(known) = self.data.reservations.get_mut(id.as_str())
+                    && known.escrow.is_some_and(|escrow| escrow.holder == holder)
+                {
+                    known.tell(&event.what, event.at);
+                }
+                Ok(())
+            }
+            QuotaEventKind::Returned { sku, location, units } => {
+                if !again {
+                    self.debit(work, holder, (sku, location), *units, None);
+                    self.data.escrow.tidy(sku);
+                }
+                Ok(())
+            }
+        };
+        self.remember(work, event);
+        done
+    }
+
+    /// Returns true if a reservation of that time may have been known once, and is not any more.
+    fn is_forgotten(&self, work: &Work, at: Millis, id: &str) -> bool {
+        self.data.reservations.get(id).is_none()
+            && at.saturating_add(limits::RESERVATION_KEEP_MS) < work.stamp.now
+    }
+
+    /// Keeps the answer for callers that repeat the request under the same key, at this node or another one.
+    fn remember(&mut self, work: &Work, event: &QuotaEvent) {
+        let Some((key, body)) = event.idempotency else { return };
+        let Some(id) = event.what.id() else { return };
+        let Some(mut known) = self.data.reservations.get(id).cloned() else { return };
+        if self.data.answers.get(&key).is_some() {
+            return;
+        }
+        known.ended = known.ended.map(|_| event.at.min(TIME_MAX));
+        let answer = AnsweredRequest::Reservation(id.to_string(), known);
+        let reply = Reply::Answered { index: work.stamp.index, answer };
+        self.data.answers.keep(
+            Of::Request,
+            key,
+            &FirstAnswer { body, reply, time: work.stamp.now },
+        );
+    }
+
+    fn held(&mut self, work: &mut Work, event: &QuotaEvent, held: &QuotaReservation) {
+        if self.data.reservations.get(&held.id).is_some() {
+            return;
+        }
+        let (holder, now) = (event.holder, work.stamp.now);
+        let mut reservation = Reservation::of(holder, held, event.at);
+        let mut lines = core::mem::take(&mut reservation.lines);
+        for line in &mut lines {
+            let place = (line.sku.as_str(), line.location.as_str());
+            // Units that the quota lacks are reserved all the same, because they were promised.
+            self.debit(work, holder, place, line.held, held.channel.as_deref());
+            if let Some(quota) = self.data.escrow.quota_mut(holder, place.0, place.1) {
+                quota.ask(line.held, now);
+            }
+            let units = line.held;
+            if self
+                .move_held(work, &held.id, &reservation, line, MovementKind::Hold, units)
+                .is_err()
+            {
+                line.held = 0;
+            }
+        }
+        reservation.lines = lines;
+        self.escrowed.insert((holder, held.id.clone()));
+        self.note_reservation(now, held.id.clone(), reservation);
+        let closed = self.data.escrow.holders.get(&holder).is_some_and(|known| known.closed);
+        if closed {
+            // The holder may not exist any more to release it.
+            self.adopt(work, &held.id);
+        }
+    }
+
+    /// Books a sale, even if the units are not reserved any more: the client was told that they are sold.
+    fn sold(
+        &mut self,
+        work: &mut Work,
+        id: &str,
+        sold: &[i64],
+        reference: Option<&String>,
+    ) -> Result<(), String> {
+        let Some(mut known) = self.data.reservations.get(id).cloned() else {
+            return Err(alloc::format!("reservation {id} was sold, and is forgotten"));
+        };
+        known.reference = reference.cloned().or_else(|| known.reference.take());
+        let mut lines = core::mem::take(&mut known.lines);
+        for (line, sold) in lines.iter_mut().zip(sold) {
+            let units = sold.saturating_sub(line.confirmed).min(limits::QUANTITY_MAX);
+            let held = units.min(line.held);
+            if units < 1 {
+                continue;
+            }
+            let mut book = |kind, units| self.move_held(work, id, &known, line, kind, units);
+            if held > 0 && book(MovementKind::Release, held).is_err() {
+                continue;
+            }
+            if book(MovementKind::Sale, units).is_ok() {
+                line.held -= held.max(0);
+                line.confirmed += units;
+            } else if held > 0 {
+                // If the level is at its bounds, the units stay reserved.
+                let _ = book(MovementKind::Hold, held);
+            }
+        }
+        known.lines = lines;
+        let over = known.lines.iter().all(|line| line.held == 0);
+        if over && known.status != ReservationStatus::Confirmed {
+            self.ends(work, id, &mut known, ReservationStatus::Confirmed);
+        }
+        self.put_reservation(id, known);
+        Ok(())
+    }
+
+    fn let_go(&mut self, work: &mut Work, holder: Holder, id: &str, status: ReservationStatus) {
+        let Some(mut known) = self.data.reservations.get(id).cloned() else { return };
+        let own = known.escrow.is_some_and(|escrow| escrow.holder == holder);
+        // While the holder could not be reached, the reservation may have ended, or the cluster may have taken it over.
+        if known.status != ReservationStatus::Held || (status == ReservationStatus::Expired && !own)
+        {
+            return;
+        }
+        self.ends(work, id, &mut known, status);
+        let mut lines = core::mem::take(&mut known.lines);
+        let open = self.data.escrow.holders.get(&holder).is_some_and(|known| !known.closed);
+        for line in lines.iter_mut().filter(|line| line.held > 0) {
+            let units = line.held;
+            if self.move_held(work, id, &known, line, MovementKind::Release, units).is_err() {
+                continue;
+            }
+            line.held = 0;
+            let place = (line.sku.as_str(), line.location.as_str());
+            let shares = self.data.escrow.skus.get(place.0);
+            if own && open && shares.is_some_and(|shares| shares.size.is_on()) {
+                self.credit(work, holder, place, units, known.channel.as_deref());
+            }
+        }
+        known.lines = lines;
+        self.put_reservation(id, known);
+    }
+
+    fn ends(&mut self, work: &Work, id: &str, known: &mut Reservation, status: ReservationStatus) {
+        (known.status, known.ended) = (status, Some(work.stamp.now));
+        self.holds.remove(&(known.expires, id.to_string()));
+        if let Some(escrow) = known.escrow {
+            self.escrowed.remove(&(escrow.holder, id.to_string()));
+        }
+    }
+}

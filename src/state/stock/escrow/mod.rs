@@ -1,0 +1,385 @@
+//! Escrow: units set aside in quotas. A node grants reservations from its quota by itself, even while it can reach no
+//! other node.
+//!
+//! A *quota* is granted here, out of the available units. From then on only its holder spends it, and reports that
+//! afterwards as numbered facts ([`events::QuotaEvent`]). The holder computes what is left from its own replica, which may be
+//! old: the quota there, less its own events after the last serial that the replica knows. That is never more than what
+//! is really left, and it is all that the holder may spend. Nothing else takes from a quota: no time and no timer, and
+//! an operator only by declaring the holder destroyed.
+//!
+//! A holder is a node *and* the journal of quotas on its disk. A node that comes back with another disk does not know
+//! what the former one spent, and gets quotas of its own.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `size` | how large quotas should be, and whether one suffices for a request |
+//! | `told` | events that holders report |
+//! | `destroyed` | returns the quotas of destroyed holders |
+
+mod destroyed;
+pub mod events;
+mod size;
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::collections::buckets::Buckets;
+use crate::command::reply::Lacking;
+use crate::ledger::{BookingRefusal, Level, MovementKind};
+use crate::limits::{BOOKS_MAX, DEMAND_HALF_LIFE_MS, ESCROW_SKUS_MAX, GRANTS_MAX, QUANTITY_MAX};
+use crate::machine::data::Data;
+use crate::machine::{State, Work};
+use crate::stock::booking::Booking;
+use crate::stock::kits::Parts;
+use crate::stock::reservation::ReservedLine;
+use crate::{Id, Millis, NodeId, Reply};
+
+/// Parts of a unit in which demand is counted, so that halving it does not lose it at once.
+const DEMAND_PARTS: u64 = 16;
+
+/// A holder of quotas.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Holder {
+    /// The node.
+    pub node: NodeId,
+    /// The id of the journal on its disk: a random number, drawn when the disk was new.
+    pub book: u64,
+}
+
+/// The status of a holder.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HolderStatus {
+    /// Log index of its first event.
+    pub opened: u64,
+    /// Serial of its newest event.
+    pub serial: u64,
+    /// True once it was declared destroyed: it is granted nothing more.
+    pub closed: bool,
+}
+
+/// How much of a SKU may lie in quotas, at each location.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Size {
+    /// A number of units; 0 turns escrow off.
+    Units(i64),
+    /// A percentage of the units that are available or already in quotas.
+    Percent(u8),
+}
+
+impl Default for Size {
+    fn default() -> Self {
+        Self::Units(0)
+    }
+}
+
+impl Size {
+    /// Returns true if there is any escrow.
+    #[must_use]
+    pub const fn is_on(self) -> bool {
+        !matches!(self, Self::Units(0) | Self::Percent(0))
+    }
+
+    const fn is_possible(self) -> bool {
+        match self {
+            Self::Units(units) => units >= 0 && units <= QUANTITY_MAX,
+            Self::Percent(percent) => percent <= 100,
+        }
+    }
+}
+
+/// A holder's quota of a SKU at a location.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Quota {
+    /// Units left in it.
+    pub left: i64,
+    /// Units spent recently, in parts of a unit. Halved every [`DEMAND_HALF_LIFE_MS`].
+    demand: u64,
+    /// The time that `demand` refers to. It moves on by whole half-lives.
+    since: Millis,
+}
+
+impl Quota {
+    fn demand(&self, now: Millis) -> u64 {
+        let halvings = now.saturating_sub(self.since) / DEMAND_HALF_LIFE_MS;
+        self.demand.checked_shr(u32::try_from(halvings).unwrap_or(u32::MAX)).unwrap_or(0)
+    }
+
+    fn ask(&mut self, units: i64, now: Millis) {
+        let demand = self.demand(now);
+        let halvings = now.saturating_sub(self.since) / DEMAND_HALF_LIFE_MS;
+        let asked = u64::try_from(units).unwrap_or(0).saturating_mul(DEMAND_PARTS);
+        self.since += halvings * DEMAND_HALF_LIFE_MS;
+        self.demand = demand.saturating_add(asked);
+    }
+}
+
+/// The quotas of one SKU.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Shares {
+    /// How much of the SKU may lie in them.
+    pub size: Size,
+    /// By location and holder.
+    pub quotas: BTreeMap<Id, BTreeMap<Holder, Quota>>,
+}
+
+/// All quotas.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Quotas {
+    /// By SKU.
+    pub(crate) skus: Buckets<Id, Arc<Shares>>,
+    /// All holders that reported an event.
+    pub(crate) holders: BTreeMap<Holder, HolderStatus>,
+    /// The next bucket of `skus` to search for quotas of closed holders, which are returned step by step; `None` once
+    /// all are returned.
+    pub(crate) comes_back: Option<usize>,
+}
+
+/// Units to add to a holder's quota.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QuotaGrant {
+    /// The holder.
+    pub holder: Holder,
+    /// The SKU.
+    pub sku: String,
+    /// The location.
+    pub location: String,
+    /// The units. Fewer are granted if fewer are available or allowed.
+    pub units: i64,
+}
+
+/// How a holder's quotas answer a request for a reservation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum QuotaVerdict {
+    /// The quotas hold all requested units, in these lines.
+    Granted(Vec<ReservedLine>),
+    /// All requested SKUs have escrow, but the quotas lack these units.
+    Beyond(Vec<Lacking>),
+    /// The holder cannot decide, for example because a SKU has no escrow or the request is invalid. The cluster must
+    /// answer.
+    Elsewhere,
+}
+
+impl Quotas {
+    /// Quotas by SKU.
+    #[must_use]
+    pub const fn skus(&self) -> &Buckets<Id, Arc<Shares>> {
+        &self.skus
+    }
+
+    /// All holders that reported an event.
+    #[must_use]
+    pub const fn holders(&self) -> &BTreeMap<Holder, HolderStatus> {
+        &self.holders
+    }
+
+    /// Returns true while quotas of destroyed holders are still being returned.
+    #[must_use]
+    pub const fn is_coming_back(&self) -> bool {
+        self.comes_back.is_some()
+    }
+
+    /// Units left in a holder's quota of a SKU at a location.
+    #[must_use]
+    pub fn left(&self, holder: Holder, sku: &str, location: &str) -> i64 {
+        let of = |shares: &Arc<Shares>| Some(shares.quotas.get(location)?.get(&holder)?.left);
+        self.skus.get(sku).and_then(of).unwrap_or(0)
+    }
+
+    /// The holder that a node is at the moment: its newest journal that is not closed.
+    #[must_use]
+    pub fn current(&self, node: NodeId) -> Option<Holder> {
+        let books = Holder { node, book: 0 }..=Holder { node, book: u64::MAX };
+        let open = self.holders.range(books).filter(|(_, standing)| !standing.closed);
+        open.max_by_key(|(_, standing)| standing.opened).map(|(holder, _)| *holder)
+    }
+
+    fn quota_mut(&mut self, holder: Holder, sku: &str, location: &str) -> Option<&mut Quota> {
+        let shares = Arc::make_mut(self.skus.get_mut(sku)?);
+        shares.quotas.get_mut(location)?.get_mut(&holder)
+    }
+
+    /// Removes empty quotas of holders that get no more, and SKUs that have no escrow any more.
+    fn tidy(&mut self, sku: &str) {
+        let Some(shares) = self.skus.get_mut(sku) else { return };
+        let shares = Arc::make_mut(shares);
+        let holders = &self.holders;
+        let open = |holder: &Holder| holders.get(holder).is_some_and(|known| !known.closed);
+        let on = shares.size.is_on();
+        for quotas in shares.quotas.values_mut() {
+            quotas.retain(|holder, quota| quota.left > 0 || (on && open(holder)));
+        }
+        shares.quotas.retain(|_, quotas| !quotas.is_empty());
+        if !on && shares.quotas.is_empty() {
+            self.skus.remove(sku);
+        }
+    }
+}
+
+impl State {
+    /// Checks whether a SKU may have escrow of this size. `components` are its new components, if the same command sets
+    /// them.
+    pub(crate) fn check_escrow(
+        &self,
+        sku: &str,
+        size: Size,
+        components: Option<&Parts>,
+    ) -> Result<(), String> {
+        if !size.is_possible() {
+            return Err("escrow: max between 0 and 1000000000, or percent up to 100".into());
+        }
+        let is_kit = match components {
+            Some(components) => !components.is_empty(),
+            None => self.data.kits.components(sku).is_some(),
+        };
+        if size.is_on() && is_kit {
+            return Err(alloc::format!("escrow: {sku:?} is a kit, and has no stock of its own"));
+        }
+        let escrow = &self.data.escrow;
+        if size.is_on() && escrow.skus.len() >= ESCROW_SKUS_MAX && escrow.skus.get(sku).is_none() {
+            return Err(alloc::format!("escrow: {ESCROW_SKUS_MAX} SKUs have it already"));
+        }
+        Ok(())
+    }
+
+    /// Sets how much of a SKU may lie in quotas.
+    pub(crate) fn size_escrow(&mut self, sku: &str, size: Size) {
+        let escrow = &mut self.data.escrow;
+        Arc::make_mut(escrow.skus.entry(sku.into())).size = size;
+        escrow.tidy(sku);
+    }
+
+    /// Grants quotas, but no more units than are available and than [`Size`] allows.
+    pub(crate) fn grant(&mut self, work: &mut Work, grants: Vec<QuotaGrant>) -> Reply {
+        if grants.len() > GRANTS_MAX {
+            return Reply::Rejected("too many quotas in one command".into());
+        }
+        for QuotaGrant { holder, sku, location, units } in grants {
+            let open = self.data.escrow.holders.get(&holder).is_some_and(|known| !known.closed);
+            if open {
+                self.credit(work, holder, (&sku, &location), units, None);
+            }
+        }
+        Reply::Done
+    }
+
+    /// Adds units to a quota, but no more than are available and than [`Size`] allows. If they were reserved for a
+    /// channel before, they pass through its share and leave it unchanged.
+    fn credit(
+        &mut self,
+        work: &mut Work,
+        holder: Holder,
+        place: (&str, &str),
+        units: i64,
+        channel: Option<&str>,
+    ) {
+        let units = units.min(self.data.grantable(place.0, place.1));
+        let what = (MovementKind::Grant, units);
+        if units < 1 || self.move_quota(work, holder, place, what, channel).is_err() {
+            return;
+        }
+        let now = work.stamp.now;
+        let shares = Arc::make_mut(self.data.escrow.skus.entry(place.0.into()));
+        let quotas = shares.quotas.entry(place.1.into()).or_default();
+        let quota = quotas.entry(holder).or_insert(Quota { left: 0, demand: 0, since: now });
+        quota.left += units;
+    }
+
+    /// Takes units out of a quota, but no more than are left. They become available again, or the next movement
+    /// reserves them for a channel.
+    fn debit(
+        &mut self,
+        work: &mut Work,
+        holder: Holder,
+        place: (&str, &str),
+        units: i64,
+        channel: Option<&str>,
+    ) {
+        let units = units.min(self.data.escrow.left(holder, place.0, place.1));
+        let what = (MovementKind::Surrender, units);
+        if units < 1 || self.move_quota(work, holder, place, what, channel).is_err() {
+            return;
+        }
+        if let Some(quota) = self.data.escrow.quota_mut(holder, place.0, place.1) {
+            quota.left -= units;
+        }
+    }
+
+    fn move_quota(
+        &mut self,
+        work: &mut Work,
+        holder: Holder,
+        (sku, location): (&str, &str),
+        (kind, quantity): (MovementKind, i64),
+        channel: Option<&str>,
+    ) -> Result<(), BookingRefusal> {
+        let booking = Booking {
+            kind,
+            sku,
+            parts: &[],
+            quantity,
+            location,
+            to_location: None,
+            channel,
+            is_reported: false,
+            listing: None,
+            cause: &alloc::format!("escrow/{}", holder.node),
+            reference: None,
+            reason: None,
+            occurred: None,
+            since: work.stamp.now,
+        };
+        self.book(work, &booking)
+    }
+
+    /// Notes a holder that reported an event. If there are too many holders, the oldest is forgotten, closed ones
+    /// first.
+    fn hear_of(&mut self, work: &Work, holder: Holder) -> HolderStatus {
+        let Quotas { holders, comes_back, .. } = &mut self.data.escrow;
+        // While quotas are being returned, their holders must not be forgotten.
+        let settled = comes_back.is_none();
+        if settled && !holders.contains_key(&holder) && holders.len() >= BOOKS_MAX {
+            let oldest = holders.iter().min_by_key(|(_, known)| (!known.closed, known.opened));
+            if let Some(oldest) = oldest.map(|(holder, _)| *holder) {
+                holders.remove(&oldest);
+            }
+        }
+        let opened = work.stamp.index;
+        *holders.entry(holder).or_insert(HolderStatus { opened, serial: 0, closed: false })
+    }
+}
+
+/// Checks that the quotas add up to the escrowed units of each level.
+pub(crate) fn adds_up(data: &Data) -> Result<(), String> {
+    for (sku, stock) in data.stock.iter() {
+        let shares = data.escrow.skus.get(sku.as_str());
+        for (location, level) in stock.levels.iter() {
+            let quotas = shares.and_then(|shares| shares.quotas.get(location.as_str()));
+            let quotas = quotas.into_iter().flat_map(BTreeMap::values);
+            let mut sum = 0;
+            for Quota { left, .. } in quotas {
+                if *left < 0 {
+                    return Err(alloc::format!("{sku} at {location}: a quota of {left}"));
+                }
+                sum += left;
+            }
+            let Level { escrowed, .. } = level;
+            if sum != escrowed {
+                return Err(alloc::format!(
+                    "{sku} at {location}: {escrowed} in escrow, quotas add up to {sum}"
+                ));
+            }
+        }
+        let nowhere = |location: &&Id| !stock.levels.contains_key(location.as_str());
+        if let Some(location) = shares.and_then(|s| s.quotas.keys().find(nowhere)) {
+            return Err(alloc::format!("{sku} has a quota at {location}, where it never was"));
+        }
+    }
+    match data.escrow.skus.iter().find(|(sku, _)| data.stock.get(sku.as_str()).is_none()) {
+        Some((sku, _)) => Err(alloc::format!("{sku} has quotas and is no SKU")),
+        None => Ok(()),
+    }
+}

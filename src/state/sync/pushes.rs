@@ -1,0 +1,264 @@
+//! Pushes: how they are decided, and how their outcomes are applied.
+
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use crate::Reply;
+use crate::channel::Channel;
+use crate::command::origin::Lane;
+use crate::command::reply::{Confirmed, Intended, PushStep};
+use crate::command::{Outcome, Settled};
+use crate::limits;
+use crate::listing::{Class, InFlight, Listing, Place, ReadingTerms, Stale, place_of, sku_of};
+use crate::machine::versions::Feature;
+use crate::machine::{State, Work};
+use crate::sync::owners::shortened;
+
+impl State {
+    /// Decides the next pushes, with the quantities at this position of the log.
+    pub(crate) fn intend(
+        &mut self,
+        work: &mut Work,
+        channel: &str,
+        (epoch, lane): (u64, Lane),
+        skus: Vec<String>,
+    ) -> Reply {
+        self.share_out_early(work, &skus);
+        let stamp = work.stamp;
+        let Some(owner) = self.owner(channel, epoch) else { return Reply::Fenced };
+        owner.renew(stamp.now);
+        let Some(known) = self.data.channels.get(channel) else { return Reply::Fenced };
+        if known.is_paused(stamp.now) {
+            return Reply::Rejected("the channel is paused".into());
+        }
+        let (shadow, shows_on_hand) = (known.definition.shadow, known.definition.shows_on_hand());
+        let mut intended = Vec::new();
+        for name in skus.into_iter().take(limits::INTENT_SKUS_MAX) {
+            let Some(allocation) = self.data.allocation(channel, &name) else { continue };
+            let place = place_of(channel, &name);
+            let Some(listing) = self.data.listing_at(&place) else { continue };
+            let Some(stale) = listing.stale.filter(|_| listing.is_due()) else { continue };
+            if listing.in_flight.is_some() {
+                if lane == Lane::Urgent {
+                    self.change_listing(&place, |listing| {
+                        listing.lose(stamp.now);
+                        listing.request(stamp);
+                    });
+                    work.touch(&place.1, None);
+                    intended.push(Intended { sku: name, step: PushStep::Observe });
+                }
+                continue;
+            }
+            let quantity = allocation.desired;
+            let fed = lane == Lane::Normal;
+            // A sale goes by single call, which reads by itself, so it does not wait for a reading. Any other change
+            // may go by feed, and the listing is read before that.
+            let may_be_fed = fed || stale.class != Class::Sale;
+            let is_outdated = self.data.is_outdated(&listing);
+            let unread = listing.must_read
+                || is_outdated
+                || may_be_fed && self.is_read_too_long_ago(&place.1, &listing);
+            // A single call compares the old quantity by itself, so a guess from open orders is enough. If the guess
+            // needs no push, or a push was lost, the listing is read.
+            let by_orders = if shows_on_hand {
+                // A channel that shows stock on hand shows its last reading until it learns of a movement. The call
+                // compares by itself.
+                let was_read = listing.observed.is_some_and(|(_, at)| at > stale.since);
+                listing.by_orders().and(listing.shown).filter(|_| was_read)
+            } else {
+                listing.by_orders()
+            };
+            let guess = by_orders.filter(|guess| !fed && !is_outdated && *guess != quantity);
+            let step = match if unread { guess } else { listing.shown } {
+                // Only the urgent lane reads, so that no reading is reported after a later one.
+                None if fed => continue,
+                None => {
+                    self.change_listing(&place, |listing| listing.request(stamp));
+                    PushStep::Observe
+                }
+                Some(_) if shadow => {
+                    self.change_listing(&place, |listing| {
+                        (listing.shadow, listing.stale) = (Some((quantity, stamp.now)), None);
+                    });
+                    continue;
+                }
+                Some(shown) => {
+                    let revision = stamp.index;
+                    let push = InFlight { quantity, from: shown, revision, stale, fed };
+                    self.change_listing(&place, |listing| listing.intend(push, stamp.now));
+                    // Other listings may no longer be raised by the units that this one may sell.
+                    work.touch(&place.1, None);
+                    PushStep::Push { quantity, from: shown, revision: stamp.index }
+                }
+            };
+            intended.push(Intended { sku: name, step });
+        }
+        Reply::Intended(intended)
+    }
+
+    /// Returns true if a listing must be read before a feed may set it.
+    #[must_use]
+    pub fn must_be_read(&self, name: &str, listing: &Listing) -> bool {
+        let sku = sku_of(name);
+        listing.shown.is_none()
+            || listing.must_read
+            || self.data.is_outdated(listing)
+            || self.is_read_too_long_ago(sku, listing)
+    }
+
+    /// Returns true if a listing of a split SKU was neither read nor set for long. A feed must not set it then.
+    fn is_read_too_long_ago(&self, sku: &str, listing: &Listing) -> bool {
+        let now = self.data.now;
+        listing.known_at() + limits::READING_KEEP_MS <= now && self.data.is_split(sku)
+    }
+
+    /// Applies the outcomes of an intent's pushes and readings, once.
+    pub(crate) fn settle(
+        &mut self,
+        work: &mut Work,
+        channel: &str,
+        report: PushReport,
+        outcomes: Vec<Outcome>,
+    ) -> Reply {
+        let now = work.stamp.now;
+        let PushReport { epoch, lane, intent, calls } = report;
+        let Some(owner) = self.owner(channel, epoch) else { return Reply::Fenced };
+        owner.renew(now);
+        // These outcomes were applied before. Events since then are newer than their readings.
+        if !owner.settled.advance(lane, intent) {
+            return Reply::Done;
+        }
+        self.spend(now, channel, calls);
+        for outcome in outcomes {
+            self.settle_one(work, channel, intent, outcome);
+        }
+        Reply::Done
+    }
+
+    /// Applies the outcome of one push or reading.
+    #[expect(clippy::too_many_lines, reason = "one arm for each kind of outcome")]
+    fn settle_one(&mut self, work: &mut Work, channel: &str, intent: u64, outcome: Outcome) {
+        let Outcome { sku: name, listing: id, revision, result } = outcome;
+        let (stamp, place) = (work.stamp, place_of(channel, &name));
+        let ended = |listing: &mut Listing| listing.feed_ended(revision, stamp);
+        if self.change_listing(&place, ended) == Some(true) {
+            work.touch(&place.1, Some(Stale::new(Class::Sale, stamp.now)));
+            return;
+        }
+        work.touch(&place.1, None);
+        let before = self.data.listing_at(&place).filter(|listing| listing.spec.id == id);
+        let (Some(before), Some(known)) = (before, self.data.channels.get(channel)) else { return };
+        let is_new = self.uses(Feature::Offers);
+        let terms = self.reading_terms(known, &before);
+        let all_leave = known.leaving.is_some();
+        // An unpaid order may hold the units that a push takes off sale. Only a poll tells if others may have them.
+        let may_hold = known.definition.holds_unpaid() && known.definition.fetches;
+        let doubts_lowering = is_new && may_hold && self.data.is_split(&place.1);
+        let confirm = |listing: &mut Listing, push: InFlight| {
+            if doubts_lowering {
+                listing.unexplained.doubt_lowering(push.from - push.quantity, stamp.now);
+            }
+            listing.note_replaced(push, terms, stamp.now);
+            listing.confirm(push, stamp);
+            push.stale
+        };
+        let push = before.in_flight.filter(|push| push.revision == revision);
+        let confirmed = match (result, push) {
+            (Settled::Confirmed, Some(push)) => self.change_listing(&place, |of| confirm(of, push)),
+            (Settled::Followed { read, quantity }, Some(push)) => {
+                self.change_listing(&place, |listing| {
+                    let [from, quantity] = [read, quantity].map(|n| n.clamp(0, limits::LEVEL_MAX));
+                    listing.in_flight = None;
+                    listing.observe(read, intent, terms, stamp);
+                    confirm(listing, InFlight { quantity, from, ..push })
+                })
+            }
+            (Settled::Observed(quantity), _) if push.is_some() || before.may_be_read_by(intent) => {
+                let uncounted = self.uncounted(&place);
+                self.change_listing(&place, |listing| {
+                    listing.observe(quantity, intent, terms, stamp);
+                    listing.feed_was_read(revision, stamp.now);
+                    listing.note_uncounted(uncounted, terms, stamp.now);
+                });
+                push.filter(|of| of.quantity == quantity).map(|of| of.stale)
+            }
+            (Settled::Refused, Some(push)) => {
+                self.change_listing(&place, |listing| listing.refuse(push));
+                None
+            }
+            // The outcome of another push says nothing about the one in flight.
+            (Settled::Failed(reason), _) if push.is_some() || before.in_flight.is_none() => {
+                let target = || Some(self.data.allocation(channel, &name)?.desired);
+                let refused = push.map(|push| push.quantity).or_else(target).filter(|_| is_new);
+                self.change_listing(&place, |listing| {
+                    if let Some(target) = refused {
+                        listing.note_refused(target, stamp.now);
+                    }
+                    listing.fail(shortened(reason), all_leave, stamp.now);
+                });
+                self.want_refused(channel, &before);
+                None
+            }
+            (Settled::SetAside(units), _) => {
+                let units = units.clamp(0, limits::QUANTITY_MAX);
+                self.change_held(work, &place, |listing| listing.set_aside = units);
+                None
+            }
+            (Settled::Lagged, _) => {
+                self.change_listing(&place, |listing| listing.must_set = true);
+                None
+            }
+            _ => None,
+        };
+        self.note_settled(work, &place, confirmed);
+    }
+
+    /// How a reading of this listing is judged.
+    pub(crate) fn reading_terms(&self, channel: &Channel, listing: &Listing) -> ReadingTerms {
+        ReadingTerms {
+            patience: channel.patience_ms(),
+            is_first: self.data.is_outdated(listing),
+            is_wary: self.uses(Feature::Offers) && !channel.definition.shows_on_hand(),
+            has_writer: channel.second_writer.is_at_work(self.data.now),
+        }
+    }
+
+    /// Notes at the channel what an outcome showed: a change that it took, or a second writer.
+    fn note_settled(&mut self, work: &mut Work, place: &Place, confirmed: Option<Stale>) {
+        let (now, channel) = (work.stamp.now, place.0.channel());
+        let overwrite = self.data.listing_at(place).and_then(|listing| listing.overwrite);
+        let Some(known) = self.data.channels.get_mut(channel) else { return };
+        if overwrite.is_some_and(|overwrite| overwrite.paused_until.is_some()) {
+            known.second_writer.seen_at = Some(now);
+        }
+        if let Some(Stale { since, deadline, class }) = confirmed {
+            known.pushed = Some(now);
+            let (channel, sku) = (channel.to_string(), place.1.to_string());
+            work.effects.confirmed.push(Confirmed { channel, sku, since, deadline, class });
+        }
+    }
+
+    /// The ledger's quantity of a SKU that nobody counted, if its listing was never read; otherwise `None`.
+    fn uncounted(&self, place: &Place) -> Option<i64> {
+        let (key, sku) = place;
+        let listing = self.data.listing_at(place)?;
+        let sources = self.data.channels.get(key.channel())?.sources_of(&listing);
+        let is_new = listing.shown.is_none() && !listing.leaves;
+        let is_uncounted = is_new && !self.data.is_counted_in(sku, sources);
+        let known = if self.data.shows_on_hand(key.channel()) {
+            self.data.on_hand(sku, sources.first()?)
+        } else {
+            self.data.available_in(sku, sources)
+        };
+        is_uncounted.then_some(known)
+    }
+}
+
+/// The intent that reported outcomes belong to.
+#[derive(Clone, Copy)]
+pub(crate) struct PushReport {
+    pub(crate) epoch: u64,
+    pub(crate) lane: Lane,
+    pub(crate) intent: u64,
+    pub(crate) calls: u64,
+}

@@ -1,0 +1,52 @@
+//! Promise: if a quantity on a channel is edited by hand, the edit is found and corrected, and a person may decide
+//! that it was right.
+
+use crate::support::mugs;
+use serde_json::{Value, json};
+use testkit::clock::faketime;
+use testkit::{Cluster, until_true};
+
+/// After this time, nothing in flight can explain a difference any more.
+const LATER_S: i64 = 16 * 60;
+
+// A shopkeeper may count the stock and enter the result in the shop. If the old quantity were pushed again, the shop
+// would oversell. And if the edit were not reported, the ledger would stay wrong.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_edit_by_hand_is_found_and_decided_on() {
+    let Some(faketime) = faketime() else { return };
+    let store = mugs::store(40).await;
+    let mut cluster = Cluster::start(1, |node| {
+        node.with_clock(&faketime);
+        node.more = mugs::channel(&store);
+    })
+    .await;
+    let node = &cluster.nodes[0];
+    mugs::connect(node, &store).await;
+    let listing = async || node.get("/v1/stock/MUG").await["channels"]["south"].clone();
+
+    store.set_available("MUG", 33).unwrap();
+    let answer = node.post("/v1/channels/south/reconcile", &json!({})).await;
+    assert_eq!(answer.status, 200, "{}", answer.text());
+    until_true("the edit was found", async || listing().await["observed"] == 33).await;
+    assert_eq!(node.list("/v1/drifts", 1).await, Vec::<Value>::new(), "it may be a sale");
+
+    node.set_clock(LATER_S);
+    until_true("the edit is given up to be explained", async || {
+        !node.list("/v1/drifts", 1).await.is_empty()
+    })
+    .await;
+    until_true("the store is told the ledger's quantity", async || {
+        store.available("MUG") == Some(40)
+    })
+    .await;
+    let drift = node.list("/v1/drifts", 1).await.remove(0);
+    assert_eq!((&drift["sku"], &drift["units"]), (&json!("MUG"), &json!(-7)), "{drift}");
+    let accept = format!("/v1/drifts/{}/accept", drift["id"].as_str().unwrap());
+    assert_eq!(node.post(&accept, &json!({})).await.status, 200);
+    assert_eq!(node.post(&accept, &json!({})).await.status, 422, "it was decided on");
+    assert_eq!(node.get("/v1/stock/MUG").await["on_hand"], 33);
+    until_true("the store is told what it had", async || store.available("MUG") == Some(33)).await;
+    assert_eq!(node.list("/v1/drifts", 1).await, Vec::<Value>::new());
+    cluster.nodes[0].stop().await;
+    store.shutdown().await;
+}

@@ -1,0 +1,271 @@
+//! Promise: an ERP system keeps control of its stock. Quantities are pushed to it only if that was configured, and
+//! the channel's status reports whatever keeps the node from reading it.
+
+use std::convert::Infallible;
+
+use http_body_util::Empty;
+use hyper::body::{Bytes, Incoming};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Request, Response};
+use hyper_util::rt::TokioIo;
+use marketplace::connect::shop_config;
+use marketplace::odoo;
+use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
+use serde_json::{Value, json};
+use testkit::http::{Answer, Http};
+use testkit::{Cluster, Node, until_true};
+use tokio::net::TcpListener;
+
+use crate::orders::search::run;
+use crate::support::mugs::receive;
+
+const STATUS: &str = "/v1/channels/erp";
+
+/// The notes in the channel's status.
+async fn notes(node: &Node) -> String {
+    node.get(STATUS).await["notes"].to_string()
+}
+
+/// Calls a method of Odoo, and returns its answer.
+pub(crate) async fn call(
+    odoo: &SimulatedShop,
+    model: &str,
+    method: &str,
+    arguments: &Value,
+) -> Value {
+    let key = format!("Bearer {}", odoo.options().api_secret);
+    let path = format!("/json/2/{model}/{method}");
+    let headers = [("authorization", key.as_str())];
+    let body = arguments.to_string().into();
+    let answer = Http::new().request(odoo.address(), "POST", &path, &headers, body).await.unwrap();
+    assert_eq!(answer.status, 200, "{}", answer.text());
+    serde_json::from_str(&answer.text()).unwrap()
+}
+
+/// Calls a method of Odoo's quants.
+async fn quants(sender: &SimulatedShop, method: &str, arguments: &Value) {
+    call(sender, "stock.quant", method, arguments).await;
+}
+
+/// Counts the mugs in Odoo, as a person does.
+async fn count(sender: &SimulatedShop, units: f64) {
+    let count = json!({ "product_id": 93, "location_id": odoo::STOCK, "inventory_quantity": units, "user_id": 8 });
+    let context = json!({ "inventory_mode": true });
+    quants(sender, "create", &json!({ "vals_list": [count], "context": context })).await;
+    quants(sender, "action_apply_inventory", &json!({ "ids": [900], "context": context })).await;
+}
+
+/// Books a movement of mugs.
+async fn book(node: &Node, id: &str, kind: &str, quantity: i64) {
+    let movement =
+        json!({ "id": id, "kind": kind, "sku": "MUG", "quantity": quantity, "channel": "north" });
+    let answer = node.post("/v1/movements", &json!({ "movements": [movement] })).await;
+    assert_eq!(answer.status, 200, "{}", answer.text());
+}
+
+/// An Odoo with so many mugs on its shelf, which are listed at a node. `pushes` says whether it is told quantities.
+async fn connected(units: i64, pushes: bool) -> (SimulatedShop, Cluster) {
+    connected_to(19, units, pushes).await
+}
+
+/// The same of a version of Odoo.
+async fn connected_to(version: u16, units: i64, pushes: bool) -> (SimulatedShop, Cluster) {
+    let items = vec![ShopItem { sku: "MUG".into(), listing: 93, units }];
+    let options =
+        ShopOptions { items, odoo_version: version, ..ShopOptions::new("erp", ShopKind::Odoo) };
+    let sender = SimulatedShop::start(options).await.unwrap();
+    let config = shop_config(&sender, "http://127.0.0.1:1/webhooks/");
+    let config = if pushes { config } else { config.replace("push = true\n", "") };
+    let cluster = Cluster::start(1, |node| {
+        node.more = format!("\n[[channel]]\n{config}poll = {{ every = \"1s\" }}\n");
+    })
+    .await;
+    let listing = json!({ "sku": "MUG", "channel": "erp", "id": "93" });
+    let answer = cluster.nodes[0].post("/v1/listings", &json!({ "listings": [listing] })).await;
+    assert_eq!(answer.status, 200, "{}", answer.text());
+    (sender, cluster)
+}
+
+/// Replaces the channel's definition.
+async fn define(node: &Node, definition: &Value) -> Answer {
+    node.send("PUT", STATUS, Some(definition)).await.unwrap()
+}
+
+// A merchant who connects an ERP only to receive its sales must not find its stock overwritten. And if quantities
+// were pushed to it before an update, they must still be pushed afterwards.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_erp_is_told_nothing_until_somebody_says_so() {
+    let (sender, mut cluster) = connected(25, false).await;
+    let node = &cluster.nodes[0];
+    receive(node, "first", 19).await;
+    sender.sell(&[("MUG", 1)]).unwrap();
+    until_true("a sale is heard of", async || node.get("/v1/stock/MUG").await["committed"] == 1)
+        .await;
+    assert_eq!(sender.pushes().len(), 0);
+    assert!(notes(node).await.contains("only listened to"));
+
+    let refused = define(node, &json!({ "pushes": true })).await;
+    assert_eq!(refused.status, 422);
+    for member in ["kind", "location", "dedup_window_ms", "rate_milli", "burst"] {
+        assert!(refused.text().contains(member), "{member}: {}", refused.text());
+    }
+    let mut definition = node.get(STATUS).await;
+    let members =
+        ["kind", "location", "fetches", "dedup_window_ms", "rate_milli", "burst", "settings"];
+    definition.as_object_mut().unwrap().retain(|member, _| members.contains(&member.as_str()));
+    definition["pushes"] = json!(true);
+    assert_eq!(define(node, &definition).await.status, 200);
+    // There may have been other mugs on the shelf before the first were received.
+    until_true("a count is asked for", async || node.get(STATUS).await["uncounted"] == 1).await;
+    assert_eq!(sender.pushes().len(), 0);
+    book(node, "found", "adjustment", 1).await;
+    // 20 are on hand, and one of them is sold.
+    until_true("it is told", async || sender.available("MUG") == Some(19)).await;
+    assert!(notes(node).await.contains("inventory adjustments"));
+
+    // Somebody has counted 12 and will apply the count later, together with all other shelves.
+    let count = json!({ "product_id": 93, "location_id": odoo::STOCK, "inventory_quantity": 12.0, "user_id": 8 });
+    let context = json!({ "inventory_mode": true });
+    quants(&sender, "create", &json!({ "vals_list": [count], "context": context })).await;
+    receive(node, "second", 1).await;
+    until_true("the status names the count", async || {
+        notes(node).await.contains("MUG: in Odoo a count of 12 waits")
+    })
+    .await;
+    assert_eq!(sender.available("MUG"), Some(19));
+    let ids = json!({ "ids": [900], "context": context });
+    quants(&sender, "action_clear_inventory_quantity", &ids).await;
+    until_true("it is told again", async || sender.available("MUG") == Some(20)).await;
+    until_true("nothing waits", async || !notes(node).await.contains("MUG")).await;
+
+    // The configuration file says nothing about pushes, so the committed definition counts.
+    let node = &mut cluster.nodes[0];
+    node.stop().await;
+    node.start().await;
+    until_true("a receipt is booked", async || {
+        let receipt = json!({ "id": "next", "kind": "receipt", "sku": "MUG", "quantity": 5 });
+        node.post("/v1/movements", &json!({ "movements": [receipt] })).await.status == 200
+    })
+    .await;
+    until_true("it is told after a restart", async || sender.available("MUG") == Some(25)).await;
+    node.stop().await;
+    sender.shutdown().await;
+}
+
+// Three mugs are sold elsewhere and not shipped, so they are still on the shelf. If the available quantity were
+// pushed, Odoo would show three too few. A person who counts the shelf would find them, and a receipt of units that
+// do not exist would be booked.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_count_in_an_erp_is_booked_once() {
+    let (sender, mut cluster) = connected(20, true).await;
+    let node = &cluster.nodes[0];
+    let level = async |what: &str| node.get("/v1/stock/MUG").await[what].as_i64();
+    book(node, "first", "adjustment", 20).await;
+    book(node, "sold", "sale", 3).await;
+    until_true("it is read", async || {
+        node.get("/v1/stock/MUG").await["channels"]["erp"]["observed"] == 20
+    })
+    .await;
+
+    count(&sender, 17.0).await;
+    until_true("the count is booked", async || level("on_hand").await == Some(17)).await;
+    assert_eq!(level("available").await, Some(14));
+
+    book(node, "shipped", "fulfilment", 3).await;
+    until_true("Odoo hears of it", async || sender.available("MUG") == Some(14)).await;
+    // Odoo's report of this adjustment arrives with this sale.
+    sender.sell(&[("MUG", 1)]).unwrap();
+    until_true("a sale is heard of", async || level("committed").await == Some(1)).await;
+    assert_eq!((level("on_hand").await, sender.available("MUG")), (Some(14), Some(13)));
+    let told: Vec<i64> = sender.pushes().into_iter().map(|push| push.to).collect();
+    assert_eq!(told, [17, 14], "the person's count, and the shipment");
+    cluster.nodes[0].stop().await;
+    sender.shutdown().await;
+}
+
+// Odoo does not know of the shipments of shops. If its count were booked as the difference to its own quantity, they
+// would come off twice. And pushes that are switched on must not overwrite its stock unasked.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_erp_that_is_listened_to_is_compared_and_its_counts_set_the_ledger() {
+    let (sender, mut cluster) = connected(20, false).await;
+    let node = &cluster.nodes[0];
+    let on_hand = async || node.get("/v1/stock/MUG").await["on_hand"].as_i64();
+    let channel = async |words: &[&str]| run(node, &[&["channel"], words].concat()).await;
+    channel(&["count", "erp"]).await.unwrap();
+    assert_eq!(on_hand().await, Some(20));
+
+    book(node, "sold", "sale", 5).await;
+    book(node, "shipped", "fulfilment", 5).await;
+    assert!(channel(&["compare", "erp"]).await.unwrap().contains("of the ledger, -5 in all"));
+    count(&sender, 14.0).await;
+    until_true("the count is taken", async || on_hand().await == Some(14)).await;
+
+    receive(node, "more", 2).await;
+    let listed = channel(&["pushes", "erp", "on"]).await.unwrap_err();
+    assert!(listed.contains("MUG") && listed.contains("16"), "{listed}");
+    assert_eq!(node.get(STATUS).await["pushes"], false);
+    channel(&["pushes", "erp", "on", "--overwrite"]).await.unwrap();
+    until_true("it is overwritten", async || sender.available("MUG") == Some(16)).await;
+    cluster.nodes[0].stop().await;
+    sender.shutdown().await;
+}
+
+// Most merchants have an Odoo without the JSON-2 API. If it could not be read, its units would be oversold. If it
+// were misread, its stock would be changed by mistake.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_older_odoo_is_heard_and_told() {
+    for version in [16, 18] {
+        let (sender, mut cluster) = connected_to(version, 20, true).await;
+        let node = &cluster.nodes[0];
+        let level = async |what: &str| node.get("/v1/stock/MUG").await[what].as_i64();
+        book(node, "first", "adjustment", 20).await;
+        until_true("it is read", async || {
+            node.get("/v1/stock/MUG").await["channels"]["erp"]["observed"] == 20
+        })
+        .await;
+        let order = sender.sell(&[("MUG", 3)]).unwrap();
+        until_true("a sale is heard of", async || level("committed").await == Some(3)).await;
+        sender.ship(order).unwrap();
+        until_true("it is shipped", async || level("on_hand").await == Some(17)).await;
+        assert_eq!((level("committed").await, sender.pushes().len()), (Some(0), 0), "{version}");
+        receive(node, "more", 5).await;
+        until_true("Odoo hears of more", async || sender.available("MUG") == Some(22)).await;
+        assert!(
+            notes(node).await.contains("\\\"WH/Stock\\\" is main, with 1 inside"),
+            "the status names the location"
+        );
+        cluster.nodes[0].stop().await;
+        sender.shutdown().await;
+    }
+}
+
+// A server that redirects every request to its login page has no API. A status without any error would not show that
+// the channel can never work.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_without_an_api_is_called_so() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let server = tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            let service = service_fn(|_: Request<Incoming>| async {
+                let answer = Response::builder().status(303).header("location", "/web/login");
+                Ok::<_, Infallible>(answer.body(Empty::<Bytes>::new()).unwrap())
+            });
+            tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), service));
+        }
+    });
+    let mut cluster = Cluster::start(1, |node| {
+        node.more = format!(
+            "\n[[channel]]\nname = \"erp\"\nkind = \"odoo\"\nsecrets = [\"a-secret-in-the-path-of-webhooks\"]\n\
+             odoo = {{ locations = {{ 8 = \"main\" }}, customers = [5] }}\n\
+             api = {{ base_url = \"{url}\", token = \"a-key-of-odoo\" }}\n"
+        );
+    })
+    .await;
+    let node = &mut cluster.nodes[0];
+    until_true("its status says why", async || notes(node).await.contains("no API of Odoo")).await;
+    assert!(node.log().contains("no API of Odoo"));
+    node.stop().await;
+    server.abort();
+}

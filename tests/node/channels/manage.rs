@@ -1,0 +1,81 @@
+//! Promise: commands add a channel, make it live, keep units back, close it and remove it. Nobody needs curl.
+
+use marketplace::ShopKind;
+use serde_json::json;
+
+use crate::orders::search::run;
+use crate::support::seller::{Seller, shop, shows};
+
+// Going live overwrote a shop's quantities without a word, and a shop that was paused for a holiday went on selling.
+#[tokio::test]
+async fn a_channel_goes_live_is_closed_and_is_removed() {
+    let mut options = shop(ShopKind::Shopify, &["MUG", "CUP", "PEN"]);
+    options.items.iter_mut().for_each(|item| item.units = 7);
+    let in_shadow = "[[channel]]\nshadow = true";
+    let seller = Seller::start(vec![options], |node| {
+        node.more = node.more.replace("[[channel]]", in_shadow);
+    })
+    .await;
+    let (node, store) = (seller.node(), &seller.shops[0]);
+    let says = async |line: &str, words: &str| {
+        let said = run(node, &line.split(' ').collect::<Vec<_>>())
+            .await
+            .unwrap_or_else(|said| format!("failed: {said}"));
+        assert!(
+            said.contains(words) && said.starts_with("failed") == words.starts_with("failed"),
+            "{line}: {said}"
+        );
+    };
+    says("channel set shopify --rate 100 --per-day 9000", "100.0       40     9000").await;
+    says("channel set shopify --home 9", "failed").await;
+    for path in [
+        "/v1/channels/shopify",
+        "/v1/channels/shopify/catalogue",
+        "/v1/channels/shopify/places",
+        "/v1/policies",
+    ] {
+        let mut answer = node.get(path).await;
+        assert_eq!(node.send("PUT", path, Some(&answer)).await.unwrap().status, 200, "{path}");
+        answer["shadw"] = json!(true);
+        assert_eq!(node.send("PUT", path, Some(&answer)).await.unwrap().status, 422, "{path}");
+    }
+    seller.book("receipt", &["MUG", "CUP"], 9).await;
+    seller.book("adjustment", &["MUG", "CUP"], 1).await;
+    seller.list(&seller.listings()).await;
+    says("policy set --channel shopify --keep-back 2", "the policies are set").await;
+    says("policy set --sku CUP --max 3", "the policies are set").await;
+    says("policy list", "CUP   shared  shopify 2  -               3").await;
+    testkit::until_true("all listings are read", async || {
+        node.post("/v1/channels/shopify/live?dry_run=true", &json!({}))
+            .await
+            .text()
+            .contains("\"unread\":0")
+    })
+    .await;
+    says("channel live shopify --dry-run", "3 listings, 1 raised, 1 lowered, 1 never counted")
+        .await;
+    says("channel close shopify", "failed").await;
+    says("channel live shopify", "stockraft change undo").await;
+    shows(store, &[("MUG", 8), ("CUP", 3), ("PEN", 7)]).await;
+
+    says("channel close shopify --until 2999-01-07", "closed until 2999-01-07T00:00").await;
+    shows(store, &[("MUG", 0), ("CUP", 0), ("PEN", 0)]).await;
+    says("channel list", "closed").await;
+    says("stock explain shopify MUG", "since the channel is closed").await;
+    says("policy remove CUP", "the policies are set").await;
+    says("channel open shopify", "shopify").await;
+    shows(store, &[("MUG", 8), ("CUP", 8), ("PEN", 7)]).await;
+
+    says("channel remove shopify --abandon", "shopify is removed\n").await;
+    says("channel list", "stockraft channel add shopify").await;
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("before.csv").display().to_string();
+    says(&format!("channel export shopify {file}"), "quantities").await;
+    says(
+        &format!("stock import {file} --dry-run"),
+        "1 level up by 7 units, 2 levels down by 6 units",
+    )
+    .await;
+    says("channel add shopify", "shopify").await;
+    says("channel list", "shadow").await;
+}

@@ -1,0 +1,13 @@
+//! Connected channels and the quantities that they show.
+
+mod adapters;
+mod catalogue;
+mod connect;
+mod dialects;
+mod drifts;
+pub(crate) mod erp;
+mod large_answers;
+mod manage;
+mod places;
+mod shares;
+mod two_shops;

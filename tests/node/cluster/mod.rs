@@ -1,0 +1,13 @@
+//! Members that join, fail and leave; backups and upgrades.
+
+mod backup;
+mod cut_off;
+mod damage;
+mod failover;
+mod founding;
+mod joining;
+mod kills;
+mod removed;
+mod steady;
+mod upgrades;
+mod verify;

@@ -1,0 +1,11 @@
+//! Installation, configuration, monitoring, and the commands in the manual.
+
+mod clients;
+mod config;
+mod demo;
+mod monitoring;
+mod outgoing;
+mod package;
+mod reload;
+mod runbooks;
+pub(crate) mod tls;

@@ -1,0 +1,162 @@
+//! Promise: a person can find every order and end it, and is told of what keeps a quantity wrong.
+
+use base::clock;
+use marketplace::connect::{shop_config, shop_target};
+use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
+use serde_json::{Value, json};
+use testkit::orders::{self, Webhook};
+use testkit::{CHANNEL, Cluster, Node, READER, TOKEN, senders, stockraft, until_true};
+
+use crate::support::mugs;
+
+/// Runs a command, and returns all that it prints: as the error if it fails.
+pub(crate) async fn run(node: &Node, arguments: &[&str]) -> Result<String, String> {
+    let url = format!("http://{}", node.admin().0);
+    let mut command = stockraft();
+    command.args(arguments).args(["--node", &url, "--token", TOKEN]);
+    let done = tokio::task::spawn_blocking(move || command.output().unwrap()).await.unwrap();
+    let text = String::from_utf8([done.stdout, done.stderr].concat()).unwrap();
+    if done.status.success() { Ok(text) } else { Err(text) }
+}
+
+/// The numbers of the orders that the command lists, oldest first.
+async fn listed(node: &Node, filters: &[&str]) -> Vec<String> {
+    let text =
+        run(node, &[&["order", "list", "--output", "json"], filters].concat()).await.unwrap();
+    let page: Value = serde_json::from_str(&text).unwrap();
+    page["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|order| order["order"].as_str().unwrap().into())
+        .collect()
+}
+
+async fn has(node: &Node, on_hand: i64, committed: i64) {
+    until_true(&format!("{on_hand} mugs are on hand and {committed} committed"), async || {
+        let stock = node.get("/v1/stock/MUG").await;
+        stock["on_hand"] == on_hand && stock["committed"] == committed
+    })
+    .await;
+}
+
+/// Sends an order of one mug, with further members.
+async fn place(node: &Node, id: u64, days_ago: u64, more: Value) {
+    let [now, placed] =
+        [0, days_ago].map(|days| clock::rfc3339(clock::now_ms() - days * 86_400_000));
+    let line = json!({ "id": 1, "variant_id": 501, "sku": "MUG", "quantity": 1 });
+    let mut order =
+        json!({ "id": id, "updated_at": now, "created_at": placed, "line_items": [line] });
+    order.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+    let webhook = Webhook::new("orders/updated", format!("order-{id}"), order.to_string());
+    assert_eq!(node.webhook(&webhook).await.unwrap().status, 200);
+}
+
+// An order that its shop never ends would keep its units off sale, and nobody could tell which order it is.
+#[tokio::test(flavor = "multi_thread")]
+async fn orders_are_found_and_closed() {
+    let mut cluster = Cluster::start(1, |_| ()).await;
+    let node = &cluster.nodes[0];
+    mugs::receive(node, "first", 10).await;
+    assert_eq!(node.webhook(&orders::create(3, "CAP", 1)).await.unwrap().status, 200);
+    place(node, 1, 40, json!({})).await;
+    place(node, 2, 20, json!({})).await;
+    let now = clock::rfc3339(clock::now_ms());
+    place(node, 4, 0, json!({ "cancelled_at": now })).await;
+    let lines = json!([{ "id": 1, "variant_id": 501, "sku": "MUG", "quantity": 1 }]);
+    let left = json!({ "id": 50, "status": "success", "created_at": now, "location_id": 6_543, "line_items": lines });
+    place(node, 5, 0, json!({ "fulfillments": [left] })).await;
+    has(node, 8, 2).await;
+    let status = run(node, &["channel", "status", CHANNEL]).await.unwrap();
+    assert!(status.contains("Location/6543"), "a place that nobody entered is named: {status}");
+
+    cluster.nodes[0].kill();
+    cluster.nodes[0].start().await;
+    cluster.settle().await;
+    let node = &cluster.nodes[0];
+    has(node, 8, 2).await;
+    assert_eq!(listed(node, &[]).await, ["1", "2", "3"]);
+    assert_eq!(listed(node, &["--sku", "CAP", "--channel", CHANNEL]).await, ["3"]);
+    assert_eq!(listed(node, &["--older-than", "10d", "--newer-than", "30d"]).await, ["2"]);
+    assert_eq!(listed(node, &["--number", "5"]).await, ["5"]);
+    assert_eq!(listed(node, &["--status", "written-off"]).await, ["4"]);
+    assert_eq!(node.list("/v1/orders", 1).await.len(), 3);
+    let mut cursor = String::new();
+    for _ in 0..5 {
+        let page = node.get(&format!("/v1/orders?status=all&limit=1{cursor}")).await;
+        assert_eq!(page["items"].as_array().unwrap().len(), 1, "{page}");
+        cursor = format!("&cursor={}", page["next"].as_str().unwrap());
+    }
+    assert_eq!(node.get(&format!("/v1/orders?status=all{cursor}")).await["items"], json!([]));
+    for (wrong, why) in [("--status", "is none of open"), ("--channel", "there is no channel")] {
+        assert!(run(node, &["order", "list", wrong, "lost"]).await.unwrap_err().contains(why));
+    }
+
+    let counted = run(node, &["stock", "count", "MUG", "7"]).await.unwrap();
+    assert!(counted.contains("2 sold units") && counted.contains("north 1 (1 since"), "{counted}");
+    let reader = format!("Bearer {READER}");
+    let asked = json!({ "as": "shipped" }).to_string();
+    let refused =
+        node.api("POST", "/v1/orders/north/1/close", &[("authorization", &reader)], asked).await;
+    assert_eq!(refused.unwrap().status, 403);
+    run(node, &["order", "close", CHANNEL, "1", "--as", "counted"]).await.unwrap();
+    has(node, 7, 1).await;
+    let some = run(node, &["order", "close", CHANNEL, "1", "99", "2", "--as", "shipped"])
+        .await
+        .unwrap_err();
+    assert!(some.contains("no open units") && some.contains("nothing was heard"), "{some}");
+    has(node, 6, 0).await;
+    let newest = &node.list("/v1/stock/MUG/movements", 100).await[0];
+    assert_eq!(newest["booked_by"], json!({ "token": "all" }));
+    assert_eq!(listed(node, &["--status", "closed"]).await, ["1", "2"]);
+}
+
+// A staging copy keeps the webhooks of its shop, and their secret. What is cancelled there is still sold.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_of_a_site_moves_no_stock() {
+    let items = vec![ShopItem { sku: "MUG".into(), listing: 8_001, units: 5 }];
+    let shop = SimulatedShop::start(ShopOptions {
+        items,
+        ..ShopOptions::new("woo", ShopKind::WooCommerce)
+    })
+    .await
+    .unwrap();
+    let config = shop_config(&shop, "http://127.0.0.1:1/webhooks/");
+    let cluster = Cluster::start(1, |node| node.more = format!("\n[[channel]]\n{config}")).await;
+    let node = &cluster.nodes[0];
+    shop.set_targets(&[shop_target(&shop, &format!("http://{}/webhooks/", node.public().0))])
+        .unwrap();
+    mugs::receive(node, "first", 5).await;
+    shop.sell_one("MUG", 2).unwrap();
+    has(node, 5, 2).await;
+    assert!(!run(node, &["channel", "status", "woo"]).await.unwrap().contains("`sites`"));
+
+    let number = listed(node, &[]).await.remove(0);
+    let later = clock::rfc3339(clock::now_ms() + 60_000);
+    let cancelled = json!({ "id": number.parse::<u64>().unwrap(), "status": "cancelled", "line_items": [],
+        "date_modified_gmt": later.trim_end_matches('Z') });
+    let headers = [
+        ("x-wc-webhook-topic", "order.updated"),
+        ("x-wc-webhook-source", "https://test.shop.example/"),
+    ];
+    let sent = senders::named("woo").sign_with(
+        &shop.options().secret,
+        &headers,
+        cancelled.to_string().as_bytes(),
+    );
+    assert_eq!(sent.to(node).await.status, 200);
+    until_true("the order is fetched from the shop", async || {
+        let metrics = node
+            .api("GET", "/metrics", &[("authorization", &format!("Bearer {TOKEN}"))], "")
+            .await
+            .unwrap()
+            .text();
+        metrics
+            .lines()
+            .any(|line| line.starts_with("stockraft_orders_fetched_total") && !line.ends_with(" 0"))
+    })
+    .await;
+    has(node, 5, 2).await;
+    let status = run(node, &["channel", "status", "woo"]).await.unwrap();
+    assert!(status.contains("test.shop.example") && status.contains("`sites`"), "{status}");
+}

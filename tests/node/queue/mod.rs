@@ -1,0 +1,5 @@
+//! Topics, workers and endpoints.
+
+mod endpoints;
+mod topics;
+mod topics_fed;

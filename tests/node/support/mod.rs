@@ -1,0 +1,5 @@
+//! Helpers that several areas share.
+
+pub(crate) mod command;
+pub(crate) mod mugs;
+pub(crate) mod seller;

@@ -1,0 +1,10 @@
+//! Webhooks and queued notifications, from the socket to the log.
+
+mod answers;
+mod gap;
+mod handshakes;
+mod incarnations;
+mod large;
+mod odd_bodies;
+mod refusals;
+mod sqs;
