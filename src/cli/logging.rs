@@ -78,23 +78,41 @@ pub(super) fn follow(log: &LogConfig) {
 
 fn filter(otherwise: &str) -> Option<EnvFilter> {
     let text = config::log_filter().unwrap_or_else(|| otherwise.into());
-    EnvFilter::try_new(by_crate(&text)).ok()
+    EnvFilter::try_new(with_moved_modules(&text)).ok()
 }
 
-/// Adds today's names to a filter that names modules as release 0.2 did, when all were in the crate `stockraft`.
-fn by_crate(filter: &str) -> String {
-    let moved = filter.split(',').filter_map(|directive| {
-        let module = directive.trim().strip_prefix("stockraft::")?;
-        let own_crate = [("channel", "connectors"), ("api", "api"), ("config", "config")];
-        let in_own_crate = own_crate.into_iter().find_map(|(former, name)| {
-            Some(format!("stockraft_{name}{}", module.strip_prefix(former)?))
+/// Modules that log and have moved: the former path and the next one. Each release has a list, the oldest first. The
+/// first matching row of a list applies.
+const MOVED_MODULES: [&[(&str, &str)]; 2] = [
+    &[
+        ("stockraft::channel", "stockraft_connectors"),
+        ("stockraft::api", "stockraft_api"),
+        ("stockraft::config", "stockraft_config"),
+        ("stockraft::node", "stockraft_server"),
+        ("stockraft::", "stockraft_node::"),
+    ],
+    &[
+        ("stockraft_api::access", "stockraft_api::http::access"),
+        ("stockraft_api::cluster_api", "stockraft_api::cluster::members"),
+        ("stockraft_api::connect", "stockraft_api::channels::connect"),
+        ("stockraft_api::export", "stockraft_api::stock::export"),
+        ("stockraft_api::joining", "stockraft_api::cluster::joining"),
+        ("stockraft_api::messages", "stockraft_api::queue::messages"),
+        ("stockraft_api::problem", "stockraft_api::http::problem"),
+        ("stockraft_api::propose", "stockraft_api::http::propose"),
+    ],
+];
+
+/// Adds today's paths to a filter that names modules as an earlier release did.
+fn with_moved_modules(filter: &str) -> String {
+    MOVED_MODULES.iter().fold(filter.to_owned(), |filter, moves| {
+        let moved = filter.split(',').filter_map(|directive| {
+            moves.iter().find_map(|(former, next)| {
+                Some(format!("{next}{}", directive.trim().strip_prefix(former)?))
+            })
         });
-        Some(in_own_crate.unwrap_or_else(|| match module.strip_prefix("node") {
-            Some(rest) => format!("stockraft_server{rest}"),
-            None => format!("stockraft_node::{module}"),
-        }))
-    });
-    moved.fold(filter.to_owned(), |all, directive| format!("{all},{directive}"))
+        moved.fold(filter.clone(), |all, directive| format!("{all},{directive}"))
+    })
 }
 
 fn is_json(otherwise: LogFormat) -> bool {
@@ -172,15 +190,22 @@ mod tests {
 
     // An operator's filter would silently stop to match when a module moves to another crate.
     #[test]
-    fn a_filter_of_release_0_2_names_the_same_modules() {
-        assert_eq!(by_crate("warn,stockraft=debug"), "warn,stockraft=debug");
+    fn a_filter_of_an_earlier_release_names_the_same_modules() {
+        assert_eq!(with_moved_modules("warn,stockraft=debug"), "warn,stockraft=debug");
         for (former, today) in [
             ("stockraft::push=debug", "stockraft_node::push=debug"),
             ("stockraft::channel::odoo=trace", "stockraft_connectors::odoo=trace"),
+            (
+                "stockraft::api::access=off",
+                "stockraft_api::access=off,stockraft_api::http::access=off",
+            ),
             ("stockraft::api=off", "stockraft_api=off"),
             ("stockraft::node::parts", "stockraft_server::parts"),
         ] {
-            assert_eq!(by_crate(&format!("warn,{former}")), format!("warn,{former},{today}"));
+            assert_eq!(
+                with_moved_modules(&format!("warn,{former}")),
+                format!("warn,{former},{today}")
+            );
         }
     }
 }
