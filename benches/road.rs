@@ -205,7 +205,7 @@ fn every_channel() -> Fallible<()> {
         };
         let mut headers = HeaderMap::new();
         headers.insert(hyper::header::HeaderName::from_static(name), topic.parse()?);
-        let code = format!("sha256={}", connectors::hex(&mac()?));
+        let code = format!("sha256={}", hex::encode(mac()?));
         headers.insert("x-hub-signature-256", code.parse()?);
         let ns = |work: &dyn Fn()| {
             let began = Instant::now();

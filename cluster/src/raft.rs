@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use futures::{FutureExt, Stream};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{InitializeError, RaftError};
+use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -422,7 +423,7 @@ impl Raft {
         self.0.stop.cancel();
         let _ = self.0.core.shutdown().await;
         self.0.tasks.close();
-        let closed = self.0.closed.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let closed = self.0.closed.lock().take();
         let end = async {
             self.0.tasks.wait().await;
             if let Some(closed) = closed {

@@ -9,11 +9,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
+use parking_lot::RwLock;
 
 use crate::backup::{Founder, NOBODY};
 use crate::durable;
@@ -42,11 +43,11 @@ impl Outcasts {
     }
 
     pub(crate) fn contains(&self, id: u64) -> bool {
-        self.ids.read().unwrap_or_else(PoisonError::into_inner).contains(&id)
+        self.ids.read().contains(&id)
     }
 
     fn add(&self, more: impl Iterator<Item = u64>) -> io::Result<()> {
-        let mut ids = self.ids.write().unwrap_or_else(PoisonError::into_inner);
+        let mut ids = self.ids.write();
         ids.extend(more);
         let lines: Vec<String> = ids.iter().map(u64::to_string).collect();
         durable::write_private(&self.file, lines.join("\n").as_bytes())

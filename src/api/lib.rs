@@ -32,7 +32,7 @@ mod stock;
 
 use std::convert::Infallible;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, PoisonError, RwLockReadGuard};
+use std::sync::{Arc, RwLockReadGuard};
 use std::time::Duration;
 
 use ::cluster::{ProposeError, Raft, codec};
@@ -153,7 +153,7 @@ impl AdminApi {
 
     /// Locks this node's replica for reading.
     pub fn read(&self) -> RwLockReadGuard<'_, Replica> {
-        self.replica.read().unwrap_or_else(PoisonError::into_inner)
+        node::replica::read(&self.replica)
     }
 
     /// Reads the current state on a thread of its own, which may take long: commands are applied meanwhile.

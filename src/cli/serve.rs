@@ -9,7 +9,6 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use super::{CommandError, logging};
 use base::terminal::{say, terminated};
 use config::Config;
-use connectors::hex;
 use server::{Node, NodeParts};
 
 /// The directory of a node that was started without a config. It also holds its config.
@@ -89,7 +88,7 @@ async fn reload_on_hangup(hangups: Option<Signal>, path: &Path, parts: &NodePart
 pub(super) fn random_secret() -> std::io::Result<String> {
     let mut bytes = [0; 24];
     getrandom::fill(&mut bytes).map_err(std::io::Error::other)?;
-    Ok(hex(&bytes))
+    Ok(hex::encode(bytes))
 }
 
 /// Creates a config for a cluster of one node on loopback, with its own secrets, unless it exists.

@@ -153,7 +153,7 @@ impl BackupKey {
     /// Parses 32 bytes, written as hex or base64.
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim();
-        let bytes = from_hex(text).or_else(|| STANDARD.decode(text).ok());
+        let bytes = hex::decode(text).ok().or_else(|| STANDARD.decode(text).ok());
         let bytes = bytes.and_then(|bytes| bytes.try_into().ok());
         bytes.map(Self).ok_or_else(|| {
             "a key has 32 random bytes as hex or base64: `openssl rand -hex 32` makes one".into()
@@ -165,13 +165,6 @@ impl BackupKey {
     pub const fn bytes(&self) -> &[u8; 32] {
         &self.0
     }
-}
-
-fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let digits = text.bytes().map(|digit| char::from(digit).to_digit(16));
-    let digits: Vec<u8> = digits.map(|digit| u8::try_from(digit?).ok()).collect::<Option<_>>()?;
-    let (pairs, rest) = digits.as_chunks::<2>();
-    rest.is_empty().then(|| pairs.iter().map(|[high, low]| high << 4 | low).collect())
 }
 
 #[cfg(test)]

@@ -5,10 +5,11 @@
 
 use std::borrow::Cow;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
+use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 
 /// The secrets that may still be in use.
@@ -41,7 +42,7 @@ impl From<&str> for Credential {
     fn from(text: &str) -> Self {
         let text: Arc<str> = text.into();
         if text.len() >= SECRET_LEN_MIN {
-            let mut held = HELD.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut held = HELD.lock();
             held.retain(|secret| secret.strong_count() > 0);
             held.push(Arc::downgrade(&text));
         }
@@ -63,7 +64,7 @@ pub fn without_secrets(text: &str) -> Cow<'_, str> {
     if text.len() < SECRET_LEN_MIN {
         return text;
     }
-    let held = HELD.lock().unwrap_or_else(PoisonError::into_inner);
+    let held = HELD.lock();
     let mut secrets: Vec<Arc<str>> = held.iter().filter_map(Weak::upgrade).collect();
     drop(held);
     // One secret may be a part of another.

@@ -2,7 +2,8 @@
 
 use std::cell::RefCell;
 use std::net::IpAddr;
-use std::sync::{PoisonError, RwLock};
+
+use parking_lot::RwLock;
 
 /// The hosts of `outgoing.plain_http` in the config that this process runs with. They hold for connected channels too.
 static INNER_HOSTS: RwLock<Vec<String>> = RwLock::new(Vec::new());
@@ -14,7 +15,7 @@ thread_local! {
 
 /// Allows plain HTTP to these hosts from now on, and to no others beyond loopback.
 pub fn allow_plain_http(hosts: &[String]) {
-    *INNER_HOSTS.write().unwrap_or_else(PoisonError::into_inner) = hosts.to_vec();
+    *INNER_HOSTS.write() = hosts.to_vec();
 }
 
 /// Runs checks as if plain HTTP were allowed to these hosts.
@@ -33,7 +34,7 @@ fn is_inner(host: &str) -> bool {
         hosts.iter().any(|inner| bare(inner).eq_ignore_ascii_case(bare(host)))
     };
     let checked = CHECKED_HOSTS.with_borrow(|hosts| hosts.as_ref().map(names));
-    checked.unwrap_or_else(|| names(&INNER_HOSTS.read().unwrap_or_else(PoisonError::into_inner)))
+    checked.unwrap_or_else(|| names(&INNER_HOSTS.read()))
 }
 
 /// Returns true for a DNS name or an IP address, without a port.

@@ -3,7 +3,7 @@
 //! A sale between the reading and the push is still overwritten. That window is as long as a call, and the next reading
 //! finds the difference.
 
-use std::sync::{Mutex, PoisonError};
+use parking_lot::Mutex;
 
 use super::outcome::{OfferAddress, PushError, QuantityRow, RowOutcome, TimedAnswer};
 
@@ -67,7 +67,7 @@ impl Compared {
 
     /// Returns true if this call repeats one without an answer.
     fn is_repeated(&self, key: &str) -> bool {
-        self.unanswered().as_deref() == Some(key)
+        self.unanswered.lock().as_deref() == Some(key)
     }
 
     /// Adds the results of the rows that were sent to those that were known before.
@@ -78,17 +78,13 @@ impl Compared {
         key: &str,
     ) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
         let unknown = matches!(sent, Err(PushError::Unknown(_)));
-        *self.unanswered() = unknown.then(|| key.into());
+        *self.unanswered.lock() = unknown.then(|| key.into());
         let TimedAnswer { value, wait } = sent?;
         let mut sent = value.into_iter();
         let complete = |judged: Option<RowOutcome>| {
             judged.or_else(|| sent.next()).unwrap_or(RowOutcome::Unknown)
         };
         Ok(TimedAnswer { value: judged.into_iter().map(complete).collect(), wait })
-    }
-
-    fn unanswered(&self) -> std::sync::MutexGuard<'_, Option<String>> {
-        self.unanswered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -7,9 +7,9 @@
 //! setting, until one has caught up. Any other reading is believed: it shows a sale, or an edit by hand.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use state::limits::UNEXPLAINED_KEEP_MS;
 use tokio::time::Instant;
 
@@ -75,10 +75,6 @@ impl RecentSettings {
         Self { lag, inner: Mutex::new(inner) }
     }
 
-    fn inner(&self) -> MutexGuard<'_, RecentSettingsInner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records that the channel confirmed `told` for an offer that had the stock `before`.
     pub fn record(&self, place: &OfferAddress, before: ReadStock, told: i64) {
         let mut inner = self.swept();
@@ -101,7 +97,7 @@ impl RecentSettings {
 
     /// The record, from which old settings are removed now and then.
     fn swept(&self) -> MutexGuard<'_, RecentSettingsInner> {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         if inner.swept.elapsed() >= LAG {
             inner.swept = Instant::now();
             inner.offers.retain(|_, setting| setting.expire());
@@ -111,7 +107,7 @@ impl RecentSettings {
 
     /// Records that an offer gets a quantity that only a reading will confirm, so that such a reading is believed.
     pub fn expect(&self, row: &QuantityRow) {
-        if let Some(setting) = self.inner().offers.get_mut(&key(&row.place)) {
+        if let Some(setting) = self.inner.lock().offers.get_mut(&key(&row.place)) {
             setting.accepted = Some(row.quantity);
             if setting.lags {
                 setting.replaced.push((ReadStock::plain(row.from), Instant::now() + LAG));
@@ -122,13 +118,13 @@ impl RecentSettings {
     /// Returns true if the readings of an offer stand for its newest setting, and tell nothing.
     #[must_use]
     pub fn lags(&self, place: &OfferAddress) -> bool {
-        self.inner().offers.get(&key(place)).is_some_and(|setting| setting.lags)
+        self.inner.lock().offers.get(&key(place)).is_some_and(|setting| setting.lags)
     }
 
     /// Returns true if a few sales would take an offer back to a replaced quantity, and so look like a lag. A reading
     /// right after the setting ends that doubt, unless it does lag.
     pub(crate) fn may_hide_sales(&self, place: &OfferAddress) -> bool {
-        self.inner().offers.get_mut(&key(place)).is_some_and(|setting| {
+        self.inner.lock().offers.get_mut(&key(place)).is_some_and(|setting| {
             let told = setting.told;
             setting.expire()
                 && setting.had(|old| (1..=SMALL_RAISE_MAX).contains(&(told - old.told)))
@@ -137,7 +133,7 @@ impl RecentSettings {
 
     /// The stock that a reading stands for.
     pub fn correct(&self, place: &OfferAddress, read: ReadStock) -> ReadStock {
-        let (mut inner, key) = (self.inner(), key(place));
+        let (mut inner, key) = (self.inner.lock(), key(place));
         let Some(setting) = inner.offers.get_mut(&key) else { return read };
         if setting.expire() && !setting.has_caught_up(read) && setting.may_be_old(read) {
             // A reading below an accepted lowering shows that too, with sales. Whatever follows, the offer is no higher.

@@ -94,14 +94,3 @@ pub fn key(bytes: &[u8]) -> Key {
     key.copy_from_slice(Sha256::digest(bytes).get(..16).unwrap_or(&[0; 16]));
     key
 }
-
-/// Lower-case hexadecimal.
-#[must_use]
-pub fn hex(bytes: &[u8]) -> String {
-    use std::fmt::Write as _;
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        // Writing to a `String` cannot fail.
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
-}

@@ -15,7 +15,7 @@ use serde::Deserialize;
 
 use crate::filters::grouped;
 use crate::reply::{self, Outcome, Refusal, Reply};
-use crate::sessions::{SESSION_MS, lock};
+use crate::sessions::SESSION_MS;
 use crate::visit::{ApiAccess, Visit, header};
 use crate::{Console, HOME, views};
 use base::clock::now_ms;
@@ -71,7 +71,7 @@ async fn act(mut visit: Visit, view: views::View, body: Body) -> Response {
     let task = tokio::spawn(async move {
         let outcome: Outcome = async {
             if visit.file_name().is_some() {
-                *lock(&visit.file) = Some(body);
+                *visit.file.lock() = Some(body);
             } else {
                 visit.form = read(body, FORM_BYTES_MAX).await?;
             }

@@ -8,7 +8,6 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 
 use crate::assets::VERSION;
 use crate::filters;
-use crate::sessions::lock;
 use crate::visit::{Visit, header};
 use crate::wording::sentence;
 
@@ -191,7 +190,7 @@ pub(crate) fn sign_in_page() -> Response {
 fn framed(visit: &Visit, status: StatusCode, title: &str, content: &str) -> Response {
     // A page that refreshes itself must not take the message that is meant for another tab.
     let is_refresh = header(&visit.parts.headers, "console-refresh").is_some();
-    let done = if is_refresh { None } else { lock(&visit.session.message).take() };
+    let done = if is_refresh { None } else { visit.session.message.lock().take() };
     let message = done.as_ref().map(|done| Message {
         text: &done.text,
         offer: done.offer.as_ref(),
@@ -210,7 +209,7 @@ pub(crate) fn respond(visit: &Visit, outcome: Outcome) -> Response {
         Ok(Reply::File(response)) => response,
         Ok(Reply::Done(done)) => {
             let page = done.page.clone().unwrap_or_else(|| visit.back());
-            *lock(&visit.session.message) = Some(done).filter(|done| !done.text.is_empty());
+            *visit.session.message.lock() = Some(done).filter(|done| !done.text.is_empty());
             Redirect::to(&page).into_response()
         }
         Err(refusal) if visit.parts.method == Method::POST => refusal.message(),

@@ -1,8 +1,9 @@
 //! The sessions of one node. They are in memory: no cookie holds a token, and one that was signed out is of no use.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 
 use crate::reply::Done;
@@ -33,10 +34,6 @@ pub(crate) struct Session {
     actions: Mutex<VecDeque<(String, ActionResult)>>,
 }
 
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 fn key(cookie: &str) -> [u8; 32] {
     Sha256::digest(cookie).into()
 }
@@ -44,7 +41,7 @@ fn key(cookie: &str) -> [u8; 32] {
 impl Sessions {
     /// Begins the session of a cookie, which must be random.
     pub(crate) fn begin(&self, cookie: &str, token: String, zone: String, now_ms: u64) {
-        let mut all = lock(&self.0);
+        let mut all = self.0.lock();
         all.retain(|_, session| session.ends_ms > now_ms);
         let own = || all.iter().filter(|(_, session)| session.token == token);
         let oldest = own().min_by_key(|(_, session)| session.ends_ms).map(|(key, _)| *key);
@@ -56,18 +53,18 @@ impl Sessions {
     }
 
     pub(crate) fn find(&self, cookie: &str, now_ms: u64) -> Option<Arc<Session>> {
-        lock(&self.0).get(&key(cookie)).filter(|session| session.ends_ms > now_ms).cloned()
+        self.0.lock().get(&key(cookie)).filter(|session| session.ends_ms > now_ms).cloned()
     }
 
     pub(crate) fn end(&self, cookie: &str) {
-        lock(&self.0).remove(&key(cookie));
+        self.0.lock().remove(&key(cookie));
     }
 }
 
 impl Session {
     /// The place for the result of the action with this key.
     pub(crate) fn action(&self, key: &str) -> ActionResult {
-        let mut actions = lock(&self.actions);
+        let mut actions = self.actions.lock();
         if let Some((_, result)) = actions.iter().find(|(known, _)| known == key) {
             return Arc::clone(result);
         }

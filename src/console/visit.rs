@@ -1,7 +1,7 @@
 //! One request of a signed-in person, as a view sees it: its input, and the API.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex};
 
 use axum::Router;
 use axum::body::{Body, Bytes};
@@ -11,13 +11,14 @@ use axum::http::{HeaderMap, Method, Request, StatusCode, Uri};
 use axum::response::{IntoResponse as _, Response};
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
+use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::SemaphorePermit;
 
 use crate::reply::{Outcome, Refusal, Reply};
-use crate::sessions::{Session, lock};
+use crate::sessions::Session;
 use crate::{Console, HOME, access};
 use client::ApiCall;
 use model::access::TokenDetails;
@@ -185,7 +186,7 @@ impl Visit {
 
     /// Reads the file of the form, if one was chosen.
     pub(crate) async fn read_file(&self) -> Result<Option<ChosenFile<'_>>, Refusal> {
-        let body = lock(&self.file).take();
+        let body = self.file.lock().take();
         let Some((name, body)) = self.file_name().zip(body) else { return Ok(None) };
         if !self.may("write") {
             return Err(Refusal::of_api(StatusCode::FORBIDDEN, "this needs the scope write"));

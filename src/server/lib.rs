@@ -7,7 +7,7 @@ mod parts;
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
 use cluster::durable;
@@ -372,7 +372,7 @@ async fn take_part(
     let replica = Arc::clone(replica);
     // The first reader of data of release 0.1 converts them, which takes seconds for a million SKUs.
     let convert = move || {
-        let replica = replica.read().unwrap_or_else(PoisonError::into_inner);
+        let replica = node::replica::read(&replica);
         replica.state().data().now
     };
     // If it failed, the next reader tries again.
@@ -384,7 +384,7 @@ async fn take_part(
 fn router(config: &Config, replica: &Shared) -> Router {
     let replica = Arc::clone(replica);
     Router::new(config, move |place, line| {
-        let replica = replica.read().unwrap_or_else(PoisonError::into_inner);
+        let replica = node::replica::read(&replica);
         replica.state().data().recognised_order(place, line)
     })
 }

@@ -14,13 +14,15 @@
 //! * Removing thousands of records at once stalls sled for hundreds of milliseconds. So callers remove few at a time.
 
 use std::collections::BTreeMap;
-use std::fmt::{self, Write as _};
+use std::fmt;
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
+
+use parking_lot::Mutex;
 
 pub(crate) mod chunk;
 pub(crate) mod journal;
@@ -398,7 +400,7 @@ impl Db {
 
     fn sync_dir_if_changed(&self) -> io::Result<()> {
         let changed = fs::metadata(&self.0.dir)?.modified()?;
-        let mut last = self.0.dir_changed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.dir_changed.lock();
         if *last != Some(changed) {
             sync_dir(&self.0.dir)?;
             *last = Some(changed);
@@ -411,12 +413,8 @@ impl Db {
     }
 
     fn corrupt(&self, key: &[u8], what: &str) -> DbError {
-        let mut text = String::from("key ");
-        for byte in key {
-            let _ = write!(text, "{byte:02x}");
-        }
-        let _ = write!(text, " {what}");
-        DbError::Corrupt { dir: self.0.dir.clone(), what: text }
+        let what = format!("key {} {what}", hex::encode(key));
+        DbError::Corrupt { dir: self.0.dir.clone(), what }
     }
 }
 

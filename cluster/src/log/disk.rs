@@ -4,7 +4,9 @@
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::RwLock;
 
 use super::key;
 use crate::durable::journal::Journal;
@@ -117,8 +119,7 @@ impl LogDisk {
         let journal = copy
             .rename(&dir.join(JOURNAL))
             .unwrap_or_else(|error| durable::halt("the raft log cannot be written", &error));
-        *self.0.store.write().unwrap_or_else(PoisonError::into_inner) =
-            Store::Files(Arc::new(journal));
+        *self.0.store.write() = Store::Files(Arc::new(journal));
         drop(db);
         remove_sled(dir);
         Ok(())
@@ -132,7 +133,7 @@ impl LogDisk {
     }
 
     fn store(&self) -> Store {
-        self.0.store.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.store.read().clone()
     }
 }
 

@@ -19,8 +19,9 @@ mod writer;
 
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak, mpsc};
+use std::sync::{Arc, Weak, mpsc};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
 use crate::codec;
@@ -153,7 +154,7 @@ impl RaftLog {
     }
 
     fn state(&self) -> MutexGuard<'_, LogState> {
-        lock(&self.0.state)
+        self.0.state.lock()
     }
 
     fn send(&self, write: Write) -> io::Result<()> {
@@ -239,10 +240,6 @@ fn last_entry(
         last = Some(id);
     }
     Ok(last)
-}
-
-fn lock(state: &Mutex<LogState>) -> MutexGuard<'_, LogState> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The index after `id`, or 0 if there is none.

@@ -10,8 +10,8 @@ use std::sync::Weak;
 
 use serde::{Deserialize, Serialize};
 
+use super::LogShared;
 use super::writer::Write;
-use super::{LogShared, lock};
 use crate::form::{LogId, Vote};
 
 /// A node's knowledge of the time before its log. Variants may only be appended.
@@ -31,7 +31,7 @@ impl Recovery {
     /// Returns true if this node may vote for a candidate whose log ends at `last`. The candidate may be this node.
     pub(crate) fn supports(&self, last: Option<LogId>) -> bool {
         let Some(log) = self.0.upgrade() else { return false };
-        let before = lock(&log.state).before;
+        let before = log.state.lock().before;
         match (before, last) {
             (None, _) => true,
             (Some(TimeBeforeLog::Agreed(agreed)), last) => last >= Some(agreed),
@@ -48,7 +48,7 @@ impl Recovery {
     /// that is the only voter in the members that its log names so far asks nobody.
     pub(crate) fn is_whole(&self) -> bool {
         self.0.upgrade().is_some_and(|log| {
-            let state = lock(&log.state);
+            let state = log.state.lock();
             match state.before {
                 None => true,
                 Some(TimeBeforeLog::Unknown) => false,
@@ -60,7 +60,7 @@ impl Recovery {
     /// The last entry of this node's log.
     pub(crate) fn last(&self) -> Option<LogId> {
         let log = self.0.upgrade()?;
-        lock(&log.state).last.map(LogId::from)
+        log.state.lock().last.map(LogId::from)
     }
 
     /// Records the commit index that a leader reports. A leader that has committed nothing in its own term may not
@@ -73,7 +73,7 @@ impl Recovery {
 
     /// Records that this node founds a cluster, if its log is empty.
     pub(crate) fn founds(&self) {
-        let is_empty = |log: &LogShared| lock(&log.state).last.is_none();
+        let is_empty = |log: &LogShared| log.state.lock().last.is_none();
         if self.0.upgrade().is_some_and(|log| is_empty(&log)) {
             self.learn(LogId { term: 0, index: 0 });
         }
@@ -83,7 +83,7 @@ impl Recovery {
     /// if none follows.
     fn learn(&self, agreed: LogId) {
         let Some(log) = self.0.upgrade() else { return };
-        let mut state = lock(&log.state);
+        let mut state = log.state.lock();
         if state.before == Some(TimeBeforeLog::Unknown) {
             state.before = Some(TimeBeforeLog::Agreed(agreed));
             // If the writer has ended, it takes no votes or entries either, so the error does not matter.

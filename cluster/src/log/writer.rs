@@ -2,16 +2,17 @@
 
 use std::io;
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use openraft::storage::IOFlushed;
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::disk::LogDisk;
 use super::recovery::TimeBeforeLog;
-use super::{LogState, first_index, key, lock};
+use super::{LogState, first_index, key};
 use crate::codec;
 use crate::durable::{self, DbError, WriteBatch};
 use crate::form;
@@ -156,7 +157,7 @@ impl LogWriter {
             self.db.write(round.batch)?;
         }
         if let Some((epoch, index)) = round.written {
-            lock(&self.state).tail.written(epoch, index);
+            self.state.lock().tail.written(epoch, index);
         }
         if round.appended.is_empty() && round.voted.is_empty() && !round.learned {
             return self.db.catch_up();

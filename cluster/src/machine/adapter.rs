@@ -1,11 +1,12 @@
 //! Implements openraft's state machine for ours.
 
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use futures::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::{OptionalSend, alias};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::applier::{Applier, Stamped};
@@ -209,7 +210,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotWriter {
     type SnapshotData = SnapshotData;
 
     async fn build_snapshot(&mut self) -> io::Result<Data> {
-        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let state = self.state.lock().take();
         let state = state.unwrap_or_else(|| Err(Halt("a snapshot is written once".to_owned())));
         let (header, files) = (self.header.clone(), Arc::clone(&self.files));
         let stored = blocking(move || {

@@ -13,9 +13,10 @@
 use std::fs::{self, File};
 use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::Halt;
@@ -124,7 +125,7 @@ impl Files {
 
     /// The newest complete snapshot.
     pub(crate) fn newest(&self) -> Option<StoredSnapshot> {
-        self.newest.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.newest.lock().clone()
     }
 
     /// The bytes that the next snapshot is taken to need: a quarter more than the newest.
@@ -186,7 +187,7 @@ impl Files {
     }
 
     fn publish(&self, stored: &StoredSnapshot) -> io::Result<()> {
-        let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut newest = self.newest.lock();
         let old = match newest.take() {
             Some(other) if other.header.order() > stored.header.order() => {
                 *newest = Some(other);

@@ -1,6 +1,6 @@
 //! Implements openraft's network.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -16,6 +16,7 @@ use openraft::raft::{
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes};
+use parking_lot::Mutex;
 
 use super::message::{Append, Ballot, PeerReply, PeerRequest, Purpose};
 use super::mux::CallError;
@@ -114,7 +115,7 @@ impl Network {
 
     /// Accessed only through `&mut self`. The lock is there only to make the struct `Sync`.
     fn place(&mut self) -> &mut Option<Wire> {
-        self.wire.get_mut().unwrap_or_else(PoisonError::into_inner)
+        self.wire.get_mut()
     }
 
     async fn dial(&self, purpose: Purpose) -> Result<Wire, Unreachable<TypeConfig>> {

@@ -1,9 +1,10 @@
 //! The known peers, and the lasting connections to them.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -59,7 +60,7 @@ impl Peers {
 
     /// Returns the peer with this id and address. Connections to it are opened in the background.
     pub(crate) fn get(&self, member: &Member) -> Arc<Peer> {
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock();
         if let Some(peer) = known.get(&member.id).filter(|peer| peer.address == member.peer) {
             return Arc::clone(peer);
         }
@@ -70,12 +71,12 @@ impl Peers {
 
     /// Returns the peer with this id, if it is known.
     pub(crate) fn known(&self, id: u64) -> Option<Arc<Peer>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner).get(&id).map(Arc::clone)
+        self.known.lock().get(&id).map(Arc::clone)
     }
 
     /// Returns the health of a peer, or the default if it was never reached.
     pub(crate) fn health(&self, id: u64) -> PeerHealth {
-        let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = self.known.lock();
         known.get(&id).map(|peer| peer.health()).unwrap_or_default()
     }
 
@@ -86,7 +87,7 @@ impl Peers {
 
     /// Keeps connections to these members, and closes all others.
     pub(crate) fn keep(&self, members: &BTreeMap<u64, Member>) {
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock();
         known.retain(|id, _| members.contains_key(id));
         drop(known);
         for member in members.values().filter(|member| member.id != self.dialer.id) {

@@ -1,8 +1,9 @@
 //! Limits the number of connections. If the limit is reached, a new connection closes the oldest.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 /// A limited set of connections. Each has a key. Keys may be unique, and then a new connection can replace the old
@@ -34,7 +35,7 @@ impl<K> ConnectionSet<K> {
 
     /// Adds a connection. If there are already `max`, the oldest is told to close.
     pub(crate) fn enter(&self, key: K, max: usize) -> ConnectionPlace<K> {
-        let mut inside = lock(&self.inside);
+        let mut inside = self.inside.lock();
         while inside.places.len() >= max {
             let Some((_, (_, oldest))) = inside.places.pop_first() else { break };
             oldest.cancel();
@@ -49,7 +50,7 @@ impl<K> ConnectionSet<K> {
 impl<K: PartialEq> ConnectionSet<K> {
     /// Like [`Room::enter`], but also tells a connection with the same key to close.
     pub(crate) fn replace(&self, key: K, max: usize) -> ConnectionPlace<K> {
-        lock(&self.inside).places.retain(|_, (other, gone)| {
+        self.inside.lock().places.retain(|_, (other, gone)| {
             let stays = *other != key;
             if !stays {
                 gone.cancel();
@@ -69,12 +70,8 @@ impl<K> ConnectionPlace<K> {
 
 impl<K> Drop for ConnectionPlace<K> {
     fn drop(&mut self) {
-        lock(&self.inside).places.remove(&self.number);
+        self.inside.lock().places.remove(&self.number);
     }
-}
-
-fn lock<K>(inside: &Mutex<Inside<K>>) -> MutexGuard<'_, Inside<K>> {
-    inside.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
@@ -95,6 +92,6 @@ mod tests {
         drop((first, second));
         let _fourth = room.enter(4, 2);
         assert!(!again.gone().is_cancelled(), "those who left took places");
-        assert_eq!(lock(&room.inside).places.len(), 2);
+        assert_eq!(room.inside.lock().places.len(), 2);
     }
 }

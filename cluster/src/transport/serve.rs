@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -14,6 +14,7 @@ use hyper::service::service_fn;
 use hyper::upgrade::OnUpgrade;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use parking_lot::Mutex;
 use rustls::pki_types::CertificateDer;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
@@ -232,7 +233,7 @@ impl Server {
 
 /// Returns true if a warning may be logged again, and records that it was.
 fn is_due(warned: &Mutex<Option<Instant>>, every: Duration) -> bool {
-    let mut warned = warned.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut warned = warned.lock();
     let is_due = warned.is_none_or(|warned| warned.elapsed() > every);
     if is_due {
         *warned = Some(Instant::now());

@@ -2,8 +2,9 @@
 
 use std::error::Error;
 use std::io;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
+use parking_lot::RwLock;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
@@ -31,16 +32,16 @@ impl Tls {
     /// Takes other certificates for all connections from now on. An error changes nothing.
     pub(crate) fn renew(&self, pem: &PeerTls, id: u64) -> Result<(), NodeStartError> {
         let ends = TlsEnds::new(pem, id)?;
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = ends;
+        *self.0.write() = ends;
         Ok(())
     }
 
     pub(crate) fn acceptor(&self) -> TlsAcceptor {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).acceptor.clone()
+        self.0.read().acceptor.clone()
     }
 
     pub(crate) fn connector(&self) -> TlsConnector {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).connector.clone()
+        self.0.read().connector.clone()
     }
 }
 

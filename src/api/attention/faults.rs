@@ -14,7 +14,6 @@ use state::notices::attention::{AttentionEvent, FaultSubject, NodeFault, shorten
 use state::{Command, Data, Millis};
 
 use super::findings::{Findings, ItemKind, item};
-use super::lock;
 use super::servers::{LAG_MAX, server};
 use crate::AdminApi;
 use crate::channels::connect;
@@ -172,7 +171,7 @@ pub(super) async fn report(admin: &AdminApi) {
     };
     loop {
         let (status, faults) = (admin.raft.status(), watch.look());
-        lock(&admin.attention.0.own_faults).clone_from(&faults);
+        admin.attention.0.own_faults.lock().clone_from(&faults);
         if let Some(event) = watch.news(&status, faults).filter(|_| status.reaches_leader()) {
             watch.committed_at = watch.now;
             if let Err(problem) = admin.change(&Command::Attention(event)).await {

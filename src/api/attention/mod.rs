@@ -20,10 +20,11 @@ mod oversold;
 mod servers;
 mod shops;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::extract::State;
+use parking_lot::Mutex;
 use state::machine::versions::Feature;
 use state::notices::attention::NodeFault;
 use tokio_util::sync::CancellationToken;
@@ -61,10 +62,6 @@ struct SharedList {
     until: Instant,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Reports this node's faults, and sends messages while it leads, until `stop`.
 pub async fn run(admin: AdminApi, stop: CancellationToken) {
     tokio::join!(stop.run_until_cancelled(faults::report(&admin)), notify::run(&admin, &stop));
@@ -83,7 +80,7 @@ pub(crate) async fn make(admin: &AdminApi, limit: usize) -> Result<AttentionList
         servers::members(&mut found, &status);
         servers::tables(&mut found, &state.tables());
         servers::recipients(&mut found, &recipients, data);
-        faults::list(&mut found, &status, data, &lock(&cache.own_faults));
+        faults::list(&mut found, &status, data, &cache.own_faults.lock());
         shops::list(&mut found, &status, state);
         orders::deliveries(&mut found, state);
         let short: Vec<_> = state.short().iter().cloned().collect();
@@ -92,10 +89,10 @@ pub(crate) async fn make(admin: &AdminApi, limit: usize) -> Result<AttentionList
     };
     let made = admin.look(move |frozen, history| {
         let data = &frozen.data;
-        let traced = lock(&cache.oversold).list(&mut found, data, history, &short);
+        let traced = cache.oversold.lock().list(&mut found, data, history, &short);
         let covered = traced.and_then(|()| oversold::covered(data, history));
         let covered = covered.map_err(|error| Problem::internal(error.to_string()))?;
-        lock(&cache.open_orders).list(&mut found, data, &open);
+        cache.open_orders.lock().list(&mut found, data, &open);
         goods::list(&mut found, data);
         let groups = found.into_groups();
         let total = groups.iter().map(|group| group.total).sum();

@@ -48,7 +48,7 @@ impl AdminApi {
         let replica = Arc::clone(&self.replica);
         let rehearsed = self.look(move |_, _| {
             let (mut state, index, history) = {
-                let replica = replica.read().unwrap_or_else(std::sync::PoisonError::into_inner);
+                let replica = node::replica::read(&replica);
                 (replica.state().clone(), replica.index(), replica.history())
             };
             // What the passing of time does is no part of the change.

@@ -20,7 +20,7 @@ use crate::{AdminApi, Problem};
 use base::clock::{now_ms, rfc3339};
 use base::http::is_loopback;
 use config::{Invitation, Scope, is_host};
-use connectors::{hex, key};
+use connectors::key;
 use model::joining::{
     AuthorityFiles, GrantedToken, InvitationRequest, JoinRequest, NewInvitation, NodeGrant,
 };
@@ -121,7 +121,7 @@ pub(crate) async fn invite(
         node: format!("{}://{address}", if config.admin_tls.is_some() { "https" } else { "http" }),
         authority: authority.transpose()?.map(|authority| authority.der).unwrap_or_default(),
         ends: now_ms() + valid_ms,
-        secret: hex(&secret),
+        secret: hex::encode(secret),
     };
     admin.note_once(record(&invitation, "made"), Key::default()).await?;
     Ok((

@@ -12,7 +12,6 @@ use super::health;
 use crate::http::extract::{Json, Path, Query, RequestBody};
 use crate::{AGREEMENT, AdminApi, Problem};
 use base::clock::rfc3339;
-use connectors::hex;
 use model::cluster::{
     Addresses, CertificateDetails, ClusterStatus, Confirmation, Founding, LeadershipTransfer,
     MemberSpec, MemberView, NodeRemoval, Recovered, Recovery,
@@ -66,7 +65,7 @@ pub(crate) async fn status(State(admin): State<AdminApi>) -> Result<Json<Cluster
         command_version: versions.in_use(),
         members: members.collect(),
         index,
-        digest: hex(&digest),
+        digest: hex::encode(digest),
         accepted: admin.measures.accepted.get(),
         backlog: admin.measures.backlog.get(),
         deliveries: admin.measures.applied.get(),

@@ -10,7 +10,6 @@ use tokio::sync::Semaphore;
 
 use crate::http::extract::{Json, Query};
 use crate::{AdminApi, Problem};
-use connectors::hex;
 use model::cluster::{CheckVerdict, NodeVerdict, VerifyQuery};
 
 /// How long to wait for the nodes' reports, in seconds: the default and the maximum.
@@ -81,7 +80,7 @@ fn compare(
             region: known.member.region,
             reported: report.is_some(),
             movements: report.map(|report| report.movements),
-            chain: report.map(|report| hex(&report.chain)),
+            chain: report.map(|report| hex::encode(report.chain)),
             fault: report.and_then(|report| report.fault.clone()),
             differs: differs.map(|(name, _)| name.to_string()).collect(),
         }

@@ -14,7 +14,6 @@ use state::skus::SkuPosition;
 
 use crate::Problem;
 use base::clock::{now_ms, rfc3339};
-use connectors::hex;
 use model::movements::{BookedBy, MovementDetails};
 use model::stock::{AsOf, ListingDetails, StockDetails, UnitsByKind};
 use node::leader::poisson::float;
@@ -83,7 +82,7 @@ pub(crate) fn movement(index: u64, movement: Movement, hash: &Hash) -> MovementD
         kit: movement.kit.map(|(sku, _)| sku),
         on_hand: movement.on_hand,
         available: movement.available,
-        hash: hex(hash),
+        hash: hex::encode(hash),
         booked_by: movement.booked_by.map(booked_by),
     }
 }

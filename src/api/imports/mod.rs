@@ -258,7 +258,7 @@ pub(super) async fn opening(
             row: PlannedLevel { sku, location, units: shop, at: None },
         };
         let (rows, id) =
-            ((1..).zip(levels).map(row).collect(), format!("opening:{}", connectors::hex(&digest)));
+            ((1..).zip(levels).map(row).collect(), format!("opening:{}", hex::encode(digest)));
         Ok(Plan {
             is_of_state: true,
             ..Plan::new(PlannedRows::Levels { rows, is_available, id }, digest)

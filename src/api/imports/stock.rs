@@ -31,7 +31,7 @@ const ELSEWHERE: &str = "of locations that are left out";
 /// The beginning of the ids of a file's rows.
 #[must_use]
 pub fn file_id(bytes: &[u8]) -> String {
-    format!("import:{}", connectors::hex(&Sha256::digest(bytes)).get(..12).unwrap_or_default())
+    format!("import:{}", hex::encode(Sha256::digest(bytes)).get(..12).unwrap_or_default())
 }
 
 /// The request for a row. Its id is made of [`file_id`] and its line, unless it has its own.

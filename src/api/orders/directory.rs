@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BinaryHeap};
 use std::fmt;
 use std::str::FromStr;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use state::collections::buckets::rank_of;
 use state::order::{Order, OrderPlace};
 use state::{Millis, Packed};
@@ -102,7 +102,7 @@ impl OrderDirectory {
     ) -> impl Iterator<Item = Candidate<'a>> + use<'a> {
         let words: Vec<u128> = sought.words.iter().copied().map(bits).collect();
         let mut found = Vec::new();
-        let mut buckets = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buckets = self.0.lock();
         for (n, writes, orders) in frozen.data.orders.entries().buckets() {
             let (bucket, version) =
                 (buckets.entry(n).or_default(), Some((frozen.restores, writes)));

@@ -1,8 +1,9 @@
 //! The authorities whose certificates outgoing calls trust: those of browsers, those of the system, and a user's own.
 
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::{ClientConfig, RootCertStore};
@@ -35,12 +36,12 @@ impl Authorities {
 
     /// Has all new connections of this process trust these, in place of the former own ones. The system's are read anew.
     pub fn trust(self) {
-        *TRUST.lock().unwrap_or_else(PoisonError::into_inner) = (self, None);
+        *TRUST.lock() = (self, None);
     }
 
     /// Has all new connections of this process trust these too.
     pub fn trust_too(self) {
-        let (own, config) = &mut *TRUST.lock().unwrap_or_else(PoisonError::into_inner);
+        let (own, config) = &mut *TRUST.lock();
         own.0.extend(self.0);
         *config = None;
     }
@@ -58,12 +59,12 @@ impl Authorities {
 /// The certificates that are trusted besides those of browsers, for clients of other protocols.
 #[must_use]
 pub fn trusted() -> Vec<CertificateDer<'static>> {
-    TRUST.lock().unwrap_or_else(PoisonError::into_inner).0.with_system()
+    TRUST.lock().0.with_system()
 }
 
 /// The settings for a new connection.
 pub(super) fn client_config() -> Result<Arc<ClientConfig>, rustls::Error> {
-    let (own, config) = &mut *TRUST.lock().unwrap_or_else(PoisonError::into_inner);
+    let (own, config) = &mut *TRUST.lock();
     if let Some(config) = config {
         return Ok(Arc::clone(config));
     }

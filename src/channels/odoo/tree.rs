@@ -1,7 +1,9 @@
 //! The tree of a database's locations. Odoo stores goods in sublocations of a location, and moves them between these.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
+
+use parking_lot::RwLock;
 
 /// The locations of a database, once they were read. All clones share one tree: the client of the API fills it, and the
 /// parser of webhooks uses it.
@@ -23,13 +25,13 @@ impl LocationTree {
     /// Sets the outer locations of each one, the outermost first; `None` if the key may not read locations.
     pub fn set(&self, locations: Option<BTreeMap<u64, Vec<u64>>>) {
         let known = locations.map_or(KnownTree::Denied, KnownTree::Read);
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = known;
+        *self.0.write() = known;
     }
 
     /// Returns true if the locations were not read yet.
     #[must_use]
     pub fn is_unread(&self) -> bool {
-        matches!(*self.0.read().unwrap_or_else(PoisonError::into_inner), KnownTree::Unread)
+        matches!(*self.0.read(), KnownTree::Unread)
     }
 
     /// The innermost of the named locations that contains a location. A named location contains itself.
@@ -37,14 +39,14 @@ impl LocationTree {
         if named.contains_key(&location) {
             return Some(location);
         }
-        let known = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let known = self.0.read();
         let KnownTree::Read(known) = &*known else { return None };
         known.get(&location)?.iter().rev().find(|outer| named.contains_key(outer)).copied()
     }
 
     /// The named locations, and all locations in them.
     pub(super) fn within<T>(&self, named: &BTreeMap<u64, T>) -> BTreeSet<u64> {
-        let known = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let known = self.0.read();
         let mut all: BTreeSet<u64> = named.keys().copied().collect();
         if let KnownTree::Read(known) = &*known {
             let lies = |outer: &Vec<u64>| outer.iter().any(|outer| named.contains_key(outer));
@@ -55,7 +57,7 @@ impl LocationTree {
 
     /// Returns true if the position of a location in the tree was not read yet.
     pub(super) fn may_be_anywhere(&self, location: u64) -> bool {
-        match &*self.0.read().unwrap_or_else(PoisonError::into_inner) {
+        match &*self.0.read() {
             KnownTree::Unread => true,
             KnownTree::Denied => false,
             KnownTree::Read(known) => !known.contains_key(&location),

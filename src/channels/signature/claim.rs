@@ -1,8 +1,6 @@
 //! Reads the claims of a request: its headers, signatures and timestamps. Lengths are checked before anything is
 //! decoded, and any malformed value is [`Refused`].
 
-use std::fmt::Write as _;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::HeaderMap;
@@ -43,24 +41,7 @@ pub(super) fn hex_mac(text: &[u8]) -> Result<[u8; 32], BadSignature> {
     if text.iter().any(u8::is_ascii_uppercase) {
         return Err(BadSignature);
     }
-    unhex(text).and_then(|bytes| bytes.try_into().ok()).ok_or(BadSignature)
-}
-
-/// Decodes hex in lower or upper case.
-pub(super) fn unhex(text: &[u8]) -> Option<Vec<u8>> {
-    let digit = |c: u8| char::from(c).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
-    let (pairs, rest) = text.as_chunks::<2>();
-    let bytes = pairs.iter().map(|&[high, low]| Some(digit(high)? << 4 | digit(low)?));
-    if rest.is_empty() { bytes.collect() } else { None }
-}
-
-/// Encodes bytes as lower-case hex.
-pub(super) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut text, byte| {
-        // Writing to a string cannot fail.
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+    hex::decode(text).ok().and_then(|bytes| bytes.try_into().ok()).ok_or(BadSignature)
 }
 
 /// Reads a whole number of at most `digits_max` digits, without a sign or spaces.

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use http::HeaderName;
 use sha2::{Digest, Sha256};
 
-use super::claim::{self, ENTRIES_MAX, base64_mac, fresh, header, hex, hex_mac, number, unhex};
+use super::claim::{self, ENTRIES_MAX, base64_mac, fresh, header, hex_mac, number};
 use super::keys::{self, MacKeys};
 use super::{BadSignature, SignedRequest};
 
@@ -158,7 +158,7 @@ impl Described {
             return Err(BadSignature);
         }
         let digest = if self.parts.contains(&SignedPart::BodySha256) {
-            hex(&Sha256::digest(request.body))
+            hex::encode(Sha256::digest(request.body))
         } else {
             String::new()
         };
@@ -211,7 +211,7 @@ impl Described {
 fn keys_of<S: AsRef<str>>(form: KeyForm, secrets: &[S]) -> Result<MacKeys, String> {
     let key = |secret: &str| match form {
         KeyForm::Text => Ok(secret.as_bytes().to_vec()),
-        KeyForm::Hex => unhex(secret.as_bytes()).ok_or("a secret is not hex"),
+        KeyForm::Hex => hex::decode(secret).map_err(|_| "a secret is not hex"),
         KeyForm::Base64 => STANDARD.decode(secret).map_err(|_| "a secret is not base64"),
     };
     let keys: Result<Vec<_>, &str> = keys::texts(secrets)?.into_iter().map(key).collect();

@@ -10,7 +10,7 @@ use p256::pkcs8::DecodePublicKey;
 use serde::Deserialize;
 use sha2::Sha256;
 
-use super::claim::{header, hex};
+use super::claim::header;
 use super::{BadSignature, SignedRequest};
 
 /// The greatest length of an answer of `getPublicKey`.
@@ -116,9 +116,11 @@ impl EbayKey {
 #[must_use]
 pub fn challenge(code: &str, verification_token: &str, endpoint: &str) -> String {
     use sha2::Digest as _;
-    hex(&Sha256::new()
-        .chain_update(code)
-        .chain_update(verification_token)
-        .chain_update(endpoint)
-        .finalize())
+    hex::encode(
+        Sha256::new()
+            .chain_update(code)
+            .chain_update(verification_token)
+            .chain_update(endpoint)
+            .finalize(),
+    )
 }

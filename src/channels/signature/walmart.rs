@@ -2,7 +2,7 @@
 
 use sha2::{Digest, Sha256};
 
-use super::claim::{base64_mac, fresh, header, hex, seconds};
+use super::claim::{base64_mac, fresh, header, seconds};
 use super::keys::MacKeys;
 use super::{BadSignature, SignedRequest};
 
@@ -21,7 +21,7 @@ pub(super) fn verify(
     let claim = base64_mac(header(request.headers, &["wm_sec.signature"])?)?;
     let timestamp = header(request.headers, &["wm_sec.timestamp"])?;
     fresh(request.now_ms, seconds(timestamp)?, tolerance_ms)?;
-    let digest = hex(&Sha256::digest(request.body));
+    let digest = hex::encode(Sha256::digest(request.body));
     let (method, target) = (request.method.as_str().as_bytes(), request.target.as_bytes());
     keys.verify(&[method, b"\n", target, b"\n", timestamp, b"\n", digest.as_bytes()], &[claim])
 }

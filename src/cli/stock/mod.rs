@@ -382,7 +382,7 @@ impl StockChangeArgs {
 fn random_id() -> Result<String, CommandError> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).map_err(|error| CommandError::Operation(error.to_string()))?;
-    Ok(connectors::hex(&bytes))
+    Ok(hex::encode(bytes))
 }
 
 /// The log index of a new reading.

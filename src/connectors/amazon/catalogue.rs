@@ -4,11 +4,11 @@
 //! A SKU that is listed in several marketplaces is one listing, that of the first of them in the config.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
 use channels::amazon::catalogue::{INCLUDED_DATA, REPORT, listing};
 use channels::catalogue::{CataloguePage, LookedUp};
 use channels::report::ListingReport;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use state::Key;
@@ -52,7 +52,7 @@ impl AmazonOrders {
     /// One step of a reading of all listings.
     pub(crate) async fn catalogue(&self, page: Option<&str>) -> Result<CataloguePage, ApiError> {
         let AmazonCatalogue { settings, reader, seen } = &self.catalogue;
-        let seen = || seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let seen = || seen.lock();
         let mut cursor: Cursor = read_cursor(page)?;
         if page.is_none() || (settings.marketplaces.len() > 1 && seen().is_none()) {
             (cursor, *seen()) = (Cursor::default(), Some(BTreeMap::new()));

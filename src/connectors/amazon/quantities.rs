@@ -5,9 +5,9 @@
 //! push, and a push without an answer is read back and not sent again.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
@@ -166,7 +166,7 @@ impl AmazonClient {
     }
 
     fn patch_gap(&self) -> Duration {
-        *self.patch_gap.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.patch_gap.lock()
     }
 
     /// Sets one quantity; `None` if it is accepted.
@@ -185,7 +185,7 @@ impl AmazonClient {
         self.recent.expect(row);
         let answer = self.account.change(call).await?;
         if let Some(gap) = stated_gap(&answer) {
-            *self.patch_gap.lock().unwrap_or_else(PoisonError::into_inner) = gap;
+            *self.patch_gap.lock() = gap;
         }
         match (answer.status.as_u16(), complaint(&answer)) {
             (404, Some(_)) => return Ok(Some(RowOutcome::Failed(NOT_LISTED.into()))),

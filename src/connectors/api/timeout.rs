@@ -1,8 +1,9 @@
 //! A timeout that grows with the channel's answers. A fixed one would never let a slow shop answer, and the shop would
 //! carry out each call all the same.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 /// The timeout of a channel that answers quickly.
 const USUAL: Duration = Duration::from_secs(10);
@@ -26,19 +27,19 @@ struct Learned {
 impl GrowingTimeout {
     /// The timeout of the next call.
     pub(super) fn get(&self) -> Duration {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).timeout.clamp(USUAL, LONGEST)
+        self.0.lock().timeout.clamp(USUAL, LONGEST)
     }
 
     /// Records how long an answer took.
     pub(super) fn answered(&self, took: Duration) {
-        let mut learned = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut learned = self.0.lock();
         let seconds = (took * 2).max(learned.timeout * 3 / 4).as_secs();
         *learned = Learned { timeout: Duration::from_secs(seconds), misses: 0 };
     }
 
     /// Records that a call had no answer within `timeout`.
     pub(super) fn missed(&self, timeout: Duration) {
-        let mut learned = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut learned = self.0.lock();
         learned.misses = learned.misses.saturating_add(1);
         if learned.misses >= MISSES_MIN {
             learned.timeout = learned.timeout.max(timeout * 2).min(LONGEST);

@@ -5,12 +5,13 @@
 //! they are remembered for the next reading.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use channels::catalogue::{CataloguePage, LookedUp};
 use channels::ebay::catalogue::{self, InventoryItem, Offer};
 use channels::ebay::trading::{ListingState, TradingListing, item_of};
 use hyper::StatusCode;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use state::links::catalogue::Product;
@@ -64,10 +65,6 @@ struct Cursor {
     has_inventory: bool,
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Ebay {
     /// One page of the catalogue. `cursor` is `next` of the previous one.
     pub(crate) async fn catalogue_page(
@@ -82,12 +79,12 @@ impl Ebay {
             let has_inventory = total.map_err(ApiError::Unreadable)? > 0;
             Cursor { page: ListPage::first(), done: 0, calls: 0, has_inventory }
         };
-        let kept = locked(&self.cache.page).clone().filter(|kept| kept.page == cursor.page);
+        let kept = self.cache.page.lock().clone().filter(|kept| kept.page == cursor.page);
         let fetched = match kept {
             Some(kept) => kept,
             None => Arc::new(self.fetch(cursor.page).await?),
         };
-        *locked(&self.cache.page) = Some(Arc::clone(&fetched));
+        *self.cache.page.lock() = Some(Arc::clone(&fetched));
         let rest = fetched.listings.get(cursor.done..).unwrap_or_default();
         let (mut articles, articles_max) = (0, if cursor.has_inventory { ROWS_MAX } else { PART });
         let fits = |listing: &&TradingListing| {
@@ -118,7 +115,7 @@ impl Ebay {
         let next = if part.len() < rest.len() {
             Some(Cursor { page: fetched.page, done: cursor.done + part.len(), ..cursor })
         } else {
-            *locked(&self.cache.page) = None;
+            *self.cache.page.lock() = None;
             let calls = cursor.calls.saturating_add(1);
             page.wait_ms = if calls < QUICK_CALLS { 0 } else { SLOW_WAIT_MS };
             fetched.next.map(|page| Cursor { page, done: 0, calls, ..cursor })
@@ -268,14 +265,14 @@ impl Ebay {
 
     /// The offers of an inventory item. If a remembered one is of the listing `item`, no call is made.
     async fn offers(&self, sku: &str, item: Option<&String>) -> Result<Vec<Offer>, ApiError> {
-        let kept = locked(&self.cache.offers).get(sku).cloned();
+        let kept = self.cache.offers.lock().get(sku).cloned();
         if let Some(offer) = kept.filter(|offer| Some(&offer.item) == item) {
             return Ok(vec![offer]);
         }
         let call = || ApiCall::get("/sell/inventory/v1/offer").query("sku", sku);
         let offers = self.of_seller(call).await?.known()?.map(|body| catalogue::offers(&body));
         let offers = offers.transpose().map_err(ApiError::Unreadable)?.unwrap_or_default();
-        let mut kept = locked(&self.cache.offers);
+        let mut kept = self.cache.offers.lock();
         match &offers[..] {
             [only] if only.is_live && kept.len() < OFFERS_MAX => {
                 kept.insert(sku.into(), only.clone())

@@ -5,7 +5,6 @@
 //! call whose answer was lost, make only one.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::PoisonError;
 
 use channels::odoo::deliveries::{Delivery, DeliveryMove};
 use channels::poll::PolledRecord;
@@ -190,7 +189,7 @@ impl Erp {
 
     /// The warehouse of a location of the ledger. Goods are taken from its stock if that is a part of the location.
     async fn warehouse(&self, location: &str) -> Result<Warehouse, Stop> {
-        let warehouses = || self.warehouses.lock().unwrap_or_else(PoisonError::into_inner);
+        let warehouses = || self.warehouses.lock();
         if let Some(known) = warehouses().get(location) {
             return Ok(*known);
         }

@@ -1,7 +1,7 @@
 //! An Odoo database as the source of a channel's changes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use channels::odoo::deliveries::{self, Delivery};
@@ -10,6 +10,7 @@ use channels::odoo::sales::{self, Sale};
 use channels::odoo::{MOVE_ID, MoveSettings, poll};
 use channels::poll::{PolledRecord, RecordsPage};
 use channels::time;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use state::Millis;
 use state::erp::OrderDelivery;

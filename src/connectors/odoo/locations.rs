@@ -4,9 +4,9 @@
 //! holds units and no movement counts, although nothing fails.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use channels::odoo::MoveSettings as Known;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -33,11 +33,7 @@ enum Check {
     Fits(String),
 }
 
-impl KnownLocations {
-    fn check(&self) -> MutexGuard<'_, Check> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
+impl KnownLocations {}
 
 /// A `stock.location`.
 #[derive(Deserialize)]
@@ -62,7 +58,7 @@ impl Location {
 impl Odoo {
     /// Reads the locations if that was not done yet, and says which of those that the config names do not fit.
     pub async fn check_locations(&self, known: &Known) -> Result<(), ApiError> {
-        let is_open = matches!(*self.checked.check(), Check::Open);
+        let is_open = matches!(*self.checked.0.lock(), Check::Open);
         if is_open { self.read_locations(known).await } else { Ok(()) }
     }
 
@@ -89,14 +85,14 @@ impl Odoo {
                 Check::Fits(names(known, &found))
             }
         };
-        *self.checked.check() = check;
+        *self.checked.0.lock() = check;
         Ok(())
     }
 
     /// The names of the configured locations in the database, for a person to compare.
     #[must_use]
     pub fn locations(&self) -> Option<String> {
-        match &*self.checked.check() {
+        match &*self.checked.0.lock() {
             Check::Fits(names) => Some(names.clone()),
             Check::Open | Check::Denied => None,
         }

@@ -4,7 +4,6 @@
 //! unpacked page by page. A cursor that does not continue the open download has it fetched again.
 
 use std::io::{BufRead, BufReader, Cursor};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,6 +12,7 @@ use channels::report::{ListingReport, ReportLayout};
 use flate2::bufread::{DeflateDecoder, MultiGzDecoder};
 use hyper::Uri;
 use hyper::header::CONTENT_TYPE;
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -89,7 +89,7 @@ impl ReportReader {
         api: &A,
         step: &ReportStep,
     ) -> Result<ReportProgress, ApiError> {
-        let open = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let open = self.0.lock().take();
         let wait = |report, waited_ms: u64| {
             let wait_ms = A::pause_ms(waited_ms);
             let next = Some(ReportStep::Wait { report, waited_ms: waited_ms + wait_ms });
@@ -127,7 +127,7 @@ impl ReportReader {
         let next = ReportStep::Read { document: document.clone(), page: number + 1 };
         let next = Some(next).filter(|_| !report.is_done());
         let open = next.clone().map(|step| OpenReport { step, report });
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = open;
+        *self.0.lock() = open;
         Ok(ReportProgress { page, next })
     }
 }

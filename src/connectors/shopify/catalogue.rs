@@ -3,11 +3,11 @@
 //! A reading starts a bulk operation, waits for it, and downloads its file. That takes 10 points of the store's call
 //! limit, and 1 a second while it waits. A cursor is a position in the file and the operation's id: `0 gid://…`.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use channels::catalogue::{CataloguePage, LookedUp};
 use channels::shopify::catalogue::{self, BULK_QUERY, PROGRESS_QUERY, START_MUTATION};
+use parking_lot::{Mutex, MutexGuard};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -30,7 +30,7 @@ pub(super) struct PausedDownload(Mutex<Option<(String, Download)>>);
 
 impl PausedDownload {
     fn lock(&self) -> MutexGuard<'_, Option<(String, Download)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -6,14 +6,15 @@
 //! requested separately. Without the scope, only they are missing.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use channels::shopify::poll::{
     self, ASSIGNED_OF_ORDER, ASSIGNED_OF_PAGE, ASSIGNED_QUERY, ORDER_OF_QUERY, ORDER_QUERY,
     ORDERS_MAX, ORDERS_QUERY,
 };
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use super::ShopifySettings;
@@ -76,7 +77,7 @@ impl ShopifyOrders {
     /// The reason why the store does not say from which places it ships; `None` if it does, or was not asked.
     #[must_use]
     pub fn unplaced(&self) -> Option<String> {
-        self.unplaced.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.unplaced.lock().clone()
     }
 
     /// A store's answer for one order with all its lists, by its number, its gid, or the gid of one of its fulfillment
@@ -107,7 +108,7 @@ impl ShopifyOrders {
 
     /// Counts an answer for an order. Returns true if the order is to be asked for again.
     fn awaits_routing(&self, gid: String, is_unrouted: bool) -> bool {
-        let mut unrouted = self.unrouted.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut unrouted = self.unrouted.lock();
         let tries = unrouted.remove(&gid).unwrap_or(0);
         let awaits = is_unrouted && tries < ROUTING_TRIES && unrouted.len() < UNROUTED_MAX;
         if awaits {
@@ -154,7 +155,7 @@ impl ShopifyOrders {
             Err(ApiError::Unauthorised(why)) => (body, Some(format!("{UNPLACED}: {why}"))),
             Err(error) => return Err(error),
         };
-        *self.unplaced.lock().unwrap_or_else(PoisonError::into_inner) = unplaced;
+        *self.unplaced.lock() = unplaced;
         Ok(whole)
     }
 

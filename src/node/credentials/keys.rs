@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use sha2::{Digest, Sha256};
 use state::channel::connections::Sealed;
@@ -33,10 +33,7 @@ fn id_of(key: &KeyBytes) -> u64 {
 /// Reads the text of a file of keys.
 fn parse(text: &str) -> io::Result<BTreeMap<u64, KeyBytes>> {
     let key = |line: &str| {
-        let digits =
-            line.strip_prefix(PREFIX).filter(|of| of.bytes().all(|c| c.is_ascii_hexdigit()))?;
-        let byte = |at| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok();
-        let bytes: Vec<u8> = (0..digits.len()).step_by(2).map(byte).collect::<Option<_>>()?;
+        let bytes = hex::decode(line.strip_prefix(PREFIX)?).ok()?;
         KeyBytes::try_from(bytes).ok().map(|key| (id_of(&key), key))
     };
     let keys: Option<_> = text.trim_start_matches('\u{feff}').split_whitespace().map(key).collect();
@@ -45,7 +42,7 @@ fn parse(text: &str) -> io::Result<BTreeMap<u64, KeyBytes>> {
 }
 
 fn text_of(keys: &BTreeMap<u64, KeyBytes>) -> String {
-    keys.values().map(|key| [PREFIX, &connectors::hex(key), "\n"].concat()).collect()
+    keys.values().map(|key| [PREFIX, &hex::encode(key), "\n"].concat()).collect()
 }
 
 fn cipher(key: &KeyBytes) -> Option<LessSafeKey> {
@@ -66,7 +63,7 @@ impl ClusterKeys {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, KeyBytes>> {
-        self.keys.lock().unwrap_or_else(PoisonError::into_inner)
+        self.keys.lock()
     }
 
     /// Returns true if this node has the key of some sealed bytes.

@@ -9,10 +9,11 @@ mod keys;
 mod tokens;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use cluster::codec;
 use config::{ChannelConfig, ChannelKind, ChannelSettings, TokenStore};
+use parking_lot::Mutex;
 use state::Key;
 use state::channel::connections::SealedSettings;
 
@@ -112,10 +113,7 @@ impl Vault {
     #[must_use]
     pub fn with_tokens(&self, channel: &str, settings: ChannelSettings) -> ChannelSettings {
         let store = |given| -> Arc<dyn TokenStore> {
-            let (mut all, id) = (
-                self.tokens.lock().unwrap_or_else(PoisonError::into_inner),
-                (channel.into(), given),
-            );
+            let (mut all, id) = (self.tokens.lock(), (channel.into(), given));
             all.retain(|store| store.strong_count() > 0);
             all.iter().filter_map(Weak::upgrade).find(|store| store.id == id).unwrap_or_else(|| {
                 let new =

@@ -1,10 +1,11 @@
 //! Keeps the tokens that replace a channel's refresh token, so that another node can go on with them.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use config::{IssuedTokens, Stored, TokenStore};
+use parking_lot::Mutex;
 use state::channel::connections::ConnectionEvent;
 use state::{Command, Key};
 
@@ -47,7 +48,7 @@ impl TokenStore for KeptTokens {
 
     fn newest(&self) -> Stored<'_, Option<IssuedTokens>> {
         Box::pin(async {
-            let own = self.uncommitted.lock().unwrap_or_else(PoisonError::into_inner).clone();
+            let own = self.uncommitted.lock().clone();
             if own.is_some() {
                 return own;
             }
@@ -63,7 +64,7 @@ impl TokenStore for KeptTokens {
         let sealed =
             serde_json::to_vec(&tokens).ok().and_then(|bytes| self.keys.seal(&self.id.1, bytes));
         let (member, own) = (self.member.clone(), Arc::clone(&self.uncommitted));
-        *own.lock().unwrap_or_else(PoisonError::into_inner) = Some(tokens.clone());
+        *own.lock() = Some(tokens.clone());
         let Some(sealed) = sealed else { return Box::pin(std::future::ready(())) };
         let command = Command::Connection {
             channel: self.id.0.clone(),
@@ -72,11 +73,10 @@ impl TokenStore for KeptTokens {
         // The former token is of no use any more. So this goes on, even if the client that asked is stopped.
         let committed = tokio::spawn(async move {
             let is_these = |of: &IssuedTokens| *of == tokens;
-            while own.lock().unwrap_or_else(PoisonError::into_inner).as_ref().is_some_and(is_these)
-            {
+            while own.lock().as_ref().is_some_and(is_these) {
                 if let Ok(reply) = member.propose(&command, PATIENCE).await {
                     member.applied(reply.index).await;
-                    own.lock().unwrap_or_else(PoisonError::into_inner).take_if(|of| is_these(of));
+                    own.lock().take_if(|of| is_these(of));
                 } else {
                     tokio::time::sleep(PATIENCE / 3).await;
                 }

@@ -19,11 +19,12 @@
 mod book;
 pub mod grants;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::durable::Db;
 use cluster::{Clock, Role, codec};
+use parking_lot::Mutex;
 use state::command::origin::Lane;
 use state::command::reply::{AnsweredRequest, Lacking, RequestRefusal};
 use state::command::{Confirm, Delivery, Fact, UnitsToHold};
@@ -144,10 +145,6 @@ impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
         }))
     }
 
-    fn book(&self) -> MutexGuard<'_, QuotaJournal> {
-        self.0.book.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Holds units, if this node's quotas suffice. Durable when this returns.
     pub async fn hold(
         &self,
@@ -169,7 +166,7 @@ impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
     /// A reservation that this node manages.
     #[must_use]
     pub fn get(&self, id: &str) -> Option<Reservation> {
-        let mut book = self.book();
+        let mut book = self.0.book.lock();
         self.0.cluster.look(|state| {
             let open = book.settle(state);
             book.known(state, id, Instant::now()).filter(|_| open).cloned()
@@ -180,7 +177,7 @@ impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
     /// answer the key by itself.
     pub fn sent_away(&self, key: Option<(Key, Key)>) {
         if let Some((key, _)) = key {
-            self.book().send_away(key);
+            self.0.book.lock().send_away(key);
         }
     }
 
@@ -190,7 +187,7 @@ impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
             return Begun::Ready(LocalAnswer::Elsewhere);
         }
         let at = (self.0.clock)();
-        let mut book = self.book();
+        let mut book = self.0.book.lock();
         let judged = self.0.cluster.look(|state| {
             let open = book.settle(state);
             if let Some(begun) = answered(&mut book, state, key) {
@@ -228,7 +225,7 @@ impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
             return Begun::Ready(LocalAnswer::Elsewhere);
         }
         let at = (self.0.clock)();
-        let mut book = self.book();
+        let mut book = self.0.book.lock();
         let known = self.0.cluster.look(|state| {
             let open = book.settle(state);
             if let Some(begun) = answered(&mut book, state, key) {
@@ -314,7 +311,7 @@ impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
         // In a task of its own, because the client may hang up and retry.
         task::spawn(async move {
             let durable = matches!(written.await, Ok(Ok(_)));
-            this.book().written(serial, durable);
+            this.0.book.lock().written(serial, durable);
         });
         Ok(durable)
     }
@@ -355,7 +352,7 @@ impl<A: ClusterView, S: RecordStore> Escrow<A, S> {
         }
         let removed = *self.0.removed.borrow();
         let (at, now) = ((self.0.clock)(), Instant::now());
-        let mut book = self.book();
+        let mut book = self.0.book.lock();
         let nodes = status.members.iter().map(|known| known.member.id);
         // A removed node returns its whole quota. A node without a leader keeps its quota, because it needs it.
         let nodes: Vec<NodeId> = nodes.filter(|id| !removed || *id != status.id).collect();

@@ -4,7 +4,6 @@
 //! read that inbox either. So the rest of its delivery goes ahead, and the fact waits in a dead letter, which every
 //! release stores and shows. After the switch the leader delivers it again.
 
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use cluster::{Role, codec};
@@ -94,7 +93,7 @@ async fn deliver_again(
         return Ok(0);
     }
     let (dead, history) = {
-        let replica = cluster.replica.read().unwrap_or_else(PoisonError::into_inner);
+        let replica = crate::replica::read(&cluster.replica);
         (replica.state().data().dead.clone(), replica.history())
     };
     let (mut bodies, mut letters, mut written) = (history.bodies(), Vec::new(), Vec::new());

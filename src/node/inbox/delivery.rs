@@ -7,7 +7,7 @@ use state::erp::ErpFact;
 use state::links::catalogue::CatalogueFact;
 
 use crate::queue::route::Router;
-use connectors::{hex, key};
+use connectors::key;
 
 /// Bytes of a body that are kept with a delivery that waits for a mapping, and with a dead letter. A webhook is never
 /// longer. A fetched order may be, and its delivery would then be too large to commit.
@@ -49,7 +49,7 @@ pub fn deliver(
         }
     };
     let sender_id = parsed.id.unwrap_or_else(|| {
-        let body = hex(&Sha256::digest(raw));
+        let body = hex::encode(Sha256::digest(raw));
         // An order that changes again may send the same bytes. The time makes the key differ, so it is no repetition.
         if is_undated(&facts) { format!("{body}@{received_ms}") } else { body }
     });

@@ -24,12 +24,13 @@ mod writer;
 
 use std::collections::VecDeque;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use cluster::codec::EncodedList;
 use cluster::durable::{self, Db, RecordSize};
 use cluster::{Clock, codec};
+use parking_lot::{Mutex, MutexGuard};
 use state::Key;
 use state::command::origin::{Lane, Origin};
 use state::command::{Command, Delivery, Segment};
@@ -481,7 +482,7 @@ impl<S: RecordStore> Inbox<S> {
 
 impl<S> InboxShared<S> {
     fn queue(&self) -> MutexGuard<'_, SegmentQueue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queue.lock()
     }
 }
 

@@ -6,9 +6,10 @@
 //! asked to finish and to come again, so that many waiting clients do not keep others out.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
@@ -87,10 +88,6 @@ impl SharedCapacity {
         Arc::new(Self { units, at_once, free, book: Mutex::default() })
     }
 
-    fn book(&self) -> MutexGuard<'_, Occupants> {
-        self.book.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Takes units once they are free. Until then it makes one client after the other leave.
     pub(crate) async fn take(&self, units: u32) -> Option<OwnedSemaphorePermit> {
         let mut taken = std::pin::pin!(Arc::clone(&self.free).acquire_many_owned(units));
@@ -104,11 +101,11 @@ impl SharedCapacity {
     }
 
     async fn some_give_way(&self) {
-        let next = self.book().next(self.units);
+        let next = self.book.lock().next(self.units);
         let Some((_, until)) = next else { return sleep(STRANGE).await };
         sleep_until(until).await;
         let leave: Vec<Stay> = {
-            let mut book = self.book();
+            let mut book = self.book.lock();
             // The first client may have authenticated in the meantime.
             (0..self.at_once).map_while(|_| book.leaves(self.units)).collect()
         };
@@ -122,7 +119,7 @@ impl SharedCapacity {
 
     /// Adds a stranger that has taken some units. `ends` is cancelled when it must leave.
     pub(crate) fn enter(self: &Arc<Self>, ends: CancellationToken) -> Guest {
-        let mut book = self.book();
+        let mut book = self.book.lock();
         book.came += 1;
         let number = book.came;
         book.strangers.insert(number, Stay { until: Instant::now() + STRANGE, ends });
@@ -139,7 +136,7 @@ pub(crate) struct Guest {
 impl Guest {
     /// Marks the client as authenticated. From now on `ends` is cancelled when it is asked to leave.
     pub(crate) fn prove(&self, ends: &CancellationToken) {
-        let mut book = self.room.book();
+        let mut book = self.room.book.lock();
         if book.strangers.remove(&self.number).is_some() {
             let stay = Stay { until: Instant::now() + KNOWN, ends: ends.clone() };
             book.known.insert(self.number, stay);
@@ -149,7 +146,7 @@ impl Guest {
 
 impl Drop for Guest {
     fn drop(&mut self) {
-        self.room.book().remove(self.number);
+        self.room.book.lock().remove(self.number);
     }
 }
 

@@ -1,8 +1,8 @@
 //! Metrics of scheduled backups.
 
 use std::sync::atomic::AtomicU64;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
@@ -59,7 +59,7 @@ impl Backups {
 
     /// Locks the state of the schedule.
     pub fn progress(&self) -> MutexGuard<'_, BackupProgress> {
-        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
+        self.progress.lock()
     }
 
     pub(super) fn register(&self, to: &mut Registry) {

@@ -1,10 +1,11 @@
 //! Gauges that say whether this node can do its work: its readiness, its config, its certificates and its disk.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -30,10 +31,6 @@ const RECENT: Duration = Duration::from_secs(600);
 /// The newest sync has one in so many parts of the average.
 const SYNC_WEIGHT: u32 = 16;
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// The recent syncs of one store.
 #[derive(Default)]
 pub(super) struct StoreSyncs(Mutex<SyncTimes>);
@@ -49,7 +46,7 @@ struct SyncTimes {
 impl StoreSyncs {
     /// Notes the beginning of a sync, or its duration.
     pub(super) fn note(&self, took: Option<Duration>) {
-        let mut times = lock(&self.0);
+        let mut times = self.0.lock();
         times.is_running = took.is_none();
         match took {
             None => times.began = Some(Instant::now()),
@@ -77,14 +74,14 @@ pub struct Fitness {
 impl Fitness {
     pub(super) fn watch_syncs(&self) -> Arc<StoreSyncs> {
         let syncs = Arc::default();
-        lock(&self.stores).push(Arc::clone(&syncs));
+        self.stores.lock().push(Arc::clone(&syncs));
         syncs
     }
 
     /// The longest of some time over all stores. It gets the syncs of a store, and the time since the newest began.
     fn longest(&self, time: fn(SyncTimes, Duration) -> Option<Duration>) -> Duration {
-        let stores = lock(&self.stores);
-        let all = stores.iter().map(|store| *lock(&store.0));
+        let stores = self.stores.lock();
+        let all = stores.iter().map(|store| *store.0.lock());
         all.filter_map(|times| time(times, times.began?.elapsed())).max().unwrap_or_default()
     }
 
@@ -101,13 +98,13 @@ impl Fitness {
     }
 
     pub(super) fn note_wrong_signature(&self, channel: &str) {
-        lock(&self.wrong_signatures).insert(channel.into(), Instant::now());
+        self.wrong_signatures.lock().insert(channel.into(), Instant::now());
     }
 
     /// The channels that got a webhook with a wrong signature recently.
     #[must_use]
     pub fn wrongly_signed(&self) -> Vec<String> {
-        let mut all = lock(&self.wrong_signatures);
+        let mut all = self.wrong_signatures.lock();
         all.retain(|_, at| at.elapsed() < RECENT);
         all.keys().cloned().collect()
     }
@@ -115,13 +112,13 @@ impl Fitness {
     /// Records the outcome of a reload: its fault, or `None`.
     pub fn reloaded(&self, failure: Option<String>) {
         self.reload_failed.set(i64::from(failure.is_some()));
-        *lock(&self.reload_failure) = failure;
+        *self.reload_failure.lock() = failure;
     }
 
     /// The fault of the last reload.
     #[must_use]
     pub fn reload_failure(&self) -> Option<String> {
-        lock(&self.reload_failure).clone()
+        self.reload_failure.lock().clone()
     }
 
     pub(super) fn count(&self, scrape: &Scrape<'_>) {

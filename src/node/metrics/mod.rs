@@ -7,13 +7,14 @@
 //! | `notes` | reasons why a channel does not work, for operators |
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use cluster::NodeStatus;
 use cluster::durable::SyncObserver;
 use hdrhistogram::Histogram;
+use parking_lot::Mutex;
 use prometheus_client::encoding::{EncodeLabelSet, text};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -382,7 +383,7 @@ impl NodeMetrics {
         count_state: impl FnOnce(&dyn Fn(&State)),
     ) -> Result<String, std::fmt::Error> {
         // Gauges are emptied and filled again under this lock, so that no other scrape finds them missing.
-        let registry = self.registry.lock().unwrap_or_else(PoisonError::into_inner);
+        let registry = self.registry.lock();
         count_state(&|state| {
             self.held.count(state);
             self.count_channels(state);
@@ -429,7 +430,7 @@ impl NodeMetrics {
         self.dead.inc_by(u64::try_from(dead).unwrap_or(0));
         for confirmed in &effects.confirmed {
             self.pushed.get_or_create(&of(&confirmed.channel)).inc();
-            let mut windows = self.windows.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut windows = self.windows.lock();
             let place = (confirmed.channel.clone(), confirmed.class);
             let window = windows.entry(place).or_default();
             let took = now.saturating_sub(confirmed.since);
@@ -446,7 +447,7 @@ impl NodeMetrics {
 
     /// Sets the state of a channel's circuit breaker; `None` if this node no longer calls the channel.
     pub fn breaker(&self, channel: &str, breaker: Option<BreakerState>) {
-        let mut calls = self.calls.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut calls = self.calls.lock();
         match breaker {
             Some(breaker) => calls.insert(channel.into(), breaker),
             None => calls.remove(channel),
@@ -456,12 +457,12 @@ impl NodeMetrics {
     /// The state of a channel's circuit breaker; `None` if another node calls the channel.
     #[must_use]
     pub fn breaker_of(&self, channel: &str) -> Option<BreakerState> {
-        self.calls.lock().unwrap_or_else(PoisonError::into_inner).get(channel).copied()
+        self.calls.lock().get(channel).copied()
     }
 
     /// Sets the function that returns the calls a channel allows; `None` if another node calls it.
     pub fn allowance(&self, channel: &str, allowance: Option<Allowance>) {
-        let mut allowances = self.allowances.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut allowances = self.allowances.lock();
         match allowance {
             Some(allowance) => allowances.insert(channel.into(), allowance),
             None => allowances.remove(channel),
@@ -471,13 +472,13 @@ impl NodeMetrics {
     /// Calls that a channel allows now; `None` if another node calls it.
     #[must_use]
     pub fn allowed(&self, channel: &str) -> Option<f64> {
-        let allowances = self.allowances.lock().unwrap_or_else(PoisonError::into_inner);
+        let allowances = self.allowances.lock();
         allowances.get(channel).map(|allowed| allowed())
     }
 
     /// Sets the pace of a channel's polls; `None` if another node polls it.
     pub fn poll_pace(&self, channel: &str, pace: Option<PollPace>) {
-        let mut paces = self.poll_paces.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut paces = self.poll_paces.lock();
         match pace {
             Some(pace) => paces.insert(channel.into(), pace),
             None => paces.remove(channel),
@@ -487,7 +488,7 @@ impl NodeMetrics {
     /// The pace of a channel's polls; `None` if this node does not poll it.
     #[must_use]
     pub fn poll_pace_of(&self, channel: &str) -> Option<PollPace> {
-        self.poll_paces.lock().unwrap_or_else(PoisonError::into_inner).get(channel).copied()
+        self.poll_paces.lock().get(channel).copied()
     }
 
     /// An observer for the syncs of a store: `log` or `inbox`.
@@ -536,7 +537,7 @@ impl NodeMetrics {
     /// The windows of a channel since this node started, for each class that had any.
     #[must_use]
     pub fn windows(&self, channel: &str) -> BTreeMap<&'static str, WrongQuantityTimes> {
-        let windows = self.windows.lock().unwrap_or_else(PoisonError::into_inner);
+        let windows = self.windows.lock();
         let of_class =
             |(class, name)| Some((name, windows.get(&(channel.to_string(), class)).cloned()?));
         Class::ALL.into_iter().filter_map(of_class).collect()

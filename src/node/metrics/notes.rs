@@ -1,8 +1,8 @@
 //! Reasons why a channel does not work, in words for an operator.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use state::listing::sku_of;
 
 /// Most notes of one channel. The first of them are enough to find the cause.
@@ -51,7 +51,7 @@ impl Notes {
 
     /// Drops the notes about a channel's listings, because another node pushes to it.
     pub fn forget_listings(&self, channel: &str) {
-        let mut notes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut notes = self.0.lock();
         if let Some(notes) = notes.get_mut(channel) {
             notes.retain(|about, _| [CHANNEL, SENDER, QUEUE].contains(&about.as_str()));
         }
@@ -60,14 +60,14 @@ impl Notes {
     /// All notes of a channel.
     #[must_use]
     pub fn of(&self, channel: &str) -> Vec<String> {
-        let notes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let notes = self.0.lock();
         notes.get(channel).into_iter().flat_map(|notes| notes.values().cloned()).collect()
     }
 
     /// The reason why calls for a SKU fail, or those for all listings of its channel.
     #[must_use]
     pub fn of_calls(&self, channel: &str, sku: &str) -> Option<String> {
-        let notes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let notes = self.0.lock();
         let notes = notes.get(channel)?;
         notes.get(sku).or_else(|| notes.get(CALLS)).cloned()
     }
@@ -96,11 +96,11 @@ impl Notes {
     }
 
     fn get(&self, channel: &str, about: &str) -> Option<String> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(channel)?.get(about).cloned()
+        self.0.lock().get(channel)?.get(about).cloned()
     }
 
     fn put(&self, channel: &str, about: &str, why: Option<String>) {
-        let mut notes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut notes = self.0.lock();
         let notes = notes.entry(channel.into()).or_default();
         match why {
             Some(why) if notes.len() < NOTES_MAX || notes.contains_key(about) => {

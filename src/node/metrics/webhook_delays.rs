@@ -4,8 +4,8 @@
 //! the channel's clock, so polls give a second measure: the time from a sale that a poll found to its webhook.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use state::Millis;
 use state::command::{Delivery, Fact, Text};
 use state::limits::{DAY_MS, MINUTE_MS, SECOND_MS, WINDOW_SALE_MS};
@@ -71,13 +71,13 @@ struct FoundSale {
 impl WebhookDelays {
     /// Starts to count a channel's unreadable webhooks, and to measure the others if `is_timed`.
     pub fn watch(&self, channel: &str, is_timed: bool) {
-        let mut channels = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut channels = self.0.lock();
         channels.entry(channel.into()).or_default().is_timed = is_timed;
     }
 
     /// Measures the webhooks among committed deliveries.
     pub fn committed(&self, deliveries: &[Delivery<impl Text>]) {
-        let mut channels = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut channels = self.0.lock();
         for delivery in deliveries.iter().filter(|delivery| !delivery.topic.starts_with("poll/")) {
             if let Some(channel) = channels.get_mut(&*delivery.channel) {
                 channel.received(delivery);
@@ -87,7 +87,7 @@ impl WebhookDelays {
 
     /// Records a sale that a poll found before any webhook brought it.
     pub fn found(&self, channel: &str, order: &str, now: Millis) {
-        let mut channels = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut channels = self.0.lock();
         let Some(ChannelDelays { awaited, .. }) = channels.get_mut(channel) else { return };
         if awaited.iter().all(|sale| sale.order != order) {
             if awaited.len() == AWAITED_MAX {
@@ -100,7 +100,7 @@ impl WebhookDelays {
     /// Judges a channel's webhooks.
     #[must_use]
     pub fn report(&self, channel: &str, now: Millis) -> WebhookReport {
-        let mut channels = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut channels = self.0.lock();
         channels.get_mut(channel).map(|channel| channel.report(now)).unwrap_or_default()
     }
 }

@@ -434,8 +434,8 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
     async fn keep_record(&self, record: PolledRecord) -> Result<(), AcceptError> {
         let PolledRecord { topic, raw, understood } = record;
         // A fetched order may have the same bytes as the page that only named it, so the latter gets an id of its own.
-        let id = is_named(&understood)
-            .then(|| format!("named:{}", connectors::hex(&Sha256::digest(&raw))));
+        let id =
+            is_named(&understood).then(|| format!("named:{}", hex::encode(Sha256::digest(&raw))));
         let name = self.channel.name.as_str();
         let since = self
             .cluster

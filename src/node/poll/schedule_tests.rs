@@ -1,12 +1,11 @@
 //! When a node polls. Time is paused.
 
-use std::sync::{Mutex, MutexGuard};
-
 use cluster::durable::RecordSize;
 use cluster::{NodeStatus, ProposalReply, ProposeError, codec};
 use connectors::{
     Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
 };
+use parking_lot::Mutex;
 use state::channel::Definition;
 use state::command::origin::{Lane, Origin};
 use state::command::{ApiRequest, ListingSpec, MovementRequest, Movements, Segment};
@@ -69,9 +68,9 @@ impl OrderSource for World {
     }
 
     async fn changes(&self, since_ms: u64, _: Option<&str>) -> Result<RecordsPage, ApiError> {
-        let takes = self.shop().takes;
+        let takes = self.shop.lock().takes;
         tokio::time::sleep(takes).await;
-        let mut shop = self.shop();
+        let mut shop = self.shop.lock();
         shop.calls += 1;
         shop.error.clone().map_or(Ok(()), Err)?;
         let changed = shop.orders.iter().enumerate().filter(|(_, at)| **at >= since_ms);
@@ -106,18 +105,18 @@ impl QuantityApi for World {
         rows: &[QuantityRow],
         _: &str,
     ) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
-        self.shop().shown = rows[0].quantity;
+        self.shop.lock().shown = rows[0].quantity;
         Ok(TimedAnswer::now(vec![RowOutcome::Confirmed]))
     }
 
     async fn read(&self, _: &[OfferAddress]) -> Result<TimedAnswer<Vec<Option<i64>>>, PushError> {
-        Ok(TimedAnswer::now(vec![Some(self.shop().shown)]))
+        Ok(TimedAnswer::now(vec![Some(self.shop.lock().shown)]))
     }
 }
 
 impl ClusterView for World {
     fn look<T>(&self, look: impl FnOnce(&State) -> T) -> T {
-        look(&self.log.lock().unwrap().state)
+        look(&self.log.lock().state)
     }
 
     fn watch(&self) -> watch::Receiver<u64> {
@@ -197,12 +196,8 @@ impl World {
         BEGAN + u64::try_from(self.began.elapsed().as_millis()).unwrap()
     }
 
-    fn shop(&self) -> MutexGuard<'_, Shop> {
-        self.shop.lock().unwrap()
-    }
-
     fn apply(&self, command: Command) -> (u64, Reply) {
-        let mut log = self.log.lock().unwrap();
+        let mut log = self.log.lock();
         log.index += 1;
         let stamp = Stamp { index: log.index, now: self.now() };
         let (reply, _) = log.state.apply(stamp, command);
@@ -212,7 +207,7 @@ impl World {
 
     /// Sells a mug without a webhook. The shop's times have whole seconds.
     fn sell(&self) {
-        let mut shop = self.shop();
+        let mut shop = self.shop.lock();
         let at = (self.now() - shop.clock_behind_ms) / 1_000 * 1_000;
         shop.orders.push(at);
     }
@@ -232,9 +227,9 @@ impl World {
 
     /// Lets time pass. Returns the pages that were requested meanwhile.
     async fn calls_in(&self, time: Duration) -> usize {
-        let before = self.shop().calls;
+        let before = self.shop.lock().calls;
         tokio::time::sleep(time).await;
-        self.shop().calls - before
+        self.shop.lock().calls - before
     }
 
     /// Lets a minute pass with 10 mugs on sale. Then they are gone without an order, and the node reads that.
@@ -246,7 +241,7 @@ impl World {
         let asked = ApiRequest::Movements(Movements { atomic: false, movements: vec![receipt] });
         self.apply(Command::Request { idempotency: None, asked, token: None });
         self.calls_in(MINUTE).await;
-        assert_eq!(std::mem::take(&mut self.shop().shown), 10);
+        assert_eq!(std::mem::take(&mut self.shop.lock().shown), 10);
         self.apply(Command::PushNow { channel: "shop".into(), sku: Some("MUG".into()) });
     }
 
@@ -271,9 +266,9 @@ async fn sales_without_a_webhook_are_found_within_their_window() {
             assert_eq!(world.sold(), sold, "{clock_behind_ms} ms behind");
         }
         world.calls_in(10 * SECOND).await;
-        let listed = world.shop().listed;
+        let listed = world.shop.lock().listed;
         assert!(listed <= 30 * 4, "30 orders were listed {listed} times");
-        assert_eq!((world.calls_in(MINUTE).await, world.shop().listed), (30, listed));
+        assert_eq!((world.calls_in(MINUTE).await, world.shop.lock().listed), (30, listed));
         // A full poll comes in between.
         world.calls_in(5 * MINUTE).await;
         world.sell();
@@ -323,9 +318,9 @@ async fn quick_polls_give_way_and_return() {
     for error in [ApiError::Limited { wait_ms: 1_000 }, ApiError::Unreachable("503".into())] {
         let world = World::start("woocommerce", "", Shop::default());
         world.calls_in(SECOND).await;
-        world.shop().error = Some(error.clone());
+        world.shop.lock().error = Some(error.clone());
         assert!(world.calls_in(MINUTE).await <= 5, "{error}");
-        world.shop().error = None;
+        world.shop.lock().error = None;
         world.calls_in(Duration::from_secs(1_300)).await;
         assert_eq!(world.calls_in(MINUTE).await, 30, "{error}");
     }
@@ -348,12 +343,12 @@ async fn an_unreadable_webhook_starts_a_poll() {
 async fn the_poll_for_missing_units_ends_their_wait() {
     let world = World::start("shopify", "poll = { every = \"1h\" }", Shop::default());
     world.lose_mugs(10).await;
-    assert_eq!((world.calls_in(Duration::from_secs(175)).await, world.shop().shown), (1, 0));
+    assert_eq!((world.calls_in(Duration::from_secs(175)).await, world.shop.lock().shown), (1, 0));
     // The poll fails once.
-    world.shop().error = Some(ApiError::NotFound);
+    world.shop.lock().error = Some(ApiError::NotFound);
     assert_eq!(world.calls_in(6 * SECOND).await, 1);
-    world.shop().error = None;
-    assert_eq!((world.calls_in(5 * SECOND).await, world.shop().shown), (1, 10));
+    world.shop.lock().error = None;
+    assert_eq!((world.calls_in(5 * SECOND).await, world.shop.lock().shown), (1, 10));
 }
 
 // Each missing unit would make a busy shop list its orders of ten minutes again, while quick polls wait.
@@ -365,10 +360,10 @@ async fn a_poll_for_missing_units_lists_little_of_woocommerce() {
         world.sell();
     }
     world.calls_in(2 * MINUTE).await;
-    assert_eq!((world.sold(), std::mem::take(&mut world.shop().listed)), (3, 3));
+    assert_eq!((world.sold(), std::mem::take(&mut world.shop.lock().listed)), (3, 3));
     world.lose_mugs(13).await;
     assert!(world.calls_in(9 * SECOND).await > 0);
-    assert!(world.shop().listed < 3, "{}", world.shop().listed);
+    assert!(world.shop.lock().listed < 3, "{}", world.shop.lock().listed);
 }
 
 // The shop would be called as fast as it answers, without end and without a word.
@@ -382,9 +377,9 @@ async fn endless_pages_are_slowed_given_up_and_named() {
     world.calls_in(3 * MINUTE).await;
     assert_eq!(world.calls_in(4 * MINUTE).await, 0);
     assert!(world.notes().contains("given up"), "{}", world.notes());
-    world.shop().next_page = Some(|n| n % 3);
+    world.shop.lock().next_page = Some(|n| n % 3);
     assert_eq!(world.calls_in(2 * MINUTE).await, 4);
     assert!(world.notes().contains("read before"), "{}", world.notes());
-    world.shop().next_page = None;
+    world.shop.lock().next_page = None;
     assert_eq!((world.calls_in(5 * MINUTE).await, world.notes()), (1, String::new()));
 }

@@ -1,9 +1,9 @@
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use channels::shopify::poll as shopify;
 use cluster::durable::RecordSize;
 use cluster::{NodeStatus, ProposalReply, ProposeError};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use state::command::origin::{Lane, Origin};
 use state::command::{Command, Segment};
@@ -109,7 +109,7 @@ struct Alone {
 
 impl ClusterView for Alone {
     fn look<T>(&self, look: impl FnOnce(&State) -> T) -> T {
-        look(&self.state.lock().unwrap_or_else(PoisonError::into_inner))
+        look(&self.state.lock())
     }
 
     fn watch(&self) -> watch::Receiver<u64> {
@@ -177,7 +177,7 @@ fn intake(inbox: &Inbox, removed: bool) -> Intake {
 impl Bench {
     /// Commits the segments of a lane of the inbox.
     fn agree(&mut self, lane: Lane) {
-        let mut state = self.poller.cluster.state.lock().unwrap();
+        let mut state = self.poller.cluster.state.lock();
         for sequence in self.inbox.last_agreed(lane) + 1..=self.inbox.last_written(lane) {
             let place = InboxPosition { lane, sequence };
             let deliveries = self.inbox.read(place).unwrap().unwrap().deliveries;

@@ -7,7 +7,6 @@
 //! of split stock: a reading that lags looks like a push that was not applied, and other channels would get units that are
 //! still on sale.
 
-use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
 use state::State;
@@ -112,10 +111,6 @@ impl AcceptedPush {
 }
 
 impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
-    fn accepted(&self) -> MutexGuard<'_, Vec<AcceptedPush>> {
-        self.accepted.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// How long a sale waits for an accepted push of its listing.
     fn sale_waits(&self) -> Duration {
         self.channel
@@ -127,7 +122,7 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
 
     /// How long the channel's readings lag at least; `None` if they have not lagged lately.
     fn lag(&self) -> Option<Duration> {
-        let lag = *self.lag.lock().unwrap_or_else(PoisonError::into_inner);
+        let lag = *self.lag.lock();
         lag.filter(|lag| lag.found_at.elapsed() < LANDS_WITHIN).map(|lag| lag.longest)
     }
 
@@ -141,7 +136,7 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
         {
             let longest = age.max(self.lag().unwrap_or_default());
             let lag = ReadingLag { longest, found_at: Instant::now() };
-            *self.lag.lock().unwrap_or_else(PoisonError::into_inner) = Some(lag);
+            *self.lag.lock() = Some(lag);
         }
     }
 
@@ -169,7 +164,7 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
         let since = Instant::now();
         let makes_room = row.quantity < row.from
             && self.cluster.look(|state| state.data().takes_split_stock(sku_of(&row.place.sku)));
-        self.accepted().push(AcceptedPush {
+        self.accepted.lock().push(AcceptedPush {
             without: row.from,
             row,
             revision,
@@ -186,24 +181,24 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
     /// Returns true if this push was accepted and is not seen on the channel yet.
     pub(super) fn is_accepted(&self, revision: u64, sku: &str) -> bool {
         let is = |one: &AcceptedPush| one.revision == revision && one.row.place.sku == sku;
-        self.accepted().iter().any(is)
+        self.accepted.lock().iter().any(is)
     }
 
     /// Forgets all accepted pushes. A new epoch has no pushes in flight.
     pub(super) fn forget_accepted(&self) {
-        self.accepted().clear();
+        self.accepted.lock().clear();
     }
 
     /// When to read next. An overdue push found no room in the last reading, or may not be read now.
     pub(super) fn next_look(&self) -> Option<Instant> {
         let now = Instant::now();
         let next = |one: &AcceptedPush| if one.next > now { one.next } else { now + LOOK_MIN };
-        self.accepted().iter().map(next).min()
+        self.accepted.lock().iter().map(next).min()
     }
 
     /// Returns true if an accepted listing was sold since, so that it is read at once.
     pub(super) fn accepted_is_sold(&self, state: &State) -> bool {
-        self.accepted().iter().any(|one| {
+        self.accepted.lock().iter().any(|one| {
             let listing = state.data().listing(&self.channel.name, &one.row.place.sku);
             let listing = listing.filter(|listing| one.is_in_flight(listing));
             listing.filter(|listing| self.is_awaited(state, one, listing)).is_some_and(|listing| {
@@ -214,7 +209,7 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
 
     /// Keeps pushes for a later reading.
     pub(super) fn put_back(&self, looked_for: Vec<(AcceptedPush, bool)>) {
-        self.accepted().extend(looked_for.into_iter().map(|(one, _)| one));
+        self.accepted.lock().extend(looked_for.into_iter().map(|(one, _)| one));
     }
 
     /// Reads the accepted pushes that are due. If the rate has room, it then reads those that become due before the other
@@ -225,7 +220,9 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
         ended: &CancellationToken,
     ) -> Vec<Outcome> {
         let mut outcomes = self.look_for(due).await;
-        let Some(next) = self.accepted().iter().map(|one| one.next).min() else { return outcomes };
+        let Some(next) = self.accepted.lock().iter().map(|one| one.next).min() else {
+            return outcomes;
+        };
         tokio::select! {
             biased;
             () = ended.cancelled() => {}
@@ -256,7 +253,7 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
                 outcomes.extend(reading.map(|read| ListingTask::of(&one.row, 0).became(read)));
             } else {
                 one.next = now + one.pause();
-                self.accepted().push(one);
+                self.accepted.lock().push(one);
             }
         }
         outcomes
@@ -308,7 +305,7 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
             if self.left_today(state).is_none() {
                 return;
             }
-            let mut accepted = self.accepted();
+            let mut accepted = self.accepted.lock();
             for mut one in std::mem::take(&mut *accepted) {
                 let listing = state.data().listing(&self.channel.name, &one.row.place.sku);
                 let Some(listing) = listing.filter(|listing| one.is_in_flight(listing)) else {

@@ -8,9 +8,9 @@
 //! in flight is read when the owner changes, and again when the call cannot land any more, so the quantity is
 //! corrected.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use state::limits::{CLAIM_AFTER_MS, LEASE_MS};
 use state::{Command, Reply};
 use tokio::time::Instant;
@@ -44,12 +44,12 @@ impl ChannelLease {
 
     /// Renews the lease after the commit of a command that was proposed at `asked`.
     pub(super) fn renew(&self, asked: Instant) {
-        let mut renewed = self.renewed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut renewed = self.renewed.lock();
         *renewed = asked.max(*renewed);
     }
 
     fn age(&self) -> Duration {
-        self.renewed.lock().unwrap_or_else(PoisonError::into_inner).elapsed()
+        self.renewed.lock().elapsed()
     }
 
     /// Returns true if no other node can have the channel yet.

@@ -40,13 +40,14 @@ mod send;
 mod tests;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cluster::{ProposeError, codec};
 use futures::FutureExt as _;
 use futures::future::join;
+use parking_lot::Mutex;
 use state::command::origin::Lane;
 use state::command::reply::{Intended, PushStep};
 use state::command::{Outcome, Settled};

@@ -2,9 +2,9 @@
 //! for, and a circuit breaker. The breaker opens after several failures in a row, and then lets single calls through as
 //! probes.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 use tokio::time::Instant;
@@ -87,14 +87,10 @@ impl RateLimiter {
         Self { inner: Mutex::new(inner), opened: Notify::new() }
     }
 
-    fn inner(&self) -> MutexGuard<'_, RateLimiterInner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Sets what the channel allows from now on: thousandths of a call a second, and calls at once.
     pub(super) fn allow(&self, rate_milli: u64, burst: u64) {
         let float = |n: u64| u32::try_from(n).map_or(f64::from(u32::MAX), f64::from);
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         inner.fill();
         inner.per_second = float(rate_milli.max(1)) / 1_000.0;
         inner.burst = float(burst.max(1));
@@ -103,14 +99,14 @@ impl RateLimiter {
 
     /// Empties the bucket, because another node called the channel until now.
     pub(super) fn empty(&self) {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         inner.fill();
         inner.tokens = 0.0;
     }
 
     /// Calls that may be made at once.
     pub(super) fn at_once(&self) -> usize {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         inner.fill();
         let whole = (1..16_u32).take_while(|n| f64::from(*n) <= inner.tokens).last();
         usize::try_from(whole.unwrap_or(0)).unwrap_or(0)
@@ -123,7 +119,7 @@ impl RateLimiter {
 
     /// Calls that are allowed now, with fractions. Zero while the channel has asked for a pause.
     pub(super) fn allowed(&self) -> f64 {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         inner.fill();
         if Instant::now() < inner.not_before { 0.0 } else { inner.tokens.max(0.0) }
     }
@@ -141,7 +137,7 @@ impl RateLimiter {
 
     /// The time until which no call is allowed; `None` if one is allowed now.
     pub(super) fn closed_until(&self, urgency: Urgency) -> Option<Instant> {
-        self.inner().closed_until(urgency, Nth::First)
+        self.inner.lock().closed_until(urgency, Nth::First)
     }
 
     /// Waits until a call is allowed, and takes its token.
@@ -160,7 +156,7 @@ impl RateLimiter {
         loop {
             let opened = self.opened.notified();
             let until = {
-                let mut inner = waits.pace.inner();
+                let mut inner = waits.pace.inner.lock();
                 match inner.closed_until(urgency, nth) {
                     Some(until) => until,
                     None => return inner.take(nth),
@@ -172,7 +168,7 @@ impl RateLimiter {
 
     /// Records an answer. The channel asks for a pause of `wait`.
     pub(super) fn succeeded(&self, wait: Duration) {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         (inner.pause, inner.failures, inner.probe) = (PAUSE_MIN, 0, None);
         inner.refused = false;
         inner.rest(wait);
@@ -180,19 +176,19 @@ impl RateLimiter {
 
     /// Records that the channel limits calls and asks for a pause of `wait`. It is alive.
     pub(super) fn limited(&self, wait: Duration) {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         (inner.tokens, inner.probe) = (0.0, None);
         inner.rest(wait);
     }
 
     /// Records an answer of any kind, which ends the wait for a probe.
     pub(super) fn lives(&self) {
-        self.inner().probe = None;
+        self.inner.lock().probe = None;
     }
 
     /// Records a failed call, and pauses. If the breaker is open, the next call is a probe.
     pub(super) fn failed(&self) {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         let pause = inner.pause;
         inner.failures = inner.failures.saturating_add(1);
         inner.probe = None;
@@ -202,14 +198,14 @@ impl RateLimiter {
 
     /// Records that the channel refuses our credentials, which will not change soon.
     pub(super) fn refused(&self, wait: Duration) {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         (inner.refused, inner.probe) = (true, None);
         inner.rest(wait);
     }
 
     /// Ends the pause for refused credentials, because an operator says that they are valid now.
     pub(super) fn accepted(&self) {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         if std::mem::take(&mut inner.refused) {
             inner.not_before = Instant::now();
             self.opened.notify_waiters();
@@ -218,7 +214,7 @@ impl RateLimiter {
 
     /// The state of the circuit breaker.
     pub(super) fn breaker(&self) -> BreakerState {
-        let inner = self.inner();
+        let inner = self.inner.lock();
         if inner.failures < FAILURES_MAX {
             BreakerState::Closed
         } else if inner.probe.is_some() || Instant::now() >= inner.not_before {
@@ -230,17 +226,17 @@ impl RateLimiter {
 
     /// Takes the number of calls since the last report.
     pub(super) fn take_calls(&self) -> u64 {
-        std::mem::take(&mut self.inner().calls)
+        std::mem::take(&mut self.inner.lock().calls)
     }
 
     /// Puts back calls whose report failed.
     pub(super) fn return_calls(&self, calls: u64) {
-        self.inner().calls += calls;
+        self.inner.lock().calls += calls;
     }
 
     /// Calls that were not reported yet.
     pub(super) fn unreported_calls(&self) -> u64 {
-        self.inner().calls
+        self.inner.lock().calls
     }
 }
 
@@ -311,14 +307,14 @@ struct Waits<'a> {
 impl<'a> Waits<'a> {
     fn new(pace: &'a RateLimiter, urgency: Urgency) -> Self {
         let quick = urgency == Urgency::Quick;
-        pace.inner().quick += u32::from(quick);
+        pace.inner.lock().quick += u32::from(quick);
         Self { pace, quick }
     }
 }
 
 impl Drop for Waits<'_> {
     fn drop(&mut self) {
-        self.pace.inner().quick -= u32::from(self.quick);
+        self.pace.inner.lock().quick -= u32::from(self.quick);
     }
 }
 

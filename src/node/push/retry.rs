@@ -3,9 +3,9 @@
 //! alone.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use connectors::RowOutcome;
@@ -40,13 +40,9 @@ struct PausedListing {
 }
 
 impl RetrySchedule {
-    fn inner(&self) -> MutexGuard<'_, RetryScheduleInner> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records the channel's answers for rows.
     pub(super) fn answered<'a>(&self, rows: impl Iterator<Item = (&'a str, &'a RowOutcome)>) {
-        let mut inner = self.inner();
+        let mut inner = self.0.lock();
         let mut recovers = false;
         for (sku, outcome) in rows {
             match outcome {
@@ -79,7 +75,7 @@ impl RetrySchedule {
 
     /// Records that a reading shows these quantities, although the channel had not confirmed them.
     pub(super) fn took<'a>(&self, skus: impl Iterator<Item = &'a str>) {
-        let mut inner = self.inner();
+        let mut inner = self.0.lock();
         for sku in skus {
             inner.took = Some(Instant::now());
             inner.rests.remove(sku);
@@ -89,7 +85,7 @@ impl RetrySchedule {
     /// Records a failed call for these SKUs. Returns true if the channel may be down. It is not if it accepted other
     /// SKUs since the first failure of these.
     pub(super) fn failed<'a>(&self, skus: impl Iterator<Item = &'a str> + Clone) -> bool {
-        let mut inner = self.inner();
+        let mut inner = self.0.lock();
         let is_down = !skus.clone().all(|sku| inner.took_since(sku));
         let half = (skus.clone().count() / 2).max(1);
         // Use the shorter pause of an outage: one may have begun with these.
@@ -100,37 +96,37 @@ impl RetrySchedule {
 
     /// Returns true if the last try of a SKU failed or was refused.
     pub(super) fn has_failed(&self, sku: &str) -> bool {
-        self.inner().rests.contains_key(sku)
+        self.0.lock().rests.contains_key(sku)
     }
 
     /// Returns true while a SKU pauses before its retry.
     pub(super) fn rests(&self, sku: &str) -> bool {
-        self.inner().rests.get(sku).is_some_and(|rest| Instant::now() < rest.until)
+        self.0.lock().rests.get(sku).is_some_and(|rest| Instant::now() < rest.until)
     }
 
     /// When the next pause ends.
     pub(super) fn next(&self) -> Option<Instant> {
         let now = Instant::now();
-        self.inner().rests.values().map(|rest| rest.until).filter(|until| *until > now).min()
+        self.0.lock().rests.values().map(|rest| rest.until).filter(|until| *until > now).min()
     }
 
     /// A SKU with a longer time is pushed after those with a shorter one. Zero unless calls fail: then the SKUs that
     /// failed least go first, because any of the others may be the reason.
     pub(super) fn behind(&self, sku: &str) -> Duration {
-        let inner = self.inner();
+        let inner = self.0.lock();
         let rest = inner.rests.get(sku).filter(|_| inner.fails);
         rest.map_or(Duration::ZERO, |rest| rest.pause)
     }
 
     /// The number of SKUs for which [`behind`](Self::behind) may be above zero.
     pub(super) fn count(&self) -> usize {
-        let inner = self.inner();
+        let inner = self.0.lock();
         if inner.fails { inner.rests.len() } else { 0 }
     }
 
     /// Keeps as many of these SKUs, from the first on, as one call may have.
     pub(super) fn together(&self, skus: Vec<String>) -> Vec<String> {
-        let inner = self.inner();
+        let inner = self.0.lock();
         let (mut most, mut kept) = (usize::MAX, Vec::new());
         for sku in skus {
             let own = inner.rests.get(&sku).map_or(usize::MAX, |rest| rest.together);

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use state::State;
 use state::allocation::Exposures;
 use state::command::origin::Lane;
@@ -49,7 +49,7 @@ struct DueCounts {
 
 impl Tiers {
     fn sold<'a>(&self, skus: impl Iterator<Item = &'a String>) {
-        let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.0.lock();
         for sku in skus {
             *counts.sales.entry(sku.clone()).or_default() += 1;
             counts.all += 1;
@@ -68,13 +68,13 @@ impl Tiers {
 
     /// Up to `most` of the fastest-selling SKUs that are `wanted`.
     fn fast(&self, most: usize, wanted: impl Fn(&str) -> bool) -> Vec<String> {
-        let counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let counts = self.0.lock();
         let fast = counts.sales.iter().filter(|(_, count)| **count >= counts.fast);
         fast.map(|(sku, _)| sku).filter(|sku| wanted(sku)).take(most).cloned().collect()
     }
 
     fn is_fast(&self, sku: &str) -> bool {
-        let counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let counts = self.0.lock();
         counts.sales.get(sku).is_some_and(|count| *count >= counts.fast)
     }
 }
@@ -257,7 +257,7 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
     fn many_are_due(&self, state: &State) -> bool {
         let name = self.channel.name.as_str();
         let calls = self.client.calls();
-        let from = *self.feeds_from.lock().unwrap_or_else(PoisonError::into_inner);
+        let from = *self.feeds_from.lock();
         if Instant::now() < from {
             return false;
         }
@@ -329,6 +329,6 @@ mod tests {
         // Old sales are forgotten, and the number of counts stays bounded.
         let many: Vec<String> = (0..=COUNTED_MAX).map(|n| format!("OTHER-{n}")).collect();
         tiers.sold(many.iter());
-        assert!(tiers.0.lock().unwrap().sales.len() <= COUNTED_MAX);
+        assert!(tiers.0.lock().sales.len() <= COUNTED_MAX);
     }
 }

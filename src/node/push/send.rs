@@ -1,8 +1,8 @@
 //! Calls that set and read quantities, and what their answers mean for the next call.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -273,7 +273,7 @@ impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
 
     /// Sends no feeds for this time.
     fn rest_feeds(&self, wait: Duration) {
-        let mut from = self.feeds_from.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut from = self.feeds_from.lock();
         *from = Instant::now() + wait;
     }
 

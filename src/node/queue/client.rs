@@ -5,10 +5,11 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::fmt::Write as _;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use cluster::{ProposeError, codec};
+use parking_lot::Mutex;
 use state::command::origin::Lane;
 use state::limits::SWEPT_AT_ONCE_MAX;
 use state::queue::ask::{LeaseId, QueueAnswer, QueueRequest, QueueRequestKind};
@@ -83,7 +84,7 @@ impl TopicsClient {
     /// Published and finished messages a second of a topic, during the last minute.
     #[must_use]
     pub fn rates(&self, topic: &Topic) -> (f64, f64) {
-        let notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
+        let notes = self.notes.lock();
         let Some((then, by_topic)) = notes.front() else { return (0.0, 0.0) };
         let seconds = then.elapsed().as_secs_f64().max(1.0);
         let (published, finished) = by_topic.get(&topic.number).copied().unwrap_or_default();
@@ -131,7 +132,7 @@ async fn note(agreed: impl ClusterView, notes: Arc<Mutex<Notes>>, stop: Cancella
             let topics = state.data().queue.topics.values();
             topics.map(|topic| (topic.number, totals(topic))).collect()
         });
-        let mut notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut notes = notes.lock();
         notes.push_back((Instant::now(), by_topic));
         if notes.len() > NOTES {
             notes.pop_front();

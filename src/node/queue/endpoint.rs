@@ -4,7 +4,7 @@
 //! back until the topic's backoff is over, or until `Retry-After`. So each message arrives at least once, and always
 //! under the same `webhook-id`, by which the endpoint recognises a repetition.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::{Clock, Role};
@@ -230,7 +230,7 @@ impl Endpoint {
 
     fn body(&self, leased: &Leased) -> Result<Option<Vec<u8>>, history::HistoryError> {
         let place = (leased.message.index, leased.message.n);
-        let replica = self.cluster.replica.read().unwrap_or_else(PoisonError::into_inner);
+        let replica = crate::replica::read(&self.cluster.replica);
         let history = replica.history();
         drop(replica);
         let kept = history.bodies().get(place.0, place.1)?;

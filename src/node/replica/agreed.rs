@@ -1,6 +1,5 @@
 //! The cluster as the acting parts of a node see it: their own replica, and a way to propose commands.
 
-use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 use cluster::{NodeStatus, ProposalReply, ProposeError, Raft, codec};
@@ -65,15 +64,15 @@ pub struct ClusterMember {
 
 impl ClusterView for ClusterMember {
     fn look<T>(&self, look: impl FnOnce(&State) -> T) -> T {
-        look(self.replica.read().unwrap_or_else(PoisonError::into_inner).state())
+        look(crate::replica::read(&self.replica).state())
     }
 
     fn is_former(&self) -> bool {
-        self.replica.read().unwrap_or_else(PoisonError::into_inner).is_former()
+        crate::replica::read(&self.replica).is_former()
     }
 
     fn watch(&self) -> watch::Receiver<u64> {
-        self.replica.read().unwrap_or_else(PoisonError::into_inner).watch()
+        crate::replica::read(&self.replica).watch()
     }
 
     fn status(&self) -> NodeStatus {

@@ -1,6 +1,6 @@
 //! Waits for the replica's lock without blocking a thread.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Notify;
@@ -20,7 +20,7 @@ impl Lull {
     /// Watches a replica.
     #[must_use]
     pub fn of(replica: &Shared) -> Self {
-        let unlocked = Arc::clone(&replica.read().unwrap_or_else(PoisonError::into_inner).unlocked);
+        let unlocked = Arc::clone(&crate::replica::read(replica).unlocked);
         Self { replica: Arc::clone(replica), unlocked }
     }
 

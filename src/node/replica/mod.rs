@@ -9,12 +9,13 @@
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use cluster::durable::{WriteBatch, sync_dir};
 use cluster::{
     Afterwards, CommittedCommand, Halt, Snapshot, SnapshotTransfer, StateMachine, Swap, codec,
 };
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use state::{Command, Data, Effects, Stamp, State};
 use tokio::sync::{Notify, watch};
@@ -44,6 +45,12 @@ const GONE: &str = "gone.";
 
 /// The replica, shared by the parts of a node.
 pub type Shared = Arc<RwLock<Replica>>;
+
+/// Locks a replica for reading. This is the standard library's lock, because its poisoning halts Raft after a panic in
+/// the middle of a batch. Readers go on until the node has stopped.
+pub fn read(replica: &Shared) -> RwLockReadGuard<'_, Replica> {
+    replica.read().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// State and history of one node.
 pub struct Replica {
@@ -108,7 +115,7 @@ impl Frozen {
     /// The digest of this state.
     #[must_use]
     pub fn digest(&self, digester: &Mutex<Digester>) -> Hash {
-        let mut digester = digester.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut digester = digester.lock();
         digester.digest(&self.data, &self.chain, self.restores)
     }
 }
@@ -394,7 +401,7 @@ impl Snapshot for Local {
 
 impl HistoryFolders {
     fn current(&self) -> (u64, History) {
-        self.current.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.current.lock().clone()
     }
 
     /// Opens a generation, unless it is the one in use.
@@ -408,7 +415,7 @@ impl HistoryFolders {
 
     /// Makes a generation the valid one, and removes all others.
     fn switch(&self, generation: u64, history: History) {
-        *self.current.lock().unwrap_or_else(PoisonError::into_inner) = (generation, history);
+        *self.current.lock() = (generation, history);
         if let Err(error) = self.remove_all_but(generation) {
             // The next start tries again.
             tracing::warn!(%error, "an old history cannot be removed");

@@ -11,10 +11,10 @@
 
 use std::io::{BufReader, Read, Write};
 use std::panic::resume_unwind;
-use std::sync::{Mutex, PoisonError};
 
 use cluster::Halt;
 use cluster::codec::{self, CodecError};
+use parking_lot::Mutex;
 use state::machine::versions::{FIRST, format_of};
 use state::order::OrderIndex;
 use state::{Data, State};
@@ -49,9 +49,9 @@ impl SavedState {
             return Ok(Self::Current(first));
         }
         let data = Mutex::new(read()?);
-        let add = |piece| data.lock().unwrap_or_else(PoisonError::into_inner).add(piece);
+        let add = |piece| data.lock().add(piece);
         codec::decode_pieces(&mut whole, add).map_err(|e| unreadable(&e))?;
-        Ok(Self::Current(data.into_inner().unwrap_or_else(PoisonError::into_inner)))
+        Ok(Self::Current(data.into_inner()))
     }
 
     pub(super) fn write(&self, to: &mut dyn Write) -> Result<(), CodecError> {

@@ -119,7 +119,7 @@ fn all_nodes_convert_the_same_state_at_the_same_entry() {
         all_digests.extend(digests[0]);
     }
     // Release 0.2 computed this hash. Other members may have converted their data with that release.
-    let hash = connectors::hex(&connectors::key(&all_digests));
+    let hash = hex::encode(connectors::key(&all_digests));
     assert_eq!(hash, "311caef43b818c2af220a5c47e0d0442", "the conversion has changed");
     assert!(movements > 0, "nothing was tried");
 }

@@ -8,12 +8,13 @@
 
 mod queue;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -293,7 +294,7 @@ impl<T: MessageHandler> Consumer<T> {
     fn failed(&self, error: &ApiError, call: &str) {
         self.counts.failures.inc();
         let final_one = matches!(error, ApiError::Unauthorised(_) | ApiError::Refused(_));
-        let mut warned = self.warned.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut warned = self.warned.lock();
         let [denied, other] = &mut *warned;
         if !is_due(if final_one { denied } else { other }, Instant::now()) {
             return;
@@ -331,13 +332,13 @@ fn of_fate<'a>(
     fates: &Mutex<Vec<MessageStatus>>,
     wanted: MessageStatus,
 ) -> Vec<(usize, &'a ReceivedMessage)> {
-    let fates = fates.lock().unwrap_or_else(PoisonError::into_inner);
+    let fates = fates.lock();
     let of = messages.iter().enumerate().zip(fates.iter());
     of.filter(|(_, fate)| **fate == wanted).map(|(message, _)| message).collect()
 }
 
 fn set(fates: &Mutex<Vec<MessageStatus>>, at: usize, fate: MessageStatus) {
-    if let Some(known) = fates.lock().unwrap_or_else(PoisonError::into_inner).get_mut(at) {
+    if let Some(known) = fates.lock().get_mut(at) {
         *known = fate;
     }
 }

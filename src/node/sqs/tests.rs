@@ -58,7 +58,7 @@ impl Sqs {
         let done = json!({ "Successful": ids });
         match asked.header("x-amz-target") {
             "AmazonSQS.ReceiveMessage" => {
-                let mut waiting = self.waiting.lock().unwrap();
+                let mut waiting = self.waiting.lock();
                 let message = |body: &'static str| json!({ "ReceiptHandle": body, "Body": body });
                 let messages: Vec<_> = waiting.drain(..).map(message).collect();
                 self.event("receive".into());
@@ -66,7 +66,7 @@ impl Sqs {
             }
             "AmazonSQS.DeleteMessageBatch" => {
                 self.event(format!("delete {}", receipts.join(" ")));
-                Some(self.deletes.lock().unwrap().pop_front().unwrap_or((200, done)))
+                Some(self.deletes.lock().pop_front().unwrap_or((200, done)))
             }
             "AmazonSQS.ChangeMessageVisibilityBatch" => {
                 let seconds = &entries[0]["VisibilityTimeout"];

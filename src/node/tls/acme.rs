@@ -3,7 +3,7 @@
 //! The challenge is TLS-ALPN-01, which the listener itself answers. So no second port is needed.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -24,7 +24,7 @@ use super::listener::Challenges;
 use base::http::{Https, https, root};
 use config::AcmeConfig;
 use connectors::api::quoted;
-use connectors::{hex, key};
+use connectors::key;
 
 /// The directory in `data_dir` for accounts and certificates.
 const DIR: &str = "acme";
@@ -41,11 +41,11 @@ pub(super) struct OrderFailure {
 /// The file of a certificate with its key. Its name follows the settings, so that others get another certificate.
 fn certificate_file(data_dir: &Path, acme: &AcmeConfig) -> PathBuf {
     let settings = format!("{} {}", acme.directory, acme.domains.join(" "));
-    data_dir.join(DIR).join(format!("{}.pem", hex(&key(settings.as_bytes()))))
+    data_dir.join(DIR).join(format!("{}.pem", hex::encode(key(settings.as_bytes()))))
 }
 
 fn account_file(data_dir: &Path, acme: &AcmeConfig) -> PathBuf {
-    data_dir.join(DIR).join(format!("{}.json", hex(&key(acme.directory.as_bytes()))))
+    data_dir.join(DIR).join(format!("{}.json", hex::encode(key(acme.directory.as_bytes()))))
 }
 
 /// The certificate that was ordered last with these settings.
@@ -62,7 +62,7 @@ pub(super) async fn order(
 ) -> Result<(), OrderFailure> {
     let ordered =
         tokio::time::timeout(ORDER_TIMEOUT, Box::pin(try_order(data_dir, acme, challenges))).await;
-    challenges.lock().unwrap_or_else(PoisonError::into_inner).clear();
+    challenges.lock().clear();
     ordered.unwrap_or(Err(Error::Str("no answer in time"))).map_err(|error| {
         let why = match &error {
             Error::Str(why) => (*why).into(),
@@ -101,7 +101,7 @@ async fn try_order(
             let mut challenge = challenge.ok_or("it does not offer the challenge tls-alpn-01")?;
             let domain = challenge.identifier().to_string();
             let answer = answer(&domain, challenge.key_authorization().digest().as_ref())?;
-            challenges.lock().unwrap_or_else(PoisonError::into_inner).insert(domain, answer);
+            challenges.lock().insert(domain, answer);
             challenge.set_ready().await?;
         }
     }

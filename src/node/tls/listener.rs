@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, RwLock};
 use rustls::ServerConfig;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
@@ -44,12 +45,7 @@ struct Resolver {
 impl ResolvesServerCert for Resolver {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         if hello.alpn().into_iter().flatten().any(|protocol| protocol == ACME) {
-            return self
-                .challenges
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .get(hello.server_name()?)
-                .cloned();
+            return self.challenges.lock().get(hello.server_name()?).cloned();
         }
         self.own.clone()
     }
@@ -70,8 +66,7 @@ impl ListenerTls {
             config.alpn_protocols = vec![b"http/1.1".into(), b"http/1.0".into(), ACME.into()];
             Ok::<_, rustls::Error>(TlsAcceptor::from(Arc::new(config)))
         };
-        *self.acceptor.write().unwrap_or_else(PoisonError::into_inner) =
-            slot.map(acceptor).transpose()?;
+        *self.acceptor.write() = slot.map(acceptor).transpose()?;
         Ok(())
     }
 
@@ -80,8 +75,7 @@ impl ListenerTls {
         &self,
         mut stream: TcpStream,
     ) -> io::Result<Either<TcpStream, Box<TlsStream<TcpStream>>>> {
-        let Some(acceptor) = self.acceptor.read().unwrap_or_else(PoisonError::into_inner).clone()
-        else {
+        let Some(acceptor) = self.acceptor.read().clone() else {
             return Ok(Either::Left(stream));
         };
         let handshake = async {

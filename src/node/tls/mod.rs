@@ -16,10 +16,11 @@ mod identity;
 mod listener;
 mod loaded;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::{PeerTls, Raft};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -80,12 +81,8 @@ impl NodeTls {
             state: Arc::default(),
         };
         this.show(&in_use)?;
-        this.state().in_use = in_use;
+        this.state.lock().in_use = in_use;
         Ok(this)
-    }
-
-    fn state(&self) -> MutexGuard<'_, TlsState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn show(&self, all: &Certificates) -> Result<(), String> {
@@ -98,19 +95,19 @@ impl NodeTls {
     /// The certificates for connections between nodes.
     #[must_use]
     pub fn peer(&self) -> Option<PeerTls> {
-        self.state().in_use.peer()
+        self.state.lock().in_use.peer()
     }
 
     /// Takes the certificates of another config, for new connections. An error changes nothing.
     pub fn reload(&self, config: &Config, raft: &Raft) -> Result<(), String> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let new = Certificates::load(config, Some(&state.in_use), now_ms()).whole()?;
         self.switch(&mut state, new, raft)
     }
 
     /// Takes those certificates that are new or due, and notes the files that cannot be used.
     fn refresh(&self, config: &Config, raft: &Raft) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let Loaded { certificates, mut errors } =
             Certificates::load(config, Some(&state.in_use), now_ms());
         errors.extend(self.switch(&mut state, certificates, raft).err());
@@ -143,7 +140,7 @@ impl NodeTls {
     /// The state of each certificate.
     #[must_use]
     pub fn statuses(&self) -> Vec<CertificateStatus> {
-        let state = self.state();
+        let state = self.state.lock();
         let mut all = state.in_use.statuses(now_ms());
         let ordered =
             all.iter_mut().find(|status| status.purpose == Purpose::Public && status.renews);
@@ -157,7 +154,7 @@ impl NodeTls {
     /// The state of the certificate that the public listener shows, which may be the one for peers.
     #[must_use]
     pub fn public_status(&self) -> Option<CertificateStatus> {
-        let purpose = self.state().in_use.serving(Purpose::Public)?;
+        let purpose = self.state.lock().in_use.serving(Purpose::Public)?;
         self.statuses().into_iter().find(|status| status.purpose == purpose)
     }
 
@@ -173,7 +170,7 @@ impl NodeTls {
         };
         let mut all: Vec<_> = self.statuses().into_iter().filter_map(fault).collect();
         let cure = "Correct the file. The node goes on with its former certificate.";
-        all.extend(self.state().unusable.clone().map(|text| TlsFault {
+        all.extend(self.state.lock().unusable.clone().map(|text| TlsFault {
             text,
             cure,
             is_refused: false,
@@ -184,13 +181,13 @@ impl NodeTls {
     /// Returns true if a certificate cannot be read or ordered.
     #[must_use]
     pub fn is_failing(&self) -> bool {
-        let state = self.state();
+        let state = self.state.lock();
         state.unusable.is_some() || state.order_failure.is_some()
     }
 
     /// Follows the files, renews certificates and logs their faults, until `stop`.
     pub async fn run(self, config: Arc<Config>, raft: Raft, stop: CancellationToken) {
-        self.state().order_failure = None;
+        self.state.lock().order_failure = None;
         let order = async {
             if let Some(acme) = config.public_tls.as_ref().and_then(|tls| tls.acme.as_ref()) {
                 self.order(&config, acme, &raft).await;
@@ -234,7 +231,7 @@ impl NodeTls {
                 is_refusal: true,
             };
             let failure = ordered.err().or_else(|| is_due().then(stale));
-            self.state().order_failure = failure.as_ref().map(|failure| failure.why.clone());
+            self.state.lock().order_failure = failure.as_ref().map(|failure| failure.why.clone());
             pause = if let Some(OrderFailure { why, is_refusal }) = failure {
                 let longer =
                     (pause * 4).min(if is_refusal { REFUSED_PAUSE_MAX } else { PAUSE_MAX });

@@ -19,7 +19,8 @@ use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::Mutex;
 
 use super::{DbError, KeyValue, WriteBatch, create_dir, sync_data, sync_dir, wide};
 
@@ -113,19 +114,19 @@ impl Journal {
     /// Writes a batch: after a crash, all of it is there or nothing. It is durable once [`Journal::make_durable`] has returned.
     pub(crate) fn write(&self, mut batch: WriteBatch) -> Result<(), DbError> {
         let failed = |source| DbError::io("cannot write to", &self.dir, source);
-        let mut newest = lock(&self.newest);
-        let current: u64 = lock(&self.index).current.values().sum();
+        let mut newest = self.newest.lock();
+        let current: u64 = self.index.lock().current.values().sum();
         if newest.end >= (current / 4).clamp(FILE_BYTES_MIN, FILE_BYTES_MAX) {
             newest.sync().map_err(failed)?;
             *newest = NewestFile::create(&self.dir, newest.number + 1).map_err(failed)?;
-            lock(&self.index).current.insert(newest.number, 0);
+            self.index.lock().current.insert(newest.number, 0);
             self.repeat_lasting(&mut batch)?;
         }
         let frame = frame(&batch, newest.end, newest.synced)?;
         newest.file.write_all_at(&frame, newest.end).map_err(failed)?;
         let body = frame.get(HEAD_BYTES..).unwrap_or_default();
         let changes = changes(body, newest.number, newest.end + wide(HEAD_BYTES));
-        lock(&self.index).apply(changes.unwrap_or_default());
+        self.index.lock().apply(changes.unwrap_or_default());
         newest.end += wide(frame.len());
         Ok(())
     }
@@ -133,9 +134,9 @@ impl Journal {
     /// Returns once everything written before the call survives a power loss. Then removes the files that are not needed.
     pub(crate) fn make_durable(&self) -> Result<(), DbError> {
         let failed = |what| move |source| DbError::io(what, &self.dir, source);
-        lock(&self.newest).sync().map_err(failed("cannot sync"))?;
+        self.newest.lock().sync().map_err(failed("cannot sync"))?;
         while let Some(number) = self.needless_file() {
-            lock(&self.index).current.remove(&number);
+            self.index.lock().current.remove(&number);
             // Without a sync after each, a power loss could bring an older file back and not a newer one.
             let removed = fs::remove_file(self.dir.join(name(number)));
             removed.and_then(|()| sync_dir(&self.dir)).map_err(failed("cannot remove from"))?;
@@ -145,7 +146,7 @@ impl Journal {
 
     /// The file that the next [`Journal::make_durable`] removes first.
     pub(crate) fn needless_file(&self) -> Option<u64> {
-        let index = lock(&self.index);
+        let index = self.index.lock();
         let (number, bytes) = index.current.first_key_value()?;
         (*bytes == 0 && index.current.len() > 1).then_some(*number)
     }
@@ -154,7 +155,7 @@ impl Journal {
     pub(crate) fn first(&self, from: &[u8], to: &[u8]) -> Result<Option<KeyValue>, DbError> {
         let failed = |source| DbError::io("cannot read", &self.dir, source);
         let (key, place, file) = {
-            let index = lock(&self.index);
+            let index = self.index.lock();
             let found = index.places.range(from.to_vec()..).next();
             let Some((key, place)) = found.filter(|(key, _)| key.as_slice() < to) else {
                 return Ok(None);
@@ -184,7 +185,7 @@ impl Journal {
 impl Drop for Journal {
     /// Adds an empty frame, which says that the last real one was durable. Otherwise damage to it would pass for a cut.
     fn drop(&mut self) {
-        let newest = lock(&self.newest);
+        let newest = self.newest.lock();
         if let Ok(frame) = frame(&WriteBatch::default(), newest.end, newest.synced) {
             let _ = newest.file.write_all_at(&frame, newest.end);
         }
@@ -341,10 +342,6 @@ fn numbers(dir: &Path) -> io::Result<Vec<u64>> {
         numbers.extend(number);
     }
     Ok(numbers)
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -45,7 +45,7 @@ pub(super) async fn begin(
 ) -> Result<Json<ConsentPage>, Problem> {
     let mut wanted = Wanted::of(&admin, &name, request).await?;
     let (kind, state, public) =
-        (wanted.kind, connectors::hex(&random()?), wanted.settings.get("webhook_url"));
+        (wanted.kind, hex::encode(random()?), wanted.settings.get("webhook_url"));
     if public.is_none() && connect::consent_return(kind) == Some(ConsentReturn::Posted) {
         return Err(wrong("webhook_url is missing: the shop posts its key there. Without one, give the key itself".into()));
     }

@@ -186,7 +186,7 @@ impl Wanted {
         if self.settings.get("secret").is_none() {
             let secret = match (self.kind, random()?) {
                 (ChannelKind::Generic, bytes) => format!("whsec_{}", STANDARD.encode(bytes)),
-                (_, bytes) => connectors::hex(&bytes),
+                (_, bytes) => hex::encode(bytes),
             };
             self.settings.set("secret", secret);
         }

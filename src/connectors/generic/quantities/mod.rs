@@ -3,11 +3,11 @@
 //! The rows of an answer are found by their SKU. If the answer lacks a row, or is not clear about it, the row may have
 //! been set, so it is read.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use channels::json::Scalar;
 use hyper::StatusCode;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use state::limits::QUANTITY_MAX;
@@ -77,10 +77,6 @@ impl AdapterClient {
             .map_err(|why| PushError::Unknown(format!("the answer cannot be read: {why}")))?;
         Ok(rows.iter().map(|row| answers.became(row)).collect())
     }
-
-    fn unanswered(&self) -> MutexGuard<'_, Option<String>> {
-        self.unanswered.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl QuantityApi for AdapterClient {
@@ -103,11 +99,11 @@ impl QuantityApi for AdapterClient {
         rows: &[QuantityRow],
         key: &str,
     ) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
-        let is_repeated = self.unanswered().as_deref() == Some(key);
+        let is_repeated = self.unanswered.lock().as_deref() == Some(key);
         let first = self.send(rows, key).await;
         match &first {
-            Ok(_) => *self.unanswered() = None,
-            Err(PushError::Unknown(_)) => *self.unanswered() = Some(key.into()),
+            Ok(_) => *self.unanswered.lock() = None,
+            Err(PushError::Unknown(_)) => *self.unanswered.lock() = Some(key.into()),
             // The error says nothing about the earlier request.
             Err(_) => {}
         }

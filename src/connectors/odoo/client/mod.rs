@@ -6,11 +6,10 @@
 //!
 //! The client reads the server's version before the first call, and again after an error that an upgrade would explain.
 
-use std::sync::{Mutex, PoisonError};
-
 use bytes::Bytes;
 use hyper::header::LOCATION;
 use hyper::{HeaderMap, StatusCode};
+use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
 
 use super::locations::KnownLocations;
@@ -84,7 +83,7 @@ impl Odoo {
 
     /// The session with the database. Asks the server if there is none yet.
     pub(super) async fn session(&self) -> Result<OdooSession, ApiError> {
-        let known = *self.session.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = *self.session.lock();
         if let Some(known) = known {
             return Ok(known);
         }
@@ -101,7 +100,7 @@ impl Odoo {
     }
 
     fn keep(&self, session: Option<OdooSession>) {
-        *self.session.lock().unwrap_or_else(PoisonError::into_inner) = session;
+        *self.session.lock() = session;
     }
 
     /// The server's version. Odoo 19 and later have a page for it. JSON-RPC has a call, which ends with Odoo 22.

@@ -10,10 +10,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hyper::StatusCode;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -126,10 +126,6 @@ impl ShopifyClient {
         Some(Self { store, reads_max: AtomicUsize::new(ARRAY_MAX), aside: Mutex::default() })
     }
 
-    fn aside(&self) -> MutexGuard<'_, BTreeMap<(String, String), Aside>> {
-        self.aside.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     async fn call(&self, query: &str, variables: &Value) -> Result<TimedAnswer<Value>, PushError> {
         let answer = self.store.change(query, variables).await?;
         check_status(&answer)?;
@@ -162,7 +158,7 @@ impl QuantityApi for ShopifyClient {
         key: &str,
     ) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
         let aside: Vec<Aside> = {
-            let known = self.aside();
+            let known = self.aside.lock();
             rows.iter()
                 .map(|row| known.get(&key_of(&row.place)).copied().unwrap_or_default())
                 .collect()
@@ -187,7 +183,7 @@ impl QuantityApi for ShopifyClient {
             .and_then(|errors| channels::json::shaped(&errors).ok())
             .ok_or_else(|| PushError::Unknown("the answer has no userErrors".into()))?;
         let outcomes = outcomes(rows.len(), &errors)?;
-        let mut known = self.aside();
+        let mut known = self.aside.lock();
         for (row, outcome) in rows.iter().zip(&outcomes) {
             if let (RowOutcome::Confirmed, Some(aside)) =
                 (outcome, known.get_mut(&key_of(&row.place)))
@@ -200,7 +196,7 @@ impl QuantityApi for ShopifyClient {
     }
 
     fn set_aside(&self, place: &OfferAddress) -> Option<i64> {
-        Some(self.aside().get(&key_of(place)).map_or(0, |aside| aside.units))
+        Some(self.aside.lock().get(&key_of(place)).map_or(0, |aside| aside.units))
     }
 
     async fn read(
@@ -225,7 +221,7 @@ impl QuantityApi for ShopifyClient {
         };
         let nodes = answered.value.get("nodes").and_then(Value::as_array);
         let nodes = nodes.ok_or_else(|| PushError::Unknown("the answer has no nodes".into()))?;
-        let mut known = self.aside();
+        let mut known = self.aside.lock();
         let shown = places.iter().map(|place| {
             let node = nodes.iter().find(|node| node["id"].as_str() == Some(&place.listing))?;
             let (available, units) = level(node)?;

@@ -19,7 +19,7 @@ async fn store(counts: Counts, most: usize) -> (ShopifyClient, Fake, Arc<Mutex<C
     let counts = Arc::new(Mutex::new(counts));
     let kept = Arc::clone(&counts);
     let fake = Fake::start(move |asked: FakeRequest| {
-        let (body, mut counts) = (asked.json(), kept.lock().unwrap());
+        let (body, mut counts) = (asked.json(), kept.lock());
         let answer = if let Some(ids) = body["variables"]["ids"].as_array() {
             read(ids, *counts, most)
         } else {
@@ -82,23 +82,23 @@ async fn what_a_merchant_sets_aside_stays_aside() {
         store(Counts { available: 10, committed: 2, reserved: 0 }, 250).await;
     assert_eq!(shown(&client).await, Some(10));
     // Five units are reserved for a customer until Friday. The node does not know that, and books a receipt.
-    *counts.lock().unwrap() = Counts { available: 5, committed: 2, reserved: 5 };
+    *counts.lock() = Counts { available: 5, committed: 2, reserved: 5 };
     assert_eq!(set(&client, 10, 13).await, RowOutcome::Stale);
     assert_eq!(shown(&client).await, Some(10), "none is missing");
     assert_eq!(set(&client, 10, 13).await, RowOutcome::Confirmed);
-    assert_eq!(counts.lock().unwrap().available, 8);
+    assert_eq!(counts.lock().available, 8);
     assert_eq!(shown(&client).await, Some(13));
     // Other channels sold more units than are available here.
     assert_eq!(set(&client, 13, 3).await, RowOutcome::Confirmed);
-    assert_eq!(counts.lock().unwrap().available, 0);
+    assert_eq!(counts.lock().available, 0);
     assert_eq!(shown(&client).await, Some(3), "not too many: nothing is on sale");
     assert_eq!(set(&client, 3, 9).await, RowOutcome::Confirmed);
-    assert_eq!(counts.lock().unwrap().available, 4);
+    assert_eq!(counts.lock().available, 4);
     // The customer does not want the units.
-    *counts.lock().unwrap() = Counts { available: 9, committed: 2, reserved: 0 };
+    *counts.lock() = Counts { available: 9, committed: 2, reserved: 0 };
     assert_eq!(shown(&client).await, Some(9));
     assert_eq!(set(&client, 9, 8).await, RowOutcome::Confirmed);
-    assert_eq!(counts.lock().unwrap().available, 8);
+    assert_eq!(counts.lock().available, 8);
 }
 
 /// The cost of a query depends on the store's plan. If a query that is too expensive were repeated unchanged, no

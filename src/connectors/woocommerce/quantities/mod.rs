@@ -7,11 +7,11 @@
 mod sizes;
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use channels::woocommerce::is_bundle_type;
 use hyper::StatusCode;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -85,15 +85,11 @@ impl WoocommerceClient {
         Some(Self { api, settings, rows_max, compared: Compared::default(), sizes })
     }
 
-    fn sizes(&self) -> MutexGuard<'_, Sizes> {
-        self.sizes.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Makes a call about so many rows, and adapts the size of such calls to its time.
     async fn call(&self, call: ApiCall, rows: usize, sort: CallSort) -> Result<Value, PushError> {
         let (answer, took) = self.api.send_timed(self.settings.authorised(call)).await;
         let succeeded = answer.as_ref().is_ok_and(|answer| answer.status.is_success());
-        self.sizes().timed(sort, rows, took, succeeded);
+        self.sizes.lock().timed(sort, rows, took, succeeded);
         let answer = answer?;
         if let Some(error) = refusal(&answer) {
             return Err(error);
@@ -130,7 +126,7 @@ impl ReadFirst for WoocommerceClient {
 
     async fn shown(&self, places: &[OfferAddress]) -> Result<Vec<Shown>, PushError> {
         let (groups, mut shown) = grouped(places);
-        self.sizes().spread(places.len(), groups.len());
+        self.sizes.lock().spread(places.len(), groups.len());
         for (parent, members) in groups {
             let ids: Vec<String> = members.iter().map(|(_, id)| id.to_string()).collect();
             let call = ApiCall::get(&path(parent))
@@ -175,7 +171,7 @@ impl ReadFirst for WoocommerceClient {
 
 impl QuantityApi for WoocommerceClient {
     fn calls(&self) -> Calls {
-        let sizes = self.sizes();
+        let sizes = self.sizes.lock();
         Calls {
             rows_max: sizes.rows_max().min(self.rows_max),
             calls_a_set: 2,
@@ -217,7 +213,7 @@ impl QuantityApi for WoocommerceClient {
                 put(&mut outcomes, place, outcome);
             }
         }
-        self.sizes().spread(rows.len(), group_count);
+        self.sizes.lock().spread(rows.len(), group_count);
         Ok(TimedAnswer { value: outcomes, wait })
     }
 

@@ -128,7 +128,7 @@ async fn a_feed_that_is_limited_holds_up_no_sale() {
     at_rest(&node).await;
     shop.fails(PushError::Limited { wait_ms: 60_000 });
     node.moved(MovementKind::Receipt, 0..60, 9);
-    while !shop.0.faults.lock().unwrap().is_empty() {
+    while !shop.0.faults.lock().is_empty() {
         sleep(Duration::from_millis(50)).await;
     }
     node.moved(MovementKind::Sale, 0..1, 1);
@@ -153,7 +153,7 @@ async fn a_feed_does_not_carry_what_a_sale_went_ahead_of() {
         start(&node, 1, &shop);
         at_rest(&node).await;
         shop.0.before.store(before, Ordering::Relaxed);
-        let calls = || shop.0.arrived.lock().unwrap().len();
+        let calls = || shop.0.arrived.lock().len();
         let made = calls();
         node.moved(MovementKind::Receipt, 0..3_000, 9);
         while node.look(|state| state.flights().count(CHANNEL)) == 0
@@ -204,7 +204,7 @@ async fn what_a_feed_leaves_out_as_it_was_edited_is_read() {
     at_rest(&node).await;
     node.moved(MovementKind::Receipt, 0..60, 9);
     at_rest(&node).await;
-    shop.0.shown.lock().unwrap().extend((0..40).map(|n| (sku(n), 20)));
+    shop.0.shown.lock().extend((0..40).map(|n| (sku(n), 20)));
     let fed = || shop.sent().iter().filter(|(.., feed)| *feed).count();
     let before = fed();
     node.moved(MovementKind::Adjustment, 0..60, -5);

@@ -95,12 +95,12 @@ async fn a_listing_that_cannot_be_read_back_holds_up_no_other() {
     at_rest(&node).await;
     node.moved(MovementKind::Receipt, 0..3, 9);
     at_rest(&node).await;
-    shop.0.unreadable.lock().unwrap().insert(sku(0));
+    shop.0.unreadable.lock().insert(sku(0));
     for _ in 0..3 {
         shop.fails(PushError::Unknown("500".into()));
     }
     node.moved(MovementKind::Sale, 0..1, 1);
-    while !shop.0.faults.lock().unwrap().is_empty() {
+    while !shop.0.faults.lock().is_empty() {
         sleep(Duration::from_millis(50)).await;
     }
     node.moved(MovementKind::Sale, 1..2, 1);
@@ -110,7 +110,7 @@ async fn a_listing_that_cannot_be_read_back_holds_up_no_other() {
     assert_eq!(shop.shows(2), 14);
     // It is read again and again, and pushed as soon as the channel answers.
     assert!(node.listing(0).must_read);
-    shop.0.unreadable.lock().unwrap().clear();
+    shop.0.unreadable.lock().clear();
     at_rest(&node).await;
     assert_eq!((shop.shows(0), node.listing(0).shown), (8, Some(8)));
 }
@@ -325,7 +325,7 @@ async fn no_more_calls_are_made_than_are_allowed() {
         }
         at_rest(&node).await;
         assert!((0..120).all(|n| shop.shows(n) == if n < 40 { 12 } else { 13 }));
-        let arrived = shop.0.arrived.lock().unwrap().clone();
+        let arrived = shop.0.arrived.lock().clone();
         let nodes: BTreeSet<u64> = arrived.iter().map(|(_, node)| *node).collect();
         assert_eq!((nodes, arrived.len() > 100), ([1, 2].into(), true));
         let times: Vec<Instant> = arrived.into_iter().map(|(at, _)| at).collect();
@@ -346,10 +346,10 @@ async fn a_push_does_not_outlive_the_lease_that_it_was_begun_under() {
         at_rest(&node).await;
         node.moved(MovementKind::Receipt, 0..30, 9);
         at_rest(&node).await;
-        shop.0.pauses.lock().unwrap().insert(1, Duration::from_secs(300));
-        let calls = shop.0.arrived.lock().unwrap().len();
+        shop.0.pauses.lock().insert(1, Duration::from_secs(300));
+        let calls = shop.0.arrived.lock().len();
         node.moved(MovementKind::Receipt, 0..30, 1);
-        while shop.0.arrived.lock().unwrap().len() == calls {
+        while shop.0.arrived.lock().len() == calls {
             sleep(Duration::from_millis(50)).await;
         }
         let cut = Instant::now();

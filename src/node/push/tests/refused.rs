@@ -20,12 +20,12 @@ async fn a_listing_that_breaks_its_calls_is_soon_alone() {
     start(&node, 1, &shop);
     node.moved(MovementKind::Receipt, 0..30, 9);
     at_rest(&node).await;
-    shop.0.unreadable.lock().unwrap().insert(sku(4));
+    shop.0.unreadable.lock().insert(sku(4));
     node.moved(MovementKind::Sale, 0..30, 1);
     sleep(Duration::from_secs(60)).await;
     let late: Vec<usize> = (0..30).filter(|n| shop.shows(*n) != 8).collect();
     assert_eq!(late, [4]);
-    shop.0.unreadable.lock().unwrap().clear();
+    shop.0.unreadable.lock().clear();
     at_rest(&node).await;
     assert_eq!(shop.shows(4), 8);
 }
@@ -39,7 +39,7 @@ async fn what_is_refused_is_tried_later_and_later() {
     start(&node, 1, &shop);
     node.moved(MovementKind::Receipt, 0..2, 9);
     at_rest(&node).await;
-    shop.0.refused.lock().unwrap().insert(sku(0));
+    shop.0.refused.lock().insert(sku(0));
     let before = shop.sent().len();
     node.moved(MovementKind::Sale, 0..1, 1);
     sleep(Duration::from_secs(2)).await;
@@ -51,7 +51,7 @@ async fn what_is_refused_is_tried_later_and_later() {
     node.moved(MovementKind::Sale, 1..2, 1);
     sleep(Duration::from_secs(1)).await;
     assert_eq!(shop.shows(1), 7);
-    shop.0.refused.lock().unwrap().clear();
+    shop.0.refused.lock().clear();
     at_rest(&node).await;
     assert_eq!(shop.shows(0), 8);
 }
@@ -65,10 +65,10 @@ async fn after_an_outage_told_row_by_row_nothing_waits_for_long() {
     start(&node, 1, &shop);
     node.moved(MovementKind::Receipt, 0..5, 9);
     at_rest(&node).await;
-    shop.0.refused.lock().unwrap().extend((0..5).map(sku));
+    shop.0.refused.lock().extend((0..5).map(sku));
     node.moved(MovementKind::Sale, 0..5, 1);
     sleep(Duration::from_secs(1_200)).await;
-    shop.0.refused.lock().unwrap().clear();
+    shop.0.refused.lock().clear();
     let over = Instant::now();
     at_rest(&node).await;
     assert!((0..5).all(|n| shop.shows(n) == 8));
@@ -84,7 +84,7 @@ async fn what_is_taken_and_answered_with_an_error_is_not_held_back() {
     start(&node, 1, &shop);
     node.moved(MovementKind::Receipt, 0..1, 50);
     at_rest(&node).await;
-    shop.0.throws.lock().unwrap().insert(sku(0));
+    shop.0.throws.lock().insert(sku(0));
     for left in (30..50).rev() {
         node.moved(MovementKind::Sale, 0..1, 1);
         let asked = Instant::now();
@@ -99,7 +99,7 @@ async fn what_is_taken_and_answered_with_an_error_is_not_held_back() {
 async fn a_sale_of_what_was_accepted_is_looked_for_first() {
     let node = world(Definition { compares: false, ..definition() }, 1, 40);
     let shop = Shop::with(40, 0);
-    shop.0.calls.lock().unwrap().as_mut().unwrap().reads_max = 1;
+    shop.0.calls.lock().as_mut().unwrap().reads_max = 1;
     start(&node, 1, &shop);
     at_rest(&node).await;
     shop.0.forgets.store(true, Ordering::Relaxed);
@@ -188,7 +188,7 @@ async fn what_is_accepted_is_not_looked_for_once_the_channel_shows_something_els
         }
         sleep(Duration::from_secs(1)).await;
         shop.0.forgets.store(false, Ordering::Relaxed);
-        shop.0.shown.lock().unwrap().insert(sku(0), shown);
+        shop.0.shown.lock().insert(sku(0), shown);
         let since = Instant::now();
         at_rest(&node).await;
         assert!(since.elapsed() < Duration::from_secs(60), "{change}: {:?}", since.elapsed());

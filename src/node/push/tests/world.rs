@@ -1,11 +1,12 @@
 //! A state without a cluster, a shop without a network, and nodes that connect them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use cluster::{NodeStatus, ProposeError, Role, codec};
+use parking_lot::{Mutex, MutexGuard};
 use state::allocation::Policy;
 use state::channel::Definition;
 use state::command::{ApiRequest as Request, ListingSpec, MovementRequest, Movements};
@@ -48,7 +49,7 @@ pub(super) struct Node {
 
 impl Node {
     pub(super) fn world(&self) -> MutexGuard<'_, World> {
-        self.world.lock().unwrap_or_else(PoisonError::into_inner)
+        self.world.lock()
     }
 
     pub(super) fn apply(&self, command: Command) -> (u64, Reply) {
@@ -171,20 +172,20 @@ impl Shop {
             feed_rows_min: FEED_ROWS_MIN,
             located: false,
         };
-        *shop.0.calls.lock().unwrap() = Some(calls);
+        *shop.0.calls.lock() = Some(calls);
         shop
     }
 
     pub(super) fn fails(&self, fault: PushError) {
-        self.0.faults.lock().unwrap().push(fault);
+        self.0.faults.lock().push(fault);
     }
 
     pub(super) fn sent(&self) -> Vec<Sent> {
-        self.0.sent.lock().unwrap().clone()
+        self.0.sent.lock().clone()
     }
 
     pub(super) fn shows(&self, n: usize) -> i64 {
-        self.0.shown.lock().unwrap().get(&sku(n)).copied().unwrap_or(0)
+        self.0.shown.lock().get(&sku(n)).copied().unwrap_or(0)
     }
 }
 
@@ -192,14 +193,14 @@ impl Caller {
     /// Makes a call, as soon as the permit allows it.
     async fn call(&self) -> Result<(), PushError> {
         gate::pass().await?;
-        self.shop.0.arrived.lock().unwrap().push((Instant::now(), self.node));
+        self.shop.0.arrived.lock().push((Instant::now(), self.node));
         Ok(())
     }
 
     pub(super) async fn take(&self, rows: &[QuantityRow], feed: bool) -> Answer {
         for _ in 0..self.shop.0.before.load(Ordering::Relaxed) {
             self.call().await?;
-            let pause = self.shop.0.pauses.lock().unwrap().get(&self.node).copied();
+            let pause = self.shop.0.pauses.lock().get(&self.node).copied();
             sleep(pause.unwrap_or(Duration::from_millis(20))).await;
         }
         let became: Vec<RowOutcome> = rows.iter().map(|row| self.judge(row)).collect();
@@ -208,24 +209,24 @@ impl Caller {
         rows.retain(|_| matches!(judged.next(), Some(RowOutcome::Confirmed | RowOutcome::Unknown)));
         self.call().await?;
         let sent = (Instant::now(), self.node, rows.clone(), feed);
-        self.shop.0.sent.lock().unwrap().push(sent);
+        self.shop.0.sent.lock().push(sent);
         sleep(if feed { Duration::from_secs(120) } else { Duration::from_millis(100) }).await;
-        let fault = self.shop.0.faults.lock().unwrap().pop();
+        let fault = self.shop.0.faults.lock().pop();
         // A lost answer belongs to a call that was carried out.
         if let Some(fault) = fault.clone().filter(|fault| !matches!(fault, PushError::Unknown(_))) {
             return Err(fault);
         }
-        let unreadable = self.shop.0.unreadable.lock().unwrap().clone();
+        let unreadable = self.shop.0.unreadable.lock().clone();
         if fault.is_none() && rows.iter().any(|row| unreadable.contains(&row.place.sku)) {
             return Err(PushError::Refused("500".into()));
         }
         if self.shop.0.forgets.load(Ordering::Relaxed) {
             return Ok(TimedAnswer::now(vec![RowOutcome::Accepted; rows.len()]));
         }
-        if rows.iter().any(|row| self.shop.0.refused.lock().unwrap().contains(&row.place.sku)) {
+        if rows.iter().any(|row| self.shop.0.refused.lock().contains(&row.place.sku)) {
             return Ok(TimedAnswer::now(vec![RowOutcome::Refused; rows.len()]));
         }
-        let mut shown = self.shop.0.shown.lock().unwrap();
+        let mut shown = self.shop.0.shown.lock();
         shown.extend(rows.iter().map(|row| (row.place.sku.clone(), row.quantity)));
         if let Some(fault) = fault {
             return Err(fault);
@@ -235,12 +236,12 @@ impl Caller {
 
     /// The result of a row, if its call succeeds.
     fn judge(&self, row: &QuantityRow) -> RowOutcome {
-        let shown = self.shop.0.shown.lock().unwrap().get(&row.place.sku).copied().unwrap_or(0);
+        let shown = self.shop.0.shown.lock().get(&row.place.sku).copied().unwrap_or(0);
         if !gate::is_newest(row) {
             RowOutcome::Refused
         } else if self.shop.0.compares.load(Ordering::Relaxed) && shown != row.from {
             RowOutcome::Stale
-        } else if self.shop.0.throws.lock().unwrap().contains(&row.place.sku) {
+        } else if self.shop.0.throws.lock().contains(&row.place.sku) {
             RowOutcome::Unknown
         } else {
             RowOutcome::Confirmed
@@ -252,7 +253,7 @@ pub(super) type Answer = Result<TimedAnswer<Vec<RowOutcome>>, PushError>;
 
 impl QuantityApi for Caller {
     fn calls(&self) -> Calls {
-        self.shop.0.calls.lock().unwrap().unwrap()
+        self.shop.0.calls.lock().unwrap()
     }
 
     async fn set(&self, rows: &[QuantityRow], _: &str) -> Answer {
@@ -270,11 +271,11 @@ impl QuantityApi for Caller {
         self.call().await?;
         self.shop.0.reads.fetch_add(1, Ordering::Relaxed);
         sleep(Duration::from_millis(100)).await;
-        let unreadable = self.shop.0.unreadable.lock().unwrap();
+        let unreadable = self.shop.0.unreadable.lock();
         if places.iter().any(|place| unreadable.contains(&place.sku)) {
             return Err(PushError::Unknown("500".into()));
         }
-        let shown = self.shop.0.shown.lock().unwrap();
+        let shown = self.shop.0.shown.lock();
         let value = places.iter().map(|place| Some(shown.get(&place.sku).copied().unwrap_or(0)));
         Ok(TimedAnswer { value: value.collect(), wait: Duration::ZERO })
     }

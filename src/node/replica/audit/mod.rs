@@ -4,7 +4,7 @@
 //! too, and the node that asked compares them. Nothing cached is trusted: digests are computed from the whole state,
 //! and the chain from the first movement on.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use state::command::{CheckReport, Command};
@@ -26,7 +26,7 @@ const TRIES: u32 = 6;
 /// Reports on every checkpoint until `stop`.
 pub async fn run(node: u64, cluster: ClusterMember, stop: CancellationToken) {
     let mut checkpoints = {
-        let replica = cluster.replica.read().unwrap_or_else(PoisonError::into_inner);
+        let replica = crate::replica::read(&cluster.replica);
         replica.checkpoint()
     };
     loop {
@@ -52,7 +52,7 @@ fn is_new(frozen: &Frozen, node: u64) -> bool {
 
 async fn report(node: u64, cluster: &ClusterMember, frozen: Arc<Frozen>) {
     let checkpoint = frozen.index;
-    let history = cluster.replica.read().unwrap_or_else(PoisonError::into_inner).history();
+    let history = crate::replica::read(&cluster.replica).history();
     let found = tokio::task::spawn_blocking(move || audit(&frozen, &history)).await;
     let Ok(report) = found else { return };
     if let Some(fault) = &report.fault {

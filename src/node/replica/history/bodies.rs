@@ -6,15 +6,14 @@
 //!
 //! New records stay in memory until the next snapshot, or until they are too many: see `recent` and `mover`.
 
-use std::sync::Mutex;
-
 use cluster::codec;
 use cluster::durable::{Db, WriteBatch};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use state::command::reply::{BodyToKeep, StoredContent};
 
 use super::recent::{BodyPlace, RecentBodies, RecentRecord, Together};
-use super::{BODIES, History, HistoryError, NEEDED, lock};
+use super::{BODIES, History, HistoryError, NEEDED};
 
 /// Most bytes of the bodies in one record, unless a single one is larger. This much is read to find one of them.
 const RECORD_BYTES_MAX: usize = 8 << 10;
@@ -81,7 +80,7 @@ impl Bodies {
             return Ok(Some(kept));
         }
         // A record leaves the memory only once it is in the store.
-        if let Some(kept) = lock(&self.history.bodies.recent).get((index, n)) {
+        if let Some(kept) = self.history.bodies.recent.lock().get((index, n)) {
             return Ok(Some(kept.clone()));
         }
         let Some((_, together)) = self.history.record::<Together>(BODIES, index, n)? else {
@@ -103,7 +102,7 @@ impl History {
 
     /// Keeps the bodies of an entry. They are numbered in their order.
     pub fn put_bodies(&self, index: u64, bodies: Vec<BodyToKeep>) {
-        let (mut recent, mut bodies) = (lock(&self.bodies.recent), bodies.into_iter());
+        let (mut recent, mut bodies) = (self.bodies.recent.lock(), bodies.into_iter());
         while let Some(first) = bodies.as_slice().first().map(|body| body.n) {
             let mut bytes = 0;
             let fits = |body: &&BodyToKeep| {
@@ -122,12 +121,12 @@ impl History {
 
     /// The bytes of the bodies that are in memory only.
     pub(super) fn recent_bytes(&self) -> usize {
-        lock(&self.bodies.recent).bytes()
+        self.bodies.recent.lock().bytes()
     }
 
     /// Moves all bodies that are in memory now to the store.
     pub(super) fn store_bodies(&self) -> Result<(), HistoryError> {
-        let newest = lock(&self.bodies.recent).iter().next_back().map(|(place, _)| *place);
+        let newest = self.bodies.recent.lock().iter().next_back().map(|(place, _)| *place);
         while let Some(through) = newest
             && self.store_group(through)?
         {}
@@ -141,10 +140,10 @@ impl History {
 
     /// Moves one group of the oldest records to the store, none later than `through`. Returns false if there was none.
     fn store_group(&self, through: BodyPlace) -> Result<bool, HistoryError> {
-        let recent = || lock(&self.bodies.recent);
+        let recent = || self.bodies.recent.lock();
         let places = self.begin_records(through)?;
         for &place in &places {
-            let writing = lock(&self.bodies.stored_through);
+            let writing = self.bodies.stored_through.lock();
             let batch = recent().record(place).map(|record| record_batch(place, record));
             self.db.write_each(batch.unwrap_or_default())?;
             recent().remove(place);
@@ -157,9 +156,9 @@ impl History {
     /// Chooses the oldest records in memory, and writes the large ones without their bodies. sled copies the records of a page
     /// when it splits that, so it would write each body three times. Records that replace others split no page.
     fn begin_records(&self, through: BodyPlace) -> Result<Vec<BodyPlace>, HistoryError> {
-        let mut stored_through = lock(&self.bodies.stored_through);
+        let mut stored_through = self.bodies.stored_through.lock();
         let (mut batch, mut places, mut bytes) = (WriteBatch::default(), Vec::new(), 0);
-        for (&(index, last), record) in lock(&self.bodies.recent).iter().take(STORED_RECORDS_MAX) {
+        for (&(index, last), record) in self.bodies.recent.lock().iter().take(STORED_RECORDS_MAX) {
             if (index, last) > through || bytes >= STORED_BYTES_MAX {
                 break;
             }
@@ -180,8 +179,8 @@ impl History {
         if dropped.is_empty() {
             return Ok(());
         }
-        let stored_through = lock(&self.bodies.stored_through);
-        let mut ended = lock(&self.bodies.recent).drop_bodies(&mut dropped);
+        let stored_through = self.bodies.stored_through.lock();
+        let mut ended = self.bodies.recent.lock().drop_bodies(&mut dropped);
         // After a replay, the store may have these records too.
         ended.retain(|(index, _)| *index <= *stored_through);
         for places in ended.chunks(DROPPED_AT_ONCE) {

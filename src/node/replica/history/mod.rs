@@ -9,8 +9,8 @@
 
 use std::io::{Read, Write};
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use cluster::codec;
 use cluster::durable::{self, Db, RecordSize, WriteBatch};
@@ -284,10 +284,6 @@ pub fn link(previous: &Hash, movement: &Movement) -> Hash {
     let fields = encoded.get(1..).unwrap_or_default();
     let hash = Sha256::new().chain_update(previous).chain_update([CHAIN_FORMAT]);
     hash.chain_update(fields).finalize().into()
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn movements_key(index: u64) -> Vec<u8> {

@@ -4,10 +4,12 @@
 //! The thread ends after one group of records. If it fails, every later call fails, because a later sync may succeed without
 //! the data. Errors of a history that a snapshot has replaced are ignored.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
-use super::{History, HistoryError, lock};
+use parking_lot::Mutex;
+
+use super::{History, HistoryError};
 
 /// Most bytes of bodies that are in memory only, besides those of the newest batch of commands.
 const RECENT_BYTES_MAX: usize = 32 << 20;
@@ -28,7 +30,7 @@ struct Moves {
 impl BodyMover {
     /// Starts a move if the memory is nearly full. Waits only while it is full.
     pub(super) fn make_room(&self, history: &History) -> Result<(), HistoryError> {
-        let mut moves = lock(&self.0);
+        let mut moves = self.0.lock();
         loop {
             let is_full = || history.recent_bytes() > RECENT_BYTES_MAX;
             if !is_full() && moves.last.as_ref().is_some_and(|last| !last.is_finished()) {
@@ -48,7 +50,7 @@ impl BodyMover {
 
     /// Waits for the last move. Fails if any move has failed.
     pub(super) fn finish(&self) -> Result<(), HistoryError> {
-        lock(&self.0).finish()
+        self.0.lock().finish()
     }
 }
 

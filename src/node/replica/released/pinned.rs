@@ -4,7 +4,7 @@
 //! the results as `name=hash`. The form does not depend on the codec, because the codec is under test.
 
 use std::collections::BTreeMap;
-use std::fmt::{self, Write as _};
+use std::fmt;
 use std::sync::Arc;
 
 use cluster::{CommittedCommand, StateMachine};
@@ -61,7 +61,7 @@ impl fmt::Display for PinnedLog {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(to, "log {}", self.name)?;
         for PinnedEntry { index, at_ms, command, results } in &self.entries {
-            write!(to, "{index} {at_ms} {}", hex(command))?;
+            write!(to, "{index} {at_ms} {}", hex::encode(command))?;
             for (name, hash) in results {
                 write!(to, " {name}={hash}")?;
             }
@@ -71,17 +71,9 @@ impl fmt::Display for PinnedLog {
     }
 }
 
-fn hex(bytes: &[u8]) -> String {
-    let mut text = String::new();
-    for byte in bytes {
-        write!(text, "{byte:02x}").unwrap();
-    }
-    text
-}
-
 /// The first 48 bits of a hash. They are enough to notice a change, and whole hashes would fill megabytes.
 fn short(hash: &[u8]) -> String {
-    hex(&hash[..6])
+    hex::encode(&hash[..6])
 }
 
 /// A replica in a temporary directory.

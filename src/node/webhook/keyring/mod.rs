@@ -12,11 +12,12 @@ mod names;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 pub use names::KeyNames;
@@ -178,7 +179,7 @@ enum Look<K> {
 
 impl<K: Send + Sync + 'static, F: Fetch<K>> Ring<K, F> {
     fn book(&self) -> MutexGuard<'_, KeyCache<K>> {
-        self.book.lock().unwrap_or_else(PoisonError::into_inner)
+        self.book.lock()
     }
 
     fn look(self: &Arc<Self>, name: &str, now: Instant) -> Look<K> {

@@ -19,16 +19,12 @@ impl Issuer {
     fn with(names: &[&str]) -> Self {
         let issuer = Self::default();
         let known = names.iter().map(|name| ((*name).to_string(), 1));
-        issuer.state().known = known.collect();
+        issuer.0.lock().known = known.collect();
         issuer
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn asked(&self) -> usize {
-        self.state().asked.len()
+        self.0.lock().asked.len()
     }
 
     fn ring(&self) -> Keyring<u32, Self> {
@@ -39,13 +35,13 @@ impl Issuer {
 impl Fetch<u32> for Issuer {
     async fn fetch(&self, name: &str) -> Result<Option<u32>, String> {
         let (takes, panics) = {
-            let mut state = self.state();
+            let mut state = self.0.lock();
             state.asked.push(name.into());
             (state.takes, state.panics)
         };
         tokio::time::sleep(takes).await;
         assert!(!panics, "as the test wants it");
-        let state = self.state();
+        let state = self.0.lock();
         if state.down { Err("down".into()) } else { Ok(state.known.get(name).copied()) }
     }
 }
@@ -69,7 +65,7 @@ async fn a_key_is_fetched_once_in_its_life() {
     tokio::time::advance(3599 * SECOND).await;
     ring.get("a").await;
     assert_eq!(issuer.asked(), 1);
-    issuer.state().known.clear();
+    issuer.0.lock().known.clear();
     tokio::time::advance(SECOND).await;
     assert_eq!(ring.get("a").await, KeyLookup::Unknown);
     assert_eq!(issuer.asked(), 2);
@@ -79,7 +75,7 @@ async fn a_key_is_fetched_once_in_its_life() {
 #[tokio::test(start_paused = true)]
 async fn those_who_want_one_key_share_one_fetch() {
     let issuer = Issuer::with(&["a"]);
-    issuer.state().takes = SECOND;
+    issuer.0.lock().takes = SECOND;
     let ring = issuer.ring();
     let all = futures::future::join_all((0..100).map(|_| ring.get("a"))).await;
     assert!(all.iter().all(|found| *found == known()));
@@ -90,7 +86,7 @@ async fn those_who_want_one_key_share_one_fetch() {
 #[tokio::test(start_paused = true)]
 async fn a_fetch_goes_on_when_the_caller_gives_up() {
     let issuer = Issuer::with(&["a"]);
-    issuer.state().takes = 4 * SECOND;
+    issuer.0.lock().takes = 4 * SECOND;
     let ring = issuer.ring();
     assert!(tokio::time::timeout(3 * SECOND, ring.get("a")).await.is_err());
     assert_eq!(ring.get("a").await, known());
@@ -106,7 +102,7 @@ async fn a_name_that_stands_for_nothing_is_not_asked_for_again() {
         assert_eq!(ring.get("forged").await, KeyLookup::Unknown);
     }
     assert_eq!(issuer.asked(), 1);
-    issuer.state().known.insert("forged".into(), 1);
+    issuer.0.lock().known.insert("forged".into(), 1);
     tokio::time::advance(300 * SECOND).await;
     assert_eq!(ring.get("forged").await, known());
     assert_eq!(ring.get(&"x".repeat(NAME_LEN_MAX + 1)).await, KeyLookup::Unknown);
@@ -120,7 +116,7 @@ async fn an_old_key_serves_for_a_while_when_it_cannot_be_fetched() {
     let issuer = Issuer::with(&["a"]);
     let ring = issuer.ring();
     ring.get("a").await;
-    issuer.state().down = true;
+    issuer.0.lock().down = true;
     tokio::time::advance(HOUR).await;
     for _ in 0..100 {
         assert_eq!(ring.get("a").await, known());
@@ -133,7 +129,7 @@ async fn an_old_key_serves_for_a_while_when_it_cannot_be_fetched() {
     assert_eq!(ring.get("a").await, KeyLookup::Unavailable);
     assert_eq!(ring.get("a").await, KeyLookup::Unavailable);
     assert_eq!(issuer.asked(), 4);
-    issuer.state().down = false;
+    issuer.0.lock().down = false;
     tokio::time::advance(RETRY).await;
     assert_eq!(ring.get("a").await, known());
 }
@@ -191,12 +187,12 @@ async fn a_slow_renewal_holds_nobody_up() {
     let ring = issuer.ring();
     ring.get("a").await;
     tokio::time::advance(HOUR).await;
-    issuer.state().takes = 8 * SECOND;
+    issuer.0.lock().takes = 8 * SECOND;
     let began = Instant::now();
     assert_eq!(ring.get("a").await, known());
     assert!(began.elapsed() <= 2 * SECOND, "{:?}", began.elapsed());
     // The renewal continues, and its result counts.
-    issuer.state().known.clear();
+    issuer.0.lock().known.clear();
     tokio::time::sleep(8 * SECOND).await;
     assert_eq!(ring.get("a").await, KeyLookup::Unknown);
     assert_eq!(issuer.asked(), 2);
@@ -228,17 +224,17 @@ async fn a_flood_after_a_restart_does_not_keep_a_known_key_away() {
     }
     // A known name that is requested while its issuer is down has no advantage over others.
     let ring = start();
-    issuer.state().down = true;
+    issuer.0.lock().down = true;
     let asked = issuer.asked();
     for _ in 0..100 {
         assert_eq!(ring.get("b").await, KeyLookup::Unavailable);
     }
     assert_eq!(issuer.asked() - asked, 1);
-    issuer.state().down = false;
+    issuer.0.lock().down = false;
     tokio::time::advance(RETRY).await;
     assert_eq!(ring.get("b").await, known());
     // A withdrawn key is as unknown as any other.
-    issuer.state().known.clear();
+    issuer.0.lock().known.clear();
     tokio::time::advance(HOUR).await;
     assert_eq!(ring.get("b").await, KeyLookup::Unknown);
     assert_eq!(KeyNames::open(dir.path().join("keys")).known, ["a".to_string()].into());
@@ -266,11 +262,11 @@ fn names_that_cannot_be_read_are_none() {
 async fn a_fetch_that_hangs_or_breaks_is_over() {
     let issuer = Issuer::with(&["a"]);
     let ring = issuer.ring();
-    issuer.state().takes = 100 * HOUR;
+    issuer.0.lock().takes = 100 * HOUR;
     assert_eq!(ring.get("a").await, KeyLookup::Unavailable);
-    issuer.state().takes = Duration::ZERO;
-    issuer.state().panics = true;
+    issuer.0.lock().takes = Duration::ZERO;
+    issuer.0.lock().panics = true;
     assert_eq!(ring.get("a").await, KeyLookup::Unavailable);
-    issuer.state().panics = false;
+    issuer.0.lock().panics = false;
     assert_eq!(ring.get("a").await, known());
 }
