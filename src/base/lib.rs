@@ -2,13 +2,19 @@
 //!
 //! | module | job |
 //! | --- | --- |
+//! | `backoff` | computes the delays between retries |
 //! | [`clock`] | reads the wall clock, and writes times |
 //! | [`http`] | opens connections for all HTTP clients |
 //! | [`task`] | starts tasks |
 //! | [`terminal`] | prints lines, and waits for signals |
+//! | [`text`] | encodes parts of URLs, and forms plurals |
 #![forbid(unsafe_code)]
 
+mod backoff;
 pub mod clock;
 pub mod http;
 pub mod task;
 pub mod terminal;
+pub mod text;
+
+pub use backoff::Backoff;

@@ -1,12 +1,10 @@
 //! A request, built from the API's types.
 
 use hyper::Method;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 use serde_json::Value;
 
-/// All characters except those that RFC 3986 calls unreserved.
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+use base::text::url_encoded;
 
 /// A request to a node, without the node's address. A part that cannot be encoded is reported when it is sent.
 #[derive(Clone, Debug)]
@@ -44,7 +42,7 @@ impl ApiCall {
         let mut target = String::new();
         for segment in path {
             target.push('/');
-            target.extend(utf8_percent_encode(segment, RESERVED));
+            target.extend(url_encoded(segment));
         }
         Self { method, target, body: None, fault: None }
     }

@@ -11,15 +11,13 @@ use std::fmt::Display;
 
 use askama::Values;
 use askama::filters::{Html, Safe, escape};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::wording::sentence;
 use base::clock::parse_rfc3339;
+use base::text::url_encoded;
 
 /// Characters of a name in a row.
 const SHORT_LEN: usize = 90;
-/// All characters except those that RFC 3986 calls unreserved.
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// The address of a page or an action below `/console/`. Fields without a value are left out.
 pub(crate) fn address(path: &str, fields: &[(&str, &str)]) -> String {
@@ -42,10 +40,9 @@ pub(crate) fn grouped(number: impl Display) -> String {
     shown
 }
 
-/// A number with its noun: `1 order`, `2 orders`.
+/// A number with its noun: `1 order`, `1,250 orders`.
 pub(crate) fn counted(number: impl Display, noun: &str) -> String {
-    let number = grouped(number);
-    format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
+    base::text::counted(grouped(number), noun)
 }
 
 /// A duration for people: `420 ms`, `2.1 s`, `3.5 h`. It is rounded up, so that "at most" stays true.
@@ -143,7 +140,7 @@ pub(crate) fn time(time: impl Display, _: &dyn Values) -> askama::Result<Safe<St
 /// `?sku={{ sku|q }}`: a value in a query.
 #[askama::filter_fn]
 pub(crate) fn q(value: impl Display, _: &dyn Values) -> askama::Result<String> {
-    Ok(utf8_percent_encode(&value.to_string(), RESERVED).to_string())
+    Ok(url_encoded(&value.to_string()).to_string())
 }
 
 #[cfg(test)]

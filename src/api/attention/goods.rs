@@ -9,9 +9,9 @@ use state::sync::drift::Drift;
 use state::{Data, Millis};
 
 use super::findings::{Findings, ItemKind, item, named, product};
-use crate::changes::preview::counted;
 use crate::channels::erp;
 use crate::{changes, feeds};
+use base::text::counted;
 use model::attention::AttentionItem;
 
 /// The newest changes among which one that broke off is looked for.

@@ -8,8 +8,8 @@ use state::order::{Order, OrderPlace, OrderSet};
 use state::{Data, Millis, State};
 
 use super::findings::{Findings, ItemKind, item, named};
-use crate::changes::preview::counted;
 use crate::stock::preorders::open_orders;
+use base::text::counted;
 use model::attention::AttentionItem;
 
 /// The days after which an open order waits for a person.

@@ -10,8 +10,8 @@ use state::{Data, Id, Millis};
 
 use super::findings::{Findings, ItemKind, item, named, product};
 use super::orders::order_name;
-use crate::changes::preview::counted;
 use crate::stock::shortfalls::{order_line, traced};
+use base::text::counted;
 use model::attention::AttentionItem;
 use node::replica::history::{History, HistoryError};
 

@@ -8,7 +8,7 @@ use state::listing::{Class, sku_of};
 use state::{Millis, State};
 
 use super::findings::{Findings, ItemKind, item, named, product};
-use crate::changes::preview::counted;
+use base::text::counted;
 use model::attention::AttentionItem;
 
 /// How long a push may be overdue, and a shop may confirm nothing, before the shop counts as stuck.

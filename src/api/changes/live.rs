@@ -13,13 +13,14 @@ use state::listing::{Listing, ListingKey};
 use state::machine::versions::Feature;
 use state::{Command, Data};
 
-use super::preview::{LISTED_MAX, Rehearsal, count, counted, is_many};
+use super::preview::{LISTED_MAX, Rehearsal, count, is_many};
 use super::token;
 use crate::channels::pushes::{changeable, shown};
 use crate::http::extract::{Json, Path, Query};
 use crate::imports::run::{begun, patiently};
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
+use base::text::counted;
 use model::changes::DryRun;
 use model::manage::{ListingDifference, LiveChannel, LivePreview};
 

@@ -14,6 +14,7 @@ use super::refusal;
 use crate::imports::names::nearest;
 use crate::{AdminApi, Problem};
 use base::clock::now_ms;
+use base::text::counted;
 use model::changes::{ChannelEffect, LevelDifference, ListingEffect, NewName, Preview};
 use node::replica::history::History;
 
@@ -117,12 +118,6 @@ impl Rehearsal {
 
 pub(crate) fn count(n: usize) -> u64 {
     u64::try_from(n).unwrap_or(u64::MAX)
-}
-
-/// A number with its noun.
-pub(crate) fn counted(n: impl Into<i128>, noun: &str) -> String {
-    let n = n.into();
-    format!("{n} {noun}{}", if n == 1 { "" } else { "s" })
 }
 
 /// The SKUs that were written to, and the kits that contain them, sorted.

@@ -13,8 +13,9 @@ use super::names::{self, Locations, nearest};
 use super::pieces::{Lined, Plan, PlannedRows};
 use super::upload::Upload;
 use crate::Problem;
-use crate::changes::preview::{count, counted};
+use crate::changes::preview::count;
 use base::clock::rfc3339;
+use base::text::counted;
 use model::changes::{
     LocationQuery, ReceiptDetails, ReceiptLineDetails, ReceiptQuery, ReceiptSummary,
 };

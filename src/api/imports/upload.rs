@@ -18,7 +18,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use crate::Problem;
-use crate::changes::preview::counted;
+use base::text::counted;
 use model::changes::{FieldColumn, FileLayout, FileQuery};
 
 /// Most bytes of a file, and of the cells of a workbook: a million movements of an export as JSON.

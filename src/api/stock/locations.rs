@@ -8,9 +8,10 @@ use state::limits::{LOCATIONS_MAX, NAME_LEN_MAX};
 use state::order::OrderSet;
 use state::{Command, Data};
 
-use crate::changes::preview::{count, counted};
+use crate::changes::preview::count;
 use crate::http::extract::Json;
 use crate::{AdminApi, Problem};
+use base::text::counted;
 use model::stock::Locations;
 
 /// Known locations that an error names.

@@ -10,11 +10,11 @@ use axum::extract::State;
 use state::order::OrderSet;
 use state::{Data, Id};
 
-use crate::changes::preview::counted;
 use crate::http::extract::{Json, Query};
 use crate::orders::each;
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
+use base::text::counted;
 use model::orders::OrderSummary;
 use model::page::{ListPage, Paging};
 use model::stock::{Preorder, PreorderQueue};

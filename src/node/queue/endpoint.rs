@@ -21,6 +21,7 @@ use crate::queue::client::TopicsClient;
 use crate::queue::notice::body_of;
 use crate::replica::agreed::{ClusterMember, ClusterView};
 use crate::replica::history;
+use base::Backoff;
 use base::http::retry_after_within_ms;
 use connectors::api::{ApiCall, ChannelApi};
 
@@ -34,9 +35,7 @@ const AGREE: Duration = Duration::from_secs(5);
 const LEASE_SLACK_MS: u64 = 30_000;
 /// Failures in a row after which posts pause.
 const FAILURES_MAX: u32 = 5;
-/// The shortest and the longest pause. Each failure doubles it.
-const PAUSE: Duration = Duration::from_secs(1);
-const PAUSE_MAX: Duration = Duration::from_secs(300);
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(300));
 /// Longest delay that an answer can ask for.
 const DELAY_MS_MAX: u32 = 24 * 60 * 60 * 1000;
 /// Most bytes of an answer. Its body is not used.
@@ -99,8 +98,7 @@ impl Breaker {
         }
         self.failures = self.failures.saturating_add(1);
         if let Some(beyond) = self.failures.checked_sub(FAILURES_MAX) {
-            let pause = PAUSE.saturating_mul(2_u32.saturating_pow(beyond)).min(PAUSE_MAX);
-            self.until = Some(now + pause);
+            self.until = Some(now + BACKOFF.delay(beyond));
         }
     }
 }
@@ -283,9 +281,9 @@ mod tests {
             assert_eq!(breaker.most(8), 1);
             pauses.push(breaker.pause(now));
         }
-        assert_eq!(pauses.first_chunk(), Some(&[PAUSE, PAUSE * 2, PAUSE * 4]));
-        assert_eq!(pauses.last(), Some(&PAUSE_MAX));
-        assert_eq!(breaker.pause(now + PAUSE_MAX), Duration::ZERO);
+        assert_eq!(pauses.first_chunk(), Some(&[1, 2, 4].map(Duration::from_secs)));
+        assert_eq!(pauses.last(), Some(&BACKOFF.max));
+        assert_eq!(breaker.pause(now + BACKOFF.max), Duration::ZERO);
         breaker.count(true, now);
         assert_eq!((breaker.pause(now), breaker.most(8)), (Duration::ZERO, 8));
     }

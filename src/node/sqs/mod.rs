@@ -19,12 +19,12 @@ use prometheus_client::metrics::counter::Counter;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use base::Backoff;
 use connectors::api::{ApiError, Credential};
 use queue::{ReceivedMessage, SqsQueue};
 
-/// The shortest and the longest pause after a failure. Each failure doubles it.
-const PAUSE: Duration = Duration::from_millis(500);
-const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// The pause after a failure.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
 /// Pause after an empty answer that comes at once, because each receive costs money.
 const IDLE: Duration = Duration::from_secs(1);
 /// How often the deletion of one batch is tried. After that its messages arrive again, and are recognised.
@@ -320,8 +320,7 @@ fn is_due(last: &mut Option<Instant>, now: Instant) -> bool {
 
 /// The pause after this many failures. Half of it is random, so that nodes that failed together do not retry together.
 fn pause(failures: u32) -> Duration {
-    let whole =
-        PAUSE.saturating_mul(2_u32.saturating_pow(failures.saturating_sub(1))).min(PAUSE_MAX);
+    let whole = BACKOFF.delay(failures.saturating_sub(1));
     let random = u64::from(getrandom::u32().unwrap_or_default());
     let half = u64::try_from(whole.as_millis() / 2).unwrap_or(u64::MAX).max(1);
     Duration::from_millis(half + random % half)

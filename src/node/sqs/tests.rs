@@ -281,7 +281,7 @@ fn a_fault_is_said_once_a_minute() {
 #[test]
 fn pauses_grow_to_a_bound() {
     for failures in 1..100 {
-        let whole = PAUSE.saturating_mul(2_u32.saturating_pow(failures - 1)).min(PAUSE_MAX);
+        let whole = BACKOFF.delay(failures - 1);
         let pause = pause(failures);
         assert!(pause >= whole / 2 && pause < whole, "{failures}: {pause:?}");
     }

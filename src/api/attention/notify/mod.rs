@@ -15,7 +15,6 @@ use std::time::Duration;
 use cluster::{NodeStatus, Role};
 use futures::future::join_all;
 use sha2::{Digest as _, Sha256};
-use state::limits::MINUTE_MS;
 use state::machine::versions::Feature;
 use state::notices::attention::{Attention, AttentionEvent, Recipient, RecipientEvent, shortened};
 use state::{Command, Millis};
@@ -23,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::ITEMS_MAX;
 use crate::{AdminApi, Problem};
+use base::Backoff;
 use base::clock::{now_ms, rfc3339};
 use config::{ChatConfig, MailConfig, NotifyConfig};
 use message::Message;
@@ -33,9 +33,8 @@ const LOOK_MS_MIN: Millis = 250;
 const LOOK_MS_MAX: Millis = 5_000;
 /// How long a recipient may take for a message.
 const SEND_TIMEOUT: Duration = Duration::from_secs(15);
-/// The bounds of the pause after a failed send. It doubles with each failure.
-const RETRY_MS_MIN: Millis = 1_000;
-const RETRY_MS_MAX: Millis = 5 * MINUTE_MS;
+/// The pause after a failed send.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(300));
 /// The shortest loss of the majority that is sent.
 const OUTAGE_MS_MIN: Millis = 5_000;
 
@@ -215,7 +214,7 @@ struct Sender<'a> {
     /// Items that were sent, until that is committed.
     uncommitted: Vec<u64>,
     retry_at: Millis,
-    retry_ms: Millis,
+    pause: Duration,
     has_told_outage: bool,
 }
 
@@ -227,7 +226,7 @@ impl<'a> Sender<'a> {
             changed_at: BTreeMap::new(),
             uncommitted: Vec::new(),
             retry_at: 0,
-            retry_ms: RETRY_MS_MIN,
+            pause: BACKOFF.first,
             has_told_outage: false,
         }
     }
@@ -238,9 +237,12 @@ impl<'a> Sender<'a> {
             return None;
         }
         let sent = self.target.send(message).await;
-        (self.retry_at, self.retry_ms) = match sent {
-            Ok(()) => (0, RETRY_MS_MIN),
-            Err(_) => (now_ms() + self.retry_ms, (2 * self.retry_ms).min(RETRY_MS_MAX)),
+        (self.retry_at, self.pause) = match sent {
+            Ok(()) => (0, BACKOFF.first),
+            Err(_) => (
+                now_ms() + u64::try_from(self.pause.as_millis()).unwrap_or_default(),
+                BACKOFF.after(self.pause),
+            ),
         };
         Some(sent)
     }

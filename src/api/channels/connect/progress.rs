@@ -7,9 +7,9 @@ use state::Data;
 use state::channel::Channel;
 use state::channel::connections::{Connection, Stage};
 
-use crate::changes::preview::counted;
 use crate::http::extract::{Json, Path};
 use crate::{AdminApi, Problem};
+use base::text::counted;
 
 /// The settings of a connected channel without its credentials, and how far its steps are.
 #[utoipa::path(get, path = "/v1/channels/{channel}/connection", operation_id = "get_connection", tag = "channels",

@@ -18,14 +18,16 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use md5::{Digest as _, Md5};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use percent_encoding::percent_decode_str;
 
 use super::BackupName;
 use crate::sigv4::{self, Signer};
-use base::clock;
+use base::{Backoff, clock};
 use config::S3;
 use connectors::api::{ApiAnswer, ApiCall, ApiError, ChannelApi, quoted};
 use credentials::CredentialSource;
+
+use base::text::url_encoded;
 
 /// Bytes of one request. S3 accepts 10,000 parts, and each except the last has at least 5 MiB.
 const PART_BYTES: u64 = 16 << 20;
@@ -33,9 +35,9 @@ const PARTS_MAX: u64 = 10_000;
 const PART_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// The most pages of a listing. Each has a thousand names.
 const PAGES_MAX: usize = 1_000;
-/// How often a request is made before the backup fails, and the first pause. Each failure doubles it.
+/// How often a request is made before the backup fails.
 const TRIES: u32 = 5;
-const PAUSE: Duration = Duration::from_secs(1);
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(8));
 
 /// A bucket and a prefix in it.
 pub struct S3Bucket {
@@ -55,13 +57,6 @@ struct S3Request<'a> {
     target: String,
     body: Bytes,
     range: Option<&'a str>,
-}
-
-/// A value of a query, in the form that the signature covers.
-fn encoded(text: &str) -> String {
-    const RESERVED: &AsciiSet =
-        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-    utf8_percent_encode(text, RESERVED).to_string()
 }
 
 impl S3Bucket {
@@ -90,8 +85,10 @@ impl S3Bucket {
             self.send("PUT", name, "", part(file, 0, length)?).await?;
         } else {
             let begun = self.send("POST", name, "?uploads=", Bytes::new()).await?;
-            let id =
-                encoded(&element(&begun.body, "UploadId").ok_or("the bucket names no UploadId")?);
+            let id = url_encoded(
+                &element(&begun.body, "UploadId").ok_or("the bucket names no UploadId")?,
+            )
+            .to_string();
             if let Err(why) = self.upload(name, &id, file, length).await {
                 // Parts that stay are billed.
                 let _ = self.send("DELETE", name, &format!("?uploadId={id}"), Bytes::new()).await;
@@ -169,7 +166,7 @@ impl S3Bucket {
     /// The keys in one folder of a bucket.
     async fn list(&self, bucket: &str, folder: &str) -> Result<Vec<String>, String> {
         let folder = percent_decode_str(folder).decode_utf8_lossy();
-        let prefix = encoded(format!("{folder}/node").trim_start_matches('/'));
+        let prefix = url_encoded(format!("{folder}/node").trim_start_matches('/')).to_string();
         let (mut keys, mut next) = (Vec::new(), String::new());
         for _ in 0..PAGES_MAX {
             let target = format!("/{bucket}?{next}delimiter=%2F&list-type=2&prefix={prefix}");
@@ -180,7 +177,7 @@ impl S3Bucket {
             element(&page, "IsTruncated").ok_or("the answer is no listing of a bucket")?;
             keys.extend(elements(&page, "Key"));
             match element(&page, "NextContinuationToken").filter(|token| !token.is_empty()) {
-                Some(token) => next = format!("continuation-token={}&", encoded(&token)),
+                Some(token) => next = format!("continuation-token={}&", url_encoded(&token)),
                 None => return Ok(keys),
             }
         }
@@ -218,16 +215,14 @@ impl S3Bucket {
 
     /// Makes a request, with further tries if the bucket does not answer. S3's requests can be repeated.
     async fn patiently(&self, request: &S3Request<'_>) -> Result<ApiAnswer, String> {
-        let mut pause = PAUSE;
-        for _ in 1..TRIES {
+        for retries in 0..TRIES - 1 {
             match self.ask(request).await {
                 // A certificate does not mend itself.
                 Err(ApiError::Unreachable(why)) if !why.contains("certificate") => {
-                    tokio::time::sleep(pause).await;
+                    tokio::time::sleep(BACKOFF.delay(retries)).await;
                 }
                 done => return done.map_err(|error| error.to_string()),
             }
-            pause *= 2;
         }
         self.ask(request).await.map_err(|error| error.to_string())
     }

@@ -21,11 +21,12 @@ use crate::planted::{self, Bug};
 use crate::replica::agreed::ClusterView;
 use window::{ProposalWindow, Proposed};
 
+use base::Backoff;
+
 /// Timeout of one proposal, after which it is made again.
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Pauses after failures. Each failure doubles the pause.
-const PAUSE_MIN: Duration = Duration::from_millis(20);
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// Pauses after failures.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(20), Duration::from_secs(1));
 /// Urgent segments proposed for each normal one, so that neither lane starves.
 const URGENT_PER_NORMAL: u32 = 8;
 
@@ -39,7 +40,7 @@ pub async fn run<S: RecordStore>(
     let mut submitter = Submitter {
         lanes: [Lane::Urgent, Lane::Normal].map(|lane| Position::after(&inbox, lane)),
         urgent_in_a_row: 0,
-        pause: PAUSE_MIN,
+        pause: BACKOFF.first,
         window: ProposalWindow::new(),
     };
     let mut changed = inbox.watch();
@@ -179,7 +180,7 @@ impl Submitter {
         match outcome {
             ProposalResult::Applied | ProposalResult::AppliedBefore => {
                 inbox.mark_agreed(place);
-                self.pause = PAUSE_MIN;
+                self.pause = BACKOFF.first;
             }
             ProposalResult::Gap => lane.rewind = true,
             ProposalResult::Failed(why) => {
@@ -197,7 +198,7 @@ impl Submitter {
         }
         let late = planted::has(Bug::RetryIsLate);
         let pause = if late { Duration::from_secs(3_600) } else { self.pause };
-        self.pause = (pause * 2).min(PAUSE_MAX);
+        self.pause = BACKOFF.after(pause);
         Some(pause)
     }
 }
