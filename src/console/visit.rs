@@ -20,9 +20,9 @@ use tokio::sync::SemaphorePermit;
 use crate::reply::{Outcome, Refusal, Reply};
 use crate::sessions::Session;
 use crate::{Console, HOME, access};
+use base::http::Caller;
 use client::ApiCall;
 use model::access::TokenDetails;
-use node::listen::Caller;
 
 /// Most bytes of a file. The command line takes larger ones.
 const FILE_BYTES_MAX: usize = 256 << 20;

@@ -22,9 +22,9 @@ use super::files::{self, FeedFile};
 use crate::imports::upload;
 use crate::{AdminApi, Problem};
 use base::clock::{now_ms, rfc3339};
-use base::http::{https, root};
+use base::http::{Caller, https, root};
 use model::changes::StockImportQuery;
-use node::listen::{Caller, ClientBody};
+use node::listen::ClientBody;
 use node::webhook::{FEEDS, FeedUploads};
 
 /// How often the leader looks for a feed that is due.

@@ -15,9 +15,9 @@ use subtle::ConstantTimeEq;
 use super::extract::Json;
 use super::parameters;
 use crate::{AdminApi, Problem};
+use base::http::Caller;
 use config::{AdminToken, Scope};
 use model::access::TokenDetails;
-use node::listen::Caller;
 
 /// Delay of the answer to a wrong token. The connection is closed afterwards. Requests with a valid token are never
 /// delayed, however many wrong ones come.

@@ -20,8 +20,8 @@ use crate::http::extract::{Json, Path, RequestBody};
 use crate::http::propose;
 use crate::{AdminApi, Problem};
 use base::clock::{now_ms, parse_rfc3339, rfc3339};
+use base::http::Caller;
 use connectors::key;
-use node::listen::Caller;
 use node::queue::client::{NoQueueAnswer, lease_id, message_id, parse_lease_id};
 
 /// The group of workers that name none.

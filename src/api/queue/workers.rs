@@ -11,8 +11,9 @@ use super::messages;
 use crate::http::access;
 use crate::http::extract::{Path, RequestBody};
 use crate::{AdminApi, BODY_BYTES_MAX};
+use base::http::Caller;
 use config::Scope;
-use node::listen::{Caller, ClientBody};
+use node::listen::ClientBody;
 
 /// A request that may be carried out.
 pub(crate) struct WorkRequest {

@@ -1,10 +1,11 @@
-//! Connections, errors and `Retry-After` for all HTTP clients of this process.
+//! Connections, errors and `Retry-After` for all HTTP clients of this process, and the [`Caller`] of its listeners.
 //!
 //! | module | decides |
 //! | --- | --- |
 //! | `route` | whether a request goes through a proxy |
 //! | `trust` | which authorities are trusted |
 
+mod caller;
 mod retry_after;
 mod route;
 mod trust;
@@ -16,6 +17,7 @@ use hyper::body::Body;
 use hyper_util::client::legacy::{Client, ResponseFuture};
 use hyper_util::rt::TokioExecutor;
 
+pub use caller::Caller;
 pub use retry_after::{millis, retry_after_ms, retry_after_within_ms};
 pub use route::is_loopback;
 pub use trust::{Authorities, trusted};

@@ -14,7 +14,6 @@ use std::time::Duration;
 use futures::TryFutureExt as _;
 use hyper::Request;
 use hyper::body::{Body, Incoming};
-use hyper::http::Extensions;
 use hyper::service::{HttpService, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -25,8 +24,9 @@ use tokio::time::Sleep;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::listen::room::{Guest, SharedCapacity};
+use crate::listen::room::SharedCapacity;
 use crate::tls::ListenerTls;
+use base::http::Caller;
 pub use body::ClientBody;
 use body::Unread;
 
@@ -77,25 +77,6 @@ fn files_max() -> u64 {
     let raised = Rlimit { current: own.maximum, maximum: own.maximum };
     let got = if setrlimit(Resource::Nofile, raised).is_ok() { raised } else { own };
     got.current.unwrap_or(u64::MAX)
-}
-
-/// The client of a connection. Each of its requests has this as an extension.
-#[derive(Clone)]
-pub struct Caller {
-    guest: Arc<Guest>,
-    /// The address of the client.
-    pub address: SocketAddr,
-    /// Cancelled when a waiting request must be answered now: the node stops, or other clients need the place.
-    pub leaves: CancellationToken,
-}
-
-impl Caller {
-    /// Marks the client of a request as authenticated. From then on it is asked to leave, and not disconnected.
-    pub fn prove(of_request: &Extensions) {
-        if let Some(caller) = of_request.get::<Self>() {
-            caller.guest.prove(&caller.leaves);
-        }
-    }
 }
 
 /// A stream that fails when the client accepts no data for [`IDLE`].
@@ -185,8 +166,9 @@ pub async fn serve<S, B>(
         };
         let Some((stream, address, place)) = accepted else { continue };
         let (gone, leaves) = (cut.child_token(), stop.child_token());
-        let guest = Arc::new(room.enter(gone.clone()));
-        let caller = Caller { guest, address, leaves: leaves.clone() };
+        let guest = room.enter(gone.clone());
+        let on_proof = Arc::new(move |leaves: &CancellationToken| guest.prove(leaves));
+        let caller = Caller { on_proof, address, leaves: leaves.clone() };
         let (service, unread) = (service.clone(), Unread::default());
         let service = service_fn(move |mut request: Request<Incoming>| {
             request.extensions_mut().insert(caller.clone());

@@ -21,13 +21,14 @@ use tokio_util::sync::CancellationToken;
 use crate::inbox::accept::Intake;
 use crate::inbox::delivery::{WebhookAction, deliver};
 use crate::listen;
-use crate::listen::{Caller, ClientBody};
+use crate::listen::ClientBody;
 use crate::metrics::NodeMetrics;
 use crate::replica::Known;
 use crate::replica::lull::Lull;
 use crate::webhook::issuers::Issuers;
 use crate::webhook::keyring::KeyLookup;
 use base::clock;
+use base::http::Caller;
 use config::{ChannelConfig, ChannelKind, Config};
 
 mod body;
