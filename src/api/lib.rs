@@ -35,7 +35,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, RwLockReadGuard};
 use std::time::Duration;
 
-use ::cluster::{ProposeError, Raft, codec};
+use ::cluster::{Raft, codec};
 use axum::Router;
 use axum::middleware;
 use axum::response::Response;
@@ -43,7 +43,7 @@ use hyper::Request;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::service::TowerToHyperService;
 use state::{Command, Reply};
-use tokio::sync::{Mutex, Semaphore, watch};
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::router::OpenApiRouter;
 
@@ -161,18 +161,20 @@ impl AdminApi {
         &self,
         work: impl FnOnce(&Frozen, &History) -> Result<T, Problem> + Send + 'static,
     ) -> Result<T, Problem> {
-        let turn = Arc::clone(&self.turns.looks).acquire_owned().await;
-        let (frozen, history) = {
-            let replica = self.read();
-            (replica.freeze(), replica.history())
-        };
-        let done = tokio::task::spawn_blocking(move || {
+        let (turn, frozen, history) = self.begin_look().await;
+        let done = base::task::blocking(move || {
             // Keep the permit to the end of the work, even if the client has left.
             let _turn = turn;
             work(&frozen, &history)
-        })
-        .await;
-        done.map_err(|error| Problem::internal(error.to_string()))?
+        });
+        done.await?
+    }
+
+    /// The part of [`look`](Self::look) that is compiled once.
+    async fn begin_look(&self) -> (Option<OwnedSemaphorePermit>, Frozen, History) {
+        let turn = Arc::clone(&self.turns.looks).acquire_owned().await.ok();
+        let replica = self.read();
+        (turn, replica.freeze(), replica.history())
     }
 
     /// The SKU that a text in a request names: see [`state::Data::sku_named`].
@@ -230,16 +232,6 @@ fn random_id() -> Result<String, Problem> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).map_err(|error| Problem::internal(error.to_string()))?;
     Ok(uuid::Builder::from_random_bytes(bytes).into_uuid().to_string())
-}
-
-impl From<ProposeError> for Problem {
-    fn from(error: ProposeError) -> Self {
-        match error {
-            ProposeError::TooLarge { .. } => Self::too_large(error.to_string()),
-            ProposeError::Unavailable(_) => Self::not_begun(error.to_string()),
-            ProposeError::Unknown(_) => Self::unavailable(error.to_string()),
-        }
-    }
 }
 
 /// The operations, by the scope that they need.

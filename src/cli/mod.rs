@@ -293,7 +293,7 @@ enum CommandError {
 
 /// Runs a simulation on a thread of its own, because it has its own clock and runtime.
 async fn simulate(options: sim::SimOptions) -> Result<(), CommandError> {
-    let run = tokio::task::spawn_blocking(move || sim::run(&options, say));
+    let run = base::task::blocking(move || sim::run(&options, say));
     run.await
         .map_err(|error| CommandError::Operation(error.to_string()))?
         .map_err(CommandError::Operation)

@@ -21,7 +21,6 @@ use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
 use hyper::{Method, Request, Response, StatusCode};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use tokio::task::spawn_blocking;
 
 use base::clock::now_ms;
 use base::http::{Https, https, retry_after_ms, root};
@@ -143,7 +142,7 @@ impl ApiClient {
         from: impl Read + Send + 'static,
     ) -> Result<Value, ClientError> {
         let pieces = stream::try_unfold(from, |mut from| async {
-            let read = spawn_blocking(move || {
+            let read = base::task::blocking(move || {
                 let mut piece = vec![0; PIECE_BYTES];
                 let read = from.read(&mut piece)?;
                 piece.truncate(read);

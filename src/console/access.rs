@@ -68,7 +68,7 @@ pub(crate) async fn answer(console: Arc<Console>, path: &str, request: Request) 
 
 /// Runs an action to its end, even if the browser leaves. A repetition gets the result of the first time.
 async fn act(mut visit: Visit, view: views::View, body: Body) -> Response {
-    let task = tokio::spawn(async move {
+    let task = base::task::detached(async move {
         let outcome: Outcome = async {
             if visit.file_name().is_some() {
                 *visit.file.lock() = Some(body);

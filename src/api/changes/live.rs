@@ -188,7 +188,7 @@ async fn go_live(
         ..ChangeHeader::default()
     };
     // The change goes on to its end, even if the client leaves.
-    let done = tokio::spawn(carry_out(admin.clone(), header, quantities, token)).await;
+    let done = base::task::detached(carry_out(admin.clone(), header, quantities, token)).await;
     Ok(Some((done.map_err(|error| Problem::internal(error.to_string()))??, preview)))
 }
 

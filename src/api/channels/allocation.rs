@@ -319,7 +319,7 @@ pub(crate) async fn remove(
         Reply::Rejected(why) => return Err(Problem::conflict("still_shown", why)),
         other => return Err(Problem::internal(format!("unexpected reply {other:?}"))),
     }
-    tokio::spawn(super::connect::unsubscribe(admin.config.channel(&channel).cloned()));
+    base::task::detached(super::connect::unsubscribe(admin.config.channel(&channel).cloned()));
     let replica = admin.read();
     let removed = !replica.state().data().channels.contains_key(&channel);
     Ok(Json(RemovalProgress { removed, listings_left: replica.state().counts(&channel).listed }))

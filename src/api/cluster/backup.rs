@@ -85,7 +85,7 @@ pub(crate) async fn restore(
         Problem::conflict("founding", "somebody founds or restores a cluster here just now".into())
     })?;
     // Run to the end, even if the client disconnects.
-    let restored = tokio::spawn(async move {
+    let restored = base::task::detached(async move {
         let _turn = turn;
         let pieces = body.into_data_stream().map(|piece| piece.map_err(io::Error::other));
         admin.raft.restore(pieces, codec::encode(&admin.restore_plan(shadow))).await

@@ -111,7 +111,7 @@ pub(crate) async fn init(
         // One at a time, so that a repeated request finds the result of the first one under its key.
         let turn = Arc::clone(&admin.turns.founding).lock_owned().await;
         // Run to the end, even if the client disconnects, since it will retry.
-        let founded = tokio::spawn(async move {
+        let founded = base::task::detached(async move {
             let _turn = turn;
             let founded = found(&admin, members);
             admin.done_once(&headers, &[b"init", &body.0], founded).await
@@ -231,7 +231,7 @@ pub(crate) async fn recover(
         ));
     }
     // Run to the end, even if the client disconnects.
-    let recovered = tokio::spawn(async move {
+    let recovered = base::task::detached(async move {
         let _turn = Arc::clone(&admin.turns.founding).lock_owned().await;
         let removed = admin.raft.go_on_alone().await?;
         tracing::warn!(?removed, "this node is the cluster's only member now");

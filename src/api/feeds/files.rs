@@ -138,7 +138,7 @@ async fn decide(
         .flat_map(|preview| preview.large.clone())
         .collect::<Vec<_>>()
         .join("; ");
-    let packed = tokio::task::spawn_blocking(move || {
+    let packed = base::task::blocking(move || {
         let mut encoder = DeflateEncoder::new(Vec::new(), Compression::default());
         encoder.write_all(&bytes).and_then(|()| encoder.finish())
     });
@@ -172,7 +172,7 @@ pub(super) async fn accept(
     feed.settings.is_trusted = true;
     let import = import(admin, name, &feed, dry_run, token).await?;
     let digest = key(&[&packed[..], &held.at.to_be_bytes()].concat());
-    let unpacked = tokio::task::spawn_blocking(move || {
+    let unpacked = base::task::blocking(move || {
         let mut bytes = Vec::new();
         DeflateDecoder::new(packed.as_slice()).read_to_end(&mut bytes).map(|_| bytes)
     });

@@ -2,7 +2,9 @@
 
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use cluster::ProposeError;
 use serde::Serialize;
+use tokio::task::JoinError;
 use utoipa::ToSchema;
 
 /// The error, and what to do about it.
@@ -102,6 +104,22 @@ impl Problem {
         tracing::error!(detail, "a request failed");
         let title = "This node failed";
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, "internal", title, detail)
+    }
+}
+
+impl From<ProposeError> for Problem {
+    fn from(error: ProposeError) -> Self {
+        match error {
+            ProposeError::TooLarge { .. } => Self::too_large(error.to_string()),
+            ProposeError::Unavailable(_) => Self::not_begun(error.to_string()),
+            ProposeError::Unknown(_) => Self::unavailable(error.to_string()),
+        }
+    }
+}
+
+impl From<JoinError> for Problem {
+    fn from(error: JoinError) -> Self {
+        Self::internal(error.to_string())
     }
 }
 

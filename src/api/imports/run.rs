@@ -144,7 +144,8 @@ impl Import {
         });
         let (Rehearsed { plan, answer, header }, import) = rehearsed.await?;
         let Some(header) = header else { return Ok(answer) };
-        let done = tokio::spawn(async move { import.carry_out(plan, header, answer).await });
+        let done =
+            base::task::detached(async move { import.carry_out(plan, header, answer).await });
         done.await.map_err(|error| Problem::internal(error.to_string()))?
     }
 

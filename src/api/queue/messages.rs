@@ -416,7 +416,7 @@ impl AdminApi {
         if is_single {
             return Ok(read());
         }
-        let done = tokio::task::spawn_blocking(read).await;
+        let done = base::task::blocking(read).await;
         done.map_err(|error| Problem::internal(error.to_string()))
     }
 

@@ -287,9 +287,7 @@ pub(crate) async fn check(source: BackupSource) -> Result<(), CommandError> {
         say(&format!("{}: it can be restored, as of log index {index}", found.name));
         Ok(())
     };
-    tokio::task::spawn_blocking(check)
-        .await
-        .map_err(|error| CommandError::Operation(error.to_string()))?
+    base::task::blocking(check).await.map_err(|error| CommandError::Operation(error.to_string()))?
 }
 
 pub(crate) async fn restore(

@@ -99,7 +99,7 @@ pub(crate) fn body(
     write: impl FnOnce(&mut ExportPieces) -> io::Result<()> + Send + 'static,
 ) -> Body {
     let (to, pieces) = mpsc::channel(PIECES_WAITING);
-    tokio::task::spawn_blocking(move || {
+    base::task::blocking(move || {
         let mut out = ExportPieces { to, buffer: Vec::new(), runtime: Handle::current() };
         // A client that disconnected is no fault of this node. One that still waits sees the stream break off.
         if let Err(error) = write(&mut out).and_then(|()| out.finish()) {
