@@ -1,21 +1,20 @@
 //! The admin listener: the API under `/v1` and `/cluster`, metrics, probes, and the reference.
 //!
-//! | modules | hold |
+//! Each area lists its handlers in `ROUTES`, in its `mod.rs`.
+//!
+//! | folder | holds |
 //! | --- | --- |
-//! | `stock`, `stock_at`, `movements`, `skus`, `lifecycle`, `locations`, `reservations`, `shortfalls`, `preorders` | stock |
-//! | `stock_search`, `stock_days`, `reorder` | sorted lists of SKUs, a SKU by day, and the SKUs that run out next |
-//! | `channels`, `manage`, `places`, `listings`, `allocation`, `pushes`, `drifts`, `explain` | channels and what they show |
-//! | `attention` | everything that waits for a person; mail and chat |
-//! | `connect` | the steps that connect a channel, and the cluster's key |
-//! | `imports`, `changes`, `feeds` | files, their previews and their undo |
-//! | `topics`, `messages`, `workers`, `bodies`, `dead_letters`, `schedules` | the queue |
-//! | `orders`, `order_directory`, `order_way` | orders: the search, sorted lists, the way of one |
-//! | `deliveries`, `delivery_status`, `notices` | lines of orders and dead letters, the way of one delivery, notices |
-//! | `cluster_api`, `joining`, `verify`, `backup`, `export` | the cluster, new nodes, all data as files |
-//! | `health`, `doctor` | probes and metrics; one verdict |
-//! | `pages`, `describe`, `examples`, `recorded` | the reference, the `OpenAPI` document, and its check |
-//! | `access`, `route`, `parameters`, `extract`, `calendar` | shared: tokens, routes, parsing |
-//! | `propose`, `view`, `problem` | shared: proposals, JSON, errors |
+//! | `stock` | levels, movements, SKUs, locations, reservations, forecasts and exports |
+//! | `orders` | orders, their timelines, and the events behind them |
+//! | `channels` | connections, catalogues, listings, policies, pushes and drifts |
+//! | `imports` | files of stock, receipts and listings |
+//! | `changes` | previews, undo, and going live |
+//! | `feeds` | files of levels that arrive regularly |
+//! | `attention` | everything that waits for a person, and when to send a notification |
+//! | `queue` | topics, messages, dead letters and schedules |
+//! | `cluster` | members, backups, probes and metrics |
+//! | `openapi` | the `OpenAPI` document, its examples, and the reference page |
+//! | `http` | shared: tokens, routes, parsing, proposals, views and errors |
 #![forbid(unsafe_code)]
 
 pub mod attention;
@@ -47,7 +46,6 @@ use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::router::OpenApiRouter;
 
-use self::http::route::routes;
 use config::{Config, Scope};
 use http::problem::Problem;
 use node::credentials::Vault;
@@ -234,145 +232,27 @@ fn random_id() -> Result<String, Problem> {
     Ok(uuid::Builder::from_random_bytes(bytes).into_uuid().to_string())
 }
 
+const ROUTES: &[&[http::route::Route]] = &[
+    attention::ROUTES,
+    changes::ROUTES,
+    channels::ROUTES,
+    channels::connect::ROUTES,
+    cluster::ROUTES,
+    feeds::ROUTES,
+    http::ROUTES,
+    imports::ROUTES,
+    openapi::ROUTES,
+    orders::ROUTES,
+    queue::ROUTES,
+    stock::ROUTES,
+];
+
 /// The operations, by the scope that they need.
 fn routes() -> [(OpenApiRouter<AdminApi>, Option<Scope>); 4] {
-    [
-        (reading(), Some(Scope::Read)),
-        (writing(), Some(Scope::Write)),
-        (operating(), Some(Scope::Admin)),
-        (open(), None),
-    ]
-}
-
-fn reading() -> OpenApiRouter<AdminApi> {
-    OpenApiRouter::new()
-        .routes(routes!(stock::get))
-        .routes(routes!(stock::list))
-        .routes(routes!(stock::movements))
-        .routes(routes!(stock::days::get))
-        .routes(routes!(stock::reorder::list))
-        .routes(routes!(stock::export::reorder::export))
-        .routes(routes!(stock::shortfalls::list))
-        .routes(routes!(stock::preorders::list))
-        .routes(routes!(attention::notices::list))
-        .routes(routes!(attention::list))
-        .routes(routes!(stock::locations::get))
-        .routes(routes!(stock::export::export))
-        .routes(routes!(orders::list))
-        .routes(routes!(orders::deliveries::order))
-        .routes(routes!(orders::timeline::get))
-        .routes(routes!(orders::delivery_status::get))
-        .routes(routes!(queue::topics::list))
-        .routes(routes!(queue::topics::get))
-        .routes(routes!(queue::dead_letters::messages))
-        .routes(routes!(queue::dead_letters::dead))
-        .merge(channels::pushes::questions())
-        .merge(channels::drifts::questions())
-        .merge(channels::allocation::reads())
-        .routes(routes!(changes::list))
-        .routes(routes!(changes::get))
-        .routes(routes!(imports::receipt))
-        .routes(routes!(imports::receipts))
-        .routes(routes!(feeds::list))
-        .routes(routes!(feeds::get))
-        .routes(routes!(stock::skus::get))
-        .routes(routes!(stock::lifecycle::kits))
-        .routes(routes!(channels::places::get))
-        .routes(routes!(stock::reservations::get))
-        .routes(routes!(stock::reservations::list))
-        .routes(routes!(channels::listings::list))
-        .routes(routes!(channels::catalogue::get))
-        .routes(routes!(channels::catalogue::list))
-        .merge(channels::connect::reading())
-        .routes(routes!(http::access::token))
-        .routes(routes!(cluster::members::status))
-        .routes(routes!(cluster::doctor::health))
-        .routes(routes!(cluster::backup::status))
-        .routes(routes!(cluster::health::metrics))
-}
-
-fn writing() -> OpenApiRouter<AdminApi> {
-    OpenApiRouter::new()
-        .routes(routes!(stock::movements::post))
-        .routes(routes!(orders::close))
-        .routes(routes!(stock::reservations::post))
-        .routes(routes!(stock::reservations::confirm))
-        .routes(routes!(stock::reservations::release))
-        .routes(routes!(stock::reservations::extend))
-        .routes(routes!(queue::messages::publish))
-        .routes(routes!(queue::messages::lease))
-        .routes(routes!(queue::messages::ack))
-        .routes(routes!(queue::messages::nack))
-        .routes(routes!(queue::messages::extend))
-        .routes(routes!(queue::dead_letters::redrive))
-        .routes(routes!(queue::dead_letters::forget))
-        .routes(routes!(queue::dead_letters::remove))
-        .routes(routes!(queue::topics::pause))
-        .routes(routes!(queue::topics::resume))
-        .routes(routes!(queue::topics::begin))
-        .routes(routes!(queue::schedules::put))
-        .routes(routes!(queue::schedules::delete))
-        .routes(routes!(stock::skus::put))
-        .routes(routes!(stock::lifecycle::rename))
-        .routes(routes!(stock::lifecycle::merge))
-        .routes(routes!(stock::lifecycle::archive))
-        .routes(routes!(stock::lifecycle::unarchive))
-        .routes(routes!(imports::skus))
-        .routes(routes!(imports::kits))
-        .routes(routes!(stock::locations::put))
-        .routes(routes!(channels::places::put))
-        .routes(routes!(channels::listings::post))
-        .routes(routes!(channels::catalogue::put))
-        .routes(routes!(channels::catalogue::read))
-        .routes(routes!(channels::catalogue::unlink))
-        .routes(routes!(imports::link))
-        .merge(channels::pushes::operations())
-        .merge(channels::drifts::operations())
-        .merge(channels::allocation::writes())
-        .routes(routes!(imports::layout))
-        .routes(routes!(imports::stock))
-        .routes(routes!(imports::receive))
-        .routes(routes!(imports::listings))
-        .routes(routes!(channels::connect::opening::post))
-        .routes(routes!(changes::undo))
-        .routes(routes!(feeds::send))
-        .routes(routes!(feeds::accept))
-        .routes(routes!(feeds::reject))
-        .routes(routes!(attention::test))
-}
-
-fn operating() -> OpenApiRouter<AdminApi> {
-    OpenApiRouter::new()
-        .routes(routes!(queue::topics::put))
-        .routes(routes!(queue::topics::delete))
-        .routes(routes!(queue::topics::disband))
-        .routes(routes!(feeds::put))
-        .routes(routes!(feeds::delete))
-        .merge(channels::connect::operating())
-        .routes(routes!(cluster::verify::verify))
-        .routes(routes!(cluster::members::init))
-        .routes(routes!(cluster::members::add))
-        .routes(routes!(cluster::joining::invite))
-        .routes(routes!(cluster::members::recover))
-        .routes(routes!(cluster::members::promote))
-        .routes(routes!(cluster::members::demote))
-        .routes(routes!(cluster::members::remove))
-        .routes(routes!(cluster::members::former_disk_destroyed))
-        .routes(routes!(cluster::members::transfer))
-        .routes(routes!(cluster::members::snapshot))
-        .routes(routes!(cluster::backup::backup))
-        .routes(routes!(cluster::backup::restore))
-}
-
-/// The operations that need no token.
-fn open() -> OpenApiRouter<AdminApi> {
-    OpenApiRouter::new()
-        .routes(routes!(cluster::health::healthz))
-        .routes(routes!(cluster::health::readyz))
-        .routes(routes!(cluster::joining::join))
-        .routes(routes!(openapi::openapi))
-        .routes(routes!(openapi::docs))
-        .routes(routes!(openapi::dashboard))
+    [Some(Scope::Read), Some(Scope::Write), Some(Scope::Admin), None].map(|scope| {
+        let routes = ROUTES.iter().copied().flatten().filter(|route| route.scope == scope);
+        (routes.fold(OpenApiRouter::new(), |group, route| group.routes(route.described())), scope)
+    })
 }
 
 fn router(admin: &AdminApi) -> (Router<AdminApi>, utoipa::openapi::OpenApi) {
@@ -448,109 +328,4 @@ pub async fn serve(listener: listen::Listener, api: watch::Receiver<Api>, stop: 
     let service = service_fn(move |request| api.borrow().clone().answer(request));
     let connections_max = listen::room("the API", CONNECTIONS_MAX, 4);
     listen::serve("the API", listener, connections_max, service, stop).await;
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use serde_json::Value;
-
-    use super::*;
-
-    fn description() -> Value {
-        let mut all = OpenApiRouter::<AdminApi>::with_openapi(openapi::describe::base());
-        for (mut group, scope) in routes() {
-            openapi::describe::complete(group.get_openapi_mut(), scope);
-            all = all.merge(group);
-        }
-        serde_json::to_value(openapi::examples::added(all.into_openapi())).unwrap()
-    }
-
-    fn references<'a>(value: &'a Value, found: &mut Vec<&'a str>) {
-        match value {
-            Value::Object(fields) => {
-                found.extend(fields.get("$ref").and_then(Value::as_str));
-                fields.values().for_each(|value| references(value, found));
-            }
-            Value::Array(items) => items.iter().for_each(|value| references(value, found)),
-            _ => {}
-        }
-    }
-
-    /// Returns true if a value has the types, the words and the required fields of a schema.
-    fn fits(api: &Value, schema: &Value, value: &Value) -> bool {
-        if let Some(reference) = schema["$ref"].as_str() {
-            return fits(api, api.pointer(&reference[1..]).unwrap(), value);
-        }
-        let all = |key: &str| schema[key].as_array().cloned().unwrap_or_default();
-        let has_type = |name: &Value| match name.as_str().unwrap() {
-            "null" => value.is_null(),
-            "boolean" => value.is_boolean(),
-            "integer" => value.is_u64() || value.is_i64() && schema["minimum"].is_null(),
-            "number" => value.is_number(),
-            "string" => value.is_string(),
-            "array" => value.is_array(),
-            _ => value.is_object(),
-        };
-        let field_fits = |(name, field): (&String, &Value)| {
-            fits(
-                api,
-                schema["properties"].get(name).unwrap_or(&schema["additionalProperties"]),
-                field,
-            )
-        };
-        schema.get("type").is_none_or(|one| {
-            if one.is_array() { all("type").iter().any(has_type) } else { has_type(one) }
-        }) && all("allOf").iter().all(|part| fits(api, part, value))
-            && (schema["oneOf"].is_null() || all("oneOf").iter().any(|one| fits(api, one, value)))
-            && (schema["enum"].is_null() || all("enum").contains(value))
-            && all("required").iter().all(|name| value.get(name.as_str().unwrap()).is_some())
-            && value.as_object().into_iter().flatten().all(field_fits)
-            && value.as_array().into_iter().flatten().all(|item| fits(api, &schema["items"], item))
-    }
-
-    // A generator of clients fails on each of these, and a reader who copies a wrong example.
-    #[test]
-    fn the_description_is_whole() {
-        let api = description();
-        let mut found = Vec::new();
-        references(&api, &mut found);
-        for reference in found {
-            let place = reference.trim_start_matches('#');
-            assert!(api.pointer(place).is_some(), "{reference} leads nowhere");
-        }
-        let mut ids = BTreeSet::new();
-        for (path, item) in api["paths"].as_object().unwrap() {
-            for (method, operation) in item.as_object().unwrap() {
-                let id = operation["operationId"].as_str().unwrap();
-                assert!(ids.insert(id.to_string()), "{id} is there twice");
-                let answers = operation["responses"].as_object().unwrap();
-                let scope = operation["security"][0]["token"][0].as_str();
-                let guarded = matches!(scope, Some("read" | "write" | "admin"));
-                let refused = ["401", "403"].iter().all(|status| answers.contains_key(*status));
-                assert_eq!(guarded, refused, "{method} {path}");
-                for (status, answer) in answers {
-                    let said = answer["description"].as_str().is_some_and(|said| !said.is_empty());
-                    assert!(said, "{method} {path} {status} has no description");
-                    let plain = answer["content"]["application/json"]["schema"]["$ref"].as_str();
-                    assert_ne!(plain, Some("#/components/schemas/Problem"), "{method} {path}");
-                    let json = &answer["content"]["application/json"];
-                    if status.starts_with('2') && json["schema"].is_object() {
-                        let example = &json["example"];
-                        assert!(!example.is_null(), "{method} {path} {status} has no example");
-                        assert!(fits(&api, &json["schema"], example), "{method} {path}: {example}");
-                    }
-                }
-            }
-        }
-        let close = &api["paths"]["/v1/orders/{channel}/{order}/close"]["post"];
-        assert_eq!(close["security"][0]["token"][0], "write");
-        let order = &close["responses"]["200"]["content"]["application/json"]["example"];
-        assert_eq!([&order["status"], &order["skus"][0]], ["closed", "MUG-01"], "{order}");
-        let body = &api["paths"]["/cluster/init"]["post"]["requestBody"];
-        assert_ne!(body["required"], true, "{body}");
-        let leader = &api["paths"]["/readyz"]["get"]["parameters"][0];
-        assert_eq!(leader["name"], "leader", "{leader}");
-    }
 }

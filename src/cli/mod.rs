@@ -1,9 +1,17 @@
 //! The command line. Exit codes: 0 success, 1 the operation failed, 2 wrong usage or config.
 //!
-//! Each command has a file of its name; `demo` and `sim` are in `src/lab/`, `kit` is in `sku`, `join` in `setup`,
-//! `completions` in `manual`, parts of `cluster` in `backup` and `key`, and parts of `channel` in `connect`, `manage` and
-//! `live`. `ask` sends requests to a
-//! node, in the types of the crate `model`, and `output` prints the answers. `import` sends files.
+//! | module | commands or job |
+//! | --- | --- |
+//! | `serve` | `serve` |
+//! | `stock` | `stock`, `sku`, `kit`, `reservation` |
+//! | `channel` | `channel`, `policy`, `drift`, `plan` |
+//! | `import` | commands that send files; `change`, `feed` |
+//! | `cluster` | `cluster`, `setup`, `join`, `cert`, `check`, `doctor` |
+//! | `order`, `queue`, `attention`, `sim_marketplace` | the command of the same name |
+//! | `manual` | `completions`, `man` |
+//! | `ask`, `output`, `logging` | shared: requests to a node, tables and JSON, the log |
+//!
+//! `demo` and `sim` are in `src/lab/`.
 
 mod ask;
 mod attention;

@@ -30,10 +30,16 @@ use state::notices::attention::NodeFault;
 use tokio_util::sync::CancellationToken;
 
 use crate::http::extract::{Json, Query};
+use crate::http::route::{Route, routes};
 use crate::{AdminApi, Problem};
 use base::clock::now_ms;
 use findings::Findings;
 use model::attention::{AttentionList, AttentionQuery, TestMessage};
+
+pub(crate) const ROUTES: &[Route] = routes! {
+    Read: notices::list, list;
+    Write: test;
+};
 
 /// Items of each kind, if a request names no number, and at most.
 pub(crate) const ITEMS_USUAL: usize = 20;

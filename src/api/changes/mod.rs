@@ -14,10 +14,16 @@ use state::{Command, Data, Reply};
 use super::{AdminApi, Problem};
 use crate::http::extract::{Json, Path, Query};
 use crate::http::propose::requester;
+use crate::http::route::{Route, routes};
 use crate::http::view;
 use base::clock::{now_ms, rfc3339};
 use model::changes::{ChangeDetails, DryRun, UndoDetails, Undone};
 use model::page::{ListPage, Paging};
+
+pub(crate) const ROUTES: &[Route] = routes! {
+    Read: list, get;
+    Write: live::live, undo;
+};
 
 /// How long a change may get no piece before it counts as broken off.
 const RUNNING_MS: u64 = 30_000;

@@ -12,30 +12,14 @@ use state::limits::WALKED_SKUS_MAX;
 use state::machine::versions::Feature;
 use state::{Command, Data, Reply};
 use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::router::OpenApiRouter;
 
-use super::explain;
 use crate::http::extract::{Json, Path, Query, RequestBody};
-use crate::http::route::routes;
 use crate::{AdminApi, Problem, imports};
 use model::changes::{DryRun, Preview};
 use model::manage::RemovalProgress;
 
 /// Most listings that are compared with their buffers for one answer.
 const LOOKED_AT_MAX: usize = 100_000;
-
-/// The operations that read.
-pub(crate) fn reads() -> OpenApiRouter<AdminApi> {
-    OpenApiRouter::new().routes(routes!(policies)).routes(routes!(explain::explain))
-}
-
-/// The operations that change something.
-pub(crate) fn writes() -> OpenApiRouter<AdminApi> {
-    OpenApiRouter::new()
-        .routes(routes!(put_policies))
-        .routes(routes!(rebalance))
-        .routes(routes!(remove))
-}
 
 /// How SKUs are allocated to channels.
 #[derive(Serialize, ToSchema)]

@@ -8,11 +8,9 @@ use state::command::RequestedChange;
 use state::listing::ListingKey;
 use state::machine::versions::Feature;
 use state::{Command, Id};
-use utoipa_axum::router::OpenApiRouter;
 
 use super::erp;
 use crate::http::extract::{Json, Path, Query};
-use crate::http::route::routes;
 use crate::http::view;
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
@@ -21,16 +19,6 @@ use model::page::{ListPage, Paging};
 
 /// How long a channel may take to be read before its drift is accepted.
 const READ_WITHIN: Duration = Duration::from_secs(20);
-
-/// The operations that read.
-pub(crate) fn questions() -> OpenApiRouter<AdminApi> {
-    OpenApiRouter::new().routes(routes!(list))
-}
-
-/// The operations that decide.
-pub(crate) fn operations() -> OpenApiRouter<AdminApi> {
-    OpenApiRouter::new().routes(routes!(accept)).routes(routes!(reject))
-}
 
 fn number(id: &str) -> Result<u64, Problem> {
     id.parse().map_err(|_| Problem::missing(format!("there is no drift {id:?}")))

@@ -21,6 +21,7 @@ use state::{Command, Data};
 
 use super::{AdminApi, Problem};
 use crate::http::extract::{Json, Path, Query, RequestBody};
+use crate::http::route::{Route, routes};
 use crate::stock::locations;
 use base::clock::rfc3339;
 use config::{CHANNEL_NAME_RULE, ChannelKind, is_channel_name};
@@ -29,6 +30,16 @@ use model::manage::ClosureDetails;
 use model::page::{ListPage, Paging};
 use node::metrics::WrongQuantityTimes;
 use node::replica::Replica;
+
+pub(crate) const ROUTES: &[Route] = routes! {
+    Read: list, get, pushes::failures, manage::missing, erp::differences, drifts::list,
+        allocation::policies, explain::explain, places::get, listings::list, catalogue::get,
+        catalogue::list;
+    Write: places::put, listings::post, catalogue::put, catalogue::read, catalogue::unlink, put,
+        pushes::pause, pushes::resume, manage::add, manage::edit, manage::close, manage::open,
+        pushes::shadow, pushes::push, pushes::reconcile, pushes::switch, erp::count, drifts::accept,
+        drifts::reject, allocation::put_policies, allocation::rebalance, allocation::remove;
+};
 
 /// Most settings of one channel.
 const SETTINGS_MAX: usize = 16;

@@ -7,46 +7,13 @@ use state::command::RequestedChange;
 use state::limits::NAME_LEN_MAX;
 use state::listing::sku_of;
 use state::{Command, Id, Millis};
-use utoipa_axum::router::OpenApiRouter;
 
-use super::{erp, manage};
+use crate::channels;
 use crate::http::extract::{Json, Path, Query, RequestBody};
-use crate::http::route::routes;
-use crate::stock::export;
 use crate::{AdminApi, Problem};
-use crate::{changes, channels};
 use base::clock::rfc3339;
 use model::channels::{ChannelDetails, PauseRequestBody, PushRequest, PushSwitch, RefusedListing};
 use model::page::{ListPage, Paging};
-
-/// The operations that read.
-pub(crate) fn questions() -> OpenApiRouter<AdminApi> {
-    OpenApiRouter::new()
-        .routes(routes!(channels::list))
-        .routes(routes!(channels::get))
-        .routes(routes!(failures))
-        .routes(routes!(manage::missing))
-        .routes(routes!(export::channel::export))
-        .routes(routes!(erp::differences))
-}
-
-/// The operations that change something.
-pub(crate) fn operations() -> OpenApiRouter<AdminApi> {
-    OpenApiRouter::new()
-        .routes(routes!(channels::put))
-        .routes(routes!(pause))
-        .routes(routes!(resume))
-        .routes(routes!(changes::live::live))
-        .routes(routes!(manage::add))
-        .routes(routes!(manage::edit))
-        .routes(routes!(manage::close))
-        .routes(routes!(manage::open))
-        .routes(routes!(shadow))
-        .routes(routes!(push))
-        .routes(routes!(reconcile))
-        .routes(routes!(switch))
-        .routes(routes!(erp::count))
-}
 
 /// A channel as the answer to an operation on it.
 pub(crate) fn shown(admin: &AdminApi, name: &str) -> Result<Json<ChannelDetails>, Problem> {

@@ -6,3 +6,13 @@ pub(crate) mod health;
 pub(crate) mod joining;
 pub(crate) mod members;
 pub(crate) mod verify;
+
+use crate::http::route::{Route, routes};
+
+pub(crate) const ROUTES: &[Route] = routes! {
+    Read: members::status, doctor::health, backup::status, health::metrics;
+    Admin: verify::verify, members::init, members::add, joining::invite, members::recover,
+        members::promote, members::demote, members::remove, members::former_disk_destroyed,
+        members::transfer, members::snapshot, backup::backup, backup::restore;
+    Open: health::healthz, health::readyz, joining::join;
+};

@@ -17,6 +17,7 @@ use super::changes::token;
 use super::imports::upload;
 use super::{AdminApi, Problem};
 use crate::http::extract::{Json, Path, Query};
+use crate::http::route::{Route, routes};
 use base::clock::{now_ms, rfc3339};
 use files::FeedFile;
 use model::changes::DryRun;
@@ -24,6 +25,12 @@ use model::feeds::{FeedDefinition, FeedDetails, FeedResult};
 use model::page::ListPage;
 use node::webhook::FEEDS;
 pub use sources::{fetch_due, uploads};
+
+pub(crate) const ROUTES: &[Route] = routes! {
+    Read: list, get;
+    Write: send, accept, reject;
+    Admin: put, delete;
+};
 
 /// Characters of a feed's name, and bytes of its URL and of its options.
 const NAME_LEN_MAX: usize = 64;

@@ -8,3 +8,9 @@ pub(crate) mod problem;
 pub(crate) mod propose;
 pub(crate) mod route;
 pub(crate) mod view;
+
+use route::{Route, routes};
+
+pub(crate) const ROUTES: &[Route] = routes! {
+    Read: access::token;
+};

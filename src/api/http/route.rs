@@ -1,57 +1,71 @@
-//! Routes whose handlers all have one type.
+//! The tables of routes, one for each area.
 //!
-//! Axum makes services of their own for each type of handler. For the routes of this API that took the compiler a tenth of
-//! its time for the node.
-
-use std::future::Future;
-use std::pin::Pin;
-use std::sync::Arc;
+//! All handlers get one type here. Axum would otherwise compile its services again for each of them.
 
 use axum::extract::Request;
 use axum::handler::Handler;
 use axum::response::Response;
 use axum::routing::{MethodFilter, MethodRouter};
+use futures::future::BoxFuture;
+use utoipa::openapi::path::{HttpMethod, Operation, Paths};
+use utoipa::openapi::{RefOr, Schema};
+use utoipa_axum::PathItemExt;
+use utoipa_axum::router::UtoipaMethodRouter;
 
 use crate::AdminApi;
+use config::Scope;
 
-type Answer = Pin<Box<dyn Future<Output = Response> + Send>>;
+type NamedSchemas = Vec<(String, RefOr<Schema>)>;
 
-/// A handler of any type.
-#[derive(Clone)]
-struct AnyHandler(Arc<dyn Fn(Request, AdminApi) -> Answer + Send + Sync>);
+/// A handler, and the functions that `#[utoipa::path]` generates for it.
+pub(crate) struct Route {
+    /// `None` if the route needs no token.
+    pub(crate) scope: Option<Scope>,
+    pub(crate) handler: fn(Request, AdminApi) -> BoxFuture<'static, Response>,
+    pub(crate) path: fn() -> String,
+    pub(crate) methods: fn() -> Vec<HttpMethod>,
+    pub(crate) operation: fn() -> Operation,
+    pub(crate) tags: fn() -> Vec<&'static str>,
+    pub(crate) schemas: fn(&mut NamedSchemas),
+}
 
-impl Handler<(), AdminApi> for AnyHandler {
-    type Future = Answer;
+impl Handler<(), AdminApi> for &'static Route {
+    type Future = BoxFuture<'static, Response>;
 
-    fn call(self, request: Request, admin: AdminApi) -> Answer {
-        (self.0)(request, admin)
+    fn call(self, request: Request, admin: AdminApi) -> Self::Future {
+        (self.handler)(request, admin)
     }
 }
 
-/// A router that passes requests of these methods to the handler. See [`routes`].
-pub(crate) fn on<H, T>(methods: MethodFilter, handler: H) -> MethodRouter<AdminApi>
-where
-    H: Handler<T, AdminApi, Future = Answer> + Sync,
-{
-    let call = move |request, admin| handler.clone().call(request, admin);
-    on_any(methods, AnyHandler(Arc::new(call)))
+impl Route {
+    /// The route with its description, for `OpenApiRouter::routes`.
+    pub(crate) fn described(&'static self) -> UtoipaMethodRouter<AdminApi> {
+        let (methods, mut operation) = ((self.methods)(), (self.operation)());
+        for tag in (self.tags)() {
+            operation.tags.get_or_insert_default().push(tag.into());
+        }
+        let filter = methods.iter().map(PathItemExt::to_method_filter).reduce(MethodFilter::or);
+        let (mut schemas, mut paths) = (Vec::new(), Paths::new());
+        (self.schemas)(&mut schemas);
+        paths.add_path_operation((self.path)(), methods, operation);
+        (schemas, paths, MethodRouter::new().on(filter.expect("an operation has a method"), self))
+    }
 }
 
-fn on_any(methods: MethodFilter, handler: AnyHandler) -> MethodRouter<AdminApi> {
-    MethodRouter::new().on(methods, handler)
-}
-
-/// The route of a handler with its description, for `OpenApiRouter::routes`.
+/// A table of handlers by the scope that they need: `routes! { Read: get, list; Write: skus::put; }`. `Open` needs no token.
 macro_rules! routes {
-    ($handler:path) => {{
-        use utoipa_axum::PathItemExt as _;
-        let mut schemas = Vec::new();
-        let (path, operation, methods) = utoipa_axum::routes!(@resolve_types $handler : schemas);
-        let filter = methods.iter().map(|method| method.to_method_filter());
-        let filter = filter.reduce(|all, one| all.or(one)).expect("an operation has a method");
-        let mut paths = utoipa::openapi::path::Paths::new();
-        paths.add_path_operation(&path, methods, operation);
-        (schemas, paths, $crate::http::route::on(filter, $handler))
-    }};
+    (@scope Open) => { None };
+    (@scope $scope:ident) => { Some(config::Scope::$scope) };
+    ($($scope:ident: $($($handler:ident)::+),+;)+) => {
+        &[$($($crate::http::route::Route {
+            scope: routes!(@scope $scope),
+            handler: |request, admin| axum::handler::Handler::call($($handler)::+, request, admin),
+            path: utoipa_axum::routes!(@path [path] of $($handler)::+),
+            methods: utoipa_axum::routes!(@path [methods] of $($handler)::+),
+            operation: utoipa_axum::routes!(@path [operation] of $($handler)::+),
+            tags: utoipa_axum::routes!(@path [tags] of $($handler)::+),
+            schemas: utoipa_axum::routes!(@path [schemas] of $($handler)::+),
+        },)+)+]
+    };
 }
 pub(crate) use routes;

@@ -39,8 +39,15 @@ use model::connect::ShopLevel;
 use model::page::{ListPage, Paging};
 use pieces::{Lined, Plan, PlannedLevel, PlannedRows};
 use run::Import;
+
+use crate::http::route::{Route, routes};
 pub use stock::{file_id, movement_input};
 pub use upload::{FILE_BYTES_MAX, WORKBOOK_COMMAND};
+
+pub(crate) const ROUTES: &[Route] = routes! {
+    Read: receipt, receipts;
+    Write: skus, kits, link, layout, stock, receive, listings;
+};
 
 /// Imports levels or movements.
 ///

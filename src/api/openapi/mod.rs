@@ -3,12 +3,20 @@
 pub(crate) mod describe;
 pub(crate) mod examples;
 pub(crate) mod recorded;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 
 use axum::Extension;
 use axum::http::{HeaderMap, header};
 use axum::response::{Html, IntoResponse, Redirect, Response};
+
+use crate::http::route::{Route, routes};
+
+pub(crate) const ROUTES: &[Route] = routes! {
+    Open: openapi, docs, dashboard;
+};
 
 /// No page may load anything from another site, or be embedded in one.
 const POLICY: &str = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; \

@@ -18,6 +18,7 @@ use state::{Data, Millis, Packed};
 
 use super::{AdminApi, Problem};
 use crate::http::extract::{Json, Path, Query};
+use crate::http::route::{Route, routes};
 use crate::http::view;
 use crate::orders::directory::{Candidate, OrderDirectory, Sought};
 use crate::stock::preorders;
@@ -28,6 +29,11 @@ use model::orders::{
 };
 use model::page::{ListPage, Paging};
 use node::replica::Frozen;
+
+pub(crate) const ROUTES: &[Route] = routes! {
+    Read: list, deliveries::order, timeline::get, delivery_status::get;
+    Write: close;
+};
 
 /// Orders that one page examines: of the index, where each costs a search in its bucket, and of all orders.
 const INDEXED_MAX: usize = 2_000;

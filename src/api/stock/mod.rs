@@ -20,6 +20,7 @@ use state::{Data, Id};
 
 use super::{AdminApi, Problem};
 use crate::http::extract::{Json, Path, Query};
+use crate::http::route::{Route, routes};
 use crate::http::view;
 use crate::orders::timeline;
 use model::movements::MovementDetails;
@@ -27,6 +28,15 @@ use model::page::{ListPage, Paging};
 use model::stock::{Consistency, SkuFilters, StockDetails, StockQuery, UnitsByKind};
 use node::replica::Frozen;
 use node::replica::history::History;
+
+pub(crate) const ROUTES: &[Route] = routes! {
+    Read: get, list, movements, days::get, reorder::list, export::reorder::export, shortfalls::list,
+        preorders::list, locations::get, export::export, export::channel::export, skus::get,
+        lifecycle::kits, reservations::get, reservations::list;
+    Write: movements::post, reservations::post, reservations::confirm, reservations::release,
+        reservations::extend, skus::put, lifecycle::rename, lifecycle::merge, lifecycle::archive,
+        lifecycle::unarchive, locations::put;
+};
 
 /// SKUs that are examined beyond their name for one page. A search among a million continues with the cursor.
 const LOOKED_AT_MAX: usize = 50_000;

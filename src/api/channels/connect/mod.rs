@@ -25,36 +25,23 @@ use model::connect::{CheckResult, ConnectRequest, ConnectionDetails, KindDetails
 use state::Command;
 use state::allocation::policy::Policy;
 use state::channel::connections::{ConnectionEvent, NewConnection};
-use utoipa_axum::router::OpenApiRouter;
 
 use super::catalogue;
 use crate::http::extract::{Json, Path, RequestBody};
-use crate::http::route::routes;
 use crate::{AdminApi, Problem};
 pub(crate) use progress::notes;
 use settings::Wanted;
 
+use crate::http::route::{Route, routes};
+
+pub(crate) const ROUTES: &[Route] = routes! {
+    Read: kind, progress::get, opening::get;
+    Write: opening::post;
+    Admin: put, consent::begin, consent::get, consent::pasted, key::export, key::import;
+};
+
 /// How long the checks of a channel may take together.
 const CHECKS_TIMEOUT: Duration = Duration::from_secs(90);
-
-/// The operations that read.
-pub(crate) fn reading() -> OpenApiRouter<AdminApi> {
-    OpenApiRouter::new()
-        .routes(routes!(kind))
-        .routes(routes!(progress::get))
-        .routes(routes!(opening::get))
-}
-
-/// The operations that handle credentials.
-pub(crate) fn operating() -> OpenApiRouter<AdminApi> {
-    OpenApiRouter::new()
-        .routes(routes!(put))
-        .routes(routes!(consent::begin))
-        .routes(routes!(consent::get))
-        .routes(routes!(consent::pasted))
-        .routes(routes!(key::export))
-        .routes(routes!(key::import))
-}
 
 /// Where to get the credentials of a kind of channel, and the settings to ask for.
 #[utoipa::path(get, path = "/v1/kinds/{kind}", operation_id = "get_kind", tag = "channels",

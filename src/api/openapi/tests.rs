@@ -1,0 +1,100 @@
+//! Checks the whole `OpenAPI` document.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+use utoipa_axum::router::OpenApiRouter;
+
+use crate::{AdminApi, openapi, routes};
+
+fn description() -> Value {
+    let mut all = OpenApiRouter::<AdminApi>::with_openapi(openapi::describe::base());
+    for (mut group, scope) in routes() {
+        openapi::describe::complete(group.get_openapi_mut(), scope);
+        all = all.merge(group);
+    }
+    serde_json::to_value(openapi::examples::added(all.into_openapi())).unwrap()
+}
+
+fn references<'a>(value: &'a Value, found: &mut Vec<&'a str>) {
+    match value {
+        Value::Object(fields) => {
+            found.extend(fields.get("$ref").and_then(Value::as_str));
+            fields.values().for_each(|value| references(value, found));
+        }
+        Value::Array(items) => items.iter().for_each(|value| references(value, found)),
+        _ => {}
+    }
+}
+
+/// Returns true if a value has the types, the words and the required fields of a schema.
+fn fits(api: &Value, schema: &Value, value: &Value) -> bool {
+    if let Some(reference) = schema["$ref"].as_str() {
+        return fits(api, api.pointer(&reference[1..]).unwrap(), value);
+    }
+    let all = |key: &str| schema[key].as_array().cloned().unwrap_or_default();
+    let has_type = |name: &Value| match name.as_str().unwrap() {
+        "null" => value.is_null(),
+        "boolean" => value.is_boolean(),
+        "integer" => value.is_u64() || value.is_i64() && schema["minimum"].is_null(),
+        "number" => value.is_number(),
+        "string" => value.is_string(),
+        "array" => value.is_array(),
+        _ => value.is_object(),
+    };
+    let field_fits = |(name, field): (&String, &Value)| {
+        fits(api, schema["properties"].get(name).unwrap_or(&schema["additionalProperties"]), field)
+    };
+    schema.get("type").is_none_or(|one| {
+        if one.is_array() { all("type").iter().any(has_type) } else { has_type(one) }
+    }) && all("allOf").iter().all(|part| fits(api, part, value))
+        && (schema["oneOf"].is_null() || all("oneOf").iter().any(|one| fits(api, one, value)))
+        && (schema["enum"].is_null() || all("enum").contains(value))
+        && all("required").iter().all(|name| value.get(name.as_str().unwrap()).is_some())
+        && value.as_object().into_iter().flatten().all(field_fits)
+        && value.as_array().into_iter().flatten().all(|item| fits(api, &schema["items"], item))
+}
+
+// A generator of clients fails on each of these, and a reader who copies a wrong example.
+#[test]
+fn the_description_is_whole() {
+    let api = description();
+    let mut found = Vec::new();
+    references(&api, &mut found);
+    for reference in found {
+        let place = reference.trim_start_matches('#');
+        assert!(api.pointer(place).is_some(), "{reference} leads nowhere");
+    }
+    let mut ids = BTreeSet::new();
+    for (path, item) in api["paths"].as_object().unwrap() {
+        for (method, operation) in item.as_object().unwrap() {
+            let id = operation["operationId"].as_str().unwrap();
+            assert!(ids.insert(id.to_string()), "{id} is there twice");
+            let answers = operation["responses"].as_object().unwrap();
+            let scope = operation["security"][0]["token"][0].as_str();
+            let guarded = matches!(scope, Some("read" | "write" | "admin"));
+            let refused = ["401", "403"].iter().all(|status| answers.contains_key(*status));
+            assert_eq!(guarded, refused, "{method} {path}");
+            for (status, answer) in answers {
+                let said = answer["description"].as_str().is_some_and(|said| !said.is_empty());
+                assert!(said, "{method} {path} {status} has no description");
+                let plain = answer["content"]["application/json"]["schema"]["$ref"].as_str();
+                assert_ne!(plain, Some("#/components/schemas/Problem"), "{method} {path}");
+                let json = &answer["content"]["application/json"];
+                if status.starts_with('2') && json["schema"].is_object() {
+                    let example = &json["example"];
+                    assert!(!example.is_null(), "{method} {path} {status} has no example");
+                    assert!(fits(&api, &json["schema"], example), "{method} {path}: {example}");
+                }
+            }
+        }
+    }
+    let close = &api["paths"]["/v1/orders/{channel}/{order}/close"]["post"];
+    assert_eq!(close["security"][0]["token"][0], "write");
+    let order = &close["responses"]["200"]["content"]["application/json"]["example"];
+    assert_eq!([&order["status"], &order["skus"][0]], ["closed", "MUG-01"], "{order}");
+    let body = &api["paths"]["/cluster/init"]["post"]["requestBody"];
+    assert_ne!(body["required"], true, "{body}");
+    let leader = &api["paths"]["/readyz"]["get"]["parameters"][0];
+    assert_eq!(leader["name"], "leader", "{leader}");
+}
