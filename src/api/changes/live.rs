@@ -13,10 +13,11 @@ use state::listing::{Listing, ListingKey};
 use state::machine::versions::Feature;
 use state::{Command, Data};
 
-use super::preview::{LISTED_MAX, Rehearsal, count, is_many};
+use super::preview::{LISTED_MAX, Rehearsal, is_many};
 use super::token;
 use crate::channels::pushes::{changeable, shown};
 use crate::http::extract::{Json, Path, Query};
+use crate::http::view::count;
 use crate::imports::run::{begun, patiently};
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;

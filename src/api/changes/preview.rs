@@ -11,7 +11,7 @@ use state::listing::ListingKey;
 use state::{Command, Data, Id, Reply, Stamp, State};
 
 use super::refusal;
-use crate::imports::names::nearest;
+use crate::http::view::{count, nearest};
 use crate::{AdminApi, Problem};
 use base::clock::now_ms;
 use base::text::counted;
@@ -114,10 +114,6 @@ impl Rehearsal {
         });
         Preview { sample, summary: shadowed.unwrap_or(preview.summary), ..preview }
     }
-}
-
-pub(crate) fn count(n: usize) -> u64 {
-    u64::try_from(n).unwrap_or(u64::MAX)
 }
 
 /// The SKUs that were written to, and the kits that contain them, sorted.

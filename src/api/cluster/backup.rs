@@ -12,8 +12,8 @@ use config::ChannelConfig;
 use futures::StreamExt as _;
 use state::machine::restore::RestorePlan;
 
-use crate::cluster::members::DONE;
 use crate::http::extract::{Json, Query};
+use crate::http::view::DONE;
 use crate::stock::export;
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;

@@ -10,6 +10,7 @@ use state::Command;
 
 use super::health;
 use crate::http::extract::{Json, Path, Query, RequestBody};
+use crate::http::view::DONE;
 use crate::{AGREEMENT, AdminApi, Problem};
 use base::clock::rfc3339;
 use model::cluster::{
@@ -87,8 +88,6 @@ fn certificate(status: CertificateStatus) -> CertificateDetails {
 fn member(spec: MemberSpec) -> Member {
     Member { id: spec.id, region: spec.region, peer: spec.peer, admin: spec.admin }
 }
-
-pub(crate) const DONE: Json<Confirmation> = Json(Confirmation { ok: true });
 
 /// Creates a cluster from this node alone, or with the nodes named.
 ///

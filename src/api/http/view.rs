@@ -10,10 +10,13 @@ use state::ledger::{Booker, Level, Movement};
 use state::limits::KITS_OF_SKU_MAX;
 use state::links::catalogue::Description;
 use state::listing::ListingKey;
+use state::order::OrderLine;
 use state::skus::SkuPosition;
 
+use super::extract::Json;
 use crate::Problem;
 use base::clock::{now_ms, rfc3339};
+use model::cluster::Confirmation;
 use model::movements::{BookedBy, MovementDetails};
 use model::stock::{AsOf, ListingDetails, StockDetails, UnitsByKind};
 use node::leader::poisson::float;
@@ -233,4 +236,40 @@ fn listing(
         shadow: listing.shadow.map(|(quantity, _)| quantity),
         listing: (!key.is_first()).then_some(listing.spec.id),
     })
+}
+
+/// A length as a number of a response.
+pub(crate) fn count(n: usize) -> u64 {
+    u64::try_from(n).unwrap_or(u64::MAX)
+}
+
+/// The known name that differs least from a new one, if that is by letter case, punctuation, or two letters at one place.
+/// It takes time in proportion to the names, because there may be a million.
+pub(crate) fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<String> {
+    let letters = |text: &'_ str| {
+        let letters = text.bytes().filter(|byte| byte.is_ascii_alphanumeric() || !byte.is_ascii());
+        letters.map(|byte| byte.to_ascii_lowercase()).collect::<Vec<u8>>()
+    };
+    let own = letters(name);
+    let distance = |other: &str| {
+        let other =
+            Some(other).filter(|other| other.len().abs_diff(name.len()) <= 4).map(letters)?;
+        let begin = own.iter().zip(&other).take_while(|(one, other)| one == other).count();
+        let ends = own.iter().skip(begin).rev().zip(other.iter().skip(begin).rev());
+        let same = begin + ends.take_while(|(one, other)| one == other).count();
+        let differ = own.len().max(other.len()) - same;
+        (differ <= 2 && differ < same).then_some(differ)
+    };
+    known.filter_map(|other| Some((distance(other)?, other))).min().map(|(_, other)| other.into())
+}
+
+/// The response of an operation that has no result.
+pub(crate) const DONE: Json<Confirmation> = Json(Confirmation { ok: true });
+
+/// The units of a SKU that one unit of a line takes.
+pub(crate) fn each(line: &OrderLine, sku: &str) -> i64 {
+    if line.parts.is_empty() {
+        return i64::from(line.sku.as_deref() == Some(sku));
+    }
+    line.parts.iter().find(|(part, _)| part == sku).map_or(0, |(_, units)| *units)
 }

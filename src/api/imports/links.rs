@@ -7,10 +7,10 @@ use state::changes::SkuListings;
 use state::links::catalogue::{CatalogueEntry, EntrySet, Hindrance, LinkState, Presence};
 use state::links::names::NameSource;
 
-use super::names::nearest;
 use super::pieces::{Lined, Plan, PlannedRows};
 use crate::Problem;
 use crate::channels::catalogue;
+use crate::http::view::nearest;
 use crate::stock::skus;
 use model::catalogue::{Link, Links};
 

@@ -7,9 +7,9 @@ use sheets::Reading;
 use sheets::list::ListLine;
 use state::Data;
 
-use super::names::nearest;
 use super::upload::Upload;
 use crate::Problem;
+use crate::http::view::nearest;
 
 /// Unknown codes for which the nearest SKU is looked for.
 const NEAREST_MAX: u64 = 10;

@@ -8,10 +8,11 @@ use state::Data;
 use state::changes::SkuListings;
 use state::command::ListingSpec;
 
-use super::names::{self, nearest};
+use super::names::{self};
 use super::pieces::{Lined, Plan, PlannedRows};
 use super::upload::Upload;
 use crate::Problem;
+use crate::http::view::nearest;
 use crate::stock::skus;
 use model::changes::MappingQuery;
 use model::mapping::SkuListing;

@@ -8,6 +8,7 @@ use state::Data;
 use state::limits::{LOCATIONS_MAX, NAME_LEN_MAX};
 
 use crate::Problem;
+use crate::http::view::nearest;
 use model::changes::{LocationQuery, NewName};
 
 /// Digits of the longest barcode.
@@ -21,26 +22,6 @@ fn key(name: &str) -> String {
 /// A SKU without all that a spreadsheet or another program may change.
 pub(super) fn loose(sku: &str) -> String {
     key(without_decimals(sku).unwrap_or(sku)).trim_start_matches('0').into()
-}
-
-/// The known name that differs least from a new one, if that is by letter case, punctuation, or two letters at one place.
-/// It takes time in proportion to the names, because there may be a million.
-pub(crate) fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<String> {
-    let letters = |text: &'_ str| {
-        let letters = text.bytes().filter(|byte| byte.is_ascii_alphanumeric() || !byte.is_ascii());
-        letters.map(|byte| byte.to_ascii_lowercase()).collect::<Vec<u8>>()
-    };
-    let own = letters(name);
-    let distance = |other: &str| {
-        let other =
-            Some(other).filter(|other| other.len().abs_diff(name.len()) <= 4).map(letters)?;
-        let begin = own.iter().zip(&other).take_while(|(one, other)| one == other).count();
-        let ends = own.iter().skip(begin).rev().zip(other.iter().skip(begin).rev());
-        let same = begin + ends.take_while(|(one, other)| one == other).count();
-        let differ = own.len().max(other.len()) - same;
-        (differ <= 2 && differ < same).then_some(differ)
-    };
-    known.filter_map(|other| Some((distance(other)?, other))).min().map(|(_, other)| other.into())
 }
 
 /// The SKU that a cell names. Refuses an unknown one that is what a spreadsheet makes of a known one.

@@ -18,7 +18,7 @@ use state::ledger::MovementKind;
 use state::{Data, Key, Millis};
 
 use crate::Problem;
-use crate::changes::preview::count;
+use crate::http::view::count;
 use base::clock::rfc3339;
 use model::changes::NewName;
 use node::replica::history::{History, HistoryError};

@@ -9,11 +9,11 @@ use state::Data;
 use state::changes::{ChangeKind, Receipt, ReceiptLine, ReceivedLine};
 use state::limits::{NAME_LEN_MAX, RECEIPT_LINES_MAX};
 
-use super::names::{self, Locations, nearest};
+use super::names::{self, Locations};
 use super::pieces::{Lined, Plan, PlannedRows};
 use super::upload::Upload;
 use crate::Problem;
-use crate::changes::preview::count;
+use crate::http::view::{count, nearest};
 use base::clock::rfc3339;
 use base::text::counted;
 use model::changes::{

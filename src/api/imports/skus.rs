@@ -8,10 +8,11 @@ use state::Data;
 use state::changes::{ChangeKind, SkuRow};
 use state::limits::KIT_DEPTH_MAX;
 
-use super::names::{self, nearest};
+use super::names::{self};
 use super::pieces::{Lined, Plan, PlannedRows};
 use super::upload::Upload;
 use crate::Problem;
+use crate::http::view::nearest;
 
 /// The rows so far, one for each SKU.
 #[derive(Default)]

@@ -18,7 +18,7 @@ use super::names::{self, Locations};
 use super::pieces::{Lined, Plan, PlannedLevel, PlannedRows};
 use super::upload::Upload;
 use crate::Problem;
-use crate::changes::preview::count;
+use crate::http::view::count;
 use crate::stock::movements;
 use base::clock::{now_ms, rfc3339};
 use model::changes::{LocationQuery, StockImportQuery};

@@ -18,6 +18,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use crate::Problem;
+use crate::http::view::count;
 use base::text::counted;
 use model::changes::{FieldColumn, FileLayout, FileQuery};
 
@@ -182,7 +183,7 @@ impl Upload {
         if reading.bad == 0 {
             return Ok(());
         } else if reading.bad > 1 || !cure.is_empty() {
-            let all = counted(reading.bad + crate::changes::preview::count(rows), "row");
+            let all = counted(reading.bad + count(rows), "row");
             lines.push(format!("{} of {all} are wrong: nothing was imported{cure}", reading.bad));
         }
         Err(Problem::unprocessable("bad_rows", lines.join("\n")))

@@ -19,7 +19,7 @@ use state::{Data, Millis, Packed};
 use super::{AdminApi, Problem};
 use crate::http::extract::{Json, Path, Query};
 use crate::http::route::{Route, routes};
-use crate::http::view;
+use crate::http::view::{self, each};
 use crate::orders::directory::{Candidate, OrderDirectory, Sought};
 use crate::stock::preorders;
 use base::clock::{now_ms, rfc3339};
@@ -260,14 +260,6 @@ fn is_found(data: &Data, place: &OrderPlace, order: &Order, text: &str) -> bool 
         || numbers(place, order)
             .map(str::to_lowercase)
             .any(|known| known == number || known == text)
-}
-
-/// The units of a SKU that one unit of a line takes.
-pub(super) fn each(line: &OrderLine, sku: &str) -> i64 {
-    if line.parts.is_empty() {
-        return i64::from(line.sku.as_deref() == Some(sku));
-    }
-    line.parts.iter().find(|(part, _)| part == sku).map_or(0, |(_, units)| *units)
 }
 
 /// Why the delivery of an order waits for a person.

@@ -8,8 +8,8 @@ use state::limits::{LOCATIONS_MAX, NAME_LEN_MAX};
 use state::order::OrderSet;
 use state::{Command, Data};
 
-use crate::changes::preview::count;
 use crate::http::extract::Json;
+use crate::http::view::count;
 use crate::{AdminApi, Problem};
 use base::text::counted;
 use model::stock::Locations;

@@ -11,7 +11,7 @@ use state::order::OrderSet;
 use state::{Data, Id};
 
 use crate::http::extract::{Json, Query};
-use crate::orders::each;
+use crate::http::view::each;
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
 use base::text::counted;

@@ -5,8 +5,8 @@ use model::cluster::Confirmation;
 use model::connect::ClusterKey;
 use state::machine::versions::Feature;
 
-use crate::cluster::members::DONE;
 use crate::http::extract::Json;
+use crate::http::view::DONE;
 use crate::{AdminApi, Problem};
 
 /// Gives the cluster's key. Keep it apart from the backups: with both, the credentials of all channels can be read.

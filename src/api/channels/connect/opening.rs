@@ -15,6 +15,7 @@ use state::ledger::Stock;
 use state::{Command, Data, Id};
 
 use crate::http::extract::{Json, Path, Query};
+use crate::http::view::count;
 use crate::{AdminApi, Problem, imports};
 
 /// Differences that an answer lists.
@@ -179,9 +180,8 @@ pub(super) async fn get(
         }
         let mut unknown = unknown(&frozen.data, &name, &channel);
         details.unknown_skus = unknown.by_ref().take(NAMED_MAX).map(ToString::to_string).collect();
-        details.unknown =
-            crate::changes::preview::count(details.unknown_skus.len() + unknown.count());
-        details.different = crate::changes::preview::count(details.differences.len());
+        details.unknown = count(details.unknown_skus.len() + unknown.count());
+        details.different = count(details.differences.len());
         details.differences.sort_by_cached_key(|of| {
             (Reverse(of.ledger.map(|ledger| ledger.abs_diff(of.shop))), of.sku.clone())
         });
