@@ -77,7 +77,11 @@ fn details(data: &Data, name: &str, feed: &StockFeed) -> FeedDetails {
         (if feed.tried.is_some() { "ok" } else { "new" }, feed.wrong_rows.clone())
     };
     let definition = FeedDefinition {
-        url: if let FeedSource::Url(url) = source { Some(sources::shown(url)) } else { None },
+        url: if let FeedSource::Url(url) = source {
+            Some(outbound::feed::shown(url))
+        } else {
+            None
+        },
         every_s: every_ms.map(|ms| ms / 1_000),
         file: serde_urlencoded::from_str(reading).unwrap_or_default(),
         places: serde_urlencoded::from_str(reading).unwrap_or_default(),
@@ -163,12 +167,12 @@ pub(super) async fn put(
     let wrong = |why: String| Problem::unprocessable("invalid", why);
     let mut upload_path = None;
     let source = match (&wanted.url, admin.feed(&name).ok().map(|feed| feed.settings.source)) {
-        (Some(url), Some(FeedSource::Url(known))) if *url == sources::shown(&known) => {
+        (Some(url), Some(FeedSource::Url(known))) if *url == outbound::feed::shown(&known) => {
             FeedSource::Url(known)
         }
-        (Some(url), _) => {
-            FeedSource::Url(sources::request(url.trim()).map(|_| url.trim().into()).map_err(wrong)?)
-        }
+        (Some(url), _) => FeedSource::Url(
+            outbound::feed::request(url.trim()).map(|_| url.trim().into()).map_err(wrong)?,
+        ),
         (None, Some(known @ FeedSource::Upload(_))) if !wanted.new_secret => known,
         (None, _) => {
             let secret = super::random_id()?.replace('-', "");

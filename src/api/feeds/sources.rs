@@ -3,15 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::Bytes;
 use axum::response::IntoResponse as _;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use cluster::Role;
-use http_body_util::Full;
-use hyper::header::{AUTHORIZATION, HeaderName, LAST_MODIFIED, LOCATION, USER_AGENT};
-use hyper::{Method, Request, StatusCode, Uri};
-use percent_encoding::percent_decode_str;
+use hyper::{Method, Request, StatusCode};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use state::changes::{FeedSource, StockFeed};
@@ -22,18 +16,18 @@ use super::files::{self, FeedFile};
 use crate::imports::upload;
 use crate::{AdminApi, Problem};
 use base::clock::{now_ms, rfc3339};
-use base::http::{Caller, https, root};
+use base::http::Caller;
 use model::changes::StockImportQuery;
 use node::listen::ClientBody;
 use node::webhook::{FEEDS, FeedUploads};
+use outbound::feed::shown;
 
 /// How often the leader looks for a feed that is due.
 const LOOK: Duration = Duration::from_secs(2);
 /// The longest pause after a file that could not be had.
 const RETRY_MS: u64 = 5 * MINUTE_MS;
-/// How long a file may take to be fetched, and the redirects that are followed.
+/// How long a file may take to be fetched.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(300);
-const REDIRECTS_MAX: usize = 5;
 
 /// Takes the files that are sent to `/feeds/{name}/{secret}`. The sender hears of its file, and nothing of the ledger.
 #[must_use]
@@ -82,34 +76,9 @@ async fn take_upload(
     Ok((status, json!({ "status": result.status, "rows": rows, "bad": bad })))
 }
 
-/// A URL without its user, path and query.
-pub(super) fn shown(url: &str) -> String {
-    let uri: Uri = url.parse().unwrap_or_default();
-    let host = uri.authority().and_then(|of| of.as_str().rsplit('@').next()).unwrap_or_default();
-    format!("{}://{host}/…", uri.scheme_str().unwrap_or_default())
-}
-
-/// The request for a URL, with its user and password as a header.
-pub(super) fn request(url: &str) -> Result<Request<Full<Bytes>>, String> {
-    let wrong = || "url: write https://host/path, with %20 for a space".to_string();
-    let uri: Uri = url.parse().map_err(|_| wrong())?;
-    let scheme =
-        uri.scheme_str().filter(|scheme| matches!(*scheme, "http" | "https")).ok_or_else(wrong)?;
-    let authority = uri.authority().ok_or_else(wrong)?.as_str();
-    let (user, host) = authority.rsplit_once('@').unwrap_or(("", authority));
-    let path = uri.path_and_query().map_or("/", |path| path.as_str());
-    let mut request =
-        Request::get(format!("{scheme}://{host}{path}")).header(USER_AGENT, "stockraft");
-    if !user.is_empty() {
-        let user: Vec<u8> = percent_decode_str(user).collect();
-        request = request.header(AUTHORIZATION, format!("Basic {}", STANDARD.encode(user)));
-    }
-    request.body(Full::default()).map_err(|_| wrong())
-}
-
 /// Fetches a file. It was counted when it was last changed, if its server says when.
 pub(super) async fn fetch(url: &str) -> Result<FeedFile, Problem> {
-    let fetched = tokio::time::timeout(FETCH_TIMEOUT, follow(url.into())).await;
+    let fetched = tokio::time::timeout(FETCH_TIMEOUT, download(url)).await;
     let fetched =
         fetched.unwrap_or_else(|_| Err(format!("it took more than {} s", FETCH_TIMEOUT.as_secs())));
     fetched.map_err(|why| {
@@ -117,39 +86,14 @@ pub(super) async fn fetch(url: &str) -> Result<FeedFile, Problem> {
     })
 }
 
-async fn follow(mut url: String) -> Result<FeedFile, String> {
-    let client = https();
-    for _ in 0..=REDIRECTS_MAX {
-        let response = client.request(request(&url)?).await.map_err(|error| root(&error))?;
-        let (head, body) = response.into_parts();
-        let header =
-            |name: HeaderName| head.headers.get(name).and_then(|value| value.to_str().ok());
-        if let Some(next) = header(LOCATION).filter(|_| head.status.is_redirection()) {
-            let origin: Vec<&str> = url.splitn(4, '/').take(3).collect();
-            let next = if next.starts_with('/') { origin.join("/") + next } else { next.into() };
-            if url.starts_with("https:") && !next.starts_with("https:") {
-                return Err("it redirects to an address without TLS".into());
-            }
-            url = next;
-        } else if head.status == StatusCode::OK {
-            let changed =
-                header(LAST_MODIFIED).and_then(|text| jiff::fmt::rfc2822::parse(text).ok());
-            let changed =
-                changed.and_then(|time| u64::try_from(time.timestamp().as_millisecond()).ok());
-            let now = now_ms();
-            if changed.is_some_and(|at| at + CHANGE_KEEP_MS - DAY_MS < now) {
-                return Err("its file was last changed three months ago or more".into());
-            }
-            let bytes = upload::read(body).await.map_err(|problem| problem.detail().to_string())?;
-            return Ok(FeedFile {
-                bytes,
-                counted_at: changed.filter(|at| *at <= now).map(rfc3339),
-            });
-        } else {
-            return Err(format!("its server answers {}", head.status));
-        }
+async fn download(url: &str) -> Result<FeedFile, String> {
+    let (body, changed) = outbound::feed::get(url.into()).await?;
+    let now = now_ms();
+    if changed.is_some_and(|at| at + CHANGE_KEEP_MS - DAY_MS < now) {
+        return Err("its file was last changed three months ago or more".into());
     }
-    Err(format!("it redirects more than {REDIRECTS_MAX} times"))
+    let bytes = upload::read(body).await.map_err(|problem| problem.detail().to_string())?;
+    Ok(FeedFile { bytes, counted_at: changed.filter(|at| *at <= now).map(rfc3339) })
 }
 
 /// The feed with a URL that has been due for the longest time.

@@ -3,11 +3,7 @@
 //! The leader sends, and then commits which items each recipient took. So a new leader sends exactly the rest. A leader
 //! that dies between the two steps causes one message to be sent twice; the other order would lose it.
 //!
-//! `message` has the text. `mail` and `chat` send it.
-
-mod chat;
-mod mail;
-mod message;
+//! The crate `outbound` has the text, and sends it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -25,8 +21,9 @@ use crate::{AdminApi, Problem};
 use base::Backoff;
 use base::clock::{now_ms, rfc3339};
 use config::{ChatConfig, MailConfig, NotifyConfig};
-use message::Message;
 use model::attention::{AttentionItem, AttentionList, RecipientDetails};
+use outbound::message::Message;
+use outbound::{chat, mail};
 
 /// The bounds of the time between two looks at the list.
 const LOOK_MS_MIN: Millis = 250;
@@ -74,7 +71,10 @@ impl<'a> Target<'a> {
     async fn send(self, message: &Message<'_>) -> Result<(), String> {
         let delivery = async {
             match self {
-                Self::Mail(config) => mail::send(config, message).await,
+                Self::Mail(config) => {
+                    let id = crate::random_id().map_err(|problem| problem.detail().to_string())?;
+                    mail::send(config, message, &id).await
+                }
                 Self::Chat(config) => chat::send(config, message).await,
             }
         };

@@ -9,11 +9,11 @@ const ITEMS_MAX: usize = 10;
 const SUBJECT_KINDS_MAX: usize = 3;
 
 /// A message. Only its items have foreign text.
-pub(super) struct Message<'a> {
-    pub(super) subject: String,
+pub struct Message<'a> {
+    pub(crate) subject: String,
     sections: Vec<Section<'a>>,
     /// The last lines, with the link to the console.
-    pub(super) ending: String,
+    pub(crate) ending: String,
 }
 
 /// The new items of one kind.
@@ -29,7 +29,7 @@ fn link(config: &NotifyConfig) -> String {
 
 impl<'a> Message<'a> {
     /// The message about the new items of a list.
-    pub(super) fn of(
+    pub fn of(
         config: &NotifyConfig,
         list: &'a AttentionList,
         is_new: impl Fn(&AttentionItem) -> bool,
@@ -50,7 +50,9 @@ impl<'a> Message<'a> {
         }
     }
 
-    pub(super) fn test(config: &NotifyConfig) -> Self {
+    /// The message that tests a recipient.
+    #[must_use]
+    pub fn test(config: &NotifyConfig) -> Self {
         let ending = format!(
             "Messages about things that need you will come here. The whole list is at {}",
             link(config)
@@ -59,7 +61,7 @@ impl<'a> Message<'a> {
     }
 
     /// The lines between the subject and the ending. A long message has the reasons and the cures.
-    pub(super) fn lines(&self, is_long: bool) -> Vec<String> {
+    pub(crate) fn lines(&self, is_long: bool) -> Vec<String> {
         let mut lines = Vec::new();
         for Section { title, items } in &self.sections {
             lines.push((*title).to_string());

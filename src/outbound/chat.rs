@@ -1,12 +1,12 @@
 //! Sending to the incoming webhook of a chat. Foreign text stays text there: it formats, links and mentions nothing.
 
-use axum::body::Bytes;
 use http_body_util::Full;
 use hyper::Request;
+use hyper::body::Bytes;
 use hyper::header::{CONTENT_TYPE, USER_AGENT};
 use serde_json::{Value, json};
 
-use super::message::Message;
+use crate::message::Message;
 use base::http::{https, root};
 use config::{ChatConfig, ChatKind};
 
@@ -14,7 +14,7 @@ use config::{ChatConfig, ChatKind};
 const TEXT_LEN_MAX: usize = 1_900;
 
 /// Sends a message. The error does not contain the URL, which is a secret.
-pub(super) async fn send(config: &ChatConfig, message: &Message<'_>) -> Result<(), String> {
+pub async fn send(config: &ChatConfig, message: &Message<'_>) -> Result<(), String> {
     let body = Full::new(Bytes::from(body(config.kind, message).to_string()));
     let request = Request::post(config.url.expose());
     let request = request.header(CONTENT_TYPE, "application/json").header(USER_AGENT, "stockraft");

@@ -6,13 +6,15 @@ use lettre::transport::smtp::authentication::Credentials;
 use lettre::transport::smtp::client::{Certificate, Tls, TlsParameters};
 use lettre::{Address, AsyncSmtpTransport, AsyncTransport as _, Tokio1Executor};
 
-use super::message::Message;
+use crate::message::Message;
 use config::{MailConfig, MailSecurity, without_secrets};
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
-pub(super) async fn send(config: &MailConfig, message: &Message<'_>) -> Result<(), String> {
-    let sent = async { Ok::<_, Failure>(transport(config)?.send(mail(config, message)?).await?) };
+/// Sends a message. `id` is the unique part of its `Message-ID`.
+pub async fn send(config: &MailConfig, message: &Message<'_>, id: &str) -> Result<(), String> {
+    let sent =
+        async { Ok::<_, Failure>(transport(config)?.send(mail(config, message, id)?).await?) };
     // A server may repeat the password in its refusal.
     sent.await
         .map(drop)
@@ -45,9 +47,8 @@ fn transport(config: &MailConfig) -> Result<AsyncSmtpTransport<Tokio1Executor>, 
     Ok(transport.build())
 }
 
-fn mail(config: &MailConfig, message: &Message<'_>) -> Result<lettre::Message, Failure> {
+fn mail(config: &MailConfig, message: &Message<'_>, id: &str) -> Result<lettre::Message, Failure> {
     let from: Address = config.from.parse()?;
-    let id = crate::random_id().map_err(|problem| problem.detail().to_string())?;
     // This header keeps out-of-office replies away (RFC 3834).
     let automatic =
         HeaderValue::new(HeaderName::new_from_ascii_str("Auto-Submitted"), "auto-generated".into());
