@@ -65,11 +65,11 @@ impl From<ClientError> for CommandError {
 }
 
 /// Sends a request to the node. Returns the answer if it succeeded.
-pub(super) async fn ask<T: DeserializeOwned>(
+pub(super) fn ask<T: DeserializeOwned>(
     target: &NodeAddress,
     call: ApiCall,
-) -> Result<Answer<T>, CommandError> {
-    ask_patiently(target, call, Duration::ZERO).await
+) -> impl Future<Output = Result<Answer<T>, CommandError>> {
+    ask_patiently(target, call, Duration::ZERO)
 }
 
 /// Like [`ask`], with a timeout that is longer by `longer`.
@@ -78,7 +78,8 @@ pub(super) async fn ask_patiently<T: DeserializeOwned>(
     call: ApiCall,
     longer: Duration,
 ) -> Result<Answer<T>, CommandError> {
-    Ok(client(target)?.patient(longer).fetch(&call).await?)
+    let client = client(target)?.patient(longer);
+    Ok(client.answer(client.fetch_json(&call).await?)?)
 }
 
 /// Repeats a request while the node is busy, or elects a leader. The request must not count twice.

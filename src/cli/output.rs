@@ -39,7 +39,11 @@ pub(super) fn line(text: &str) -> String {
 
 /// A value as a cell.
 pub(super) fn cell(value: &impl Serialize) -> String {
-    match serde_json::to_value(value).unwrap_or_default() {
+    json_cell(serde_json::to_value(value))
+}
+
+fn json_cell(value: serde_json::Result<Value>) -> String {
+    match value.unwrap_or_default() {
         Value::Null => "-".into(),
         Value::String(text) => line(&text),
         other => other.to_string(),
@@ -49,8 +53,18 @@ pub(super) fn cell(value: &impl Serialize) -> String {
 /// Prints an answer as JSON with sorted fields, or prints the rows that `rows` makes of it.
 pub(super) fn show<T: Serialize>(target: &NodeAddress, answer: &T, rows: impl FnOnce(&T) -> Rows) {
     match target.output {
-        Output::Json => say(&format!("{:#}", serde_json::to_value(answer).unwrap_or_default())),
-        Output::Table => lines(&rows(answer)).iter().for_each(|line| say(line)),
+        Output::Json => say_json(serde_json::to_value(answer)),
+        Output::Table => say_rows(&rows(answer)),
+    }
+}
+
+fn say_json(answer: serde_json::Result<Value>) {
+    say(&format!("{:#}", answer.unwrap_or_default()));
+}
+
+fn say_rows(rows: &Rows) {
+    for line in lines(rows) {
+        say(&line);
     }
 }
 

@@ -1,20 +1,18 @@
-//! Reads answers into the API's types, and ignores the fields that these do not have.
-//!
-//! Some types are both a request and an answer. A node refuses unknown fields in them, because they are misspelt. A
-//! client must accept them, because they come from a later release.
+//! A response that keeps its JSON.
 
 use std::ops::Deref;
 
-use serde::de::value::{MapDeserializer, SeqDeserializer};
-use serde::de::{DeserializeOwned, Error as _, IntoDeserializer, Visitor};
-use serde::{Deserialize, Deserializer, Serialize, Serializer, forward_to_deserialize_any};
-use serde_json::{Error, Value};
+use serde::de::{DeserializeOwned, Error as _};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::Value;
+
+use crate::read;
 
 /// An answer as a `T`, together with its JSON. It is serialised as the node sent it, with the fields that `T` lacks.
 #[derive(Debug)]
 pub struct Answer<T> {
-    known: T,
-    json: Value,
+    pub(crate) known: T,
+    pub(crate) json: Value,
 }
 
 impl<T: Serialize> Answer<T> {
@@ -77,109 +75,6 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Answer<T> {
     }
 }
 
-/// Reads JSON as a `T`. The error names the field that does not fit.
-pub(crate) fn read<T: DeserializeOwned>(json: &Value) -> Result<T, String> {
-    serde_path_to_error::deserialize(KnownFields(json)).map_err(|error| error.to_string())
-}
-
-/// JSON that shows each struct only the fields that the struct has.
-struct KnownFields<'a>(&'a Value);
-
-/// The name of an object's member. A map with numbers as keys reads it as a number.
-struct MemberName<'a>(&'a str);
-
-fn members<'de, V: Visitor<'de>>(
-    members: impl Iterator<Item = (&'de String, &'de Value)>,
-    visitor: V,
-) -> Result<V::Value, Error> {
-    let members = members.map(|(name, value)| (MemberName(name), KnownFields(value)));
-    MapDeserializer::new(members).deserialize_any(visitor)
-}
-
-impl<'de> Deserializer<'de> for KnownFields<'de> {
-    type Error = Error;
-
-    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        match self.0 {
-            Value::Object(object) => members(object.iter(), visitor),
-            Value::Array(items) => {
-                SeqDeserializer::new(items.iter().map(Self)).deserialize_any(visitor)
-            }
-            plain => plain.deserialize_any(visitor),
-        }
-    }
-
-    fn deserialize_struct<V: Visitor<'de>>(
-        self,
-        _: &'static str,
-        fields: &'static [&'static str],
-        visitor: V,
-    ) -> Result<V::Value, Error> {
-        let Value::Object(object) = self.0 else { return self.0.deserialize_map(visitor) };
-        members(object.iter().filter(|(name, _)| fields.contains(&name.as_str())), visitor)
-    }
-
-    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        if self.0.is_null() { visitor.visit_none() } else { visitor.visit_some(self) }
-    }
-
-    // `RawValue` is read through this method, and only `serde_json` can answer it.
-    fn deserialize_newtype_struct<V: Visitor<'de>>(
-        self,
-        name: &'static str,
-        visitor: V,
-    ) -> Result<V::Value, Error> {
-        self.0.deserialize_newtype_struct(name, visitor)
-    }
-
-    fn deserialize_enum<V: Visitor<'de>>(
-        self,
-        name: &'static str,
-        variants: &'static [&'static str],
-        visitor: V,
-    ) -> Result<V::Value, Error> {
-        self.0.deserialize_enum(name, variants, visitor)
-    }
-
-    forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf unit unit_struct
-        seq tuple tuple_struct map identifier ignored_any
-    }
-}
-
-impl<'de> Deserializer<'de> for MemberName<'de> {
-    type Error = Error;
-
-    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        visitor.visit_borrowed_str(self.0)
-    }
-
-    fn deserialize_u64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        visitor.visit_u64(self.0.parse().map_err(Error::custom)?)
-    }
-
-    forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 u8 u16 u32 f32 f64 char str string bytes byte_buf option unit unit_struct
-        newtype_struct seq tuple tuple_struct map struct enum identifier ignored_any
-    }
-}
-
-impl<'de> IntoDeserializer<'de, Error> for KnownFields<'de> {
-    type Deserializer = Self;
-
-    fn into_deserializer(self) -> Self {
-        self
-    }
-}
-
-impl<'de> IntoDeserializer<'de, Error> for MemberName<'de> {
-    type Deserializer = Self;
-
-    fn into_deserializer(self) -> Self {
-        self
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
@@ -223,5 +118,39 @@ mod tests {
     fn an_error_names_the_field() {
         let why = read::<Answer<Member>>(&json!({ "followers": [{ "lag": "x" }] })).unwrap_err();
         assert!(why.starts_with("followers[0].lag: invalid type"), "{why}");
+        for (json, expected) in [
+            (json!([]), "invalid type: sequence, expected struct Member"),
+            (json!({ "followers": null }), "followers: invalid type: null, expected a sequence"),
+            (
+                json!({ "followers": [{}, 1] }),
+                "followers[1]: invalid type: integer `1`, expected struct Member",
+            ),
+            (
+                json!({ "quotas": { "7": 0.5 } }),
+                "quotas.7: invalid type: floating point `0.5`, expected i64",
+            ),
+        ] {
+            assert_eq!(read::<Member>(&json).unwrap_err(), expected);
+        }
+    }
+
+    // Serde reads these by other methods than a plain struct.
+    #[test]
+    fn flattened_raw_and_untagged_fields_are_read() {
+        #[derive(Deserialize, Serialize)]
+        #[serde(untagged)]
+        enum Setting {
+            Number(i64),
+            Text(String),
+            List(Vec<Option<f64>>),
+        }
+        #[derive(Deserialize, Serialize)]
+        struct Rule {
+            raw: Box<serde_json::value::RawValue>,
+            #[serde(flatten)]
+            settings: BTreeMap<String, Setting>,
+        }
+        let json = json!({ "raw": { "a": [true] }, "b": -1, "c": "x", "d": [0.5, null] });
+        assert_eq!(json!(read::<Rule>(&json).unwrap()), json);
     }
 }

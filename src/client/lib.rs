@@ -6,6 +6,7 @@
 #![expect(clippy::indexing_slicing, reason = "JSON indexed by name is null where nothing is")]
 
 mod answer;
+mod decode;
 mod nodes;
 mod request;
 
@@ -14,6 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use futures::{StreamExt as _, stream};
 use http_body_util::{BodyExt, Full, StreamBody};
 use hyper::body::{Frame, Incoming};
@@ -26,6 +28,7 @@ use base::clock::now_ms;
 use base::http::{Https, https, retry_after_ms, root};
 
 pub use answer::Answer;
+pub use decode::read;
 use nodes::Nodes;
 pub use request::ApiCall;
 
@@ -115,12 +118,26 @@ impl ApiClient {
 
     /// Sends a request, and reads the answer as a `T`. Fields that `T` lacks are ignored; an [`Answer`] keeps them.
     pub async fn fetch<T: DeserializeOwned>(&self, call: &ApiCall) -> Result<T, ClientError> {
-        self.decode(&self.call(call.method.clone(), call.target()?, call.body.as_ref()).await?)
+        self.decode(&self.fetch_json(call).await?)
+    }
+
+    /// Sends a request, and returns the answer's JSON. The future is boxed, so that callers do not compile it again.
+    #[must_use]
+    pub fn fetch_json<'a>(
+        &'a self,
+        call: &'a ApiCall,
+    ) -> BoxFuture<'a, Result<Value, ClientError>> {
+        Box::pin(async { self.call(call.method.clone(), call.target()?, call.body.as_ref()).await })
+    }
+
+    /// Reads the JSON of an answer as a `T`, and keeps it.
+    pub fn answer<T: DeserializeOwned>(&self, json: Value) -> Result<Answer<T>, ClientError> {
+        Ok(Answer { known: self.decode(&json)?, json })
     }
 
     /// Reads the JSON of an answer as a `T`, as [`fetch`](Self::fetch) does.
     pub fn decode<T: DeserializeOwned>(&self, json: &Value) -> Result<T, ClientError> {
-        let read = if json.is_null() { Err("it is no JSON".into()) } else { answer::read(json) };
+        let read = if json.is_null() { Err("it is no JSON".into()) } else { read(json) };
         read.map_err(|why| ClientError::Unreadable { node: self.node(), why })
     }
 

@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use tokio::sync::SemaphorePermit;
 
 use crate::reply::{Outcome, Refusal, Reply};
@@ -92,12 +93,22 @@ impl ApiAccess {
         Err(Refusal::of_api(status, &detail))
     }
 
+    /// Sends a call, and returns the response's JSON.
+    async fn json(
+        &self,
+        call: ApiCall,
+        key: Option<String>,
+        file: Option<Body>,
+    ) -> Result<Value, Refusal> {
+        parse(&bytes(self.send(call, key, file).await?).await?)
+    }
+
     pub(crate) async fn fetch<T: DeserializeOwned>(
         &self,
         call: ApiCall,
         key: Option<String>,
     ) -> Result<T, Refusal> {
-        decode(self.send(call, key, None).await?).await
+        decode(&self.json(call, key, None).await?)
     }
 }
 
@@ -106,8 +117,13 @@ async fn bytes(response: Response) -> Result<Bytes, Refusal> {
     read.map_err(|error| Refusal::internal(&error))
 }
 
-async fn decode<T: DeserializeOwned>(response: Response) -> Result<T, Refusal> {
-    serde_json::from_slice(&bytes(response).await?).map_err(|error| Refusal::internal(&error))
+fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, Refusal> {
+    serde_json::from_slice(json).map_err(|error| Refusal::internal(&error))
+}
+
+/// Needs much less code for each type than [`parse`].
+fn decode<T: DeserializeOwned>(json: &Value) -> Result<T, Refusal> {
+    client::read(json).map_err(|error| Refusal::internal(&error))
 }
 
 /// One request of a signed-in person.
@@ -230,9 +246,20 @@ impl Visit {
     }
 
     /// Calls the API.
-    pub(crate) async fn fetch<T: DeserializeOwned>(&self, call: ApiCall) -> Result<T, Refusal> {
+    pub(crate) fn fetch<T: DeserializeOwned>(
+        &self,
+        call: ApiCall,
+    ) -> impl Future<Output = Result<T, Refusal>> {
         let key = self.key(&call);
-        self.api.fetch(call, key).await
+        self.api.fetch(call, key)
+    }
+
+    /// Reads a response whose raw JSON fields must keep their text, such as the bodies of messages.
+    pub(crate) async fn fetch_verbatim<T: DeserializeOwned>(
+        &self,
+        call: ApiCall,
+    ) -> Result<T, Refusal> {
+        parse(&bytes(self.api.send(call, None, None).await?).await?)
     }
 
     /// Calls the API without a key, for a change that the view itself keeps from counting twice.
@@ -266,7 +293,7 @@ impl Visit {
         call: ApiCall,
         file: Bytes,
     ) -> Result<T, Refusal> {
-        decode(self.api.send(call, None, Some(file.into())).await?).await
+        decode(&self.api.json(call, None, Some(file.into())).await?)
     }
 
     /// Passes a file of the API on to the browser.

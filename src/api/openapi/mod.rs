@@ -12,6 +12,7 @@ use axum::Extension;
 use axum::http::{HeaderMap, header};
 use axum::response::{Html, IntoResponse, Redirect, Response};
 
+use crate::http::extract::Json;
 use crate::http::route::{Route, routes};
 
 pub(crate) const ROUTES: &[Route] = routes! {
@@ -35,7 +36,7 @@ fn page(html: &'static str) -> Response {
 pub(super) async fn openapi(
     Extension(api): Extension<Arc<utoipa::openapi::OpenApi>>,
 ) -> impl IntoResponse {
-    axum::Json(crate::openapi::examples::added(api.as_ref().clone()))
+    Json(examples::added(api.as_ref().clone()))
 }
 
 /// The description of this API as a page.

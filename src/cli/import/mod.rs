@@ -201,6 +201,14 @@ impl File {
         api: &ApiClient,
         call: &ApiCall,
     ) -> Result<Answer<T>, ClientError> {
+        api.answer(self.upload(api, call).await?)
+    }
+
+    async fn upload(
+        &self,
+        api: &ApiClient,
+        call: &ApiCall,
+    ) -> Result<serde_json::Value, ClientError> {
         let (patient, bar) = (api.clone().patient(PATIENCE), progress(0));
         bar.set_message("reading the file, and trying it out");
         let watch = async {
@@ -222,7 +230,7 @@ impl File {
         });
         let answer = tokio::select! { answer = sent => answer, never = watch => never };
         bar.finish_and_clear();
-        api.decode(&answer?)
+        answer
     }
 }
 

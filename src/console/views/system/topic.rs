@@ -155,7 +155,8 @@ async fn rows<T: serde::de::DeserializeOwned + Into<MessageRow>>(
     call: ApiCall,
 ) -> Result<ListPage<MessageRow>, Refusal> {
     let paging = Paging { limit: Some(PAGE_MESSAGES), cursor: input.cursor.clone() };
-    let page: ListPage<T> = visit.fetch(call.query(&input.filter()).query(&paging)).await?;
+    let page: ListPage<T> =
+        visit.fetch_verbatim(call.query(&input.filter()).query(&paging)).await?;
     let mut items: Vec<MessageRow> = page.items.into_iter().map(Into::into).collect();
     for row in &mut items {
         row.cut(if input.id.as_ref() == Some(&row.id) { WHOLE_BODY_CHARS } else { BODY_CHARS });
