@@ -31,9 +31,11 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::OnceLock;
 
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 use base::terminal::{say, say_error};
+use model::{Named, OpenEnum};
 
 /// Inventory sync for sellers on several channels, in several regions: one binary a region and nothing else.
 #[derive(Parser)]
@@ -227,6 +229,11 @@ struct NodeAddress {
 enum Output {
     Table,
     Json,
+}
+
+/// Parses an argument that takes the names of an enum of the API.
+fn one_of<T: Named + Send + Sync>() -> impl TypedValueParser<Value = OpenEnum<T>> {
+    PossibleValuesParser::new(T::NAMES).map(|name| name.as_str().into())
 }
 
 /// Runs the command that the process was started with.

@@ -1,15 +1,16 @@
 //! `stockraft order …`
 
-use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
-use state::order::CloseAs;
 
 use super::ask::{ask, ask_at_most};
 use super::output::{Rows, cell, headings, show, table};
-use super::{CommandError, NodeAddress};
+use super::{CommandError, NodeAddress, one_of};
 use base::terminal::say_error;
 use client::{Answer, ApiCall};
-use model::orders::{CountedOrders, OrderClosing, OrderFilters, OrderSummary, OrderWay};
+use model::OpenEnum;
+use model::orders::{
+    ClosingOutcome, CountedOrders, OrderClosing, OrderFilters, OrderSort, OrderSummary, OrderWay,
+};
 use model::page::ListPage;
 
 /// Most SKUs or orders that one cell or sentence names.
@@ -41,8 +42,8 @@ pub(super) enum OrderCommand {
         numbers: Vec<String>,
         /// shipped: the units leave the stock on hand now. cancelled: they can be sold again. counted: they have left,
         /// and a count has taken them off already. booked: a movement has freed them already.
-        #[arg(long = "as", value_parser = PossibleValuesParser::new(CloseAs::NAMES.map(|(name, _)| name)))]
-        outcome: String,
+        #[arg(long = "as", value_parser = one_of::<ClosingOutcome>())]
+        outcome: OpenEnum<ClosingOutcome>,
         #[command(flatten)]
         target: NodeAddress,
     },
@@ -63,8 +64,8 @@ pub(super) struct OrderFilterArgs {
     #[arg(long)]
     search: Option<String>,
     /// Sorts all orders by their time before --limit takes the first ones.
-    #[arg(long, value_parser = ["newest", "oldest"])]
-    sort: Option<String>,
+    #[arg(long, value_parser = one_of::<OrderSort>())]
+    sort: Option<OpenEnum<OrderSort>>,
     /// Orders with this status: open, unpaid, shipped, cancelled, written-off, closed, history, same-sale, or all.
     #[arg(long)]
     status: Option<String>,

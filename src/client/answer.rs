@@ -82,6 +82,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use model::OpenEnum;
+    use model::orders::OrderStatus;
 
     #[derive(Debug, Deserialize, Serialize)]
     #[serde(deny_unknown_fields)]
@@ -102,6 +104,19 @@ mod tests {
         let answer: Answer<Member> = read(&json).unwrap();
         assert_eq!((answer.followers[0].lag, answer.quotas[&7]), (Some(3), 2));
         assert_eq!(serde_json::to_value(&answer).unwrap(), json);
+    }
+
+    // A new status of a later node must neither fail an older command nor be printed as another one.
+    #[test]
+    fn an_unknown_status_is_kept() {
+        let json = json!(["written_off", "on_hold"]);
+        let statuses: Vec<OpenEnum<OrderStatus>> = read(&json).unwrap();
+        assert_eq!(
+            statuses,
+            [OpenEnum::Known(OrderStatus::WrittenOff), OpenEnum::Unknown("on_hold".into())]
+        );
+        assert_eq!(format!("{0} {0:?}", statuses[1]), r#"on_hold "on_hold""#);
+        assert_eq!(json!(statuses), json);
     }
 
     // The printed JSON must neither lose the fields of a later node nor gain those that an earlier one lacks.

@@ -20,7 +20,7 @@ use crate::visit::{ApiAccess, Visit, header};
 use crate::{Console, HOME, views};
 use base::clock::now_ms;
 use client::ApiCall;
-use model::access::TokenDetails;
+use model::access::{TokenDetails, TokenScope};
 
 /// Most bytes of the form that signs in, and of any other form.
 const SIGN_IN_BYTES_MAX: usize = 8 << 10;
@@ -139,7 +139,7 @@ async fn sign_in(console: &Console, parts: &Parts, body: Body) -> Result<Respons
     let known = known.map_err(|_| {
         Refusal::new("This node does not know that token. Copy it whole, or ask for a new one.")
     })?;
-    if !known.scopes.iter().any(|scope| scope == "read") {
+    if !known.scopes.contains(&TokenScope::Read.into()) {
         return Err(Refusal::new(
             "This token may not look at anything: it lacks the scope “read”.",
         ));

@@ -23,7 +23,7 @@ use crate::sessions::Session;
 use crate::{Console, HOME, access};
 use base::http::Caller;
 use client::ApiCall;
-use model::access::TokenDetails;
+use model::access::{TokenDetails, TokenScope};
 
 /// Most bytes of a file. The command line takes larger ones.
 const FILE_BYTES_MAX: usize = 256 << 20;
@@ -204,7 +204,7 @@ impl Visit {
     pub(crate) async fn read_file(&self) -> Result<Option<ChosenFile<'_>>, Refusal> {
         let body = self.file.lock().take();
         let Some((name, body)) = self.file_name().zip(body) else { return Ok(None) };
-        if !self.may("write") {
+        if !self.may_write() {
             return Err(Refusal::of_api(StatusCode::FORBIDDEN, "this needs the scope write"));
         }
         let turn = self.console.files.acquire().await.ok();
@@ -221,9 +221,13 @@ impl Visit {
         &self.session.zone
     }
 
-    /// Returns true if the token has a scope. The API checks that; a page only hides the buttons that would be refused.
-    pub(crate) fn may(&self, scope: &str) -> bool {
-        self.token.scopes.iter().any(|own| own == scope)
+    /// Returns true if the token may write. The API checks that; a page only hides the buttons that would be refused.
+    pub(crate) fn may_write(&self) -> bool {
+        self.token.scopes.contains(&TokenScope::Write.into())
+    }
+
+    pub(crate) fn is_admin(&self) -> bool {
+        self.token.scopes.contains(&TokenScope::Admin.into())
     }
 
     /// The address of a picture, if the operator allows its site.

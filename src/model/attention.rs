@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use crate::{OpenEnum, named_enum};
+
 /// How much of the list to return.
 #[derive(Default, Deserialize, Serialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -37,7 +39,8 @@ pub struct AttentionGroup {
     /// `no_majority`, `oversold`, `shop_down`, `credentials`, `not_updated`, `not_booked`, `refused`, `difference`,
     /// `feed_held`, `feed_failing`, `unfinished_change`, `open_order`, `erp_delivery`, `unlinked`, `uncounted`,
     /// `second_writer`, `watching`, `unsold_location`, `shop_warning`, `server`, `setup`, `table`, `backup` or `notification`.
-    pub kind: String,
+    #[schema(value_type = String)]
+    pub kind: OpenEnum<AttentionKind>,
     pub title: String,
     /// True if customers may buy units that are not there, or have done so.
     pub urgent: bool,
@@ -92,4 +95,18 @@ pub struct RecipientDetails {
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct TestMessage {
     pub recipients: Vec<RecipientDetails>,
+}
+
+named_enum! {
+    /// The most urgent first.
+    AttentionKind {
+        NoMajority = "no_majority", Oversold = "oversold", ShopDown = "shop_down",
+        Credentials = "credentials", NotUpdated = "not_updated", NotBooked = "not_booked",
+        Refused = "refused", Difference = "difference", FeedHeld = "feed_held",
+        FeedFailing = "feed_failing", UnfinishedChange = "unfinished_change", OpenOrder = "open_order",
+        ErpDelivery = "erp_delivery", Unlinked = "unlinked", Uncounted = "uncounted",
+        SecondWriter = "second_writer", Watching = "watching", UnsoldLocation = "unsold_location",
+        ShopWarning = "shop_warning", Server = "server", Setup = "setup", Table = "table",
+        Backup = "backup", Notification = "notification",
+    }
 }

@@ -4,12 +4,14 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::mapping::SkuListing;
+use crate::{OpenEnum, named_enum};
 
 /// The state of a channel's catalogue.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct CatalogueDetails {
     /// How far its listings link themselves: `manual`, `match` or `create`.
-    pub linking: String,
+    #[schema(value_type = String)]
+    pub linking: OpenEnum<Linking>,
     /// When the last complete reading began; null before the first.
     pub read_at: Option<String>,
     /// True if a reading was requested since.
@@ -26,7 +28,8 @@ pub struct CatalogueDetails {
 pub struct CatalogueSettings {
     /// `manual`: only a person links listings. `match`: they link themselves to SKUs that exist. `create`: a listing
     /// whose SKU does not exist creates it.
-    pub linking: String,
+    #[schema(value_type = String)]
+    pub linking: OpenEnum<Linking>,
 }
 
 /// Which listings to list.
@@ -66,11 +69,13 @@ pub struct CatalogueListing {
     /// The units that it showed when the catalogue was read.
     pub quantity: Option<i64>,
     /// The way its stock is tracked: `own`, `parent`, `untracked` or `marketplace`. Null if the channel has not said.
-    pub tracking: Option<String>,
+    #[schema(value_type = Option<String>)]
+    pub tracking: Option<OpenEnum<StockTracking>>,
     /// The SKU to which it is linked.
     pub sku: Option<String>,
     /// `set` by a person, `linked` by itself, `doubtful`, `unlinked`, `excluded` by a person, or `deleted`.
-    pub status: String,
+    #[schema(value_type = String)]
+    pub status: OpenEnum<LinkStatus>,
     /// Why it needs a person, and the cure.
     pub reason: Option<String>,
     /// SKUs that are spelt like its own, or have its barcode.
@@ -106,4 +111,17 @@ pub struct Unlinks {
     /// Leave the quantities that they show. Otherwise they are lowered to 0.
     #[serde(default)]
     pub abandon: bool,
+}
+
+named_enum! { Linking { Manual = "manual", Match = "match", Create = "create" } }
+named_enum! {
+    StockTracking {
+        Own = "own", Parent = "parent", Untracked = "untracked", Marketplace = "marketplace",
+    }
+}
+named_enum! {
+    LinkStatus {
+        Set = "set", Linked = "linked", Doubtful = "doubtful", Unlinked = "unlinked", Excluded = "excluded",
+        Deleted = "deleted",
+    }
 }

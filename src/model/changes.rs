@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::orders::CountedOrders;
+use crate::{OpenEnum, named_enum};
 
 /// A request that may be for a preview.
 #[derive(Clone, Copy, Default, Deserialize, Serialize, IntoParams)]
@@ -85,7 +86,8 @@ pub struct ReceiptQuery {
     #[serde(default)]
     pub new_skus: bool,
     /// Also take a list as it was typed or scanned, as a count does. Its units are `arrived` or `expected`.
-    pub list: Option<String>,
+    #[param(value_type = Option<String>)]
+    pub list: Option<OpenEnum<ReceiptUnits>>,
 }
 
 /// The options of a mapping.
@@ -178,7 +180,8 @@ pub struct ListingEffect {
 #[into_params(parameter_in = Query)]
 pub struct LayoutQuery {
     /// `stock`, `receipt`, `listings`, `skus` or `kits`.
-    pub kind: String,
+    #[param(value_type = String)]
+    pub kind: OpenEnum<LayoutKind>,
 }
 
 /// The beginning of a file, and the columns that an import would read.
@@ -208,7 +211,8 @@ pub struct FieldColumn {
 #[derive(Default, Deserialize, Serialize, ToSchema)]
 pub struct Imported {
     /// `levels`, `movements`, `receipt`, `listings`, `skus` or `kits`.
-    pub kind: String,
+    #[schema(value_type = String)]
+    pub kind: OpenEnum<ChangeType>,
     /// True if nothing was changed, and the preview says what would be.
     pub dry_run: bool,
     /// The id of the change, or of the one that the file repeats. Null if there is nothing to undo.
@@ -291,7 +295,8 @@ pub struct ReceiptSummary {
 pub struct ChangeDetails {
     pub id: u64,
     /// `levels`, `movements`, `receipt`, `listings`, `policies`, `skus`, `kits` or `live`.
-    pub kind: String,
+    #[schema(value_type = String)]
+    pub kind: OpenEnum<ChangeType>,
     pub name: String,
     /// The name of the token that made it.
     pub by: Option<String>,
@@ -299,7 +304,8 @@ pub struct ChangeDetails {
     pub feed: Option<String>,
     pub time: String,
     /// `running`; `unfinished`, if it broke off: send its file again, or undo it; `done`; `undoing`; `undone`.
-    pub status: String,
+    #[schema(value_type = String)]
+    pub status: OpenEnum<ChangeStatus>,
     pub rows: u64,
     /// The rows that were carried out or refused so far.
     pub rows_done: u64,
@@ -337,4 +343,23 @@ pub struct Undone {
     pub repeated: bool,
     /// For a dry run: what the undo would do.
     pub preview: Option<Preview>,
+}
+
+named_enum! { ReceiptUnits { Arrived = "arrived", Expected = "expected" } }
+named_enum! {
+    LayoutKind {
+        Stock = "stock", Receipt = "receipt", Listings = "listings", Skus = "skus", Kits = "kits",
+    }
+}
+named_enum! {
+    ChangeType {
+        Levels = "levels", Movements = "movements", Receipt = "receipt", Listings = "listings",
+        Policies = "policies", Skus = "skus", Kits = "kits", Live = "live",
+    }
+}
+named_enum! {
+    ChangeStatus {
+        Running = "running", Unfinished = "unfinished", Done = "done", Undoing = "undoing",
+        Undone = "undone",
+    }
 }

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use crate::{OpenEnum, named_enum};
+
 /// A channel without its secrets, and its current state.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct ChannelDetails {
@@ -46,7 +48,8 @@ pub struct ChannelDetails {
     pub calls_today: u64,
     /// State of the circuit breaker: `closed` (calls are allowed), `half-open` or `open`. Null if another node pushes
     /// to it.
-    pub breaker: Option<String>,
+    #[schema(value_type = Option<String>)]
+    pub breaker: Option<OpenEnum<BreakerStatus>>,
     /// Quantities that the channel accepted since this node started.
     pub pushed: u64,
     /// Time from the receipt of a change to its confirmation, since this node started.
@@ -273,7 +276,8 @@ pub struct StockDifference {
     pub since: String,
     /// `counting`: the ledger takes the ERP's quantity within some polls. `undecided`: no push overwrites it.
     /// `overruled`: the ledger's quantity counts, and is pushed if pushes are on.
-    pub status: String,
+    #[schema(value_type = String)]
+    pub status: OpenEnum<DifferenceStatus>,
     /// The likely cause, with its cure.
     pub cause: String,
 }
@@ -293,5 +297,10 @@ pub struct PushSwitch {
 pub struct Decided {
     pub id: String,
     /// `accepted`: the ledger was adjusted. `rejected`: it stays as it is.
-    pub status: String,
+    #[schema(value_type = String)]
+    pub status: OpenEnum<DriftDecision>,
 }
+
+named_enum! { BreakerStatus { Closed = "closed", HalfOpen = "half-open", Open = "open" } }
+named_enum! { DifferenceStatus { Counting = "counting", Undecided = "undecided", Overruled = "overruled" } }
+named_enum! { DriftDecision { Accepted = "accepted", Rejected = "rejected" } }

@@ -3,13 +3,16 @@
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use crate::{OpenEnum, named_enum};
+
 /// This node, and the cluster as it sees it.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct ClusterStatus {
     pub id: u64,
     pub region: String,
     /// `leader`, `follower`, `candidate`, `learner` or `uninitialised`.
-    pub role: String,
+    #[schema(value_type = String)]
+    pub role: OpenEnum<NodeRole>,
     pub leader: Option<u64>,
     pub term: u64,
     pub last_log: Option<u64>,
@@ -47,18 +50,14 @@ pub struct ClusterStatus {
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct CertificateDetails {
     /// `peer`, `admin`, `public` or `authority`. A listener that shows the peer certificate is not listed.
-    pub purpose: String,
+    #[schema(value_type = String)]
+    pub purpose: OpenEnum<CertificateUse>,
     /// Null while the first one is ordered.
     pub ends_at: Option<String>,
     /// True if the node renews it.
     pub renews: bool,
     /// Why it is refused, or soon will be.
     pub fault: Option<String>,
-}
-
-impl ClusterStatus {
-    /// The role of a node that belongs to no cluster.
-    pub const UNINITIALISED: &str = "uninitialised";
 }
 
 /// One member as this node sees it.
@@ -237,3 +236,11 @@ pub struct RestoreQuery {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shadow: bool,
 }
+
+named_enum! {
+    NodeRole {
+        Leader = "leader", Follower = "follower", Candidate = "candidate", Learner = "learner",
+        Uninitialised = "uninitialised",
+    }
+}
+named_enum! { CertificateUse { Peer = "peer", Admin = "admin", Public = "public", Authority = "authority" } }

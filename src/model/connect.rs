@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::catalogue::Linking;
+use crate::{OpenEnum, named_enum};
+
 /// The instructions and settings that connect a kind of channel.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct KindDetails {
@@ -44,7 +47,8 @@ pub struct ConnectRequest {
     #[serde(default)]
     pub settings: BTreeMap<String, String>,
     /// How far its listings link themselves; `create` for a new channel.
-    pub linking: Option<String>,
+    #[schema(value_type = Option<String>)]
+    pub linking: Option<OpenEnum<Linking>>,
 }
 
 /// A connection, and how far it is.
@@ -67,7 +71,8 @@ pub struct ConnectionDetails {
 /// One step of a connection.
 #[derive(Clone, PartialEq, Eq, Deserialize, Serialize, ToSchema)]
 pub struct ConnectionStep {
-    pub step: String,
+    #[schema(value_type = String)]
+    pub step: OpenEnum<ConnectStage>,
     pub done: bool,
     /// Its progress or its result, in words.
     pub detail: String,
@@ -149,7 +154,8 @@ pub struct OpeningDetails {
 #[serde(deny_unknown_fields)]
 pub struct OpeningChoice {
     /// `shop`: the channel's quantities. `ledger`: nothing is counted. `new`: the channel's, where the ledger has no count.
-    pub source: String,
+    #[schema(value_type = String)]
+    pub source: OpenEnum<OpeningSource>,
 }
 
 /// The cluster's key.
@@ -158,4 +164,12 @@ pub struct OpeningChoice {
 pub struct ClusterKey {
     /// The text of its file.
     pub key: String,
+}
+
+named_enum! { OpeningSource { Shop = "shop", Ledger = "ledger", New = "new" } }
+named_enum! {
+    ConnectStage {
+        Catalogue = "catalogue", Orders = "orders", Webhooks = "webhooks", Quantities = "quantities",
+        Opening = "opening", Live = "live",
+    }
 }

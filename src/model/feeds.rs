@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::changes::{FileQuery, Imported, LocationQuery};
+use crate::{OpenEnum, named_enum};
 
 /// The settings of a feed.
 #[derive(Default, Deserialize, Serialize, ToSchema)]
@@ -17,7 +18,8 @@ pub struct FeedDefinition {
     pub file: FileQuery,
     pub places: LocationQuery,
     /// `keep` (the default) or `zero`: what becomes of a level at its locations that a file lacks.
-    pub missing: Option<String>,
+    #[schema(value_type = Option<String>)]
+    pub missing: Option<OpenEnum<MissingLevels>>,
     /// Create the SKUs that are unknown. Otherwise their rows are left out.
     pub new_skus: bool,
     /// Book a file however much it changes. Otherwise a large change waits for a person.
@@ -35,7 +37,8 @@ pub struct FeedDetails {
     /// Right after it was made: the path to upload to, on the listener for webhooks. It is not shown again.
     pub upload_path: Option<String>,
     /// `new`, `ok`, `held`, `failing` or `late`.
-    pub status: String,
+    #[schema(value_type = String)]
+    pub status: OpenEnum<FeedStatus>,
     /// Warnings for a person, each with its cure.
     pub trouble: Option<String>,
     /// When a file last came, or could not be fetched.
@@ -48,7 +51,12 @@ pub struct FeedDetails {
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct FeedResult {
     /// `booked`; `held`; `same`, if the file is known already; `previewed`.
-    pub status: String,
+    #[schema(value_type = String)]
+    pub status: OpenEnum<FeedOutcome>,
     /// Null for a file that is known already.
     pub import: Option<Imported>,
 }
+
+named_enum! { MissingLevels { Keep = "keep", Zero = "zero" } }
+named_enum! { FeedStatus { New = "new", Ok = "ok", Held = "held", Failing = "failing", Late = "late" } }
+named_enum! { FeedOutcome { Booked = "booked", Held = "held", Same = "same", Previewed = "previewed" } }

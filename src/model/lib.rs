@@ -8,7 +8,7 @@
 //! | `attention` | everything that waits for a person |
 //! | `queue` | topics, messages and dead letters |
 //! | `cluster`, `joining`, `access` | members, their health and their check; invitations; tokens |
-//! | `page` | shared: lists |
+//! | `page`, `open_enum` | shared: lists; kinds and statuses |
 //!
 //! The names of the types and their doc comments are part of the `OpenAPI` document.
 //!
@@ -16,7 +16,8 @@
 //!
 //! * A new field of an answer is an `Option` or has a default, because an earlier node does not send it.
 //! * A new field of a request is skipped while it is not set, because an earlier node refuses it.
-//! * A word in an answer, such as a status, is a `String`, because a later node may know more words.
+//! * A kind or a status is an [`OpenEnum`], because a later node may know more values. For the same reason, its schema is a
+//!   plain string.
 #![forbid(unsafe_code)]
 #![expect(
     missing_docs,
@@ -37,9 +38,13 @@ pub mod joining;
 pub mod manage;
 pub mod mapping;
 pub mod movements;
+mod open_enum;
 pub mod orders;
 pub mod page;
 pub mod queue;
 pub mod reorder;
 pub mod reservations;
 pub mod stock;
+
+use open_enum::named_enum;
+pub use open_enum::{Named, OpenEnum};

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use crate::{OpenEnum, named_enum};
+
 /// The definition of a SKU. Fields that a request leaves out stay as they are.
 #[derive(Default, Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -110,7 +112,8 @@ pub struct ListedName {
     pub id: String,
     pub sku: String,
     /// `set` by a person, `linked` by the catalogue, or `learned` from a delivery that named both.
-    pub source: String,
+    #[schema(value_type = String)]
+    pub source: OpenEnum<LinkSource>,
     /// When it was learned, by the channel's clock.
     pub learned: Option<String>,
 }
@@ -150,3 +153,5 @@ pub struct ListingRow {
 pub struct SavedListings {
     pub listings: usize,
 }
+
+named_enum! { LinkSource { Set = "set", Linked = "linked", Learned = "learned" } }

@@ -6,13 +6,15 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::orders::CountedOrders;
+use crate::{OpenEnum, named_enum};
 
 /// One movement of the ledger.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct MovementDetails {
     pub index: u64,
     pub time: String,
-    pub kind: String,
+    #[schema(value_type = String)]
+    pub kind: OpenEnum<MovementType>,
     pub sku: String,
     pub quantity: i64,
     pub location: String,
@@ -83,7 +85,8 @@ pub struct MovementInput {
     /// Your own id. A second movement with the same id changes nothing.
     pub id: String,
     /// `sale`, `cancellation`, `fulfilment`, `return`, `receipt`, `incoming`, `transfer` or `adjustment`.
-    pub kind: String,
+    #[schema(value_type = String)]
+    pub kind: OpenEnum<MovementType>,
     pub sku: String,
     /// Whole units. An adjustment may be negative, and so may `incoming`, which then takes announced units back.
     pub quantity: Option<i64>,
@@ -118,7 +121,8 @@ pub struct MovementResults {
 pub struct MovementResult {
     pub id: String,
     /// `applied`, `duplicate`, `conflict` or `rejected`.
-    pub outcome: String,
+    #[schema(value_type = String)]
+    pub outcome: OpenEnum<MovementStatus>,
     /// The reason, if it was rejected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
@@ -127,13 +131,15 @@ pub struct MovementResult {
     pub open_orders: Option<CountedOrders>,
 }
 
-impl MovementResult {
-    /// The movement was booked.
-    pub const APPLIED: &str = "applied";
-    /// The same movement was booked before.
-    pub const DUPLICATE: &str = "duplicate";
-    /// Another movement was booked under this id.
-    pub const CONFLICT: &str = "conflict";
-    /// The movement cannot be booked.
-    pub const REJECTED: &str = "rejected";
+named_enum! {
+    MovementType {
+        Sale = "sale", Cancellation = "cancellation", Fulfilment = "fulfilment", Return = "return",
+        Receipt = "receipt", Incoming = "incoming", Transfer = "transfer", Adjustment = "adjustment",
+        Hold = "hold", Release = "release", Grant = "grant", Surrender = "surrender",
+    }
+}
+named_enum! {
+    MovementStatus {
+        Applied = "applied", Duplicate = "duplicate", Conflict = "conflict", Rejected = "rejected",
+    }
 }

@@ -6,7 +6,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::movements::BookedBy;
+use crate::movements::{BookedBy, MovementType};
+use crate::{OpenEnum, named_enum};
 
 /// Which orders to list.
 #[derive(Default, Deserialize, Serialize, IntoParams)]
@@ -21,7 +22,8 @@ pub struct OrderFilters {
     /// Orders with this number, with or without `#`, or with this SKU, in any letter case.
     pub search: Option<String>,
     /// `newest` or `oldest` first, by the time at which they were placed. If not given, the sequence has no meaning.
-    pub sort: Option<String>,
+    #[param(value_type = Option<String>)]
+    pub sort: Option<OpenEnum<OrderSort>>,
     /// Orders with this status, or `all`. If not given: `all` with a number or a search, and `open` otherwise.
     pub status: Option<String>,
     /// Only orders whose delivery in an ERP waits for a person. They may have any status.
@@ -43,7 +45,8 @@ pub struct OrderSummary {
     pub number: Option<String>,
     /// `open`, `unpaid`, `shipped`, `cancelled`, `written_off` (ended without a restock), `closed` (by a person), `history`
     /// (imported after it had ended), or `same_sale` (another order books its units).
-    pub status: String,
+    #[schema(value_type = String)]
+    pub status: OpenEnum<OrderStatus>,
     /// When it was placed. If its channel does not say, when it was first changed.
     pub placed: String,
     /// The units that it holds.
@@ -125,7 +128,8 @@ pub struct OrderWay {
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct OrderEvent {
     /// `sale`, `cancellation`, `fulfilment`, `return`, or another kind of movement.
-    pub kind: String,
+    #[schema(value_type = String)]
+    pub kind: OpenEnum<MovementType>,
     /// When a node received the report, by its own clock; null if no delivery caused it.
     pub received: Option<String>,
     /// When it was booked.
@@ -144,7 +148,8 @@ pub struct ToldChannel {
     pub channel: String,
     /// `shown`, `unchanged` (it needed no push), `waiting`, `uncounted`, `refused`, `paused`, `shadow`, or `not_pushed`
     /// (pushes are off).
-    pub status: String,
+    #[schema(value_type = String)]
+    pub status: OpenEnum<UpdateStatus>,
     /// If it is shown: since when at the latest. Only the newest push of a listing is recorded, so a later one moves this.
     pub shown_by: Option<String>,
     /// The cause of a refusal or a pause.
@@ -171,7 +176,8 @@ pub struct OrderClosing {
     /// The outcome of its open units. `shipped`: they leave the stock on hand now. `cancelled`: they can be sold again.
     /// `counted`: they have left, and a count has taken them off already. `booked`: a movement has freed them already.
     #[serde(rename = "as")]
-    pub outcome: String,
+    #[schema(value_type = String)]
+    pub outcome: OpenEnum<ClosingOutcome>,
 }
 
 /// The open orders behind a count. Their units count as still on the shelf, so they are not on sale.
@@ -191,4 +197,23 @@ pub struct CountedOrder {
     /// The units of the counted SKU that it holds at the location.
     pub units: i64,
     pub placed: String,
+}
+
+named_enum! { OrderSort { Newest = "newest", Oldest = "oldest" } }
+named_enum! {
+    OrderStatus {
+        Open = "open", Unpaid = "unpaid", Shipped = "shipped", Cancelled = "cancelled",
+        WrittenOff = "written_off", Closed = "closed", History = "history", SameSale = "same_sale",
+    }
+}
+named_enum! {
+    UpdateStatus {
+        Shown = "shown", Unchanged = "unchanged", Waiting = "waiting", Uncounted = "uncounted",
+        Refused = "refused", Paused = "paused", Shadow = "shadow", NotPushed = "not_pushed",
+    }
+}
+named_enum! {
+    ClosingOutcome {
+        Shipped = "shipped", Cancelled = "cancelled", Counted = "counted", Booked = "booked",
+    }
 }

@@ -6,6 +6,8 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
+use crate::named_enum;
+
 /// The topic that lists deliveries that could not be applied. Its dead letters are of the type [`DeadDelivery`].
 pub const DELIVERIES_TOPIC: &str = "deliveries";
 
@@ -238,3 +240,7 @@ pub struct DeadDelivery {
     /// Otherwise, the parsed content.
     pub understood: Option<String>,
 }
+
+named_enum! { MessagePriority { Urgent = "urgent", Normal = "normal" } }
+named_enum! { PublishOutcome { Published = "published", Duplicate = "duplicate", Delayed = "delayed" } }
+named_enum! { LeaseOutcome { Done = "done", Gone = "gone" } }

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{OpenEnum, named_enum};
+
 /// The units to hold, all or none: either `lines`, or `sku` and `quantity` of a single line.
 #[derive(Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -64,7 +66,8 @@ pub struct More {
 pub struct ReservationDetails {
     pub id: String,
     /// `held`, `confirmed`, `released` or `expired`.
-    pub status: String,
+    #[schema(value_type = String)]
+    pub status: OpenEnum<ReservationState>,
     pub lines: Vec<ReservationLine>,
     pub channel: Option<String>,
     pub reference: Option<String>,
@@ -84,4 +87,10 @@ pub struct ReservationLine {
     pub held: i64,
     /// Units sold.
     pub confirmed: i64,
+}
+
+named_enum! {
+    ReservationState {
+        Held = "held", Confirmed = "confirmed", Released = "released", Expired = "expired",
+    }
 }

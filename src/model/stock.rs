@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use crate::{OpenEnum, named_enum};
+
 /// Quantities of one SKU.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct StockDetails {
@@ -166,7 +168,8 @@ pub struct SkuFilters {
     /// SKUs in one condition, whatever the location: `out` (nothing is available), `low` (something is available, but at
     /// most its `low_at`, or for under 14 days), `oversold` (it has a shortfall) or `unlinked` (it has no listing, and is in no
     /// kit).
-    pub only: Option<String>,
+    #[param(value_type = Option<String>)]
+    pub only: Option<OpenEnum<StockCondition>>,
     /// Words that must all be in the SKU, its name or its barcode, in any letter case.
     pub search: Option<String>,
     /// The order: `sku` (the default), `name`, `quantity` (available units, at the location if one is given), `sales` (a
@@ -285,3 +288,5 @@ pub struct OwedUnits {
     /// When it was committed.
     pub time: String,
 }
+
+named_enum! { StockCondition { Out = "out", Low = "low", Oversold = "oversold", Unlinked = "unlinked" } }

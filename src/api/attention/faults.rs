@@ -13,12 +13,12 @@ use state::machine::versions::Feature;
 use state::notices::attention::{AttentionEvent, FaultSubject, NodeFault, shortened};
 use state::{Command, Data, Millis};
 
-use super::findings::{Findings, ItemKind, item};
+use super::findings::{Findings, item};
 use super::servers::{LAG_MAX, server};
 use crate::AdminApi;
 use crate::channels::connect;
 use base::clock::now_ms;
-use model::attention::AttentionItem;
+use model::attention::{AttentionItem, AttentionKind};
 
 /// The time between two looks.
 const LOOK: Duration = Duration::from_secs(1);
@@ -80,12 +80,12 @@ fn add(found: &mut Findings, data: &Data, member: &Member, fault: &NodeFault) {
                 }
             };
             let text = format!("{shop} {fails}, and may sell units that are gone.");
-            (ItemKind::ShopDown, shop.clone(), Some(shop), text, cure)
+            (AttentionKind::ShopDown, shop.clone(), Some(shop), text, cure)
         }
         FaultSubject::Channel(shop) => {
             let text = format!("A part of the connection to {shop} does not work.");
             (
-                ItemKind::ShopWarning,
+                AttentionKind::ShopWarning,
                 format!("{shop}/{aspect}"),
                 Some(shop),
                 text,
@@ -95,18 +95,18 @@ fn add(found: &mut Findings, data: &Data, member: &Member, fault: &NodeFault) {
         FaultSubject::LatePushes(shop) => {
             let text = format!("{shop} heard late of several sales in the last 10 minutes.");
             let cure = "If the shop allows more calls, raise its rate.";
-            (ItemKind::ShopWarning, format!("{shop}/late"), Some(shop), text, cure)
+            (AttentionKind::ShopWarning, format!("{shop}/late"), Some(shop), text, cure)
         }
         FaultSubject::Backup => {
             let text = format!("{} could not make its backup.", server(member));
             let cure = "Check the room on its disk, and the section [backup] of its config file. It tries again every 10 minutes.";
-            (ItemKind::Backup, node.to_string(), None, text, cure)
+            (AttentionKind::Backup, node.to_string(), None, text, cure)
         }
         FaultSubject::Setup => {
             let text =
                 format!("{} has a fault in a certificate or in its config file.", server(member));
             (
-                ItemKind::Setup,
+                AttentionKind::Setup,
                 format!("{node}/{aspect}"),
                 None,
                 text,
@@ -116,7 +116,7 @@ fn add(found: &mut Findings, data: &Data, member: &Member, fault: &NodeFault) {
         FaultSubject::Node => {
             let text = format!("{} does not keep up with its work.", server(member));
             (
-                ItemKind::Server,
+                AttentionKind::Server,
                 format!("{node}/{aspect}"),
                 None,
                 text,

@@ -1,83 +1,52 @@
-//! The kinds of items, and the list while it is made.
+//! The groups of items, and the list while it is made.
 
 use std::collections::BTreeMap;
 
 use state::{Data, Millis};
 
 use base::clock::rfc3339;
-use model::attention::{AttentionGroup, AttentionItem};
+use model::attention::{AttentionGroup, AttentionItem, AttentionKind};
 
 /// Characters of a foreign name, and of a foreign reason, that an item repeats.
 const NAME_LEN_MAX: usize = 80;
 const REASON_LEN_MAX: usize = 500;
 
-/// The kinds of items, the most urgent first.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum ItemKind {
-    NoMajority,
-    Oversold,
-    ShopDown,
-    Credentials,
-    NotUpdated,
-    NotBooked,
-    Refused,
-    Difference,
-    FeedHeld,
-    FeedFailing,
-    UnfinishedChange,
-    OpenOrder,
-    ErpDelivery,
-    Unlinked,
-    Uncounted,
-    SecondWriter,
-    Watching,
-    UnsoldLocation,
-    ShopWarning,
-    Server,
-    Setup,
-    Table,
-    Backup,
-    Notification,
-}
-
-impl ItemKind {
-    /// The kind's group, without items.
-    #[rustfmt::skip]
-    fn group(self) -> AttentionGroup {
-        let (kind, title, command) = match self {
-            Self::NoMajority => ("no_majority", "Nothing can be booked", "cluster status"),
-            Self::Oversold => ("oversold", "Sold twice", "stock shortfalls"),
-            Self::ShopDown => ("shop_down", "Shops that cannot be reached", "channel status CHANNEL"),
-            Self::Credentials => ("credentials", "Shops that refuse the credentials", "channel connect CHANNEL"),
-            Self::NotUpdated => ("not_updated", "Shops that are not updated", "channel resume CHANNEL"),
-            Self::NotBooked => ("not_booked", "Could not be booked", "queue dlq|redrive deliveries"),
-            Self::Refused => ("refused", "Quantities that a shop refuses", "channel push CHANNEL SKU"),
-            Self::Difference => ("difference", "Differences to decide", "drift accept|reject ID"),
-            Self::FeedHeld => ("feed_held", "Files that are held", "feed accept|reject FEED"),
-            Self::FeedFailing => ("feed_failing", "Feeds that fail", "feed list"),
-            Self::UnfinishedChange => ("unfinished_change", "Changes that broke off", "change undo ID"),
-            Self::OpenOrder => ("open_order", "Orders that stay open", "order close CHANNEL ORDER"),
-            Self::ErpDelivery => ("erp_delivery", "Deliveries that wait in the ERP", "order list --waiting"),
-            Self::Unlinked => ("unlinked", "Listings without a link", "channel listings CHANNEL --unlinked"),
-            Self::Uncounted => ("uncounted", "Stock that was never counted", "stock import FILE"),
-            Self::SecondWriter => ("second_writer", "Another program sets quantities", "drift list"),
-            Self::Watching => ("watching", "Shops that are only watched", "channel live CHANNEL"),
-            Self::UnsoldLocation => ("unsold_location", "Stock that no shop sells", "stock get SKU"),
-            Self::ShopWarning => ("shop_warning", "Other news of shops", "channel status CHANNEL"),
-            Self::Server => ("server", "Servers", "cluster status"),
-            Self::Setup => ("setup", "Certificates and settings", "doctor"),
-            Self::Table => ("table", "Tables that are nearly full", "doctor"),
-            Self::Backup => ("backup", "Backups", "check --config FILE"),
-            Self::Notification => ("notification", "Messages that cannot be sent", "attention test"),
-        };
-        AttentionGroup {
-            kind: kind.into(),
-            title: title.into(),
-            urgent: self <= Self::Refused,
-            command: format!("stockraft {command}"),
-            total: 0,
-            items: Vec::new(),
-        }
+/// The kind's group, without items.
+#[rustfmt::skip]
+fn group(kind: AttentionKind) -> AttentionGroup {
+    let (title, command) = match kind {
+        AttentionKind::NoMajority => ("Nothing can be booked", "cluster status"),
+        AttentionKind::Oversold => ("Sold twice", "stock shortfalls"),
+        AttentionKind::ShopDown => ("Shops that cannot be reached", "channel status CHANNEL"),
+        AttentionKind::Credentials => ("Shops that refuse the credentials", "channel connect CHANNEL"),
+        AttentionKind::NotUpdated => ("Shops that are not updated", "channel resume CHANNEL"),
+        AttentionKind::NotBooked => ("Could not be booked", "queue dlq|redrive deliveries"),
+        AttentionKind::Refused => ("Quantities that a shop refuses", "channel push CHANNEL SKU"),
+        AttentionKind::Difference => ("Differences to decide", "drift accept|reject ID"),
+        AttentionKind::FeedHeld => ("Files that are held", "feed accept|reject FEED"),
+        AttentionKind::FeedFailing => ("Feeds that fail", "feed list"),
+        AttentionKind::UnfinishedChange => ("Changes that broke off", "change undo ID"),
+        AttentionKind::OpenOrder => ("Orders that stay open", "order close CHANNEL ORDER"),
+        AttentionKind::ErpDelivery => ("Deliveries that wait in the ERP", "order list --waiting"),
+        AttentionKind::Unlinked => ("Listings without a link", "channel listings CHANNEL --unlinked"),
+        AttentionKind::Uncounted => ("Stock that was never counted", "stock import FILE"),
+        AttentionKind::SecondWriter => ("Another program sets quantities", "drift list"),
+        AttentionKind::Watching => ("Shops that are only watched", "channel live CHANNEL"),
+        AttentionKind::UnsoldLocation => ("Stock that no shop sells", "stock get SKU"),
+        AttentionKind::ShopWarning => ("Other news of shops", "channel status CHANNEL"),
+        AttentionKind::Server => ("Servers", "cluster status"),
+        AttentionKind::Setup => ("Certificates and settings", "doctor"),
+        AttentionKind::Table => ("Tables that are nearly full", "doctor"),
+        AttentionKind::Backup => ("Backups", "check --config FILE"),
+        AttentionKind::Notification => ("Messages that cannot be sent", "attention test"),
+    };
+    AttentionGroup {
+        kind: kind.into(),
+        title: title.into(),
+        urgent: kind <= AttentionKind::Refused,
+        command: format!("stockraft {command}"),
+        total: 0,
+        items: Vec::new(),
     }
 }
 
@@ -85,7 +54,7 @@ impl ItemKind {
 pub(super) struct Findings {
     pub(super) limit: usize,
     pub(super) now: Millis,
-    groups: BTreeMap<ItemKind, AttentionGroup>,
+    groups: BTreeMap<AttentionKind, AttentionGroup>,
 }
 
 impl Findings {
@@ -94,8 +63,8 @@ impl Findings {
     }
 
     /// Adds an item, unless one with its id is listed. The name of the kind is put before the id.
-    pub(super) fn add(&mut self, kind: ItemKind, item: AttentionItem) {
-        let group = self.groups.entry(kind).or_insert_with(|| kind.group());
+    pub(super) fn add(&mut self, kind: AttentionKind, item: AttentionItem) {
+        let group = self.groups.entry(kind).or_insert_with(|| group(kind));
         let id = format!("{}/{}", group.kind, item.id);
         if group.items.iter().any(|known| known.id == id) {
             return;
@@ -110,7 +79,7 @@ impl Findings {
     /// Adds the first of `total` items, and counts the others without making them.
     pub(super) fn add_first(
         &mut self,
-        kind: ItemKind,
+        kind: AttentionKind,
         total: usize,
         items: impl Iterator<Item = AttentionItem>,
     ) {

@@ -8,11 +8,11 @@ use state::listing::ListingKey;
 use state::sync::drift::Drift;
 use state::{Data, Millis};
 
-use super::findings::{Findings, ItemKind, item, named, product};
+use super::findings::{Findings, item, named, product};
 use crate::channels::erp;
 use crate::{changes, feeds};
 use base::text::counted;
-use model::attention::AttentionItem;
+use model::attention::{AttentionItem, AttentionKind};
 
 /// The newest changes among which one that broke off is looked for.
 const CHANGES_MAX: usize = 1_000;
@@ -21,7 +21,7 @@ pub(super) fn list(found: &mut Findings, data: &Data) {
     let mut drifts: Vec<_> = data.drifts.known().entries().iter().collect();
     drifts.sort_unstable_by_key(|(_, drift)| Reverse(drift.number));
     let items = drifts.iter().map(|((key, sku), drift)| difference(data, key, sku, drift));
-    found.add_first(ItemKind::Difference, drifts.len(), items);
+    found.add_first(AttentionKind::Difference, drifts.len(), items);
     dead_letters(found, data);
     for (name, known) in data.changes.feeds() {
         feed(found, name, known);
@@ -85,7 +85,7 @@ fn dead_letters(found: &mut Findings, data: &Data) {
         let cure = "Remove the cause, for instance by linking the listing. Then try again.";
         let item = item(channel, Some(since), text, cure);
         let (channel, reason) = (Some(channel.clone()), Some(reason.into()));
-        found.add(ItemKind::NotBooked, AttentionItem { reason, channel, ..item });
+        found.add(AttentionKind::NotBooked, AttentionItem { reason, channel, ..item });
     }
 }
 
@@ -93,7 +93,7 @@ fn feed(found: &mut Findings, name: &str, feed: &StockFeed) {
     let (kind, since, fault, cure, reason) = if let Some(held) = &feed.held {
         let cure = "Book the file if it is right. If not, drop it.";
         (
-            ItemKind::FeedHeld,
+            AttentionKind::FeedHeld,
             Some(held.at),
             "sent a file that would change much",
             cure,
@@ -101,11 +101,17 @@ fn feed(found: &mut Findings, name: &str, feed: &StockFeed) {
         )
     } else if let Some(why) = &feed.fault {
         let cure = "Check its address, or ask its sender for a correct file.";
-        (ItemKind::FeedFailing, feed.tried, "fails, so its quantities are old", cure, Some(why))
+        (
+            AttentionKind::FeedFailing,
+            feed.tried,
+            "fails, so its quantities are old",
+            cure,
+            Some(why),
+        )
     } else if feeds::is_late(feed) {
         let since = feed.tried.or(Some(feed.since));
         (
-            ItemKind::FeedFailing,
+            AttentionKind::FeedFailing,
             since,
             "is late, so its quantities are old",
             "Ask its sender.",
@@ -113,7 +119,7 @@ fn feed(found: &mut Findings, name: &str, feed: &StockFeed) {
         )
     } else if let Some(rows) = &feed.wrong_rows {
         let cure = "Ask its sender to correct them, or create the SKUs.";
-        (ItemKind::FeedFailing, feed.tried, "sent rows that were left out", cure, Some(rows))
+        (AttentionKind::FeedFailing, feed.tried, "sent rows that were left out", cure, Some(rows))
     } else {
         return;
     };
@@ -126,13 +132,13 @@ fn unfinished_changes(found: &mut Findings, data: &Data) {
     let mut sources = BTreeSet::new();
     for (id, change) in data.changes.known().iter().rev().take(CHANGES_MAX) {
         let header = &change.header;
-        let is_newest = sources.insert((changes::kind_name(header.kind), &header.feed));
+        let is_newest = sources.insert((changes::change_type(header.kind), &header.feed));
         if is_newest && changes::is_broken_off(change) {
             let (name, rows) = (named(&header.name), counted(header.rows, "row"));
             let text = format!("{name} broke off after {} of {rows}.", change.through);
             let cure = "Send the file again to finish it, or undo the part that was booked.";
             let item = item(&id.to_string(), Some(change.touched), text, cure);
-            found.add(ItemKind::UnfinishedChange, AttentionItem { change: Some(*id), ..item });
+            found.add(AttentionKind::UnfinishedChange, AttentionItem { change: Some(*id), ..item });
         }
     }
 }
@@ -177,6 +183,6 @@ fn unsold_locations(found: &mut Findings, data: &Data) {
             "If its name is misspelt, book the units at the right location.",
         );
         let (sku, location) = (Some(sku.into()), Some(location.into()));
-        found.add(ItemKind::UnsoldLocation, AttentionItem { sku, location, ..item });
+        found.add(AttentionKind::UnsoldLocation, AttentionItem { sku, location, ..item });
     }
 }

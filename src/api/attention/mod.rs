@@ -5,7 +5,7 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `findings` | the kinds of items, and the list while it is made |
+//! | `findings` | the groups of items, and the list while it is made |
 //! | `oversold`, `orders`, `goods`, `shops`, `servers` | the items |
 //! | `faults` | faults that only one node sees, and their way to the others |
 //! | `notify` | mail and chat |

@@ -7,10 +7,10 @@ use state::limits::DAY_MS;
 use state::order::{Order, OrderPlace, OrderSet};
 use state::{Data, Millis, State};
 
-use super::findings::{Findings, ItemKind, item, named};
+use super::findings::{Findings, item, named};
 use crate::stock::preorders::open_orders;
 use base::text::counted;
-use model::attention::AttentionItem;
+use model::attention::{AttentionItem, AttentionKind};
 
 /// The days after which an open order waits for a person.
 const OPEN_DAYS_MAX: u64 = 14;
@@ -72,7 +72,7 @@ impl OpenOrders {
             *from = waits_from(&order);
             (*from <= now).then(|| open_item(data, place, &order))
         });
-        found.add_first(ItemKind::OpenOrder, total, items);
+        found.add_first(AttentionKind::OpenOrder, total, items);
     }
 }
 
@@ -98,5 +98,5 @@ pub(super) fn deliveries(found: &mut Findings, state: &State) {
         let item = order_item(place, &order, text, "Finish the delivery in the ERP.");
         Some(AttentionItem { reason: delivery.waits.clone(), ..item })
     });
-    found.add_first(ItemKind::ErpDelivery, total, items);
+    found.add_first(AttentionKind::ErpDelivery, total, items);
 }

@@ -8,11 +8,11 @@ use state::ledger::{MovementKind, Stock};
 use state::notices::NoticeEvent;
 use state::{Data, Id, Millis};
 
-use super::findings::{Findings, ItemKind, item, named, product};
+use super::findings::{Findings, item, named, product};
 use super::orders::order_name;
 use crate::stock::shortfalls::{order_line, traced};
 use base::text::counted;
-use model::attention::AttentionItem;
+use model::attention::{AttentionItem, AttentionKind};
 use node::replica::history::{History, HistoryError};
 
 /// Orders that one sentence names.
@@ -51,7 +51,7 @@ impl TracedSkus {
             }
         }
         let items = oversold.iter().filter_map(|(_, sku)| Some(self.0.get(*sku)?.1.clone()));
-        found.add_first(ItemKind::Oversold, oversold.len(), items);
+        found.add_first(AttentionKind::Oversold, oversold.len(), items);
         Ok(())
     }
 }

@@ -4,8 +4,8 @@ use cluster::{Member, NodeStatus, Role};
 use state::Data;
 use state::machine::tables::{TableUse, WhenFull};
 
-use super::findings::{Findings, ItemKind, item, named};
-use model::attention::{AttentionItem, RecipientDetails};
+use super::findings::{Findings, item, named};
+use model::attention::{AttentionItem, AttentionKind, RecipientDetails};
 
 /// Log entries that a member may lack.
 pub(super) const LAG_MAX: u64 = 1_000;
@@ -33,7 +33,7 @@ pub(super) fn alarm(found: &mut Findings, status: &NodeStatus, data: &Data) -> O
         return None;
     };
     let text = format!("This server {cause}. Its numbers may be old, and it can book nothing.");
-    found.add(ItemKind::NoMajority, item(&status.id.to_string(), None, text.clone(), cure));
+    found.add(AttentionKind::NoMajority, item(&status.id.to_string(), None, text.clone(), cure));
     Some(text)
 }
 
@@ -56,13 +56,13 @@ pub(super) fn members(found: &mut Findings, status: &NodeStatus) {
             };
             let reason = known.failure.as_ref().map(|failure| failure.why.clone());
             found.add(
-                ItemKind::Server,
+                AttentionKind::Server,
                 AttentionItem { reason, ..item(&id.to_string(), None, text, cure) },
             );
         } else if known.lag.is_some_and(|lag| lag > LAG_MAX) {
             let text = format!("{server} is far behind the others.");
             let cure = "If this lasts, check its disk and its network.";
-            found.add(ItemKind::Server, item(&format!("{id}/behind"), None, text, cure));
+            found.add(AttentionKind::Server, item(&format!("{id}/behind"), None, text, cure));
         }
     }
 }
@@ -78,7 +78,7 @@ pub(super) fn tables(found: &mut Findings, tables: &[TableUse]) {
         };
         let text = format!("The table {name} {state}. {}", table.effect);
         found.add(
-            ItemKind::Table,
+            AttentionKind::Table,
             item(name, None, text, "The runbook \"A table is full\" says what fills it."),
         );
     }
@@ -94,7 +94,7 @@ pub(super) fn recipients(found: &mut Findings, recipients: &[RecipientDetails], 
             let cure = "Check the section [notify] of the config file. Then send a test message.";
             let item = item(name, Some(failure.since), text, cure);
             found.add(
-                ItemKind::Notification,
+                AttentionKind::Notification,
                 AttentionItem { reason: Some(failure.why.clone()), ..item },
             );
         }

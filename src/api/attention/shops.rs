@@ -7,9 +7,9 @@ use state::limits::{DAY_MS, MINUTE_MS};
 use state::listing::{Class, sku_of};
 use state::{Millis, State};
 
-use super::findings::{Findings, ItemKind, item, named, product};
+use super::findings::{Findings, item, named, product};
 use base::text::counted;
-use model::attention::AttentionItem;
+use model::attention::{AttentionItem, AttentionKind};
 
 /// How long a push may be overdue, and a shop may confirm nothing, before the shop counts as stuck.
 const STUCK_MS: Millis = 10_000;
@@ -41,7 +41,7 @@ pub(super) fn list(found: &mut Findings, status: &NodeStatus, state: &State) {
             shops.join(", ")
         );
         let cure = "Check that these shops can be reached.";
-        found.add(ItemKind::ShopWarning, item("/restored", Some(restored.at), text, cure));
+        found.add(AttentionKind::ShopWarning, item("/restored", Some(restored.at), text, cure));
     }
 }
 
@@ -60,10 +60,10 @@ impl ShopCheck<'_> {
         let Some(paused) = paused else { return false };
         let (kind, fault, cure) = if paused.until.is_some() {
             let fault = "refuses the credentials. It is not updated, and keeps selling";
-            (ItemKind::Credentials, fault, "Enter new credentials.")
+            (AttentionKind::Credentials, fault, "Enter new credentials.")
         } else {
             let cure = "Update it again. For a holiday, stop selling there as well.";
-            (ItemKind::NotUpdated, "is not updated, and keeps selling", cure)
+            (AttentionKind::NotUpdated, "is not updated, and keeps selling", cure)
         };
         let item = self.item("", Some(paused.since), fault, cure);
         self.found.add(kind, AttentionItem { reason: Some(paused.why.clone()), ..item });
@@ -97,12 +97,14 @@ impl ShopCheck<'_> {
                 )
             };
             let fault = format!("{fault}, and keeps selling. It is out of date in {listings}");
-            self.found.add(ItemKind::ShopDown, self.item("", Some(deadline), &fault, cure));
+            self.found.add(AttentionKind::ShopDown, self.item("", Some(deadline), &fault, cure));
         } else if deadline + BEHIND_MS < now {
             let fault = format!("does not keep up, and is out of date in {listings}");
             let cure = "If the shop allows more calls, raise its rate.";
-            self.found
-                .add(ItemKind::ShopWarning, self.item("/behind", Some(deadline), &fault, cure));
+            self.found.add(
+                AttentionKind::ShopWarning,
+                self.item("/behind", Some(deadline), &fault, cure),
+            );
         }
     }
 
@@ -120,7 +122,7 @@ impl ShopCheck<'_> {
             let (channel, sku) = (Some(name.into()), Some(sku.into()));
             Some(AttentionItem { reason: listing.fault, channel, sku, ..item })
         });
-        self.found.add_first(ItemKind::Refused, failures.count(name), items);
+        self.found.add_first(AttentionKind::Refused, failures.count(name), items);
     }
 
     fn listings(&mut self) {
@@ -129,7 +131,7 @@ impl ShopCheck<'_> {
         if unlinked > 0 && stage > Stage::Catalogue {
             let fault = format!("has {} without a link to a SKU", counted(unlinked, "listing"));
             let cure = "Until a listing is linked, it is not updated and its sales are not booked.";
-            self.found.add(ItemKind::Unlinked, self.item("", None, &fault, cure));
+            self.found.add(AttentionKind::Unlinked, self.item("", None, &fault, cure));
         }
         let uncounted = self.state.counts(self.name).uncounted;
         if uncounted > 0 && stage == Stage::Done {
@@ -137,13 +139,13 @@ impl ShopCheck<'_> {
                 format!("has {} whose stock was never counted", counted(uncounted, "listing"));
             let cure =
                 "Count the stock, or import it. Until then, the shop keeps its own quantity.";
-            self.found.add(ItemKind::Uncounted, self.item("", None, &fault, cure));
+            self.found.add(AttentionKind::Uncounted, self.item("", None, &fault, cure));
         }
         let seen_at = self.channel.second_writer.seen_at;
         if seen_at.is_some_and(|at| self.found.now < at + DAY_MS) {
             let fault = "gets quantities from another program, which are set back each time";
             let cure = "Switch off the stock sync of other apps there. This item goes a day after the last write.";
-            self.found.add(ItemKind::SecondWriter, self.item("", seen_at, fault, cure));
+            self.found.add(AttentionKind::SecondWriter, self.item("", seen_at, fault, cure));
         }
     }
 
@@ -157,20 +159,20 @@ impl ShopCheck<'_> {
                 "Finish connecting it."
             };
             let fault = "is only watched. It is not updated, and keeps selling";
-            self.found.add(ItemKind::Watching, self.item("", None, fault, cure));
+            self.found.add(AttentionKind::Watching, self.item("", None, fault, cure));
         }
         if let Some(closure) = closed.filter(|_| !definition.pushes) {
             let fault = "should have stopped selling, but gets no quantities";
             let item =
                 self.item("/closed", Some(closure.since), fault, "Stop the sales in the shop.");
-            self.found.add(ItemKind::ShopWarning, item);
+            self.found.add(AttentionKind::ShopWarning, item);
         }
         for place in &places.unknown {
             let fault =
                 format!("has orders at its place {}, which has no location here", named(place));
             let cure = "Give the place a location. Until then, they are booked at the shop's own.";
             self.found.add(
-                ItemKind::ShopWarning,
+                AttentionKind::ShopWarning,
                 self.item(&format!("/place/{place}"), None, &fault, cure),
             );
         }

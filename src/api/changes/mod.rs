@@ -17,7 +17,7 @@ use crate::http::propose::requester;
 use crate::http::route::{Route, routes};
 use crate::http::view;
 use base::clock::{now_ms, rfc3339};
-use model::changes::{ChangeDetails, DryRun, UndoDetails, Undone};
+use model::changes::{ChangeDetails, ChangeStatus, ChangeType, DryRun, UndoDetails, Undone};
 use model::page::{ListPage, Paging};
 
 pub(crate) const ROUTES: &[Route] = routes! {
@@ -28,16 +28,16 @@ pub(crate) const ROUTES: &[Route] = routes! {
 /// How long a change may get no piece before it counts as broken off.
 const RUNNING_MS: u64 = 30_000;
 
-pub(super) const fn kind_name(kind: ChangeKind) -> &'static str {
+pub(super) const fn change_type(kind: ChangeKind) -> ChangeType {
     match kind {
-        ChangeKind::Levels => "levels",
-        ChangeKind::Movements => "movements",
-        ChangeKind::Receipt => "receipt",
-        ChangeKind::Listings => "listings",
-        ChangeKind::Policies => "policies",
-        ChangeKind::Skus => "skus",
-        ChangeKind::Kits => "kits",
-        ChangeKind::Live => "live",
+        ChangeKind::Levels => ChangeType::Levels,
+        ChangeKind::Movements => ChangeType::Movements,
+        ChangeKind::Receipt => ChangeType::Receipt,
+        ChangeKind::Listings => ChangeType::Listings,
+        ChangeKind::Policies => ChangeType::Policies,
+        ChangeKind::Skus => ChangeType::Skus,
+        ChangeKind::Kits => ChangeType::Kits,
+        ChangeKind::Live => ChangeType::Live,
     }
 }
 
@@ -96,17 +96,17 @@ pub(super) fn is_broken_off(change: &Change) -> bool {
 
 fn details(id: u64, change: &Change) -> ChangeDetails {
     let status = match &change.undo {
-        Some(_) if change.pieces > 0 => "undoing",
-        Some(_) => "undone",
-        None if change.is_finished() => "done",
-        None if is_broken_off(change) => "unfinished",
-        None => "running",
+        Some(_) if change.pieces > 0 => ChangeStatus::Undoing,
+        Some(_) => ChangeStatus::Undone,
+        None if change.is_finished() => ChangeStatus::Done,
+        None if is_broken_off(change) => ChangeStatus::Unfinished,
+        None => ChangeStatus::Running,
     };
     let header = &change.header;
     let can_undo = change.undo.is_none() && !change.is_final;
     ChangeDetails {
         id,
-        kind: kind_name(header.kind).into(),
+        kind: change_type(header.kind).into(),
         name: header.name.clone(),
         by: change.by.clone(),
         feed: header.feed.clone(),

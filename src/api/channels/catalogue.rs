@@ -13,22 +13,26 @@ use crate::http::view;
 use crate::stock::skus::gid;
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
+use model::OpenEnum;
 use model::catalogue::{
-    CatalogueDetails, CatalogueListing, CatalogueQuery, CatalogueSettings, Unlinks,
+    CatalogueDetails, CatalogueListing, CatalogueQuery, CatalogueSettings, LinkStatus, Linking,
+    StockTracking, Unlinks,
 };
 use model::mapping::SkuListing;
 use model::page::{ListPage, Paging};
 
-const MODES: [(&str, LinkMode); 3] =
-    [("manual", LinkMode::Manual), ("match", LinkMode::Match), ("create", LinkMode::Create)];
 /// Entries of all channels that one page looks at, so that it holds the replica only briefly.
 const SCANNED_MAX: usize = 50_000;
 
 pub(crate) fn details(state: &state::State, channel: &str) -> CatalogueDetails {
     let (known, counts) = (state.data().catalogues.of(channel), state.catalogue_counts(channel));
-    let mode = MODES.iter().find(|(_, mode)| *mode == known.mode);
+    let linking = match known.mode {
+        LinkMode::Manual => Linking::Manual,
+        LinkMode::Match => Linking::Match,
+        LinkMode::Create => Linking::Create,
+    };
     CatalogueDetails {
-        linking: mode.map_or("", |(name, _)| name).into(),
+        linking: linking.into(),
         read_at: known.read.map(rfc3339),
         requested: known.asked > known.read.unwrap_or(0),
         listings: counts.listings,
@@ -37,9 +41,13 @@ pub(crate) fn details(state: &state::State, channel: &str) -> CatalogueDetails {
 }
 
 /// The mode of this name.
-pub(crate) fn mode(linking: &str) -> Result<LinkMode, Problem> {
-    let found = MODES.into_iter().find(|(name, _)| *name == linking).map(|(_, mode)| mode);
-    found.ok_or_else(|| Problem::unprocessable("invalid", "linking: manual, match or create"))
+pub(crate) fn mode(linking: &OpenEnum<Linking>) -> Result<LinkMode, Problem> {
+    match linking.known() {
+        Some(Linking::Manual) => Ok(LinkMode::Manual),
+        Some(Linking::Match) => Ok(LinkMode::Match),
+        Some(Linking::Create) => Ok(LinkMode::Create),
+        None => Err(Problem::unprocessable("invalid", "linking: manual, match or create")),
+    }
 }
 
 /// The kind of a channel that exists.
@@ -87,22 +95,22 @@ fn listing(state: &state::State, channel: &str, entry: &CatalogueEntry) -> Catal
     let item = &entry.item;
     let name = state.data().names.firm(channel, &item.spec.id);
     let status = match (&entry.link, name.as_ref().map(|name| name.source)) {
-        _ if matches!(entry.presence, Presence::Deleted(_)) => "deleted",
-        (LinkState::Excluded, _) => "excluded",
-        (LinkState::Open(_), None) => "unlinked",
-        (LinkState::Open(_), Some(_)) => "doubtful",
-        (LinkState::Linked, Some(NameSource::Set)) => "set",
-        (LinkState::Linked, _) => "linked",
+        _ if matches!(entry.presence, Presence::Deleted(_)) => LinkStatus::Deleted,
+        (LinkState::Excluded, _) => LinkStatus::Excluded,
+        (LinkState::Open(_), None) => LinkStatus::Unlinked,
+        (LinkState::Open(_), Some(_)) => LinkStatus::Doubtful,
+        (LinkState::Linked, Some(NameSource::Set)) => LinkStatus::Set,
+        (LinkState::Linked, _) => LinkStatus::Linked,
     };
     let suggestions = if name.is_none() { state.suggestions(entry) } else { Vec::new() };
     let why = if let LinkState::Open(why) = &entry.link { Some(why) } else { None };
     let why = why.filter(|why| entry.needs_person() || **why == Hindrance::Parent);
     let filled = |text: &Option<String>| text.clone().filter(|text| !text.is_empty());
     let tracking = item.tracking.as_ref().map(|tracking| match tracking {
-        Tracking::Own => "own",
-        Tracking::Parent(_) => "parent",
-        Tracking::Untracked => "untracked",
-        Tracking::Marketplace => "marketplace",
+        Tracking::Own => StockTracking::Own,
+        Tracking::Parent(_) => StockTracking::Parent,
+        Tracking::Untracked => StockTracking::Untracked,
+        Tracking::Marketplace => StockTracking::Marketplace,
     });
     CatalogueListing {
         channel: channel.into(),

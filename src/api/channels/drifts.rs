@@ -14,7 +14,8 @@ use crate::http::extract::{Json, Path, Query};
 use crate::http::view;
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
-use model::channels::{Decided, DriftDetails};
+use model::Named as _;
+use model::channels::{Decided, DriftDecision, DriftDetails};
 use model::page::{ListPage, Paging};
 
 /// How long a channel may take to be read before its drift is accepted.
@@ -99,8 +100,10 @@ async fn decide(
     accept: bool,
 ) -> Result<Json<Decided>, Problem> {
     let change = RequestedChange::Decide { drift: number(&id)?, accept };
-    let status = if accept { "accepted" } else { "rejected" };
-    admin.change_once(headers, &[b"drift", id.as_bytes(), status.as_bytes()], change).await?;
+    let status = if accept { DriftDecision::Accepted } else { DriftDecision::Rejected };
+    admin
+        .change_once(headers, &[b"drift", id.as_bytes(), status.name().as_bytes()], change)
+        .await?;
     Ok(Json(Decided { id, status: status.into() }))
 }
 

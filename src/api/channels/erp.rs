@@ -14,7 +14,7 @@ use crate::http::extract::{Json, Path, Query};
 use crate::http::view;
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
-use model::channels::{ChannelDetails, ErpDetails, StockDifference};
+use model::channels::{ChannelDetails, DifferenceStatus, ErpDetails, StockDifference};
 use model::page::{ListPage, Paging};
 
 /// SKUs that one page examines.
@@ -113,10 +113,10 @@ pub(crate) async fn differences(
 fn difference(channel: &str, sku: &str, location: &str, level: &Level) -> Option<StockDifference> {
     let compared = level.compared_with(channel)?;
     let status = match compared {
-        Comparison { counted: Some(_), .. } => "counting",
+        Comparison { counted: Some(_), .. } => DifferenceStatus::Counting,
         Comparison { on_hand, .. } if *on_hand == level.on_hand => return None,
-        Comparison { is_disputed: false, units, .. } if *units != 0 => "overruled",
-        _ => "undecided",
+        Comparison { is_disputed: false, units, .. } if *units != 0 => DifferenceStatus::Overruled,
+        _ => DifferenceStatus::Undecided,
     };
     Some(StockDifference {
         sku: sku.into(),

@@ -14,7 +14,7 @@ use crate::http::view::first;
 use crate::stock::skus::{check, spec};
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
-use model::mapping::{ListedName, ListingRow, Listings, ListingsQuery, SavedListings};
+use model::mapping::{LinkSource, ListedName, ListingRow, Listings, ListingsQuery, SavedListings};
 use model::page::ListPage;
 use node::replica::Frozen;
 
@@ -42,9 +42,9 @@ pub(crate) async fn list(
         let item = |place: (Id, Id)| {
             let name = names.get(&place.0, &place.1)?;
             let (source, learned) = match name.source {
-                NameSource::Set => ("set", None),
-                NameSource::Linked => ("linked", None),
-                NameSource::Learned(at) => ("learned", Some(rfc3339(at))),
+                NameSource::Set => (LinkSource::Set, None),
+                NameSource::Linked => (LinkSource::Linked, None),
+                NameSource::Learned(at) => (LinkSource::Learned, Some(rfc3339(at))),
             };
             let (channel, id, sku) =
                 (place.0.to_string(), place.1.to_string(), name.sku.to_string());

@@ -9,7 +9,7 @@ use super::health;
 use crate::http::extract::Json;
 use crate::{AdminApi, Problem, attention};
 use base::clock::now_ms;
-use model::attention::AttentionGroup;
+use model::attention::{AttentionGroup, AttentionKind};
 use model::cluster::{HealthFinding, MemberSpec, NodeHealth};
 
 /// Items of each kind that are named.
@@ -30,8 +30,9 @@ pub(crate) async fn health(State(admin): State<AdminApi>) -> Result<Json<NodeHea
     findings.extend(of_topics(admin.read().state()));
     let groups = attention::make(&admin, ITEMS_MAX).await?.groups;
     // This node's own findings have these, and without a delay.
-    let others =
-        groups.iter().filter(|group| !matches!(group.kind.as_str(), "no_majority" | "setup"));
+    let others = groups.iter().filter(|group| {
+        !matches!(group.kind.known(), Some(AttentionKind::NoMajority | AttentionKind::Setup))
+    });
     findings.extend(others.flat_map(|group| of_group(group, admin.config.node.id)));
     findings.sort_by_key(|finding| !finding.is_fault);
     let status = admin.raft.status();
@@ -138,10 +139,14 @@ fn of_topics(state: &state::State) -> Vec<HealthFinding> {
 }
 
 fn of_group(group: &AttentionGroup, node: u64) -> Vec<HealthFinding> {
-    let is_fault = group.urgent || matches!(group.kind.as_str(), "server" | "backup");
+    let is_fault = group.urgent
+        || matches!(group.kind.known(), Some(AttentionKind::Server | AttentionKind::Backup));
     // A node that is cut off sees all others fail.
-    let seen =
-        if group.kind == "server" { format!(" Node {node} reports this.") } else { String::new() };
+    let seen = if group.kind == AttentionKind::Server {
+        format!(" Node {node} reports this.")
+    } else {
+        String::new()
+    };
     let named = group.items.iter().map(|item| HealthFinding {
         id: item.id.clone(),
         is_fault,

@@ -157,8 +157,9 @@ pub(crate) async fn metrics(
         tls: &admin.tls,
         is_ready: obstacles(&admin, false).is_empty(),
         inbox: admin.inbox.limit(),
-        attention: groups
-            .map(|groups| groups.into_iter().map(|group| (group.kind, group.total)).collect()),
+        attention: groups.map(|groups| {
+            groups.into_iter().map(|group| (group.kind.to_string(), group.total)).collect()
+        }),
     };
     let text = admin.measures.render(&scrape, |count| count(admin.read().state()));
     let text = text.map_err(|error| Problem::internal(error.to_string()))?;

@@ -21,6 +21,7 @@ use base::clock::{now_ms, rfc3339};
 use base::http::is_loopback;
 use config::{Invitation, Scope, is_host};
 use connectors::key;
+use model::Named as _;
 use model::joining::{
     AuthorityFiles, GrantedToken, InvitationRequest, JoinRequest, NewInvitation, NodeGrant,
 };
@@ -253,7 +254,7 @@ fn grant(admin: &AdminApi) -> Result<NodeGrant, Problem> {
     let tokens = config.admin.tokens.iter().map(|token| GrantedToken {
         name: token.name.clone(),
         secret: token.secret.expose().into(),
-        scopes: access::scope_names(token),
+        scopes: access::scopes(token).map(|scope| scope.name().into()).collect(),
     });
     // Connected channels are part of the config too, and reach a new node by themselves.
     let of_file = config.channels.iter().any(|channel| channel.connection_version == 0);

@@ -15,17 +15,17 @@ use crate::{AGREEMENT, AdminApi, Problem};
 use base::clock::rfc3339;
 use model::cluster::{
     Addresses, CertificateDetails, ClusterStatus, Confirmation, Founding, LeadershipTransfer,
-    MemberSpec, MemberView, NodeRemoval, Recovered, Recovery,
+    MemberSpec, MemberView, NodeRemoval, NodeRole, Recovered, Recovery,
 };
 use node::tls::CertificateStatus;
 
-const fn role_name(role: Role) -> &'static str {
+const fn node_role(role: Role) -> NodeRole {
     match role {
-        Role::Leader => "leader",
-        Role::Follower => "follower",
-        Role::Candidate => "candidate",
-        Role::Learner => "learner",
-        Role::Uninitialised => ClusterStatus::UNINITIALISED,
+        Role::Leader => NodeRole::Leader,
+        Role::Follower => NodeRole::Follower,
+        Role::Candidate => NodeRole::Candidate,
+        Role::Learner => NodeRole::Learner,
+        Role::Uninitialised => NodeRole::Uninitialised,
     }
 }
 
@@ -55,7 +55,7 @@ pub(crate) async fn status(State(admin): State<AdminApi>) -> Result<Json<Cluster
     Ok(Json(ClusterStatus {
         id: status.id,
         region: status.region,
-        role: role_name(status.role).into(),
+        role: node_role(status.role).into(),
         leader: status.leader,
         term: status.term,
         last_log: status.last_log,

@@ -17,7 +17,7 @@ use crate::{AdminApi, Problem};
 use base::clock::{now_ms, parse_rfc3339, rfc3339};
 use connectors::key;
 use model::changes::{ImportQuery, Imported, StockImportQuery};
-use model::feeds::FeedResult;
+use model::feeds::{FeedOutcome, FeedResult};
 
 /// Compressed bytes of a file that is held. It must fit into one command.
 const HELD_BYTES_MAX: usize = 7 << 20;
@@ -78,7 +78,7 @@ fn booked(imported: &Imported) -> FeedEvent {
     FeedEvent::Booked(imported.faults.first().map(told))
 }
 
-fn result(status: &str, import: Option<Imported>) -> FeedResult {
+fn result(status: FeedOutcome, import: Option<Imported>) -> FeedResult {
     FeedResult { status: status.into(), import }
 }
 
@@ -122,14 +122,17 @@ async fn decide(
     let is_booked = last_change(admin.read().state().data(), &name)
         .is_some_and(|(_, last)| last.header.digest == digest && last.is_finished());
     if !dry_run && (is_booked || feed.digest == Some(content)) {
-        return Ok((FeedEvent::Same, result("same", None)));
+        return Ok((FeedEvent::Same, result(FeedOutcome::Same, None)));
     }
     let bytes = Arc::new(file.bytes.clone());
     let imported = book(import, feed.settings.clone(), file, digest).await?;
     if dry_run || !imported.dry_run {
         return Ok((
             booked(&imported),
-            result(if dry_run { "previewed" } else { "booked" }, Some(imported)),
+            result(
+                if dry_run { FeedOutcome::Previewed } else { FeedOutcome::Booked },
+                Some(imported),
+            ),
         ));
     }
     let why = imported
@@ -153,7 +156,7 @@ async fn decide(
     let held = HeldLevels { at: parse_rfc3339(&time).unwrap_or(came), why };
     Ok((
         FeedEvent::Held { digest: content, held, file: HeldFile(packed) },
-        result("held", Some(imported)),
+        result(FeedOutcome::Held, Some(imported)),
     ))
 }
 
@@ -184,5 +187,5 @@ pub(super) async fn accept(
     if !dry_run {
         admin.feed_event(name, booked(&imported)).await?;
     }
-    Ok(result(if dry_run { "previewed" } else { "booked" }, Some(imported)))
+    Ok(result(if dry_run { FeedOutcome::Previewed } else { FeedOutcome::Booked }, Some(imported)))
 }

@@ -20,10 +20,12 @@ use crate::http::extract::{Json, Path, Query};
 use crate::http::route::{Route, routes};
 use base::clock::{now_ms, rfc3339};
 use files::FeedFile;
+use model::OpenEnum;
 use model::changes::DryRun;
-use model::feeds::{FeedDefinition, FeedDetails, FeedResult};
+use model::feeds::{FeedDefinition, FeedDetails, FeedResult, FeedStatus, MissingLevels};
 use model::page::ListPage;
 use node::webhook::FEEDS;
+use outbound::feed::shown;
 pub use sources::{fetch_due, uploads};
 
 pub(crate) const ROUTES: &[Route] = routes! {
@@ -68,24 +70,31 @@ fn details(data: &Data, name: &str, feed: &StockFeed) -> FeedDetails {
         let cure = format!(
             "`stockraft feed accept {name}` shows it and books it, and `feed reject {name}` drops it"
         );
-        ("held", Some(format!("its file of {} is held: {}. {cure}", rfc3339(held.at), held.why)))
+        (
+            FeedStatus::Held,
+            Some(format!("its file of {} is held: {}. {cure}", rfc3339(held.at), held.why)),
+        )
     } else if let Some(fault) = &feed.fault {
-        ("failing", Some(format!("its levels stay as they were: {fault}")))
+        (FeedStatus::Failing, Some(format!("its levels stay as they were: {fault}")))
     } else if is_late(feed) {
-        ("late", Some(format!("no file has come since {}: ask its sender", rfc3339(last))))
+        (
+            FeedStatus::Late,
+            Some(format!("no file has come since {}: ask its sender", rfc3339(last))),
+        )
     } else {
-        (if feed.tried.is_some() { "ok" } else { "new" }, feed.wrong_rows.clone())
+        (
+            if feed.tried.is_some() { FeedStatus::Ok } else { FeedStatus::New },
+            feed.wrong_rows.clone(),
+        )
     };
     let definition = FeedDefinition {
-        url: if let FeedSource::Url(url) = source {
-            Some(outbound::feed::shown(url))
-        } else {
-            None
-        },
+        url: if let FeedSource::Url(url) = source { Some(shown(url)) } else { None },
         every_s: every_ms.map(|ms| ms / 1_000),
         file: serde_urlencoded::from_str(reading).unwrap_or_default(),
         places: serde_urlencoded::from_str(reading).unwrap_or_default(),
-        missing: Some(if *zeroes_missing { "zero" } else { "keep" }.into()),
+        missing: Some(
+            if *zeroes_missing { MissingLevels::Zero } else { MissingLevels::Keep }.into(),
+        ),
         new_skus: *creates_skus,
         never_hold: *is_trusted,
         new_secret: false,
@@ -138,10 +147,12 @@ fn settings(
     if every_ms.is_some_and(|every| !(MINUTE_MS..=31 * DAY_MS).contains(&every)) {
         return Err("every: from a minute to 31 days".into());
     }
-    let zeroes_missing = match wanted.missing.as_deref() {
-        None | Some("keep") => false,
-        Some("zero") => true,
-        Some(other) => return Err(format!("missing: {other:?} is neither keep nor zero")),
+    let zeroes_missing = match &wanted.missing {
+        None | Some(OpenEnum::Known(MissingLevels::Keep)) => false,
+        Some(OpenEnum::Known(MissingLevels::Zero)) => true,
+        Some(OpenEnum::Unknown(other)) => {
+            return Err(format!("missing: {other:?} is neither keep nor zero"));
+        }
     };
     let parts =
         [serde_urlencoded::to_string(&wanted.file), serde_urlencoded::to_string(&wanted.places)];
@@ -167,7 +178,7 @@ pub(super) async fn put(
     let wrong = |why: String| Problem::unprocessable("invalid", why);
     let mut upload_path = None;
     let source = match (&wanted.url, admin.feed(&name).ok().map(|feed| feed.settings.source)) {
-        (Some(url), Some(FeedSource::Url(known))) if *url == outbound::feed::shown(&known) => {
+        (Some(url), Some(FeedSource::Url(known))) if *url == shown(&known) => {
             FeedSource::Url(known)
         }
         (Some(url), _) => FeedSource::Url(

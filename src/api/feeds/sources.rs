@@ -18,6 +18,7 @@ use crate::{AdminApi, Problem};
 use base::clock::{now_ms, rfc3339};
 use base::http::Caller;
 use model::changes::StockImportQuery;
+use model::feeds::FeedOutcome;
 use node::listen::ClientBody;
 use node::webhook::{FEEDS, FeedUploads};
 use outbound::feed::shown;
@@ -70,7 +71,8 @@ async fn take_upload(
     let file =
         upload::read(body).await.map(|bytes| FeedFile { bytes, counted_at: query.counted_at });
     let result = files::take(admin, import, &feed, file, false).await?;
-    let status = if result.status == "held" { StatusCode::ACCEPTED } else { StatusCode::OK };
+    let status =
+        if result.status == FeedOutcome::Held { StatusCode::ACCEPTED } else { StatusCode::OK };
     let (rows, bad) =
         result.import.map_or((0, 0), |import| (import.rows, import.bad + import.refused));
     Ok((status, json!({ "status": result.status, "rows": rows, "bad": bad })))

@@ -17,7 +17,7 @@ use super::parameters;
 use crate::{AdminApi, Problem};
 use base::http::Caller;
 use config::{AdminToken, Scope};
-use model::access::TokenDetails;
+use model::access::{TokenDetails, TokenScope};
 
 /// Delay of the answer to a wrong token. The connection is closed afterwards. Requests with a valid token are never
 /// delayed, however many wrong ones come.
@@ -51,12 +51,18 @@ pub(crate) async fn token(
     headers: HeaderMap,
 ) -> Result<Json<TokenDetails>, Problem> {
     let token = sent_token(&admin, &headers).ok_or_else(Problem::unauthorised)?;
-    Ok(Json(TokenDetails { name: token.name.clone(), scopes: scope_names(token) }))
+    Ok(Json(TokenDetails {
+        name: token.name.clone(),
+        scopes: scopes(token).map(Into::into).collect(),
+    }))
 }
 
-/// The scopes of a token as a config names them.
-pub(crate) fn scope_names(token: &AdminToken) -> Vec<String> {
-    token.scopes.iter().map(|scope| format!("{scope:?}").to_lowercase()).collect()
+pub(crate) fn scopes(token: &AdminToken) -> impl Iterator<Item = TokenScope> {
+    token.scopes.iter().map(|scope| match scope {
+        Scope::Read => TokenScope::Read,
+        Scope::Write => TokenScope::Write,
+        Scope::Admin => TokenScope::Admin,
+    })
 }
 
 /// The scope and the parameters of a group of operations, against which its requests are checked.

@@ -10,6 +10,7 @@ use state::Data;
 use super::upload::Upload;
 use crate::Problem;
 use crate::http::view::nearest;
+use model::changes::LayoutKind;
 
 /// Unknown codes for which the nearest SKU is looked for.
 const NEAREST_MAX: u64 = 10;
@@ -24,8 +25,10 @@ pub(super) fn as_table(
     field: &str,
     new_skus: Option<bool>,
 ) -> Result<Upload, Problem> {
-    let kind = if field == "on_hand" { "stock" } else { "receipt" };
-    if sheets::is_workbook(file.bytes()) || file.layout(kind).is_ok_and(|table| table.has_header) {
+    let kind = if field == "on_hand" { LayoutKind::Stock } else { LayoutKind::Receipt };
+    if sheets::is_workbook(file.bytes())
+        || file.layout(Some(kind)).is_ok_and(|table| table.has_header)
+    {
         return Ok(file);
     }
     let is_sku = |code: &str| data.stock.get(data.sku_named(code)).is_some();

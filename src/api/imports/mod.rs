@@ -29,6 +29,7 @@ use state::allocation::policy::Policy;
 use super::{AdminApi, Problem, changes};
 use crate::channels::connect::opening::{by_location, shop_levels};
 use crate::http::extract::{Json, Path, Query};
+use crate::http::route::{Route, routes};
 use crate::http::view;
 use model::catalogue::Links;
 use model::changes::{
@@ -37,10 +38,9 @@ use model::changes::{
 };
 use model::connect::ShopLevel;
 use model::page::{ListPage, Paging};
+use model::{Named as _, OpenEnum};
 use pieces::{Lined, Plan, PlannedLevel, PlannedRows};
 use run::Import;
-
-use crate::http::route::{Route, routes};
 pub use stock::{file_id, movement_input};
 pub use upload::{FILE_BYTES_MAX, WORKBOOK_COMMAND};
 
@@ -100,12 +100,14 @@ pub(super) async fn receive(
     let import = Import::new(&admin, query, changes::token(&headers)?).await?;
     let file = import.open(upload::read(body).await?, file).await?;
     let plan = move |data: &state::Data| {
-        let file = match options.list.as_deref() {
+        let file = match &options.list {
             None => file,
-            Some(field @ ("arrived" | "expected")) => {
-                list::as_table(data, file, field, Some(options.new_skus))?
+            Some(OpenEnum::Known(units)) => {
+                list::as_table(data, file, units.name(), Some(options.new_skus))?
             }
-            Some(_) => return Err(Problem::unprocessable("invalid", "list: arrived or expected")),
+            Some(OpenEnum::Unknown(_)) => {
+                return Err(Problem::unprocessable("invalid", "list: arrived or expected"));
+            }
         };
         receipt::plan(data, &file, &places, &options)
     };
@@ -203,7 +205,7 @@ pub(super) async fn layout(
 ) -> Result<Json<FileLayout>, Problem> {
     let import = Import::new(&admin, ImportQuery::default(), None).await?;
     let file = import.open(upload::read(body).await?, file).await?;
-    admin.look(move |_, _| file.layout(&kind)).await.map(Json)
+    admin.look(move |_, _| file.layout(kind.known())).await.map(Json)
 }
 
 /// The references against which files were received in the last 90 days, newest first.

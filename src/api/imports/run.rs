@@ -15,7 +15,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::pieces::{Piece, Pieces, Plan, PlannedRows};
 use super::receipt;
 use super::upload::{Upload, named};
-use crate::changes::kind_name;
+use crate::changes::change_type;
 use crate::changes::preview::Rehearsal;
 use crate::http::view::count;
 use crate::{AdminApi, Problem, orders};
@@ -159,7 +159,7 @@ impl Import {
             _ => None,
         };
         Imported {
-            kind: kind_name(plan.kind()).into(),
+            kind: change_type(plan.kind()).into(),
             dry_run: self.query.dry_run,
             rows: listings.unwrap_or(count(plan.len())),
             bad: plan.reading.bad,

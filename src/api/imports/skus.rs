@@ -8,7 +8,7 @@ use state::Data;
 use state::changes::{ChangeKind, SkuRow};
 use state::limits::KIT_DEPTH_MAX;
 
-use super::names::{self};
+use super::names;
 use super::pieces::{Lined, Plan, PlannedRows};
 use super::upload::Upload;
 use crate::Problem;

@@ -39,7 +39,7 @@ pub fn file_id(bytes: &[u8]) -> String {
 pub fn movement_input(file: &str, row: MovementRow) -> MovementInput {
     MovementInput {
         id: row.id.unwrap_or_else(|| format!("{file}:{}", row.line)),
-        kind: row.kind,
+        kind: row.kind.as_str().into(),
         sku: row.sku,
         quantity: Some(row.quantity),
         count: None,

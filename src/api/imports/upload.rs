@@ -20,7 +20,7 @@ use tokio::time::timeout;
 use crate::Problem;
 use crate::http::view::count;
 use base::text::counted;
-use model::changes::{FieldColumn, FileLayout, FileQuery};
+use model::changes::{FieldColumn, FileLayout, FileQuery, LayoutKind};
 
 /// Most bytes of a file, and of the cells of a workbook: a million movements of an export as JSON.
 pub const FILE_BYTES_MAX: usize = 512 << 20;
@@ -128,14 +128,14 @@ impl Upload {
     }
 
     /// Its beginning, as a file of this kind.
-    pub(super) fn layout(&self, kind: &str) -> Result<FileLayout, Problem> {
+    pub(super) fn layout(&self, kind: Option<LayoutKind>) -> Result<FileLayout, Problem> {
         let kind = match kind {
-            "stock" => FileKind::Stock,
-            "receipt" => FileKind::Receipt,
-            "listings" => FileKind::Listings,
-            "skus" => FileKind::Skus,
-            "kits" => FileKind::Kits,
-            _ => {
+            Some(LayoutKind::Stock) => FileKind::Stock,
+            Some(LayoutKind::Receipt) => FileKind::Receipt,
+            Some(LayoutKind::Listings) => FileKind::Listings,
+            Some(LayoutKind::Skus) => FileKind::Skus,
+            Some(LayoutKind::Kits) => FileKind::Kits,
+            None => {
                 return Err(Problem::unprocessable(
                     "invalid",
                     "kind: stock, receipt, listings, skus or kits",

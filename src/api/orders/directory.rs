@@ -14,7 +14,8 @@ use state::{Millis, Packed};
 
 use crate::Problem;
 use crate::http::view;
-use crate::orders::{Status, numbers, stored_skus};
+use crate::orders::{numbers, or_unpaid, own_status, stored_skus};
+use model::orders::OrderStatus;
 use node::replica::Frozen;
 
 /// The times, statuses and words of all orders.
@@ -31,7 +32,7 @@ struct DirectoryBucket {
 
 struct DirectoryEntry {
     placed: Millis,
-    status: Status,
+    status: OrderStatus,
     /// A Bloom filter of its numbers and SKUs.
     words: u128,
 }
@@ -41,7 +42,7 @@ impl DirectoryEntry {
         let order = order.get();
         let words = numbers(place, &order).chain(stored_skus(&order));
         let words = words.fold(0, |all, word| all | bits(word));
-        Self { placed: order.placed_at(), status: Status::unless_held(&order), words }
+        Self { placed: order.placed_at(), status: own_status(&order), words }
     }
 }
 
@@ -55,7 +56,7 @@ fn bits(word: &str) -> u128 {
 pub(crate) struct Sought<'a> {
     pub(crate) is_oldest_first: bool,
     pub(crate) channel: Option<&'a str>,
-    pub(crate) status: Option<Status>,
+    pub(crate) status: Option<OrderStatus>,
     /// Numbers and SKUs, of which an order must have one; empty for any order.
     pub(crate) words: Vec<&'a str>,
     pub(crate) after: Option<Position>,
@@ -112,7 +113,7 @@ impl OrderDirectory {
             }
             for (entry, (place, _)) in bucket.entries.iter().zip(orders) {
                 let key = if sought.is_oldest_first { !entry.placed } else { entry.placed };
-                let status = || entry.status.or_unpaid(&frozen.data, place);
+                let status = || or_unpaid(entry.status, &frozen.data, place);
                 let is_candidate = (words.is_empty()
                     || words.iter().any(|bits| bits & !entry.words == 0))
                     && sought.channel.is_none_or(|channel| place.0 == channel)

@@ -24,10 +24,11 @@ use crate::orders::directory::{Candidate, OrderDirectory, Sought};
 use crate::stock::preorders;
 use base::clock::{now_ms, rfc3339};
 use model::orders::{
-    CountedOrder, CountedOrders, OrderClosing, OrderFilters, OrderName, OrderSummary,
-    OrderedProduct,
+    CountedOrder, CountedOrders, OrderClosing, OrderFilters, OrderName, OrderSort, OrderStatus,
+    OrderSummary, OrderedProduct,
 };
 use model::page::{ListPage, Paging};
+use model::{Named as _, OpenEnum};
 use node::replica::Frozen;
 
 pub(crate) const ROUTES: &[Route] = routes! {
@@ -44,69 +45,43 @@ const PRODUCTS_MAX: usize = 3;
 const COUNTED_MAX: usize = 50;
 pub(super) const COUNTED_TOGETHER_MAX: usize = 1_000;
 
-/// The status of an order in a list.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Status {
-    Open,
-    Unpaid,
-    Shipped,
-    Cancelled,
-    WrittenOff,
-    Closed,
-    History,
-    SameSale,
+fn status_of(data: &Data, place: &OrderPlace, order: &Order) -> OrderStatus {
+    or_unpaid(own_status(order), data, place)
 }
 
-impl Status {
-    const NAMES: [(&'static str, Self); 8] = [
-        ("open", Self::Open),
-        ("unpaid", Self::Unpaid),
-        ("shipped", Self::Shipped),
-        ("cancelled", Self::Cancelled),
-        ("written_off", Self::WrittenOff),
-        ("closed", Self::Closed),
-        ("history", Self::History),
-        ("same_sale", Self::SameSale),
-    ];
-
-    fn of(data: &Data, place: &OrderPlace, order: &Order) -> Self {
-        Self::unless_held(order).or_unpaid(data, place)
+/// The status, or `Unpaid` if the order's channel holds units for it.
+fn or_unpaid(status: OrderStatus, data: &Data, place: &OrderPlace) -> OrderStatus {
+    if status != OrderStatus::Open && data.held.get(place).is_some() {
+        OrderStatus::Unpaid
+    } else {
+        status
     }
+}
 
-    /// This status, or `Unpaid` if the order's channel holds units for it.
-    pub(super) fn or_unpaid(self, data: &Data, place: &OrderPlace) -> Self {
-        if self != Self::Open && data.held.get(place).is_some() { Self::Unpaid } else { self }
-    }
-
-    /// The status that follows from the order alone.
-    pub(super) fn unless_held(order: &Order) -> Self {
-        let any = |is: &dyn Fn(&OrderLine) -> bool| order.lines.values().any(is);
-        let whole = order.whole;
-        let is_elsewhere = |line: &OrderLine| {
-            let (own, due) = (line.decided(whole), line.due(whole));
-            own.sold - own.cancelled > due.sold - due.cancelled
-        };
-        if order.open() > 0 {
-            Self::Open
-        } else if order.is_history {
-            Self::History
-        } else if any(&|line| line.part.as_ref().is_some_and(|part| !part.closings.is_empty())) {
-            Self::Closed
-        } else if any(&is_elsewhere) {
-            Self::SameSale
-        } else if any(&|line| line.written_off(whole) > 0) {
-            Self::WrittenOff
-        } else if any(&|line| {
-            line.due(whole).fulfilled > 0 || line.before.fulfilled > 0 || !line.early.is_empty()
-        }) {
-            Self::Shipped
-        } else {
-            Self::Cancelled
-        }
-    }
-
-    fn name(self) -> &'static str {
-        Self::NAMES.iter().find(|(_, status)| *status == self).map_or("", |(name, _)| name)
+/// The status that follows from the order alone.
+fn own_status(order: &Order) -> OrderStatus {
+    let any = |is: &dyn Fn(&OrderLine) -> bool| order.lines.values().any(is);
+    let whole = order.whole;
+    let is_elsewhere = |line: &OrderLine| {
+        let (own, due) = (line.decided(whole), line.due(whole));
+        own.sold - own.cancelled > due.sold - due.cancelled
+    };
+    if order.open() > 0 {
+        OrderStatus::Open
+    } else if order.is_history {
+        OrderStatus::History
+    } else if any(&|line| line.part.as_ref().is_some_and(|part| !part.closings.is_empty())) {
+        OrderStatus::Closed
+    } else if any(&is_elsewhere) {
+        OrderStatus::SameSale
+    } else if any(&|line| line.written_off(whole) > 0) {
+        OrderStatus::WrittenOff
+    } else if any(&|line| {
+        line.due(whole).fulfilled > 0 || line.before.fulfilled > 0 || !line.early.is_empty()
+    }) {
+        OrderStatus::Shipped
+    } else {
+        OrderStatus::Cancelled
     }
 }
 
@@ -115,23 +90,27 @@ fn named<T: Copy>(field: &str, word: &str, table: &[(&str, T)]) -> Result<T, Pro
     let found = table.iter().find(|(name, _)| *name == word).map(|(_, value)| *value);
     found.ok_or_else(|| {
         let names: Vec<&str> = table.iter().map(|(name, _)| *name).collect();
-        Problem::bad_request(format!("{field}: {word:?} is none of {}", names.join(", ")))
+        none_of(field, word, &names)
     })
+}
+
+fn none_of(field: &str, word: &str, names: &[&str]) -> Problem {
+    Problem::bad_request(format!("{field}: {word:?} is none of {}", names.join(", ")))
 }
 
 /// A search for orders.
 struct OrderSearch {
     filters: OrderFilters,
     /// `None` for all.
-    status: Option<Status>,
+    status: Option<OrderStatus>,
     now: Millis,
 }
 
 impl OrderSearch {
     fn new(mut filters: OrderFilters) -> Result<Self, Problem> {
         filters.search = filters.search.map(|text| text.trim().into());
-        let statuses = Status::NAMES.map(|(name, status)| (name, Some(status)));
-        let statuses = [&statuses[..], &[("all", None)]].concat();
+        let statuses = OrderStatus::ALL.iter().map(|status| (status.name(), Some(*status)));
+        let statuses: Vec<_> = statuses.chain([("all", None)]).collect();
         let is_named = filters.number.is_some() || filters.search.is_some();
         let usual = if is_named || filters.waiting { "all" } else { "open" };
         let status = named("status", filters.status.as_deref().unwrap_or(usual), &statuses)?;
@@ -154,7 +133,7 @@ impl OrderSearch {
             return Some(indexed(OrderSet::DeliveryWaits).collect());
         }
         let set = sku.as_deref().map_or(OrderSet::Open, OrderSet::OpenOf);
-        (self.status == Some(Status::Open)).then(|| indexed(set).collect())
+        (self.status == Some(OrderStatus::Open)).then(|| indexed(set).collect())
     }
 
     fn summary(
@@ -181,7 +160,7 @@ impl OrderSearch {
             && (!self.filters.waiting || waits(&order).is_some())
             && older_than_s.is_none_or(|least| age_s >= least)
             && newer_than_s.is_none_or(|most| age_s <= most)
-            && self.status.is_none_or(|wanted| wanted == Status::of(data, place, &order));
+            && self.status.is_none_or(|wanted| wanted == status_of(data, place, &order));
         is_match.then(|| summary(data, place, &order))
     }
 
@@ -190,7 +169,7 @@ impl OrderSearch {
         &self,
         frozen: &Frozen,
         directory: &OrderDirectory,
-        sort: &str,
+        sort: &OpenEnum<OrderSort>,
         paging: &Paging,
     ) -> Result<ListPage<OrderSummary>, Problem> {
         let OrderFilters { channel, number, sku, search, .. } = &self.filters;
@@ -202,7 +181,10 @@ impl OrderSearch {
             words.extend(former.chain(text.strip_prefix('#')));
         }
         let sought = Sought {
-            is_oldest_first: named("sort", sort, &[("newest", false), ("oldest", true)])?,
+            is_oldest_first: sort
+                .known()
+                .ok_or_else(|| none_of("sort", sort.name(), OrderSort::NAMES))?
+                == OrderSort::Oldest,
             channel: channel.as_deref(),
             status: self.status,
             words,
@@ -270,7 +252,7 @@ fn waits(order: &Order) -> Option<String> {
 
 /// An order as lists show it, with the names that its SKUs have today.
 pub(super) fn summary(data: &Data, place: &OrderPlace, order: &Order) -> OrderSummary {
-    let ((channel, id), status) = (place, Status::of(data, place, order));
+    let ((channel, id), status) = (place, status_of(data, place, order));
     let mut skus: BTreeMap<&str, i64> = BTreeMap::new();
     for line in order.lines.values() {
         let Some(sku) = &line.sku else { continue };
@@ -289,19 +271,19 @@ pub(super) fn summary(data: &Data, place: &OrderPlace, order: &Order) -> OrderSu
         order: order.to_string(),
     };
     let note = match status {
-        Status::Open if order.former_number.is_some() => {
+        OrderStatus::Open if order.former_number.is_some() => {
             Some("the shop gave its number to another order, and no longer knows it: close it")
         }
-        Status::Open if order.lines.values().any(|line| line.waits) => {
+        OrderStatus::Open if order.lines.values().any(|line| line.waits) => {
             Some("a line has no SKU, so its units are still on sale: map its listing")
         }
-        Status::WrittenOff => {
+        OrderStatus::WrittenOff => {
             Some("its units were not restocked: if they are on the shelf, count them")
         }
-        Status::History => {
+        OrderStatus::History => {
             Some("its units had left before it was entered: if they left since, adjust the stock")
         }
-        Status::SameSale if order.is_marked() && !order.is_copy => {
+        OrderStatus::SameSale if order.is_marked() && !order.is_copy => {
             Some("it is marked as a copy, and names no known order: its units do not count")
         }
         _ => None,
@@ -310,7 +292,7 @@ pub(super) fn summary(data: &Data, place: &OrderPlace, order: &Order) -> OrderSu
         channel: channel.to_string(),
         order: id.to_string(),
         number: order.name.clone().or_else(|| order.former_number.clone()),
-        status: status.name().into(),
+        status: status.into(),
         placed: rfc3339(order.placed_at()),
         open: order.open(),
         waits_for_goods: 0,
@@ -386,7 +368,7 @@ pub(super) async fn close(
     headers: HeaderMap,
     Json(asked): Json<OrderClosing>,
 ) -> Result<Json<OrderSummary>, Problem> {
-    let outcome = named("as", &asked.outcome, &CloseAs::NAMES)?;
+    let outcome = named("as", asked.outcome.name(), &CloseAs::NAMES)?;
     let place: OrderPlace = (channel.as_str().into(), order.as_str().into());
     let known = || {
         let known = admin.read().state().data().orders.get(&place).map(Packed::get);

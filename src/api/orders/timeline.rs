@@ -20,7 +20,7 @@ use crate::stock::preorders;
 use crate::{AdminApi, Problem, orders};
 use base::clock::rfc3339;
 use model::movements::MovementDetails;
-use model::orders::{OrderEvent, OrderWay, ToldChannel};
+use model::orders::{OrderEvent, OrderWay, ToldChannel, UpdateStatus};
 use node::replica::Frozen;
 use node::replica::history::{History, HistoryError};
 
@@ -193,7 +193,7 @@ impl BookingSearch<'_> {
         let arrivals = self.history.arrivals(index)?.map(|of| of.received).unwrap_or_default();
         let mut events: Vec<OrderEvent> = Vec::new();
         for Movement { kind, time, sku, quantity, cause, reason, booked_by, .. } in movements {
-            if let Some(event) = events.iter_mut().find(|event| event.kind == kind.name()) {
+            if let Some(event) = events.iter_mut().find(|event| event.kind.name() == kind.name()) {
                 *event.units.entry(sku).or_default() += quantity;
                 continue;
             }
@@ -265,14 +265,14 @@ impl Progress {
 
     fn told(self, channel: &str) -> ToldChannel {
         let (status, shown_by, why) = match self {
-            Self::Unchanged => ("unchanged", None, None),
-            Self::Shown(time) => ("shown", Some(rfc3339(time)), None),
-            Self::Waiting => ("waiting", None, None),
-            Self::Uncounted => ("uncounted", None, None),
-            Self::Refused(why) => ("refused", None, Some(why)),
-            Self::Paused(why) => ("paused", None, Some(why)),
-            Self::Shadow => ("shadow", None, None),
-            Self::NotPushed => ("not_pushed", None, None),
+            Self::Unchanged => (UpdateStatus::Unchanged, None, None),
+            Self::Shown(time) => (UpdateStatus::Shown, Some(rfc3339(time)), None),
+            Self::Waiting => (UpdateStatus::Waiting, None, None),
+            Self::Uncounted => (UpdateStatus::Uncounted, None, None),
+            Self::Refused(why) => (UpdateStatus::Refused, None, Some(why)),
+            Self::Paused(why) => (UpdateStatus::Paused, None, Some(why)),
+            Self::Shadow => (UpdateStatus::Shadow, None, None),
+            Self::NotPushed => (UpdateStatus::NotPushed, None, None),
         };
         ToldChannel { channel: channel.into(), status: status.into(), shown_by, why }
     }

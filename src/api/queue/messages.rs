@@ -22,6 +22,8 @@ use crate::{AdminApi, Problem};
 use base::clock::{now_ms, parse_rfc3339, rfc3339};
 use base::http::Caller;
 use connectors::key;
+use model::OpenEnum;
+use model::queue::{LeaseOutcome, MessagePriority, PublishOutcome};
 use node::queue::client::{NoQueueAnswer, lease_id, message_id, parse_lease_id};
 
 /// The group of workers that name none.
@@ -50,7 +52,8 @@ pub(crate) struct NewMessage {
     /// Messages with the same key are worked on in order.
     key: Option<String>,
     /// `urgent` or `normal` (the default). Up to eight urgent messages are leased before a normal one.
-    priority: Option<String>,
+    #[schema(value_type = Option<String>)]
+    priority: Option<OpenEnum<MessagePriority>>,
     /// Seconds until the message can be leased.
     delay_s: Option<f64>,
     /// The time from which the message can be leased, instead of a delay.
@@ -73,7 +76,8 @@ pub(crate) struct PublishResult {
     /// Its id in the topic; null while it is delayed.
     id: Option<String>,
     /// `published`, `duplicate` or `delayed`.
-    outcome: &'static str,
+    #[schema(value_type = String)]
+    outcome: OpenEnum<PublishOutcome>,
 }
 
 /// Publishes messages. The first ones create the topic, with default settings.
@@ -100,21 +104,27 @@ pub(crate) async fn publish(
         admin.ask_topic(&topic, propose::idempotency(&headers, &body.0)?, what).await?;
     let QueueAnswer::Published(published) = answer else { return Err(unexpected(&answer)) };
     let results = published.into_iter().map(|published| match published {
-        Published::New(id) => PublishResult { id: Some(message_id(id)), outcome: "published" },
-        Published::Duplicate(id) => {
-            PublishResult { id: Some(message_id(id)), outcome: "duplicate" }
+        Published::New(id) => {
+            PublishResult { id: Some(message_id(id)), outcome: PublishOutcome::Published.into() }
         }
-        Published::Delayed(_) => PublishResult { id: None, outcome: "delayed" },
+        Published::Duplicate(id) => {
+            PublishResult { id: Some(message_id(id)), outcome: PublishOutcome::Duplicate.into() }
+        }
+        Published::Delayed(_) => {
+            PublishResult { id: None, outcome: PublishOutcome::Delayed.into() }
+        }
     });
     Ok(Json(Outcomes { results: results.collect(), index }))
 }
 
 impl NewMessage {
     pub(crate) fn check(self, topic: &str, now: u64) -> Result<Publish, String> {
-        let lane = match self.priority.as_deref() {
-            None | Some("normal") => Lane::Normal,
-            Some("urgent") => Lane::Urgent,
-            Some(other) => return Err(format!("priority: {other:?} is neither urgent nor normal")),
+        let lane = match &self.priority {
+            None | Some(OpenEnum::Known(MessagePriority::Normal)) => Lane::Normal,
+            Some(OpenEnum::Known(MessagePriority::Urgent)) => Lane::Urgent,
+            Some(OpenEnum::Unknown(other)) => {
+                return Err(format!("priority: {other:?} is neither urgent nor normal"));
+            }
         };
         let delay_ms = match (self.delay_s, self.at) {
             (None, None) => 0,
@@ -288,7 +298,8 @@ pub(crate) struct Results {
 pub(crate) struct LeaseResult {
     lease: String,
     /// `done`, or `gone`: the lease has expired or does not belong to this topic, and nothing was changed.
-    outcome: &'static str,
+    #[schema(value_type = String)]
+    outcome: OpenEnum<LeaseOutcome>,
 }
 
 /// Marks messages as finished.
@@ -448,7 +459,10 @@ impl AdminApi {
         let mut done = done.into_iter();
         let results = leases.into_iter().zip(parsed).map(|(lease, parsed)| {
             let done = parsed.is_some() && done.next() == Some(true);
-            LeaseResult { lease, outcome: if done { "done" } else { "gone" } }
+            LeaseResult {
+                lease,
+                outcome: if done { LeaseOutcome::Done } else { LeaseOutcome::Gone }.into(),
+            }
         });
         Ok(Json(Results { results: results.collect() }))
     }

@@ -13,7 +13,9 @@ use crate::http::extract::{Json, RequestBody};
 use crate::{AdminApi, Problem, orders};
 use base::clock;
 use connectors::key;
-use model::movements::{MovementInput, MovementResult, MovementResults, MovementsRequest};
+use model::movements::{
+    MovementInput, MovementResult, MovementResults, MovementStatus, MovementsRequest,
+};
 
 /// The reason for movements that were refused only because another one was.
 const OTHERS: &str = "another movement of the request was refused";
@@ -72,7 +74,7 @@ pub(crate) async fn post(
         ids.into_iter().zip(outcomes).map(|(id, outcome)| result(id, outcome)).collect();
     let mut budget = orders::COUNTED_TOGETHER_MAX;
     for (result, count) in results.iter_mut().zip(counts) {
-        if let Some((sku, location)) = count.filter(|_| result.outcome == MovementResult::APPLIED) {
+        if let Some((sku, location)) = count.filter(|_| result.outcome == MovementStatus::Applied) {
             result.open_orders =
                 orders::counted(admin.read().state(), &sku, &location, &mut budget);
         }
@@ -106,8 +108,10 @@ pub(crate) fn check(
     main: &str,
     data: &Data,
 ) -> Result<MovementRequest, String> {
-    let kind =
-        MovementKind::NAMES.iter().find(|(name, _)| *name == input.kind).map(|(_, kind)| *kind);
+    let kind = MovementKind::NAMES
+        .iter()
+        .find(|(name, _)| *name == input.kind.name())
+        .map(|(_, kind)| *kind);
     let kind = kind.ok_or_else(|| {
         let names: Vec<&str> = MovementKind::NAMES.iter().map(|(name, _)| *name).collect();
         format!("kind: {:?} is none of {}", input.kind, names.join(", "))
@@ -158,12 +162,12 @@ pub(crate) fn check(
 
 fn result(id: String, outcome: MovementOutcome) -> MovementResult {
     let (word, why) = match outcome {
-        MovementOutcome::Applied => (MovementResult::APPLIED, None),
-        MovementOutcome::Duplicate => (MovementResult::DUPLICATE, None),
+        MovementOutcome::Applied => (MovementStatus::Applied, None),
+        MovementOutcome::Duplicate => (MovementStatus::Duplicate, None),
         MovementOutcome::Conflict => {
-            (MovementResult::CONFLICT, Some("another movement with this id was applied".into()))
+            (MovementStatus::Conflict, Some("another movement with this id was applied".into()))
         }
-        MovementOutcome::Rejected(why) => (MovementResult::REJECTED, Some(why)),
+        MovementOutcome::Rejected(why) => (MovementStatus::Rejected, Some(why)),
     };
     MovementResult { id, outcome: word.into(), why, open_orders: None }
 }

@@ -9,52 +9,32 @@ use state::{Data, Id};
 use crate::Problem;
 use crate::http::view;
 use model::page::{ListPage, page_size};
-use model::stock::{SkuFilters, StockDetails};
+use model::stock::{SkuFilters, StockCondition, StockDetails};
 use node::replica::Frozen;
 
 /// Stock that lasts fewer days is low, in thousandths.
 const LOW_DAYS: i64 = 14_000;
 
-/// The values of `only`.
-#[derive(Clone, Copy, PartialEq)]
-enum Condition {
-    Out,
-    Low,
-    Oversold,
-    Unlinked,
-}
-
-impl Condition {
-    fn named(name: &str) -> Result<Self, Problem> {
-        match name {
-            "out" => Ok(Self::Out),
-            "low" => Ok(Self::Low),
-            "oversold" => Ok(Self::Oversold),
-            "unlinked" => Ok(Self::Unlinked),
-            _ => Err(Problem::unprocessable("invalid", "only: out, low, oversold or unlinked")),
+/// Unpacks no listing, because it may be asked of every SKU.
+fn holds(condition: StockCondition, data: &Data, sku: &str) -> bool {
+    let Some(stock) = data.stock.get(sku) else { return false };
+    let of_kit = || data.kits.components(sku).and_then(|_| view::quantities(data, sku));
+    let available = || {
+        of_kit().map_or_else(|| stock.available(), |all| all.values().map(|at| at.available).sum())
+    };
+    match condition {
+        StockCondition::Out => available() <= 0 && !data.takes_no_stock(sku),
+        StockCondition::Low => {
+            let is_low = stock.margins.get().low_at.is_some_and(|low_at| available() <= low_at)
+                || data.days_left(sku, stock, None).is_some_and(|days| days < LOW_DAYS);
+            is_low && available() > 0
         }
-    }
-
-    /// Unpacks no listing, because it may be asked of every SKU.
-    fn holds(self, data: &Data, sku: &str) -> bool {
-        let Some(stock) = data.stock.get(sku) else { return false };
-        let of_kit = || data.kits.components(sku).and_then(|_| view::quantities(data, sku));
-        let available = || {
-            of_kit()
-                .map_or_else(|| stock.available(), |all| all.values().map(|at| at.available).sum())
-        };
-        match self {
-            Self::Out => available() <= 0 && !data.takes_no_stock(sku),
-            Self::Low => {
-                let is_low = stock.margins.get().low_at.is_some_and(|low_at| available() <= low_at)
-                    || data.days_left(sku, stock, None).is_some_and(|days| days < LOW_DAYS);
-                is_low && available() > 0
-            }
-            Self::Oversold => of_kit().map_or_else(
-                || !data.shortfalls(sku, stock).is_empty(),
-                |all| all.keys().any(|at| view::shortfall(data, sku, at) > 0),
-            ),
-            Self::Unlinked => stock.listings.is_empty() && data.kits.containing(sku).is_empty(),
+        StockCondition::Oversold => of_kit().map_or_else(
+            || !data.shortfalls(sku, stock).is_empty(),
+            |all| all.keys().any(|at| view::shortfall(data, sku, at) > 0),
+        ),
+        StockCondition::Unlinked => {
+            stock.listings.is_empty() && data.kits.containing(sku).is_empty()
         }
     }
 }
@@ -66,7 +46,8 @@ pub(crate) fn page(
     takes: impl Fn(&str) -> bool,
 ) -> Result<ListPage<StockDetails>, Problem> {
     let (data, limit) = (&frozen.data, page_size(wanted.limit));
-    let only = wanted.only.as_deref().map(Condition::named).transpose()?;
+    let unknown = || Problem::unprocessable("invalid", "only: out, low, oversold or unlinked");
+    let only = wanted.only.as_ref().map(|only| only.known().ok_or_else(unknown)).transpose()?;
     let sort = wanted.sort.as_deref().unwrap_or("sku");
     let order = match sort.strip_prefix('-').unwrap_or(sort) {
         "sku" | "name" => SkuOrder::Sku,
@@ -83,11 +64,13 @@ pub(crate) fn page(
         order,
         is_descending: sort.starts_with('-'),
         location: wanted.location.as_deref(),
-        with_archived: wanted.archived || wanted.shortfall || only == Some(Condition::Oversold),
+        with_archived: wanted.archived
+            || wanted.shortfall
+            || only == Some(StockCondition::Oversold),
         after: wanted.cursor.as_deref().map(view::sku_position).transpose()?,
         limit: limit + 1,
     };
-    let is_taken = |sku: &str| only.is_none_or(|only| only.holds(data, sku)) && takes(sku);
+    let is_taken = |sku: &str| only.is_none_or(|only| holds(only, data, sku)) && takes(sku);
     let mut found = match sort {
         "name" | "-name" => by_text(data, &search, is_taken, name),
         "-sku" => by_text(data, &search, is_taken, |_, _| String::new()),

@@ -7,10 +7,12 @@ use clap::Args;
 use crate::cli::ask::{ask, ask_all, show_all};
 use crate::cli::import::change::Consent;
 use crate::cli::output::{Rows, cell, headings, progress, show};
-use crate::cli::{CommandError, NodeAddress, import};
+use crate::cli::{CommandError, NodeAddress, import, one_of};
 use client::{Answer, ApiCall};
+use model::OpenEnum;
 use model::catalogue::{
-    CatalogueDetails, CatalogueListing, CatalogueQuery, CatalogueSettings, Link, Links, Unlinks,
+    CatalogueDetails, CatalogueListing, CatalogueQuery, CatalogueSettings, Link, Linking, Links,
+    Unlinks,
 };
 use model::channels::ChannelDetails;
 
@@ -27,8 +29,8 @@ pub(crate) struct CatalogueArgs {
     #[arg(long)]
     read: bool,
     /// How far listings link themselves: not at all, to SKUs that exist, or also to new ones.
-    #[arg(long, value_parser = ["manual", "match", "create"])]
-    linking: Option<String>,
+    #[arg(long, value_parser = one_of::<Linking>())]
+    linking: Option<OpenEnum<Linking>>,
     /// Lists all its listings.
     #[arg(long)]
     list: bool,
@@ -146,7 +148,7 @@ fn listings(channel: &str, unlinked: bool, search: Option<String>) -> ApiCall {
 fn rows(listings: &[Answer<CatalogueListing>]) -> Rows {
     let row = |of: &Answer<CatalogueListing>| {
         let suggested = Some(of.suggestions.join(", ")).filter(|all| !all.is_empty());
-        let [channel, id, status] = [&of.channel, &of.listed.id, &of.status].map(cell);
+        let [channel, id, status] = [cell(&of.channel), cell(&of.listed.id), cell(&of.status)];
         let [text, name, sku, suggested, reason] =
             [&of.channel_sku, &of.name, &of.sku, &suggested, &of.reason].map(cell);
         vec![channel, id, text, name, cell(&of.quantity), status, sku, suggested, reason]

@@ -8,7 +8,7 @@ use crate::cli::ask::{ask, ask_all};
 use crate::cli::output::{progress, show, table};
 use crate::cli::{CommandError, NodeAddress};
 use client::{Answer, ApiCall};
-use model::channels::{ChannelDetails, PushSwitch, StockDifference};
+use model::channels::{ChannelDetails, DifferenceStatus, PushSwitch, StockDifference};
 use model::page::ListPage;
 
 /// The pause between two looks at an opening count.
@@ -59,7 +59,8 @@ pub(crate) async fn await_count(
         let is_reading =
             details(target, channel).await?.erp.as_ref().is_some_and(|erp| erp.opening);
         let found = differences(target, channel).await?;
-        let counting = found.items.iter().filter(|found| found.status == "counting").count();
+        let counting =
+            found.items.iter().filter(|found| found.status == DifferenceStatus::Counting).count();
         let counting = u64::try_from(counting).unwrap_or(u64::MAX);
         if !is_reading && counting == 0 {
             bar.finish_and_clear();

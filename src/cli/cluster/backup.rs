@@ -20,7 +20,7 @@ use base::terminal::{say, say_error};
 use client::{Answer, ApiCall};
 use config::{BackupKey, Config, S3, aws_variable};
 use model::channels::ChannelDetails;
-use model::cluster::{BackupStatus, ClusterStatus, Confirmation, RestoreQuery};
+use model::cluster::{BackupStatus, Confirmation, NodeRole, RestoreQuery};
 use node::backup::{self, BackupName, Guard, Opener, S3Bucket};
 
 /// How long a node may take to start a backup.
@@ -300,7 +300,7 @@ pub(crate) async fn restore(
     let found = source.fetch().await?;
     let backup = found.open().map_err(|error| found.failed(&error))?;
     let call = ApiCall::post(&["cluster", "restore"]).query(&RestoreQuery { shadow });
-    let answer = if cluster::status(target).await?.role == ClusterStatus::UNINITIALISED {
+    let answer = if cluster::status(target).await?.role == NodeRole::Uninitialised {
         client.decode(&client.upload(call.target()?, backup).await?)?
     } else {
         // This node will refuse. Ask without the file, because a refusal during the upload would look like a broken

@@ -14,9 +14,11 @@ use crate::cli::output::line;
 use api::imports::{file_id, movement_input};
 use base::terminal::say_error;
 use client::{ApiCall, ApiClient};
-use model::changes::Imported;
+use model::changes::{ChangeType, Imported};
 use model::mapping::{ListingRow, Listings, SavedListings, SkuDefinition, SkuListing};
-use model::movements::{MovementInput, MovementResult, MovementResults, MovementsRequest};
+use model::movements::{
+    MovementInput, MovementResults, MovementStatus, MovementType, MovementsRequest,
+};
 use model::page::{ListPage, Paging};
 use model::stock::StockDetails;
 
@@ -77,7 +79,7 @@ fn counts(
         }
         let count = MovementInput {
             id: format!("{id}:{}", row.line),
-            kind: "adjustment".into(),
+            kind: MovementType::Adjustment.into(),
             sku: row.sku,
             location: row.location,
             count: Some(row.units),
@@ -112,9 +114,9 @@ pub(super) async fn stock(
         return Err(CommandError::Operation(format!("{}: {UPGRADE}", file.name)));
     }
     let (kind, rows) = match rows {
-        StockRows::Levels(levels) => ("levels", counts(levels, &id, index, &mut reading)),
+        StockRows::Levels(levels) => (ChangeType::Levels, counts(levels, &id, index, &mut reading)),
         StockRows::Movements(rows) => (
-            "movements",
+            ChangeType::Movements,
             rows.into_iter().map(|row| (row.line, movement_input(&id, row))).collect(),
         ),
     };
@@ -123,7 +125,7 @@ pub(super) async fn stock(
     let mut answer = Imported { kind: kind.into(), dry_run: import.consent.dry_run, ..answer };
     for batch in rows.chunks(BATCH_ROWS).filter(|_| !import.consent.dry_run) {
         let mut refused = post(api, batch, &mut answer).await?;
-        if kind == "levels" && !refused.is_empty() {
+        if kind == ChangeType::Levels && !refused.is_empty() {
             // A SKU may be new. Create it and try again.
             let again: Vec<_> = refused.into_iter().map(|(row, _)| row).collect();
             for (_, count) in &again {
@@ -157,12 +159,14 @@ async fn post(
         fetch(api, ApiCall::post(&["v1", "movements"]).body(&request)).await?;
     let mut refused = Vec::new();
     for (row, result) in batch.iter().zip(results) {
-        match result.outcome.as_str() {
-            MovementResult::APPLIED => answer.imported += 1,
-            MovementResult::DUPLICATE => answer.repeated += 1,
+        match result.outcome.known() {
+            Some(MovementStatus::Applied) => answer.imported += 1,
+            Some(MovementStatus::Duplicate) => answer.repeated += 1,
             // On the first import, the level was counted against another index under the same id.
-            MovementResult::CONFLICT if row.1.count.is_some() => answer.repeated += 1,
-            _ => refused.push((row.clone(), result.why.unwrap_or_else(|| "refused".into()))),
+            Some(MovementStatus::Conflict) if row.1.count.is_some() => answer.repeated += 1,
+            Some(MovementStatus::Conflict | MovementStatus::Rejected) | None => {
+                refused.push((row.clone(), result.why.unwrap_or_else(|| "refused".into())));
+            }
         }
     }
     Ok(refused)
@@ -209,5 +213,10 @@ pub(super) async fn listings(
         )
         .await?;
     }
-    Ok(Imported { kind: "listings".into(), dry_run, listings: Some(answer.rows), ..answer })
+    Ok(Imported {
+        kind: ChangeType::Listings.into(),
+        dry_run,
+        listings: Some(answer.rows),
+        ..answer
+    })
 }

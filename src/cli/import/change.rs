@@ -10,7 +10,7 @@ use crate::cli::output::{Rows, cell, line, lines, progress, show, table};
 use crate::cli::{CommandError, NodeAddress};
 use base::terminal::say_error;
 use client::{Answer, ApiCall};
-use model::changes::{ChangeDetails, DryRun, NewName, Preview, Undone};
+use model::changes::{ChangeDetails, ChangeStatus, ChangeType, DryRun, NewName, Preview, Undone};
 
 /// The pause between two looks at an undo.
 const LOOK: Duration = Duration::from_millis(200);
@@ -169,9 +169,11 @@ fn described(change: &ChangeDetails) -> Rows {
         ..
     } = change;
     let undone = change.undo.as_ref().map(|undo| format!("{} by {}", undo.time, cell(&undo.by)));
-    let cure = match (status.as_str(), kind.as_str()) {
-        ("unfinished", "live") => ": repeat `stockraft channel live`, or undo it",
-        ("unfinished", _) => ": send its file again, or undo it",
+    let cure = match (status.known(), kind.known()) {
+        (Some(ChangeStatus::Unfinished), Some(ChangeType::Live)) => {
+            ": repeat `stockraft channel live`, or undo it"
+        }
+        (Some(ChangeStatus::Unfinished), _) => ": send its file again, or undo it",
         _ => "",
     };
     let facts = [

@@ -9,10 +9,11 @@ use super::change::{self, Consent, PATIENCE};
 use crate::cli::ask::{ask, ask_patiently, client};
 use crate::cli::import::{self, File, FileArgs, LocationArgs};
 use crate::cli::output::{Rows, cell, line, show, table};
-use crate::cli::{CommandError, NodeAddress};
+use crate::cli::{CommandError, NodeAddress, one_of};
 use client::{Answer, ApiCall};
+use model::OpenEnum;
 use model::changes::DryRun;
-use model::feeds::{FeedDefinition, FeedDetails, FeedResult};
+use model::feeds::{FeedDefinition, FeedDetails, FeedResult, MissingLevels};
 use model::page::ListPage;
 
 #[derive(Subcommand)]
@@ -78,8 +79,8 @@ pub(crate) struct FeedArgs {
     #[arg(long, value_parser = humantime::parse_duration)]
     every: Option<Duration>,
     /// What becomes of a level at the feed's locations that a file lacks.
-    #[arg(long, value_parser = ["keep", "zero"], default_value = "keep")]
-    missing: String,
+    #[arg(long, value_parser = one_of::<MissingLevels>(), default_value = "keep")]
+    missing: OpenEnum<MissingLevels>,
     /// Create the SKUs that are unknown. Otherwise their rows are left out.
     #[arg(long)]
     new_skus: bool,
@@ -116,7 +117,7 @@ fn described(feed: &Answer<FeedDetails>) -> Rows {
         |path: &String| format!("curl -T FILE https://WEBHOOK-HOST{path}   (it is shown only now)");
     let facts = [
         ("feed", Some(feed.name.clone())),
-        ("status", Some(feed.status.clone())),
+        ("status", Some(feed.status.to_string())),
         ("trouble", feed.trouble.clone()),
         ("url", url.clone()),
         ("upload", feed.upload_path.as_ref().map(upload)),
@@ -129,7 +130,7 @@ fn described(feed: &Answer<FeedDetails>) -> Rows {
         ("columns", file.columns.clone()),
         ("location", places.location.clone()),
         ("locations", places.locations.clone()),
-        ("missing", missing.clone()),
+        ("missing", missing.as_ref().map(ToString::to_string)),
         ("last file", feed.tried.clone()),
         ("last change", feed.change.as_ref().map(cell)),
     ];
@@ -137,7 +138,7 @@ fn described(feed: &Answer<FeedDetails>) -> Rows {
 }
 
 fn outcome(result: &Answer<FeedResult>) -> Rows {
-    let mut rows = vec![vec![line(&result.status)]];
+    let mut rows = vec![vec![line(result.status.name())]];
     if let Some(import) = &result.import {
         rows.extend(import::notes(import).into_iter().chain(import::details(import)));
     }

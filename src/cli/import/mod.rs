@@ -19,13 +19,15 @@ use super::ask::{client, patiently};
 use super::output::{Rows, line, progress, show, table};
 use super::{CommandError, NodeAddress, order};
 use crate::cli::import::change::Consent;
+use crate::cli::one_of;
 use api::imports::FILE_BYTES_MAX;
 use base::terminal::say_error;
 use client::{Answer, ApiCall, ApiClient, ClientError};
+use model::OpenEnum;
 use model::catalogue::Links;
 use model::changes::{
-    ChangeDetails, FileQuery, ImportQuery, Imported, LocationQuery, MappingQuery,
-    ReceiptLineDetails, ReceiptQuery, StockImportQuery,
+    ChangeDetails, ChangeStatus, ChangeType, FileQuery, ImportQuery, Imported, LocationQuery,
+    MappingQuery, ReceiptLineDetails, ReceiptQuery, ReceiptUnits, StockImportQuery,
 };
 use model::page::{ListPage, Paging};
 
@@ -132,8 +134,8 @@ pub(super) struct ReceiptArgs {
     #[arg(long)]
     new_skus: bool,
     /// Also take a scanner's list: no header, and in each line a SKU or a barcode, with a quantity or for one unit.
-    #[arg(long, num_args = 0..=1, default_missing_value = "arrived", value_parser = ["arrived", "expected"])]
-    list: Option<String>,
+    #[arg(long, num_args = 0..=1, default_missing_value = "arrived", value_parser = one_of::<ReceiptUnits>())]
+    list: Option<OpenEnum<ReceiptUnits>>,
 }
 
 /// This computer's time zone: its name, or else its offset.
@@ -216,8 +218,10 @@ impl File {
                 tokio::time::sleep(LOOK).await;
                 bar.tick();
                 let newest = if bar.is_hidden() { None } else { newest(api).await.ok() };
-                let mut running =
-                    newest.iter().flat_map(|page| &page.items).filter(|of| of.status == "running");
+                let mut running = newest
+                    .iter()
+                    .flat_map(|page| &page.items)
+                    .filter(|of| of.status == ChangeStatus::Running);
                 if let Some(change) = running.find(|change| self.name.ends_with(&change.name)) {
                     bar.set_style(indicatif::ProgressStyle::default_bar());
                     bar.set_length(change.rows);
@@ -330,10 +334,10 @@ fn print(
     answer: &Imported,
 ) -> Result<(), CommandError> {
     let Imported { rows, bad, imported, repeated, refused, .. } = *answer;
-    let what = match answer.kind.as_str() {
-        "receipt" => "lines",
-        "skus" => "SKUs",
-        other => other,
+    let what = match answer.kind.known() {
+        Some(ChangeType::Receipt) => "lines",
+        Some(ChangeType::Skus) => "SKUs",
+        _ => answer.kind.name(),
     };
     notes(answer).iter().flatten().for_each(|note| say_error(note));
     let first = match (answer.listings, answer.dry_run) {

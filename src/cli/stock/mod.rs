@@ -10,20 +10,21 @@ use clap::{Args, Subcommand};
 use super::ask::{ask, ask_all, ask_at_most, show_all};
 use super::import::{FileArgs, LocationArgs, ReceiptArgs};
 use super::output::{Rows, cell, headings, show, table};
-use super::{CommandError, NodeAddress, import};
+use super::{CommandError, NodeAddress, import, one_of};
 use crate::cli::import::change::Consent;
 use base::terminal::say_error;
 use client::{Answer, ApiCall};
+use model::OpenEnum;
 use model::changes::{ReceiptDetails, ReceiptSummary};
 use model::explain::{At, ExplainQuery, Explained};
 use model::movements::{
-    MovementDetails, MovementInput, MovementResult, MovementResults, MovementsRequest,
+    MovementDetails, MovementInput, MovementResult, MovementResults, MovementStatus, MovementType,
+    MovementsRequest,
 };
 use model::stock::{
-    Consistency, DaysQuery, Locations, PreorderQueue, Shortfall, SkuFilters, StockDays,
-    StockDetails, StockQuery, UnitsByKind,
+    Consistency, DaysQuery, Locations, PreorderQueue, Shortfall, SkuFilters, StockCondition,
+    StockDays, StockDetails, StockQuery, UnitsByKind,
 };
-use state::ledger::MovementKind;
 
 #[derive(Subcommand)]
 pub(super) enum StockCommand {
@@ -165,8 +166,8 @@ pub(super) struct StockFilterArgs {
     #[arg(long)]
     shortfall: bool,
     /// SKUs of which nothing or little is available, that were oversold, or that have no listing and are in no kit.
-    #[arg(long, value_parser = ["out", "low", "oversold", "unlinked"])]
-    only: Option<String>,
+    #[arg(long, value_parser = one_of::<StockCondition>())]
+    only: Option<OpenEnum<StockCondition>>,
     /// Words that must all be in the SKU, its name or its barcode, in any letter case.
     #[arg(long)]
     search: Option<String>,
@@ -242,7 +243,7 @@ async fn receive(args: ReceiveArgs) -> Result<(), CommandError> {
     let (sku, quantity, location) =
         (sku.unwrap_or_default(), quantity.unwrap_or(0), places.location);
     let change = StockChangeArgs { sku, quantity, location, id, reference, reason, target };
-    book(&change.target, change.movement(MovementKind::Receipt)?).await
+    book(&change.target, change.movement(MovementType::Receipt)?).await
 }
 
 async fn list(args: StockFilterArgs) -> Result<(), CommandError> {
@@ -330,10 +331,10 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
             show(&target, &receipt, |receipt| import::receipt_lines(&receipt.lines));
         }
         StockCommand::Adjust(change) => {
-            book(&change.target, change.movement(MovementKind::Adjustment)?).await?;
+            book(&change.target, change.movement(MovementType::Adjustment)?).await?;
         }
         StockCommand::Transfer { change, to } => {
-            let transfer = change.movement(MovementKind::Transfer)?;
+            let transfer = change.movement(MovementType::Transfer)?;
             book(&change.target, MovementInput { to_location: Some(to), ..transfer }).await?;
         }
         StockCommand::Count { change, as_of } => {
@@ -345,7 +346,7 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
                 quantity: None,
                 count: Some(change.quantity),
                 as_of: Some(index),
-                ..change.movement(MovementKind::Adjustment)?
+                ..change.movement(MovementType::Adjustment)?
             };
             book(&change.target, count).await?;
         }
@@ -365,10 +366,10 @@ pub(super) async fn run(command: StockCommand) -> Result<(), CommandError> {
 
 impl StockChangeArgs {
     /// The change as a movement of its quantity.
-    fn movement(&self, kind: MovementKind) -> Result<MovementInput, CommandError> {
+    fn movement(&self, kind: MovementType) -> Result<MovementInput, CommandError> {
         Ok(MovementInput {
             id: self.id.clone().map_or_else(random_id, Ok)?,
-            kind: kind.name().into(),
+            kind: kind.into(),
             sku: self.sku.clone(),
             quantity: Some(self.quantity),
             location: self.location.clone(),
@@ -422,9 +423,11 @@ async fn book(target: &NodeAddress, movement: MovementInput) -> Result<(), Comma
         [vec![], vec![super::order::counted(&sku, open)], vec![super::order::COUNTED_ADVICE.into()]]
     });
     show(target, &answer, |_| std::iter::once(vec![cell(outcome), id]).chain(orders).collect());
-    match outcome.as_str() {
-        MovementResult::APPLIED | MovementResult::DUPLICATE => Ok(()),
-        _ => Err(CommandError::Operation(format!("{}: {}", cell(outcome), cell(why)))),
+    match outcome.known() {
+        Some(MovementStatus::Applied | MovementStatus::Duplicate) => Ok(()),
+        Some(MovementStatus::Conflict | MovementStatus::Rejected) | None => {
+            Err(CommandError::Operation(format!("{}: {}", cell(outcome), cell(why))))
+        }
     }
 }
 

@@ -8,10 +8,13 @@ use crate::filters::{self, address, counted, grouped, isolated};
 use crate::reply::{Done, Outcome, Refusal, page, parts};
 use crate::visit::{Visit, header};
 use client::ApiCall;
-use model::attention::{AttentionGroup, AttentionItem, AttentionList, AttentionQuery, TestMessage};
+use model::OpenEnum;
+use model::attention::{
+    AttentionGroup, AttentionItem, AttentionKind, AttentionList, AttentionQuery, TestMessage,
+};
 use model::channels::PushRequest;
 use model::feeds::FeedResult;
-use model::orders::OrderClosing;
+use model::orders::{ClosingOutcome, OrderClosing};
 use model::queue::{Concerned, DELIVERIES_TOPIC, Redrive};
 use model::stock::Locations;
 
@@ -37,7 +40,7 @@ const KIND_ITEMS_MAX: usize = 100;
 struct AttentionPage {
     list: AttentionList,
     /// The only kind that is shown.
-    kind: Option<String>,
+    kind: Option<OpenEnum<AttentionKind>>,
     may_write: bool,
 }
 
@@ -74,7 +77,7 @@ impl AttentionPage {
         format!("item-{id}")
     }
 
-    fn buttons(&self, kind: &str, item: &AttentionItem) -> Vec<Button> {
+    fn buttons(&self, kind: Option<AttentionKind>, item: &AttentionItem) -> Vec<Button> {
         let mut buttons = buttons(kind, item);
         buttons.retain(|button| self.may_write || !button.is_action);
         buttons
@@ -82,7 +85,7 @@ impl AttentionPage {
 }
 
 #[rustfmt::skip]
-fn buttons(kind: &str, item: &AttentionItem) -> Vec<Button> {
+fn buttons(kind: Option<AttentionKind>, item: &AttentionItem) -> Vec<Button> {
     let [channel, sku, order, feed, drift, location] =
         [("channel", &item.channel), ("sku", &item.sku), ("order", &item.order), ("feed", &item.feed),
             ("drift", &item.drift), ("location", &item.location)]
@@ -92,41 +95,44 @@ fn buttons(kind: &str, item: &AttentionItem) -> Vec<Button> {
     let goods = link("Open the SKU", "stock/sku", &[sku]);
     let sale = item.order.as_ref().map(|_| link("Open the order", "orders/order", &[channel, order]));
     match kind {
-        "oversold" | "covered" => sale.into_iter().chain([goods]).collect(),
-        "credentials" => vec![link("Enter credentials", "channels/connect", &[channel, ("renew", "true")]), shop],
-        "not_updated" => {
+        Some(AttentionKind::Oversold) => sale.into_iter().chain([goods]).collect(),
+        Some(AttentionKind::Credentials) => vec![link("Enter credentials", "channels/connect", &[channel, ("renew", "true")]), shop],
+        Some(AttentionKind::NotUpdated) => {
             vec![Button { is_action: true, ..link("Update again", "channels/switch", &[channel, ("to", "resume")]) }, shop]
         }
-        "not_booked" => {
+        Some(AttentionKind::NotBooked) => {
             vec![action("Try again", "retry", &[channel]), link("See them", "system/topic", &[("topic", DELIVERIES_TOPIC)])]
         }
-        "refused" => vec![action("Try again", "push", &[channel, sku]), goods],
-        "difference" => {
+        Some(AttentionKind::Refused) => vec![action("Try again", "push", &[channel, sku]), goods],
+        Some(AttentionKind::Difference) => {
             let units = item.units.unwrap_or_default();
             let side = if item.location.is_some() { "ERP" } else { "shop" };
             let accept = format!("The {side} is right: book {}{}", if units > 0 { "+" } else { "" }, grouped(units));
             vec![action(&accept, "difference", &[drift, yes]), action("The stock is right", "difference", &[drift, no]), goods]
         }
-        "feed_held" => {
+        Some(AttentionKind::FeedHeld) => {
             let since = ("since", item.since.as_deref().unwrap_or_default());
             vec![action("Book the file", "feed", &[feed, since, yes]), action("Drop it", "feed", &[feed, since, no])]
         }
-        "feed_failing" => vec![link("See the changes", "changes", &[])],
-        "unfinished_change" => {
+        Some(AttentionKind::FeedFailing) => vec![link("See the changes", "changes", &[])],
+        Some(AttentionKind::UnfinishedChange) => {
             vec![link("Open the change", "changes/change", &[("id", &item.change.unwrap_or_default().to_string())])]
         }
-        "open_order" => {
+        Some(AttentionKind::OpenOrder) => {
             let close = |label, outcome| action(label, "order", &[channel, order, ("outcome", outcome)]);
             [close("It was shipped", "shipped"), close("It was cancelled", "cancelled")].into_iter().chain(sale).collect()
         }
-        "erp_delivery" => sale.into_iter().collect(),
-        "unlinked" => vec![link("Link listings", "channels/link", &[channel])],
-        "uncounted" => vec![link("Count stock", "count", &[]), shop],
-        "watching" => vec![link("Go live", "channels/live", &[channel]), shop],
-        "unsold_location" => vec![action("It is meant so", "location", &[location, yes]), goods],
-        "notification" => vec![action("Try again", "test", &[])],
-        _ if item.channel.is_some() => vec![shop],
-        _ => vec![link("Open System", "system", &[])],
+        Some(AttentionKind::ErpDelivery) => sale.into_iter().collect(),
+        Some(AttentionKind::Unlinked) => vec![link("Link listings", "channels/link", &[channel])],
+        Some(AttentionKind::Uncounted) => vec![link("Count stock", "count", &[]), shop],
+        Some(AttentionKind::Watching) => vec![link("Go live", "channels/live", &[channel]), shop],
+        Some(AttentionKind::UnsoldLocation) => vec![action("It is meant so", "location", &[location, yes]), goods],
+        Some(AttentionKind::Notification) => vec![action("Try again", "test", &[])],
+        Some(
+            AttentionKind::NoMajority | AttentionKind::ShopDown | AttentionKind::SecondWriter | AttentionKind::ShopWarning
+            | AttentionKind::Server | AttentionKind::Setup | AttentionKind::Table | AttentionKind::Backup,
+        )
+        | None => vec![if item.channel.is_some() { shop } else { link("Open System", "system", &[]) }],
     }
 }
 
@@ -145,7 +151,7 @@ pub(super) async fn groups(visit: &Visit) -> Result<Vec<AttentionGroup>, Refusal
 async fn list(visit: &Visit) -> Outcome {
     #[derive(Deserialize)]
     struct Input {
-        kind: Option<String>,
+        kind: Option<OpenEnum<AttentionKind>>,
     }
     let Input { kind } = visit.input()?;
     // The page after an action must show its effect, so only a refresh takes a shared list.
@@ -153,7 +159,7 @@ async fn list(visit: &Visit) -> Outcome {
     let list =
         fetch(visit, if kind.is_some() { KIND_ITEMS_MAX } else { ITEMS_MAX }, is_refresh).await?;
     let kind = kind.filter(|kind| list.groups.iter().any(|group| group.kind == *kind));
-    page("Needs you", &AttentionPage { list, kind, may_write: visit.may("write") })
+    page("Needs you", &AttentionPage { list, kind, may_write: visit.may_write() })
 }
 
 async fn summary(visit: &Visit) -> Outcome {
@@ -207,7 +213,7 @@ async fn close_order(visit: &Visit) -> Outcome {
     struct Input {
         channel: String,
         order: String,
-        outcome: String,
+        outcome: OpenEnum<ClosingOutcome>,
     }
     let Input { channel, order, outcome } = visit.input()?;
     let done = Done::new(format!("The order is closed as {outcome}."));

@@ -8,7 +8,7 @@ use crate::filters::{self, address, counted, isolated};
 use crate::reply::{self, Done, Outcome};
 use crate::visit::Visit;
 use client::ApiCall;
-use model::changes::{ChangeDetails, DryRun, Undone};
+use model::changes::{ChangeDetails, ChangeStatus, ChangeType, DryRun, Undone};
 use model::channels::ChannelDetails;
 use model::page::{ListPage, Paging};
 
@@ -34,16 +34,16 @@ pub(super) fn undoable(done: Done, change: Option<u64>) -> Done {
 
 /// The kind of a change, in a merchant's words.
 fn kind(change: &ChangeDetails) -> &str {
-    match change.kind.as_str() {
-        "levels" => "Count",
-        "movements" => "Movements",
-        "receipt" => "Receipt",
-        "listings" => "Links",
-        "policies" => "Rules",
-        "skus" => "Names",
-        "kits" => "Packs",
-        "live" => "Going live",
-        other => other,
+    match change.kind.known() {
+        Some(ChangeType::Levels) => "Count",
+        Some(ChangeType::Movements) => "Movements",
+        Some(ChangeType::Receipt) => "Receipt",
+        Some(ChangeType::Listings) => "Links",
+        Some(ChangeType::Policies) => "Rules",
+        Some(ChangeType::Skus) => "Names",
+        Some(ChangeType::Kits) => "Packs",
+        Some(ChangeType::Live) => "Going live",
+        None => change.kind.name(),
     }
 }
 
@@ -103,18 +103,22 @@ async fn undo(visit: &Visit) -> Outcome {
         return reply::parts(&UndoPart { undone });
     }
     let Undone { change, .. } = undone;
-    let name = match change.kind.as_str() {
-        "policies" => "the change of the rules".into(),
-        "listings" => format!(
+    let name = match change.kind.known() {
+        Some(ChangeType::Policies) => "the change of the rules".into(),
+        Some(ChangeType::Listings) => format!(
             "{}. Listings that it had linked go to 0, and are ignored until you link them",
             isolated(&change.name)
         ),
         _ => isolated(&change.name),
     };
     let kept = change.undo.map_or(0, |undo| undo.kept);
-    let done = match change.status.as_str() {
-        "undone" if kept == 0 => return Ok(Done::new(format!("Undone: {name}.")).into()),
-        "undone" => Done::new(format!("Undone: {name}. Not undone: {}.", counted(kept, "row"))),
+    let done = match change.status.known() {
+        Some(ChangeStatus::Undone) if kept == 0 => {
+            return Ok(Done::new(format!("Undone: {name}.")).into());
+        }
+        Some(ChangeStatus::Undone) => {
+            Done::new(format!("Undone: {name}. Not undone: {}.", counted(kept, "row")))
+        }
         _ => Done::new(format!("Being undone: {name}.")),
     };
     Ok(done.then(page_of(change.id)).into())

@@ -15,7 +15,7 @@ use crate::wording::sentence;
 use client::ApiCall;
 use model::changes::{
     FileLayout, FileQuery, ImportQuery, Imported, LayoutQuery, LocationQuery, MappingQuery,
-    ReceiptDetails, ReceiptQuery, StockImportQuery,
+    ReceiptDetails, ReceiptQuery, ReceiptUnits, StockImportQuery,
 };
 use model::stock::Locations;
 
@@ -204,7 +204,10 @@ impl ImportForm {
                 delivery: self.delivery.clone().filter(|name| name != TOTALS),
                 replace: self.delivery.as_deref() == Some(TOTALS),
                 new_skus: self.new_skus,
-                list: Some(if self.ordered { "expected" } else { "arrived" }.into()),
+                list: Some(
+                    if self.ordered { ReceiptUnits::Expected } else { ReceiptUnits::Arrived }
+                        .into(),
+                ),
             }),
             "listings" => call.query(&MappingQuery { channel: self.channel.clone() }),
             _ => call,

@@ -28,11 +28,10 @@ use state::channel::connections::{ConnectionEvent, NewConnection};
 
 use super::catalogue;
 use crate::http::extract::{Json, Path, RequestBody};
+use crate::http::route::{Route, routes};
 use crate::{AdminApi, Problem};
 pub(crate) use progress::notes;
 use settings::Wanted;
-
-use crate::http::route::{Route, routes};
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: kind, progress::get, opening::get;
@@ -90,7 +89,7 @@ async fn put(
     body: RequestBody,
 ) -> Result<Json<ConnectionDetails>, Problem> {
     let request = body.json_of_answer::<ConnectRequest, ConnectionDetails>()?;
-    let linking = request.linking.as_deref().map(catalogue::mode).transpose()?;
+    let linking = request.linking.as_ref().map(catalogue::mode).transpose()?;
     let mut wanted = Wanted::of(&admin, &name, request).await?;
     wanted.complete()?;
     let examined = connect::examine(&name, wanted.kind, &wanted.settings, wanted.is_secret_given);

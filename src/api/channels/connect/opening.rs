@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use model::changes::{DryRun, Imported};
-use model::connect::{OpeningChoice, OpeningDetails, ShopLevel};
+use model::changes::{ChangeType, DryRun, Imported};
+use model::connect::{OpeningChoice, OpeningDetails, OpeningSource, ShopLevel};
 use state::allocation::sums::spread;
 use state::channel::Channel;
 use state::channel::connections::{ConnectionEvent, Stage};
@@ -209,24 +209,27 @@ pub(crate) async fn post(
     admin.barrier().await?;
     let channel = ready(&admin, &name)?;
     let is_told = shows_ledger(admin.read().state().data(), &name, &channel);
-    let answer = match source.as_str() {
-        "ledger" => Imported { kind: "levels".into(), dry_run, ..Imported::default() },
-        "shop" if is_told => {
+    let answer = match source.known() {
+        Some(OpeningSource::Ledger) => {
+            Imported { kind: ChangeType::Levels.into(), dry_run, ..Imported::default() }
+        }
+        Some(OpeningSource::Shop) if is_told => {
             let why = format!(
                 "{name:?} is or was live, so it shows what the ledger has told it: count the stock instead"
             );
             return Err(Problem::conflict("live", why));
         }
-        "shop" | "new" if channel.closed.is_some() => {
+        Some(OpeningSource::Shop | OpeningSource::New) if channel.closed.is_some() => {
             return Err(Problem::conflict(
                 "closed",
                 format!("{name:?} is closed, so it shows 0: open it first"),
             ));
         }
-        "shop" | "new" => {
-            imports::opening(&admin, &headers, name.clone(), source == "new", dry_run).await?
+        Some(OpeningSource::Shop | OpeningSource::New) => {
+            imports::opening(&admin, &headers, name.clone(), source == OpeningSource::New, dry_run)
+                .await?
         }
-        _ => {
+        None => {
             return Err(Problem::unprocessable(
                 "source",
                 "source: \"shop\", \"ledger\" or \"new\"",
@@ -234,7 +237,7 @@ pub(crate) async fn post(
         }
     };
     if !dry_run {
-        if channel.definition.shows_on_hand() && source != "ledger" {
+        if channel.definition.shows_on_hand() && source != OpeningSource::Ledger {
             admin.change(&Command::TakeOpening { channel: name.clone() }).await?;
         }
         admin

@@ -2,7 +2,7 @@
 
 use axum::extract::State;
 use config::ChannelConfig;
-use model::connect::{ConnectionDetails, ConnectionStep};
+use model::connect::{ConnectStage, ConnectionDetails, ConnectionStep};
 use state::Data;
 use state::channel::Channel;
 use state::channel::connections::{Connection, Stage};
@@ -54,7 +54,8 @@ fn steps(
     let data = state.data();
     let (reached, catalogue, counts) =
         (connection.stage, state.catalogue_counts(name), state.counts(name));
-    let step = |step: &str, done, detail| ConnectionStep { step: step.into(), done, detail };
+    let step =
+        |step: ConnectStage, done, detail| ConnectionStep { step: step.into(), done, detail };
     let unlinked = match catalogue.unlinked {
         unlinked if unlinked == 0 || reached == Stage::Catalogue => String::new(),
         unlinked => {
@@ -99,15 +100,15 @@ fn steps(
     };
     vec![
         step(
-            "catalogue",
+            ConnectStage::Catalogue,
             reached > Stage::Catalogue,
             counted(catalogue.listings, "listing") + &unlinked,
         ),
-        step("orders", reached > Stage::Orders, orders),
+        step(ConnectStage::Orders, reached > Stage::Orders, orders),
         webhooks(data, name, connection, config),
-        step("quantities", reached >= Stage::Opening, quantities),
-        step("opening", reached == Stage::Done, opening),
-        step("live", !channel.definition.shadow, live),
+        step(ConnectStage::Quantities, reached >= Stage::Opening, quantities),
+        step(ConnectStage::Opening, reached == Stage::Done, opening),
+        step(ConnectStage::Live, !channel.definition.shadow, live),
     ]
 }
 
@@ -148,7 +149,7 @@ fn webhooks(
         }
         _ => (false, "being subscribed to".into()),
     };
-    ConnectionStep { step: "webhooks".into(), done, detail }
+    ConnectionStep { step: ConnectStage::Webhooks.into(), done, detail }
 }
 
 /// The faults of a channel's credentials.

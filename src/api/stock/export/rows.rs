@@ -93,7 +93,7 @@ impl<'o> RowWriter<'o> {
         let cells = [
             Number(row.index.into()),
             Own(&row.time),
-            Own(&row.kind),
+            Own(row.kind.name()),
             Name(&row.sku),
             Number(row.quantity.into()),
             Name(&row.location),

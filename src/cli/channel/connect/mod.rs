@@ -12,13 +12,16 @@ use super::{erp, live};
 use crate::cli::ask::{ask_patiently, client, patiently};
 use crate::cli::import::change::{self, Consent, PATIENCE};
 use crate::cli::output::{Rows, cell, headings, line, lines, progress, show};
-use crate::cli::{CommandError, NodeAddress, Output, channel};
+use crate::cli::{CommandError, NodeAddress, Output, channel, one_of};
 use base::terminal::say_error;
 use client::{Answer, ApiCall, ClientError};
 use config::{ChannelKind, ChannelSettings};
+use model::OpenEnum;
+use model::catalogue::Linking;
 use model::changes::Imported;
 use model::connect::{
-    ConnectRequest, ConnectionDetails, ConnectionStep, OpeningChoice, OpeningDetails,
+    ConnectRequest, ConnectStage, ConnectionDetails, ConnectionStep, OpeningChoice, OpeningDetails,
+    OpeningSource,
 };
 
 /// The pause between two looks at the progress.
@@ -55,11 +58,11 @@ pub(crate) struct ConnectArgs {
     #[arg(long, value_name = "LOCATIONS")]
     sells_from: Option<String>,
     /// How far its listings link themselves. By default they create their SKUs.
-    #[arg(long, value_parser = ["manual", "match", "create"])]
-    linking: Option<String>,
+    #[arg(long, value_parser = one_of::<Linking>())]
+    linking: Option<OpenEnum<Linking>>,
     /// The opening count: the shop's quantities, the ledger's, or the shop's for SKUs that were never counted.
-    #[arg(long, value_parser = ["shop", "ledger", "new"])]
-    opening: Option<String>,
+    #[arg(long, value_parser = one_of::<OpeningSource>())]
+    opening: Option<OpenEnum<OpeningSource>>,
     /// Go live at the end: from then on the shop is told the ledger's quantities.
     #[arg(long)]
     live: bool,
@@ -161,10 +164,12 @@ pub(crate) async fn run(args: ConnectArgs) -> Result<(), CommandError> {
         channel::put_places(&args.target, &args.channel, places).await?;
     }
     let details = follow(&args).await?;
-    let is_done = |name: &str| details.steps.iter().any(|step| step.step == name && step.done);
-    let is_repeated = is_done("opening") && (is_done("live") || args.opening.is_none());
+    let is_done =
+        |stage: ConnectStage| details.steps.iter().any(|step| step.step == stage && step.done);
+    let is_repeated =
+        is_done(ConnectStage::Opening) && (is_done(ConnectStage::Live) || args.opening.is_none());
     let is_opened = is_repeated || opening(&args, details.kind == ChannelKind::Odoo.name()).await?;
-    if !is_done("live") && is_opened && (args.live || args.asking().asks()) {
+    if !is_done(ConnectStage::Live) && is_opened && (args.live || args.asking().asks()) {
         match live::make_live(&args.target, &args.channel, args.asking()).await {
             Err(CommandError::Operation(why)) if why == change::DECLINED => {}
             outcome => drop(outcome?),
@@ -176,7 +181,11 @@ pub(crate) async fn run(args: ConnectArgs) -> Result<(), CommandError> {
     }
     show(&args.target, &details, |details| {
         let step = |of: &ConnectionStep| {
-            vec![of.step.clone(), if of.done { "done" } else { "open" }.into(), line(&of.detail)]
+            vec![
+                of.step.to_string(),
+                if of.done { "done" } else { "open" }.into(),
+                line(&of.detail),
+            ]
         };
         let notes = details.notes.iter().flat_map(|note| [Vec::new(), vec![line(note)]]);
         details.steps.iter().map(step).chain(notes).collect()
@@ -220,10 +229,10 @@ async fn follow(args: &ConnectArgs) -> Result<Answer<ConnectionDetails>, Command
     let mut told = Instant::now();
     loop {
         let details = args.connected().await?;
-        let own = details.steps.iter().take_while(|of| of.step != "opening");
+        let own = details.steps.iter().take_while(|of| of.step != ConnectStage::Opening);
         let words = |of: &ConnectionStep| line(&format!("{}: {}", of.step, of.detail));
         let current = own.clone().find(|of| !of.done).map(words);
-        for step in own.take_while(|of| of.done).filter(|of| said.insert(of.step.clone())) {
+        for step in own.take_while(|of| of.done).filter(|of| said.insert(of.step.to_string())) {
             bar.suspend(|| say_error(&words(step)));
         }
         // A count in a note is progress, and a wait for the rate is usual.
@@ -282,10 +291,10 @@ async fn opening(args: &ConnectArgs, is_erp: bool) -> Result<bool, CommandError>
         ask_patiently::<OpeningDetails>(target, ApiCall::get(&args.path("opening")), PATIENCE)
             .await?;
     let rows = [vec![Vec::new()], differences(name, &found)].concat();
-    if found.shows_ledger && args.opening.as_deref() == Some("shop") {
+    if found.shows_ledger && args.opening == Some(OpeningSource::Shop.into()) {
         say_error(&format!("{name} was live before, so its quantities are not counted again"));
         return Ok(true);
-    } else if args.opening.as_deref() == Some("shop") && found.different > 0 {
+    } else if args.opening == Some(OpeningSource::Shop.into()) && found.different > 0 {
         say_error(
             "`--opening new` would keep the ledger's counts, and take the shop's only for the other SKUs",
         );
@@ -296,7 +305,7 @@ async fn opening(args: &ConnectArgs, is_erp: bool) -> Result<bool, CommandError>
     }
     let source = match &args.opening {
         Some(source) => source.clone(),
-        None if args.asking().asks() => questions::opening(found.different > 0)?,
+        None if args.asking().asks() => questions::opening(found.different > 0)?.as_str().into(),
         None => return Ok(false),
     };
     let call = ApiCall::post(&args.path("opening")).body(&OpeningChoice { source: source.clone() });
@@ -305,7 +314,7 @@ async fn opening(args: &ConnectArgs, is_erp: bool) -> Result<bool, CommandError>
     if let Some((id, preview)) = done.change.zip(done.preview.as_ref()) {
         change::say_done(id, preview);
     }
-    if is_erp && source != "ledger" {
+    if is_erp && source != OpeningSource::Ledger {
         erp::await_count(target, name).await?;
     }
     let left =

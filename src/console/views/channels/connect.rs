@@ -12,10 +12,11 @@ use crate::views::{changes, files};
 use crate::visit::Visit;
 use crate::wording::sentence;
 use client::ApiCall;
+use model::OpenEnum;
 use model::changes::Imported;
 use model::connect::{
-    ConnectRequest, ConnectionDetails, ConsentPage, ConsentState, KindDetails, KindKey,
-    OpeningChoice, OpeningDetails, PastedConsent,
+    ConnectRequest, ConnectStage, ConnectionDetails, ConsentPage, ConsentState, KindDetails,
+    KindKey, OpeningChoice, OpeningDetails, OpeningSource, PastedConsent,
 };
 
 /// Differences between the shop and the stock that are shown.
@@ -65,19 +66,19 @@ struct ProgressPage<'a> {
     channel: &'a str,
     connection: ConnectionDetails,
     /// The first step that is not done.
-    current: Option<String>,
+    current: Option<ConnectStage>,
     opening: Option<OpeningDetails>,
 }
 
-fn step_name(step: &str) -> &str {
-    match step {
-        "catalogue" => "Read its products",
-        "orders" => "Take over its open orders",
-        "webhooks" => "Hear of its sales",
-        "quantities" => "Read its quantities",
-        "opening" => "Choose the opening count",
-        "live" => "Go live",
-        other => other,
+fn step_name(step: &OpenEnum<ConnectStage>) -> &str {
+    match step.known() {
+        Some(ConnectStage::Catalogue) => "Read its products",
+        Some(ConnectStage::Orders) => "Take over its open orders",
+        Some(ConnectStage::Webhooks) => "Hear of its sales",
+        Some(ConnectStage::Quantities) => "Read its quantities",
+        Some(ConnectStage::Opening) => "Choose the opening count",
+        Some(ConnectStage::Live) => "Go live",
+        None => step.name(),
     }
 }
 
@@ -97,8 +98,9 @@ pub(super) async fn page(visit: &Visit) -> Outcome {
     if renew {
         return credentials(visit, &connection.kind.clone(), channel, Some(connection)).await;
     }
-    let current = connection.steps.iter().find(|step| !step.done).map(|step| step.step.clone());
-    let opening = if current.as_deref() == Some("opening") {
+    let current =
+        connection.steps.iter().find(|step| !step.done).and_then(|step| step.step.known());
+    let opening = if current == Some(ConnectStage::Opening) {
         Some(visit.fetch(path("opening")).await?)
     } else {
         None
@@ -228,7 +230,7 @@ pub(super) async fn connect(visit: &Visit) -> Outcome {
 #[derive(Deserialize)]
 struct OpeningForm {
     channel: String,
-    source: String,
+    source: OpenEnum<OpeningSource>,
 }
 
 pub(super) async fn opening(visit: &Visit) -> Outcome {

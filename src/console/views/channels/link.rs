@@ -9,7 +9,7 @@ use crate::reply::{self, Done, Outcome, Refusal};
 use crate::views::changes;
 use crate::visit::Visit;
 use client::ApiCall;
-use model::catalogue::{CatalogueListing, CatalogueQuery, Link, Links, Unlinks};
+use model::catalogue::{CatalogueListing, CatalogueQuery, Link, LinkStatus, Links, Unlinks};
 use model::changes::Imported;
 use model::channels::ChannelDetails;
 use model::page::{ListPage, Paging};

@@ -13,7 +13,7 @@ use crate::filters::{self, address};
 use crate::reply::{self, Done, Outcome, Refusal};
 use crate::visit::Visit;
 use client::ApiCall;
-use model::attention::AttentionItem;
+use model::attention::{AttentionItem, AttentionKind};
 use model::channels::{ChannelDetails, PauseRequestBody, RefusedListing};
 use model::connect::ConnectionDetails;
 use model::manage::{ChannelEdit, CloseRequest, MissingChannels};
@@ -61,7 +61,10 @@ pub(super) async fn all(visit: &Visit) -> Result<Vec<ChannelDetails>, Refusal> {
 /// The shops that cannot be reached. Only the node that calls a shop has that in its notes, but each node lists it.
 async fn outages(visit: &Visit) -> Result<Vec<AttentionItem>, Refusal> {
     let groups = super::attention::groups(visit).await?.into_iter();
-    Ok(groups.filter(|group| group.kind == "shop_down").flat_map(|group| group.items).collect())
+    Ok(groups
+        .filter(|group| group.kind == AttentionKind::ShopDown)
+        .flat_map(|group| group.items)
+        .collect())
 }
 
 fn outage<'a>(outages: &'a [AttentionItem], shop: &ChannelDetails) -> Option<&'a AttentionItem> {

@@ -11,8 +11,12 @@ use crate::reply::{self, Done, Outcome};
 use crate::visit::Visit;
 use client::ApiCall;
 use model::channels::ChannelDetails;
-use model::orders::{OrderClosing, OrderDetails, OrderFilters, OrderSummary, OrderWay};
+use model::orders::{
+    ClosingOutcome, OrderClosing, OrderDetails, OrderFilters, OrderSort, OrderStatus, OrderSummary,
+    OrderWay,
+};
 use model::page::{ListPage, PAGE_MAX, Paging};
+use model::{Named as _, OpenEnum};
 
 pub(super) const ROUTES: &[Route] =
     routes![page "orders" => list, page "orders/order" => order, action "orders/close" => close];
@@ -30,23 +34,30 @@ struct StatusLabel<'a> {
     tone: &'a str,
 }
 
-const STATUSES: [StatusLabel<'static>; 8] = [
-    StatusLabel { name: "open", label: "Not shipped", tone: "warn" },
-    StatusLabel { name: "unpaid", label: "Unpaid", tone: "warn" },
-    StatusLabel { name: "shipped", label: "Shipped", tone: "good" },
-    StatusLabel { name: "cancelled", label: "Cancelled", tone: "" },
-    StatusLabel { name: "written_off", label: "Written off", tone: "" },
-    StatusLabel { name: "closed", label: "Closed by hand", tone: "" },
-    StatusLabel { name: "history", label: "Imported", tone: "" },
-    StatusLabel { name: "same_sale", label: "Copy", tone: "" },
-];
+fn label<'a>(status: OrderStatus) -> StatusLabel<'a> {
+    let (label, tone) = match status {
+        OrderStatus::Open => ("Not shipped", "warn"),
+        OrderStatus::Unpaid => ("Unpaid", "warn"),
+        OrderStatus::Shipped => ("Shipped", "good"),
+        OrderStatus::Cancelled => ("Cancelled", ""),
+        OrderStatus::WrittenOff => ("Written off", ""),
+        OrderStatus::Closed => ("Closed by hand", ""),
+        OrderStatus::History => ("Imported", ""),
+        OrderStatus::SameSale => ("Copy", ""),
+    };
+    StatusLabel { name: status.name(), label, tone }
+}
+
+fn statuses() -> impl Iterator<Item = StatusLabel<'static>> {
+    OrderStatus::ALL.iter().copied().map(label)
+}
 
 fn status(order: &OrderSummary) -> StatusLabel<'_> {
+    let name = order.status.name();
     if order.waits_for_goods > 0 {
-        return StatusLabel { name: &order.status, label: "Waits for goods", tone: "" };
+        return StatusLabel { name, label: "Waits for goods", tone: "" };
     }
-    let known = STATUSES.into_iter().find(|status| status.name == order.status);
-    known.unwrap_or(StatusLabel { name: &order.status, label: &order.status, tone: "" })
+    order.status.known().map_or(StatusLabel { name, label: name, tone: "" }, label)
 }
 
 /// The number that the shop shows.
@@ -93,7 +104,7 @@ async fn list(visit: &Visit) -> Outcome {
         search: given(&input.search),
         channel: given(&input.channel),
         status: given(&input.status).or_else(|| given("all")),
-        sort: given("newest"),
+        sort: Some(OrderSort::Newest.into()),
         ..OrderFilters::default()
     };
     let paging = Paging { limit: Some(PAGE_ORDERS), cursor: given(&input.cursor) };
@@ -126,7 +137,7 @@ async fn order(visit: &Visit) -> Outcome {
         visit.fetch(ApiCall::get(&["v1", "orders", &channel, &order, "way"])).await?;
     let order = &way.summary;
     let details = visit.fetch(ApiCall::get(&["v1", "orders", &channel, &order.order])).await?;
-    let (steps, may_write) = (way::steps(&way), visit.may("write"));
+    let (steps, may_write) = (way::steps(&way), visit.may_write());
     let title = format!("Order {}", isolated(&number(order)));
     reply::page(title, &OrderPage { way: &way, order, details, steps, may_write })
 }
@@ -135,7 +146,7 @@ async fn order(visit: &Visit) -> Outcome {
 struct CloseInput {
     channel: String,
     order: String,
-    outcome: String,
+    outcome: OpenEnum<ClosingOutcome>,
 }
 
 async fn close(visit: &Visit) -> Outcome {

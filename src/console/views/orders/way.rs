@@ -2,7 +2,8 @@
 
 use crate::filters::{self, address, counted, grouped, isolated};
 use base::clock::parse_rfc3339;
-use model::orders::{OrderEvent, OrderWay, ToldChannel};
+use model::movements::MovementType;
+use model::orders::{OrderEvent, OrderStatus, OrderWay, ToldChannel, UpdateStatus};
 
 /// SKUs that a step names.
 const NAMED_MAX: usize = 5;
@@ -35,7 +36,7 @@ pub(super) fn steps(way: &OrderWay) -> Vec<Step> {
     let order = &way.summary;
     let mut steps =
         vec![Step::done(format!("Placed in {}", order.channel), &order.placed, String::new())];
-    let sale = way.events.iter().position(|event| event.kind == "sale");
+    let sale = way.events.iter().position(|event| event.kind == MovementType::Sale);
     for (n, event) in way.events.iter().enumerate() {
         if Some(n) != sale {
             steps.push(booking(event));
@@ -49,11 +50,11 @@ pub(super) fn steps(way: &OrderWay) -> Vec<Step> {
         steps.extend(way.channels.iter().map(|channel| told(channel, event)));
     }
     if sale.is_none() {
-        let detail = match order.status.as_str() {
+        let detail = match order.status.known() {
             _ if !way.complete => "Its products have moved too often since to find it.",
-            "unpaid" => "The shop holds the units until the order is paid.",
-            "same_sale" => "Another order of the same sale has booked the units.",
-            "history" => "The units had left before the order was imported.",
+            Some(OrderStatus::Unpaid) => "The shop holds the units until the order is paid.",
+            Some(OrderStatus::SameSale) => "Another order of the same sale has booked the units.",
+            Some(OrderStatus::History) => "The units had left before the order was imported.",
             _ => "No units were booked as sold under this order.",
         };
         steps.insert(
@@ -65,13 +66,13 @@ pub(super) fn steps(way: &OrderWay) -> Vec<Step> {
 }
 
 fn booking(event: &OrderEvent) -> Step {
-    let title = match event.kind.as_str() {
-        "sale" => "Booked as sold",
-        "cancellation" => "Put back on sale",
-        "fulfilment" => "Left the stock",
-        "return" => "Came back",
-        "transfer" => "Moved to another location",
-        other => other,
+    let title = match event.kind.known() {
+        Some(MovementType::Sale) => "Booked as sold",
+        Some(MovementType::Cancellation) => "Put back on sale",
+        Some(MovementType::Fulfilment) => "Left the stock",
+        Some(MovementType::Return) => "Came back",
+        Some(MovementType::Transfer) => "Moved to another location",
+        _ => event.kind.name(),
     };
     let named = event.units.iter().take(NAMED_MAX);
     let mut parts: Vec<String> =
@@ -98,14 +99,22 @@ fn told(channel: &ToldChannel, sale: &OrderEvent) -> Step {
             delay.unwrap_or_default(),
         );
     }
-    let (tone, title, detail) = match channel.status.as_str() {
-        "unchanged" => ("good", "needed no update", "Its quantity was still right."),
-        "waiting" => ("warn", "is being updated", "It has not confirmed the new quantity yet."),
-        "uncounted" => ("warn", "is not updated", "The product was never counted. Count it first."),
-        "refused" => ("bad", "refuses the update", why.as_str()),
-        "paused" => ("bad", "waits, because updating is stopped", why.as_str()),
-        "shadow" => ("", "is not told", "stockraft is watching only."),
-        _ => ("", "is not told", "stockraft sends no quantities there."),
+    let (tone, title, detail) = match channel.status.known() {
+        Some(UpdateStatus::Unchanged) => {
+            ("good", "needed no update", "Its quantity was still right.")
+        }
+        Some(UpdateStatus::Waiting) => {
+            ("warn", "is being updated", "It has not confirmed the new quantity yet.")
+        }
+        Some(UpdateStatus::Uncounted) => {
+            ("warn", "is not updated", "The product was never counted. Count it first.")
+        }
+        Some(UpdateStatus::Refused) => ("bad", "refuses the update", why.as_str()),
+        Some(UpdateStatus::Paused) => ("bad", "waits, because updating is stopped", why.as_str()),
+        Some(UpdateStatus::Shadow) => ("", "is not told", "stockraft is watching only."),
+        Some(UpdateStatus::NotPushed | UpdateStatus::Shown) | None => {
+            ("", "is not told", "stockraft sends no quantities there.")
+        }
     };
     let shop_page =
         matches!(tone, "warn" | "bad").then(|| address("channels/channel", &[("channel", shop)]));

@@ -12,7 +12,9 @@ use crate::visit::{Visit, whole};
 use crate::wording::sentence;
 use client::ApiCall;
 use model::mapping::{Component, MergeRequest, RenameRequest, SkuDefinition};
-use model::movements::{MovementInput, MovementResult, MovementResults, MovementsRequest};
+use model::movements::{
+    MovementInput, MovementResults, MovementStatus, MovementType, MovementsRequest,
+};
 use model::stock::{Consistency, Locations, StockDetails, StockQuery};
 
 /// How often a count is sent while sales come between its reading and its booking.
@@ -35,13 +37,13 @@ async fn current(visit: &Visit, sku: &str) -> Result<StockDetails, Refusal> {
 /// Books one adjustment. The inner error is the ledger's reason to refuse it.
 async fn adjust(visit: &Visit, movement: MovementInput) -> Result<Result<(), String>, Refusal> {
     let id = format!("console:{}", crate::access::random()?);
-    let movements = vec![MovementInput { id, kind: "adjustment".into(), ..movement }];
+    let movements = vec![MovementInput { id, kind: MovementType::Adjustment.into(), ..movement }];
     let call =
         ApiCall::post(&["v1", "movements"]).body(&MovementsRequest { movements, atomic: false });
     let booked: MovementResults = visit.fetch_anew(call).await?;
     let refused =
-        booked.results.into_iter().find(|result| result.outcome != MovementResult::APPLIED);
-    Ok(refused.map_or(Ok(()), |result| Err(result.why.unwrap_or(result.outcome))))
+        booked.results.into_iter().find(|result| result.outcome != MovementStatus::Applied);
+    Ok(refused.map_or(Ok(()), |result| Err(result.why.unwrap_or(result.outcome.to_string()))))
 }
 
 #[derive(Deserialize)]

@@ -89,7 +89,7 @@ async fn list(visit: &Visit) -> Outcome {
     let archived = wanted.filter == "archived";
     let filters = SkuFilters {
         search: given(&wanted.search),
-        only: given(&wanted.filter).filter(|_| !archived),
+        only: given(&wanted.filter).filter(|_| !archived).as_deref().map(Into::into),
         sort: given(&wanted.sort).or(Some(USUAL_ORDER.into())),
         cursor: Some(wanted.after.clone()).filter(|after| !after.is_empty()),
         limit: Some(ROWS),

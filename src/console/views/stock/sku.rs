@@ -12,7 +12,7 @@ use crate::visit::Visit;
 use client::ApiCall;
 use model::explain::ExplainQuery;
 use model::mapping::SkuDefinition;
-use model::movements::MovementDetails;
+use model::movements::{MovementDetails, MovementType};
 use model::page::{ListPage, Paging};
 use model::stock::{DaysQuery, StockDays, StockDetails};
 
@@ -77,21 +77,21 @@ pub(super) async fn page(visit: &Visit) -> Outcome {
 
 /// The kind of a movement, in a merchant's words.
 fn happened(movement: &MovementDetails) -> &str {
-    match movement.kind.as_str() {
-        "sale" => "Sold",
-        "cancellation" => "Cancelled",
-        "fulfilment" => "Shipped",
-        "return" => "Returned",
-        "receipt" => "Received",
-        "incoming" => "Ordered",
-        "transfer" => "Moved",
-        "adjustment" if movement.quantity < 0 => "Corrected down",
-        "adjustment" if movement.quantity > 0 => "Corrected up",
-        "adjustment" => "Counted, no difference",
-        "hold" => "Reserved",
-        "release" => "Released",
-        "grant" => "Set aside for a region",
-        "surrender" => "Taken back from a region",
-        other => other,
+    match movement.kind.known() {
+        Some(MovementType::Sale) => "Sold",
+        Some(MovementType::Cancellation) => "Cancelled",
+        Some(MovementType::Fulfilment) => "Shipped",
+        Some(MovementType::Return) => "Returned",
+        Some(MovementType::Receipt) => "Received",
+        Some(MovementType::Incoming) => "Ordered",
+        Some(MovementType::Transfer) => "Moved",
+        Some(MovementType::Adjustment) if movement.quantity < 0 => "Corrected down",
+        Some(MovementType::Adjustment) if movement.quantity > 0 => "Corrected up",
+        Some(MovementType::Adjustment) => "Counted, no difference",
+        Some(MovementType::Hold) => "Reserved",
+        Some(MovementType::Release) => "Released",
+        Some(MovementType::Grant) => "Set aside for a region",
+        Some(MovementType::Surrender) => "Taken back from a region",
+        None => movement.kind.name(),
     }
 }

@@ -10,8 +10,8 @@ use crate::reply::{self, Done, Outcome};
 use crate::visit::Visit;
 use base::clock::{now_ms, parse_rfc3339, rfc3339};
 use client::ApiCall;
-use model::channels::ChannelDetails;
-use model::cluster::{BackupStatus, ClusterStatus, NodeHealth};
+use model::channels::{BreakerStatus, ChannelDetails};
+use model::cluster::{BackupStatus, ClusterStatus, NodeHealth, NodeRole};
 use model::joining::NewInvitation;
 use model::page::{ListPage, Paging};
 use model::queue::TopicDetails;
@@ -59,7 +59,7 @@ struct Verdict {
 
 impl SystemPage {
     fn is_alone(&self) -> bool {
-        self.status.role == ClusterStatus::UNINITIALISED
+        self.status.role == NodeRole::Uninitialised
     }
 
     /// A node by its region and id.
@@ -188,7 +188,7 @@ async fn overview(visit: &Visit) -> Outcome {
         shops: visit.fetch(ApiCall::get(&["v1", "channels"]).query(&paging)).await?,
         topics: visit.fetch(ApiCall::get(&["v1", "topics"]).query(&paging)).await?,
         backups: visit.fetch(ApiCall::get(&["cluster", "backup-status"])).await?,
-        is_admin: visit.may("admin"),
+        is_admin: visit.is_admin(),
     };
     reply::page("System", &page)
 }

@@ -166,7 +166,7 @@ async fn rows<T: serde::de::DeserializeOwned + Into<MessageRow>>(
 
 pub(super) async fn show(visit: &Visit) -> Outcome {
     let mut input: TopicInput = visit.input()?;
-    let (name, may_write) = (input.topic.clone(), visit.may("write"));
+    let (name, may_write) = (input.topic.clone(), visit.may_write());
     let list = |what| ApiCall::get(&["v1", "topics", &name, what]);
     let page = if name == DELIVERIES_TOPIC {
         input.messages = false;
