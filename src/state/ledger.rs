@@ -3,81 +3,15 @@
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
+use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::changes::LevelCount;
-use crate::collections::packed::Rare;
-use crate::erp::Comparison;
-use crate::limits::{INCOMING_REFERENCES_MAX, LEVEL_MAX};
-use crate::listing::{Class, Listing, ListingKey};
-use crate::skus::{SkuStatus, SkuTexts};
-use crate::{Id, Millis, Packed, PackedMap, limits::QUANTITY_MAX};
+use crate::limits::{INCOMING_REFERENCES_MAX, LEVEL_MAX, QUANTITY_MAX};
+use crate::{Id, Millis, PackedMap};
 
-/// One SKU: its quantities, and its listings.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Stock {
-    /// Quantities by location.
-    pub levels: PackedMap<Id, Level>,
-    /// Listings by channel, and by slot where a channel has several.
-    pub listings: PackedMap<ListingKey, Listing>,
-    /// Log index of its newest movement, from which the older ones are found; 0 before the first.
-    pub newest: u64,
-    /// Settings that most SKUs do not have.
-    pub margins: Rare<Margins>,
-    /// Units that may be oversold, as of the last change that concerned the SKU.
-    pub overlap: i64,
-    /// Its name, barcode and picture.
-    #[serde(with = "formats::since_3")]
-    pub texts: Option<Packed<SkuTexts>>,
-    /// Whether it is sold, and has stock.
-    #[serde(with = "formats::since_3")]
-    pub status: SkuStatus,
-    /// The sum of the [velocities](crate::allocation::velocity::SalesPace::velocity) of its listings, lowered on their first
-    /// day. Derived.
-    #[serde(skip)]
-    pub velocity: u64,
-}
-
-/// How far the units of a SKU may fall.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Margins {
-    /// How far below zero requests may take its available units at a location, for backorders and pre-orders.
-    pub backorder: i64,
-    /// A notice is given when the available units of all locations together fall to this or below.
-    pub low_at: Option<i64>,
-}
-
-impl Stock {
-    /// Units that may still be sold, over all locations.
-    #[must_use]
-    pub fn available(&self) -> i64 {
-        self.units().map(LevelUnits::available).fold(0, i64::saturating_add)
-    }
-
-    /// The units at each location, in the order of the locations.
-    pub(crate) fn units(&self) -> impl Iterator<Item = LevelUnits> {
-        self.levels.heads()
-    }
-
-    /// Returns true if its available units are below zero at some location.
-    #[must_use]
-    pub fn owes(&self) -> bool {
-        self.units().any(|units| units.available() < 0)
-    }
-
-    /// The levels whose available units are below zero.
-    pub fn owing(&self) -> impl Iterator<Item = (Id, Level)> {
-        let levels = self.owes().then(|| self.levels.iter()).into_iter().flatten();
-        levels.filter(|(_, level)| level.available() < 0)
-    }
-
-    /// Returns true if all its levels are zero.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.levels.values().all(|level| level.is_zero())
-    }
-}
+/// The levels of one SKU, by location.
+pub type Levels = PackedMap<Id, Level>;
 
 /// The first four fields of a [`Level`]. They are read in place, without unpacking the rest.
 #[derive(Clone, Copy, Deserialize)]
@@ -147,6 +81,47 @@ impl Level {
         let here = [self.on_hand, self.committed, self.reserved, self.escrowed];
         here.into_iter().all(bounded) && bounded(self.incoming())
     }
+}
+
+/// The newest count of a level.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LevelCount {
+    /// The id of its change, or else the log index at which it was booked.
+    pub index: u64,
+    /// When the units were counted.
+    pub at: Millis,
+    /// True if somebody stated that time. Otherwise the count may be older, and a late report may be missing in it.
+    pub is_timed: bool,
+}
+
+/// The comparison of a level with an ERP.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Comparison {
+    /// The ERP.
+    pub channel: Id,
+    /// Its units at the last poll.
+    pub on_hand: i64,
+    /// Those units less the ledger's at that poll.
+    pub units: i64,
+    /// Since when polls find this difference.
+    pub since: Millis,
+    /// When the stock was counted in the ERP, until the ledger has taken the count.
+    pub counted: Option<Millis>,
+    /// True if the difference waits for a person. No push overwrites it meanwhile.
+    pub is_disputed: bool,
+    /// True if the difference was listed as a drift.
+    pub is_listed: bool,
+    /// Movements of others since both last agreed, oldest first.
+    pub others: Vec<OtherMovement>,
+}
+
+/// Units that came or left (below zero) without a report of the ERP.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OtherMovement {
+    /// When.
+    pub at: Millis,
+    /// The units.
+    pub units: i64,
 }
 
 /// The kinds of movement.
@@ -224,21 +199,6 @@ impl MovementKind {
             Self::Fulfilment | Self::Transfer => Some(-1),
             Self::Return | Self::Receipt | Self::Adjustment => Some(1),
             _ => None,
-        }
-    }
-
-    /// How urgently the channels must show it.
-    #[must_use]
-    pub const fn class(self) -> Class {
-        match self {
-            Self::Sale | Self::Hold | Self::Grant => Class::Sale,
-            Self::Cancellation | Self::Return | Self::Release | Self::Surrender => Class::Return,
-            // A receipt may be of thousands of SKUs at once. If it is late, that costs sales, never an oversell.
-            Self::Receipt
-            | Self::Fulfilment
-            | Self::Incoming
-            | Self::Transfer
-            | Self::Adjustment => Class::Adjustment,
         }
     }
 }
@@ -339,7 +299,7 @@ pub const fn is_quantity(kind: MovementKind, quantity: i64) -> bool {
     quantity != 0 && quantity >= lowest && quantity <= QUANTITY_MAX
 }
 
-impl Stock {
+impl Levels {
     /// Books a movement on the levels, or changes nothing and returns why. The quantity may exceed the limit for one
     /// request, because several facts may add up. Returns the incoming units that arrived.
     pub fn book(
@@ -369,7 +329,7 @@ impl Stock {
         if !(-LEVEL_MAX..=LEVEL_MAX).contains(&quantity) {
             return Err(BookingRefusal::OutOfBounds);
         }
-        let mut level = self.levels.get(location).unwrap_or_default();
+        let mut level = self.get(location).unwrap_or_default();
         let reference = reference.unwrap_or_default();
         let mut arrived = 0;
         match kind {
@@ -402,12 +362,12 @@ impl Stock {
         if kind == MovementKind::Transfer {
             let to =
                 to_location.filter(|to| *to != location).ok_or(BookingRefusal::NoDestination)?;
-            let mut destination = self.levels.get(to).unwrap_or_default();
+            let mut destination = self.get(to).unwrap_or_default();
             announce(&mut destination, reference, quantity)?;
-            self.levels.insert(to, &destination);
+            self.insert(to, &destination);
         }
         let result = then(&mut level, arrived);
-        self.levels.insert(location, &level);
+        self.insert(location, &level);
         Ok(result)
     }
 
@@ -415,7 +375,7 @@ impl Stock {
     pub fn unbook(&mut self, movement: &Movement) {
         let Movement { quantity, arrived, .. } = *movement;
         let reference = movement.reference.as_deref().unwrap_or_default();
-        let mut level = self.levels.entry(movement.location.as_str());
+        let mut level = self.entry(movement.location.as_str());
         match movement.kind {
             MovementKind::Hold => level.reserved -= quantity,
             MovementKind::Release => level.reserved += quantity,
@@ -444,7 +404,7 @@ impl Stock {
                 level.on_hand += quantity;
                 drop(level);
                 let to = movement.to_location.as_deref().unwrap_or_default();
-                arrive(&mut self.levels.entry(to), reference, quantity);
+                arrive(&mut self.entry(to), reference, quantity);
             }
         }
     }

@@ -4,8 +4,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use state::channel::connections::Stage;
-use state::ledger::{MovementKind, Stock};
+use state::ledger::MovementKind;
 use state::notices::NoticeEvent;
+use state::stock::Stock;
 use state::{Data, Id, Millis};
 
 use super::findings::{Findings, item, named, product};

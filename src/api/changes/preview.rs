@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use state::allocation::Exposures;
-use state::ledger::{Level, Stock};
+use state::ledger::Level;
 use state::limits::WALKED_SKUS_MAX;
 use state::listing::ListingKey;
+use state::stock::Stock;
 use state::{Command, Data, Id, Reply, Stamp, State};
 
 use super::refusal;

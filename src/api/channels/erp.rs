@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use axum::extract::State;
 use state::channel::Channel;
-use state::erp::{Comparison, DifferenceCause};
-use state::ledger::Level;
+use state::erp::DifferenceCause;
+use state::ledger::{Comparison, Level};
 use state::order::OrderSet;
 use state::{Command, Data};
 

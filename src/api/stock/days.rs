@@ -81,7 +81,7 @@ impl Period {
                         break 'days;
                     }
                     let (_, movement, _) = line?;
-                    Arc::make_mut(stock).unbook(&movement);
+                    Arc::make_mut(stock).levels.unbook(&movement);
                     match &movement.kit {
                         _ if known == sku => alone += sign(&movement) * movement.quantity,
                         Some((kit, units)) if data.current_sku(kit) == sku => kits += sign(&movement) * units,

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use state::PackedMap;
-use state::ledger::Stock;
 use state::skus::FormerSku;
+use state::stock::Stock;
 use state::stock::escrow::Quotas;
 
 use crate::Problem;
@@ -90,7 +90,7 @@ fn take_back(
         }
         let Some(rest) = left.checked_sub(1) else { return Ok(None) };
         *left = rest;
-        stock.unbook(&movement);
+        stock.levels.unbook(&movement);
     }
     Ok(Some(stock.newest))
 }

@@ -1,8 +1,8 @@
 //! `/v1/reorder`: the SKUs that run out next. Incoming units have no date, so they count as if they came in time.
 
 use axum::extract::State;
-use state::ledger::Stock;
 use state::limits::{DAY_MS, QUANTITY_MAX};
+use state::stock::Stock;
 use state::{Data, Id};
 
 use crate::http::calendar::{self, Calendar};

@@ -2,8 +2,8 @@
 
 use std::cell::RefCell;
 
-use state::ledger::Stock;
 use state::skus::{SkuOrder, SkuPosition, SkuSearch};
+use state::stock::Stock;
 use state::{Data, Id};
 
 use crate::Problem;

@@ -21,9 +21,10 @@ use state::collections::buckets::Buckets;
 use state::collections::dedup::Expiring;
 use state::collections::packed::Rare;
 use state::command::reply::{BodyToKeep, Confirmed};
-use state::ledger::{Level, Margins, Stock};
+use state::ledger::Level;
 use state::listing::{InFlight, Listing, ListingKey, Unanswered, Unexplained};
 use state::order::{Order, OrderLine};
+use state::stock::{Margins, Stock};
 use state::{Data, Effects, Id, Millis, Packed};
 
 /// Most pieces of a large value that are in memory at a time, and the bytes of each.

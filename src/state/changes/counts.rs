@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::undo::UndoRow;
-use crate::ledger::{BookingRefusal, Movement, MovementKind};
+use crate::ledger::{BookingRefusal, LevelCount, Movement, MovementKind};
 use crate::machine::data::Data;
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
@@ -20,17 +20,6 @@ use crate::{Millis, MovementOutcome};
 const COUNTED: &str = "import";
 pub(super) const COUNT_UNDONE: &str = "undo of an import";
 pub(super) const WAS_COUNTED: &str = "the last count has this movement already";
-
-/// The newest count of a level.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LevelCount {
-    /// The id of its change, or else the log index at which it was booked.
-    pub index: u64,
-    /// When the units were counted.
-    pub at: Millis,
-    /// True if somebody stated that time. Otherwise the count may be older, and a late report may be missing in it.
-    pub is_timed: bool,
-}
 
 /// A row of a count.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

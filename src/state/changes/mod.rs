@@ -43,7 +43,7 @@ use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
 use crate::{Id, Key, Millis, MovementOutcome, Packed, Reply};
 
-pub use counts::{CountedLevel, LevelCount, is_count, later_than};
+pub use counts::{CountedLevel, is_count, later_than};
 pub use feeds::{FeedEvent, FeedSettings, FeedSource, HeldFile, HeldLevels, StockFeed};
 pub use listings::SkuListings;
 pub use live::{FormerQuantity, QuantityMeaning};

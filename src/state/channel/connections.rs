@@ -12,11 +12,11 @@ use alloc::{format, vec};
 use serde::{Deserialize, Serialize};
 
 use crate::channel::{Definition, Reading};
-use crate::ledger::Stock;
 use crate::limits::CHANNELS_MAX;
 use crate::links::catalogue::{CatalogueRequest, LinkMode};
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
+use crate::stock::Stock;
 use crate::{Key, Millis, Reply};
 
 /// The connections, and what belongs to them.

@@ -33,7 +33,7 @@ pub struct StockMove {
     /// When, by the channel's clock.
     pub version: u64,
     /// True if a count in an ERP that is polled found this difference, which may be 0. The ledger then
-    /// [takes the ERP's quantity](crate::erp::Comparison) in its place.
+    /// [takes the ERP's quantity](crate::ledger::Comparison) in its place.
     #[serde(with = "formats::since_3")]
     pub is_count: bool,
 }

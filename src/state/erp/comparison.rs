@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ErpChannel;
 use crate::channel::Channel;
-use crate::ledger::{Level, MovementKind};
+use crate::ledger::{Comparison, Level, MovementKind, OtherMovement};
 use crate::limits::{COUNT_POLLS_MS, LEVEL_MAX, LISTED_WITHIN_MS, OTHER_MOVEMENTS_MAX};
 use crate::listing::{ListingKey, Place};
 use crate::machine::data::Data;
@@ -34,36 +34,6 @@ pub struct OnHand {
     /// The ledger's location.
     pub location: String,
     /// Units, reserved or not.
-    pub units: i64,
-}
-
-/// The comparison of a level with an ERP.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Comparison {
-    /// The ERP.
-    pub channel: Id,
-    /// Its units at the last poll.
-    pub on_hand: i64,
-    /// Those units less the ledger's at that poll.
-    pub units: i64,
-    /// Since when polls find this difference.
-    pub since: Millis,
-    /// When the stock was counted in the ERP, until the ledger has taken the count.
-    pub counted: Option<Millis>,
-    /// True if the difference waits for a person. No push overwrites it meanwhile.
-    pub is_disputed: bool,
-    /// True if the difference was listed as a drift.
-    pub is_listed: bool,
-    /// Movements of others since both last agreed, oldest first.
-    pub others: Vec<OtherMovement>,
-}
-
-/// Units that came or left (below zero) without a report of the ERP.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OtherMovement {
-    /// When.
-    pub at: Millis,
-    /// The units.
     pub units: i64,
 }
 

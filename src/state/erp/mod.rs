@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use crate::Millis;
 use crate::order::{LineImage, OrderTraits};
 
-pub use comparison::{Comparison, DifferenceCause, OnHand, OtherMovement};
+pub use comparison::{DifferenceCause, OnHand};
 pub use delivery::{DeliveryLine, DeliveryReport, OrderDelivery};
 pub use order::{ErpImage, ErpOrder, ErpOrigin, LineLocation, OrderMove};
 

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::ledger::MovementKind;
 use crate::{Millis, limits};
 
 /// How urgent a change is.
@@ -27,6 +28,23 @@ impl Class {
             Self::Sale => limits::WINDOW_SALE_MS,
             Self::Return => limits::WINDOW_RETURN_MS,
             Self::Adjustment => limits::WINDOW_ADJUSTMENT_MS,
+        }
+    }
+}
+
+impl MovementKind {
+    /// How urgently the channels must show it.
+    #[must_use]
+    pub const fn class(self) -> Class {
+        match self {
+            Self::Sale | Self::Hold | Self::Grant => Class::Sale,
+            Self::Cancellation | Self::Return | Self::Release | Self::Surrender => Class::Return,
+            // A receipt may be of thousands of SKUs at once. If it is late, that costs sales, never an oversell.
+            Self::Receipt
+            | Self::Fulfilment
+            | Self::Incoming
+            | Self::Transfer
+            | Self::Adjustment => Class::Adjustment,
         }
     }
 }

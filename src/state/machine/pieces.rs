@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::collections::buckets::Buckets;
 use crate::collections::dedup::Seen;
-use crate::ledger::Stock;
 use crate::links::catalogue::CatalogueEntry;
 use crate::links::names::{Listed, NamedSku};
 use crate::machine::summaries::Summary;
 use crate::order::{Order, OrderPlace};
+use crate::stock::Stock;
 use crate::{Data, Id, Key, Packed};
 
 /// One bucket of a large map.

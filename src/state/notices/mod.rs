@@ -10,11 +10,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::command::origin::Lane;
 use crate::command::reply::StoredContent;
-use crate::ledger::Stock;
 use crate::limits::{NOTICE_KEEP_MS, NOTICES_MAX};
 use crate::machine::data::Data;
 use crate::machine::{State, Work};
 use crate::queue::ask::Publish;
+use crate::stock::Stock;
 use crate::{Id, Millis};
 
 /// The topic of notices. If it does not exist, notices are not published.

@@ -12,13 +12,14 @@ use serde::{Deserialize, Serialize};
 
 use super::{FormerSku, SkuTexts, TextSource};
 use crate::allocation::{Mode, policy_of};
-use crate::ledger::{Level, Movement, MovementKind, Stock};
+use crate::ledger::{Level, Movement, MovementKind};
 use crate::limits::{LISTINGS_ON_CHANNEL_MAX, NAME_LEN_MAX, RENAMES_MAX};
 use crate::links::names::trimmed;
 use crate::listing::{Listing, ListingKey, Place};
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::order::OrderSet;
+use crate::stock::Stock;
 use crate::stock::booking::Booking;
 use crate::stock::kits::Kits;
 use crate::stock::reservation::{Reservation, ReservedLine};
@@ -137,7 +138,7 @@ impl Data {
         let mut sum = Stock::clone(target);
         for (location, level) in source.levels.iter() {
             for (kind, units, reference) in movements_of(&level, 1) {
-                let booked = sum.book(kind, units, &location, None, reference);
+                let booked = sum.levels.book(kind, units, &location, None, reference);
                 booked.map_err(|refusal| alloc::format!("at {location}: {}", refusal.reason()))?;
             }
         }

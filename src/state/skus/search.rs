@@ -6,7 +6,7 @@ use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
 
 use super::texts::barcode_key;
-use crate::ledger::Stock;
+use crate::stock::Stock;
 use crate::{Data, Id};
 
 /// The orders of a list. SKUs that are equal by one are sorted by name.

@@ -7,11 +7,11 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::collections::buckets::Buckets;
-use crate::ledger::Stock;
 use crate::limits::{BARCODE_LEN_MAX, PICTURE_LEN_MAX, TITLE_LEN_MAX};
 use crate::links::catalogue::Description;
 use crate::links::names::trimmed;
 use crate::machine::{State, Work};
+use crate::stock::Stock;
 use crate::{Data, Id, Packed};
 
 /// The texts of a SKU. With `&str` they are read in place from their packed bytes.

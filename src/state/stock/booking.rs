@@ -4,11 +4,12 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use crate::ledger::{Booker, BookingRefusal, Level, Movement, MovementKind, Stock};
+use crate::ledger::{Booker, BookingRefusal, Level, Movement, MovementKind};
 use crate::listing::{Listing, ListingKey, Place, Stale};
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::notices::SkuBefore;
+use crate::stock::Stock;
 use crate::{Millis, PackedRef};
 
 /// A movement that is about to be booked.
@@ -113,8 +114,13 @@ impl<'a> Booking<'a> {
                 booked_by,
             }
         };
-        let movement =
-            stock.book_then(kind, quantity, (location, self.to_location), reference, line)?;
+        let movement = stock.levels.book_then(
+            kind,
+            quantity,
+            (location, self.to_location),
+            reference,
+            line,
+        )?;
         stock.newest = stamp.index;
         Ok(movement)
     }

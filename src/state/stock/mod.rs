@@ -6,3 +6,76 @@ pub mod kits;
 pub(crate) mod preorders;
 pub(crate) mod request;
 pub mod reservation;
+
+use serde::{Deserialize, Serialize};
+
+use crate::collections::packed::Rare;
+use crate::ledger::{Level, LevelUnits, Levels};
+use crate::listing::{Listing, ListingKey};
+use crate::skus::{SkuStatus, SkuTexts};
+use crate::{Id, Packed, PackedMap};
+
+/// One SKU: its quantities, and its listings.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stock {
+    /// Quantities by location.
+    pub levels: Levels,
+    /// Listings by channel, and by slot where a channel has several.
+    pub listings: PackedMap<ListingKey, Listing>,
+    /// Log index of its newest movement, from which the older ones are found; 0 before the first.
+    pub newest: u64,
+    /// Settings that most SKUs do not have.
+    pub margins: Rare<Margins>,
+    /// Units that may be oversold, as of the last change that concerned the SKU.
+    pub overlap: i64,
+    /// Its name, barcode and picture.
+    #[serde(with = "formats::since_3")]
+    pub texts: Option<Packed<SkuTexts>>,
+    /// Whether it is sold, and has stock.
+    #[serde(with = "formats::since_3")]
+    pub status: SkuStatus,
+    /// The sum of the [velocities](crate::allocation::velocity::SalesPace::velocity) of its listings, lowered on their first
+    /// day. Derived.
+    #[serde(skip)]
+    pub velocity: u64,
+}
+
+/// How far the units of a SKU may fall.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Margins {
+    /// How far below zero requests may take its available units at a location, for backorders and pre-orders.
+    pub backorder: i64,
+    /// A notice is given when the available units of all locations together fall to this or below.
+    pub low_at: Option<i64>,
+}
+
+impl Stock {
+    /// Units that may still be sold, over all locations.
+    #[must_use]
+    pub fn available(&self) -> i64 {
+        self.units().map(LevelUnits::available).fold(0, i64::saturating_add)
+    }
+
+    /// The units at each location, in the order of the locations.
+    pub(crate) fn units(&self) -> impl Iterator<Item = LevelUnits> {
+        self.levels.heads()
+    }
+
+    /// Returns true if its available units are below zero at some location.
+    #[must_use]
+    pub fn owes(&self) -> bool {
+        self.units().any(|units| units.available() < 0)
+    }
+
+    /// The levels whose available units are below zero.
+    pub fn owing(&self) -> impl Iterator<Item = (Id, Level)> {
+        let levels = self.owes().then(|| self.levels.iter()).into_iter().flatten();
+        levels.filter(|(_, level)| level.available() < 0)
+    }
+
+    /// Returns true if all its levels are zero.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.levels.values().all(|level| level.is_zero())
+    }
+}

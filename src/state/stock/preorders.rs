@@ -10,9 +10,10 @@ use alloc::vec::Vec;
 use crate::Id;
 use crate::allocation::policy::{Each, Preorders, WHOLE_PPM, policy_of};
 use crate::allocation::sums::narrow;
-use crate::ledger::{Level, MovementKind, Stock};
+use crate::ledger::{Level, MovementKind};
 use crate::machine::data::Data;
 use crate::machine::{State, Work};
+use crate::stock::Stock;
 use crate::stock::booking::Booking;
 
 impl Data {

@@ -9,11 +9,12 @@ use alloc::vec::Vec;
 use crate::collections::dedup::{KeyMeaning, Seen};
 use crate::command::reply::{AnsweredRequest, RequestRefusal};
 use crate::command::{ApiRequest, Confirm, MovementRequest, Movements, StockCount};
-use crate::ledger::{BookingRefusal, MovementKind, Stock, is_quantity};
+use crate::ledger::{BookingRefusal, MovementKind, is_quantity};
 use crate::limits;
 use crate::machine::answers::{FirstAnswer, Of};
 use crate::machine::versions::Feature;
 use crate::machine::{Stamp, State, Work};
+use crate::stock::Stock;
 use crate::stock::booking::Booking;
 use crate::stock::kits::Parts;
 use crate::{Key, MovementOutcome, Reply};
@@ -153,7 +154,7 @@ impl State {
         for (sku, units) in moved.into_iter().filter(|_| quantity != 0) {
             let mut stock = stock(&sku).cloned().unwrap_or_default();
             let units = quantity.saturating_mul(units);
-            let booked = stock.book(request.kind, units, &request.location, to, reference);
+            let booked = stock.levels.book(request.kind, units, &request.location, to, reference);
             booked.map_err(|refusal| refusal.reason().to_string())?;
             if request.kind.changes_on_hand() {
                 stock.levels.entry(request.location.as_str()).counted = stamp.index;

@@ -15,8 +15,9 @@ use common::commands::{self, Taste};
 use common::{Node, cases};
 use proptest::prelude::*;
 use proptest::sample::select;
-use state::ledger::{Level, Movement, MovementKind, Stock};
+use state::ledger::{Level, Movement, MovementKind};
 use state::limits::LEVEL_MAX;
+use state::stock::Stock;
 
 const KINDS: [MovementKind; 12] = [
     MovementKind::Sale,
@@ -81,7 +82,7 @@ proptest! {
             let before = stock.clone();
             let (to, reference) = (movement.to_location.as_deref(), movement.reference.as_deref());
             let booked =
-                stock.book(movement.kind, movement.quantity, &movement.location, to, reference);
+                stock.levels.book(movement.kind, movement.quantity, &movement.location, to, reference);
             if let Ok(arrived) = booked {
                 movement.arrived = arrived;
                 past.push((quantities(&before), movement));
@@ -90,7 +91,7 @@ proptest! {
             }
         }
         while let Some((before, movement)) = past.pop() {
-            stock.unbook(&movement);
+            stock.levels.unbook(&movement);
             prop_assert_eq!(quantities(&stock), before, "{:?}", movement);
         }
     }
@@ -124,7 +125,7 @@ proptest! {
         let mut lines = node.movements;
         while let Some((length, before)) = past.pop() {
             for movement in lines.drain(length..).rev() {
-                stock.entry(movement.sku.clone()).or_default().unbook(&movement);
+                stock.entry(movement.sku.clone()).or_default().levels.unbook(&movement);
             }
             let mut found: BTreeMap<_, _> =
                 stock.iter().map(|(sku, stock)| (sku.clone(), quantities(stock))).collect();

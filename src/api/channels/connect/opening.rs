@@ -11,7 +11,7 @@ use model::connect::{OpeningChoice, OpeningDetails, OpeningSource, ShopLevel};
 use state::allocation::sums::spread;
 use state::channel::Channel;
 use state::channel::connections::{ConnectionEvent, Stage};
-use state::ledger::Stock;
+use state::stock::Stock;
 use state::{Command, Data, Id};
 
 use crate::http::extract::{Json, Path, Query};
