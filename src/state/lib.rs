@@ -65,15 +65,16 @@ pub mod skus;
 pub mod stock;
 pub mod sync;
 
-pub use collections::packed::{Packed, PackedMap, PackedRef};
-pub use command::Command;
 /// The name or id of a SKU, a location, a channel or an order. Up to 23 bytes are stored in place; a longer text is
 /// shared by its clones.
 pub use smol_str::SmolStr as Id;
 
+pub use collections::Visitor;
+pub use collections::packed::{Packed, PackedMap, PackedRef};
+pub use command::Command;
 pub use command::reply::{Effects, MovementOutcome, Reply};
-pub use machine::data::{Data, Reload, Visitor};
-pub use machine::{Stamp, State};
+pub use machine::State;
+pub use machine::data::{Data, Reload};
 pub use sync::dues::ListingCounts;
 
 /// Milliseconds: a duration, or a time since the Unix epoch. A time is cluster time unless its comment names another
@@ -83,3 +84,12 @@ pub type Millis = u64;
 pub type NodeId = u64;
 /// A 128-bit hash that the caller computes. This crate never hashes.
 pub type Key = [u8; 16];
+
+/// The position of a command in the log, and its cluster time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Stamp {
+    /// Log index.
+    pub index: u64,
+    /// Cluster time.
+    pub now: Millis,
+}

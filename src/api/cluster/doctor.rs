@@ -113,7 +113,7 @@ fn of_topics(state: &state::State) -> Vec<HealthFinding> {
     let mut all = Vec::new();
     for (name, topic) in &state.data().queue.topics {
         for (group, known) in &topic.groups {
-            let GroupBacklog { dead, since, .. } = GroupBacklog::of(state, topic, known);
+            let GroupBacklog { dead, since, .. } = GroupBacklog::of(state.queue(), topic, known);
             let (text, cure) = if since.is_some_and(|since| since + STUCK_MS < now_ms()) {
                 (
                     format!("The workers {group} leave a message of {name} unfinished."),

@@ -105,7 +105,7 @@ impl AdminApi {
         let mut oldest = None;
         for (group, known) in &topic.groups {
             let GroupBacklog { ready, delayed, leased, dead, since } =
-                GroupBacklog::of(state, topic, known);
+                GroupBacklog::of(state.queue(), topic, known);
             let of_group = Depth { ready, delayed, leased, dead };
             depth.add(of_group);
             oldest = [oldest, since].into_iter().flatten().min();

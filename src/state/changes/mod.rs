@@ -30,6 +30,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::allocation::policy::Policy;
+use crate::collections::Visitor;
 use crate::collections::buckets::Buckets;
 use crate::collections::dedup::Expiring;
 use crate::command::MovementRequest;
@@ -37,7 +38,6 @@ use crate::command::reply::AnsweredRequest;
 use crate::limits::{
     CHANGE_KEEP_MS, CHANGE_ROWS_MAX, CHANGES_MAX, UNDO_BYTES_MAX, UNDO_REASONS_MAX,
 };
-use crate::machine::data::Visitor;
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;

@@ -12,10 +12,10 @@ use super::undo::UndoRow;
 use crate::ledger::{BookingRefusal, MovementKind};
 use crate::limits::{QUANTITY_MAX, RECEIPT_KEEP_MS, RECEIPT_LINES_MAX, RECEIPTS_MAX};
 use crate::machine::data::Data;
-use crate::machine::{Stamp, State, Work};
+use crate::machine::{State, Work};
 use crate::skus::Renames;
 use crate::stock::booking::Booking;
-use crate::{Id, Millis, MovementOutcome, Packed};
+use crate::{Id, Millis, MovementOutcome, Packed, Stamp};
 
 /// The delivery of the units that single movements have received.
 const SINGLE: &str = "without a file";

@@ -16,9 +16,9 @@ use crate::channel::Leaving;
 use crate::command::ListingSpec;
 use crate::limits::CHANNELS_MAX;
 use crate::listing::{Listing, Place};
-use crate::machine::{Stamp, State, Work};
+use crate::machine::{State, Work};
 use crate::sync::dues::Times;
-use crate::{Id, Reply};
+use crate::{Id, Reply, Stamp};
 
 impl State {
     /// Begins to remove a channel.

@@ -5,3 +5,13 @@ pub(crate) mod bytes;
 pub mod dedup;
 pub mod packed;
 pub(crate) mod ranks;
+
+use serde::Serialize;
+
+/// Visits all data in an order that is the same on every node; see [`Data::visit`](crate::Data::visit).
+pub trait Visitor {
+    /// A bucket of a map. `writes` changes whenever the entries may have changed.
+    fn bucket<T: Serialize>(&mut self, map: &'static str, n: u128, writes: u64, entries: &T);
+    /// Data that is not in buckets.
+    fn part<T: Serialize>(&mut self, name: &'static str, part: &T);
+}

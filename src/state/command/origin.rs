@@ -10,6 +10,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::queue::lane::Lane;
 use crate::{NodeId, limits};
 
 /// The inbox that numbered a segment.
@@ -19,16 +20,6 @@ pub struct Origin {
     pub node: NodeId,
     /// A random number, drawn at each process start.
     pub incarnation: u64,
-}
-
-/// The lanes of an inbox, with a sequence each. Orders commute, so a sale may overtake other facts. Pushes and the
-/// messages of a topic have the same two lanes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Lane {
-    /// Decrements: facts that lower the available units somewhere.
-    Urgent,
-    /// Everything else.
-    Normal,
 }
 
 /// The last applied number of each lane.

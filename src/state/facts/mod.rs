@@ -31,9 +31,9 @@ use crate::erp::ErpFact;
 use crate::links::names::Waiter;
 use crate::listing::ListingKey;
 use crate::machine::data::{DeadLetter, Reload};
-use crate::machine::{Stamp, State, Work};
+use crate::machine::{State, Work};
 use crate::queue::ask::QueueAnswer;
-use crate::{Millis, Reply, limits};
+use crate::{Millis, Reply, Stamp, limits};
 
 /// The delivery behind a fact. Movements name it as their cause, with the time at which it was received.
 #[derive(Clone, Copy)]

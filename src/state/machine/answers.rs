@@ -6,9 +6,9 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::collections::Visitor;
 use crate::collections::dedup::Expiring;
 use crate::limits::{ANSWER_BYTES_MAX, ANSWER_KEEP_MS, ANSWERS_MAX, TOPIC_ANSWERS_MAX};
-use crate::machine::data::Visitor;
 use crate::machine::tables::{LimitUse, TableUse};
 use crate::queue::ask::QueueRequestKind;
 use crate::{Key, Millis, Packed, Reply};

@@ -12,6 +12,7 @@ use crate::allocation::shares::SkuWalk;
 use crate::changes::Changes;
 use crate::channel::Channel;
 use crate::channel::connections::Connections;
+use crate::collections::Visitor;
 use crate::collections::buckets::Buckets;
 use crate::collections::dedup::{Expiring, Seen};
 use crate::command::CheckReport;
@@ -155,14 +156,6 @@ pub struct DeadLetter {
     pub time: Millis,
     /// How many times it was tried.
     pub attempts: u32,
-}
-
-/// Visits all data in an order that is the same on every node; see [`Data::visit`].
-pub trait Visitor {
-    /// A bucket of a map. `writes` changes whenever the entries may have changed.
-    fn bucket<T: Serialize>(&mut self, map: &'static str, n: u128, writes: u64, entries: &T);
-    /// Data that is not in buckets.
-    fn part<T: Serialize>(&mut self, name: &'static str, part: &T);
 }
 
 impl Data {

@@ -7,6 +7,7 @@ pub mod pieces;
 pub mod restore;
 pub mod summaries;
 pub mod tables;
+mod topics;
 pub mod versions;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -19,7 +20,6 @@ use crate::allocation::shares::{Overlaps, PendingShares};
 use crate::channel::Channel;
 use crate::channel::connections::Stage;
 use crate::command::{CheckReport, Command, Segment};
-use crate::limits;
 use crate::links::catalogue::CatalogueIndex;
 use crate::listing::{Class, Difference, DueListings, Listing, Place, Stale, Suspect, place_of};
 use crate::machine::data::Data;
@@ -34,16 +34,7 @@ use crate::stock::escrow::Holder;
 use crate::stock::reservation::ReservationStatus;
 use crate::sync::dues::{Dues, ListingCounts, Times};
 use crate::sync::pushes::PushReport;
-use crate::{Effects, Id, Millis, NodeId, Reply};
-
-/// The position of a command in the log, and its cluster time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Stamp {
-    /// Log index.
-    pub index: u64,
-    /// Cluster time.
-    pub now: Millis,
-}
+use crate::{Effects, Id, Millis, NodeId, Reply, Stamp, limits};
 
 /// The replicated data with the lists derived from it.
 #[derive(Clone, Debug, Default)]
@@ -572,7 +563,7 @@ impl State {
         self.retry_failed(work);
         self.end_closures(work);
         self.stop_awaiting(work, |restored, _| restored.waits_until() <= now);
-        self.wake_queue(work);
+        self.topics(work).wake();
         self.data.reservations.expire(now, |known| known.kept_until(now));
         let keeps_open = self.uses(Feature::Orders);
         let orders = self.data.orders.expire(now, |order| {

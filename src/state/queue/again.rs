@@ -8,13 +8,10 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::ask::{LeaseId, Leased, QueueAnswer, QueueRefusal};
+use super::ask::{LeaseId, Leased};
 use super::{MessageId, Topic};
-use crate::command::reply::{AnsweredRequest, Reply};
+use crate::Millis;
 use crate::limits::GRANTED_RUNS_MAX;
-use crate::machine::answers::{FirstAnswer as Known, Of};
-use crate::machine::{State, Work};
-use crate::{Key, Millis};
 
 /// The leases of one request. Their token is the log index of the answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,47 +59,9 @@ impl Run {
     }
 }
 
-impl State {
-    /// Leases messages, once per idempotency key. An answer without leases is not kept: nothing was done, so a retry
-    /// may lease messages.
-    pub(super) fn lease_once(
-        &mut self,
-        work: &mut Work,
-        (key, body): (Key, Key),
-        name: &str,
-        (group, max, lease_ms): (&str, u32, Millis),
-    ) -> QueueAnswer {
-        if let Some(known) = self.data.answers.get(&key) {
-            return match &known.reply {
-                Reply::Answered { index, answer: AnsweredRequest::Granted(granted) }
-                    if known.body == body =>
-                {
-                    let topic = self.data.queue.topic(name);
-                    QueueAnswer::Leased(
-                        topic.map_or_else(Vec::new, |topic| granted.again(topic, *index)),
-                    )
-                }
-                _ => QueueAnswer::Refused(QueueRefusal::KeyReused),
-            };
-        }
-        let desk = self.desk(work, name).ok_or(QueueRefusal::UnknownTopic);
-        let leased = match desk.and_then(|mut desk| desk.lease(group, max, lease_ms, true)) {
-            Ok(leased) => leased,
-            Err(refused) => return QueueAnswer::Refused(refused),
-        };
-        if let Some(topic) = self.data.queue.topic(name)
-            && let Some(granted) = GrantedLeases::of(topic, &leased)
-        {
-            let (index, time) = (work.stamp.index, work.stamp.now);
-            let reply = Reply::Answered { index, answer: AnsweredRequest::Granted(granted) };
-            self.data.answers.keep(Of::Lease, key, &Known { body, reply, time });
-        }
-        QueueAnswer::Leased(leased)
-    }
-}
-
 impl GrantedLeases {
-    fn of(topic: &Topic, leased: &[Leased]) -> Option<Self> {
+    /// Returns `None` if nothing was leased.
+    pub(crate) fn of(topic: &Topic, leased: &[Leased]) -> Option<Self> {
         let first = leased.first()?;
         let mut runs = Runs::default();
         for of in leased {
@@ -113,7 +72,7 @@ impl GrantedLeases {
     }
 
     /// Returns the same leases. Messages that are gone since then are left out, because their bodies are gone too.
-    fn again(&self, topic: &Topic, token: u64) -> Vec<Leased> {
+    pub(crate) fn again(&self, topic: &Topic, token: u64) -> Vec<Leased> {
         let runs = self.runs.iter().filter(|_| topic.number == self.topic);
         let messages = runs.flat_map(|run| {
             (0..u64::from(run.count)).map(|n| (MessageId(run.first.0 + n), run.attempts))

@@ -3,44 +3,28 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use super::ask::{Publish, QueueAnswer, QueueRefusal, QueueRequest, QueueRequestKind};
+use super::ask::{Leased, Publish, QueueAnswer, QueueRefusal, QueueRequestKind};
 use super::desk::TopicWork;
-use super::lists::Timer;
+use super::lists::{QueueLists, Timer};
 use super::settings::TopicSettings;
 use super::sweep::Budget;
-use super::{Schedule, Topic};
-use crate::command::reply::{AnsweredRequest, StoredContent};
+use super::{BodyRef, BodyStore, Queue, Schedule, Topic};
 use crate::limits::{EXPIRED_PER_COMMAND_MAX, TOPICS_MAX};
-use crate::machine::answers::Of;
-use crate::machine::{State, Work};
-use crate::{Id, Reply};
+use crate::{Id, Millis, Stamp};
 
-impl State {
-    /// Answers requests that were committed together, one after the other.
-    pub(crate) fn ask_queue(&mut self, work: &mut Work, asks: Vec<QueueRequest>) -> Reply {
-        let answers = asks.into_iter().map(|ask| {
-            let QueueRequest { idempotency, topic, what } = ask;
-            if let (Some(once), QueueRequestKind::Lease { group, max, lease_ms }) =
-                (idempotency, &what)
-            {
-                return self.lease_once(work, once, &topic, (group, *max, *lease_ms));
-            }
-            let reply = self.once(work, Of::what(&what), idempotency, |state, work| {
-                let answer =
-                    state.ask_topic(work, &topic, what).unwrap_or_else(QueueAnswer::Refused);
-                AnsweredRequest::Queue(answer)
-            });
-            match reply {
-                Reply::Answered { answer: AnsweredRequest::Queue(answer), .. } => answer,
-                _ => QueueAnswer::Refused(QueueRefusal::KeyReused),
-            }
-        });
-        Reply::Queue(answers.collect())
-    }
+/// All topics, while a command changes them.
+pub(crate) struct QueueWork<'a> {
+    pub(crate) queue: &'a mut Queue,
+    pub(crate) lists: &'a mut QueueLists,
+    pub(crate) bodies: &'a mut dyn BodyStore,
+    /// See [`look`](super::desk::look).
+    pub(crate) looks: &'a mut usize,
+    pub(crate) stamp: Stamp,
+}
 
-    fn ask_topic(
+impl QueueWork<'_> {
+    pub(crate) fn ask(
         &mut self,
-        work: &mut Work,
         name: &str,
         what: QueueRequestKind,
     ) -> Result<QueueAnswer, QueueRefusal> {
@@ -49,36 +33,38 @@ impl State {
             QueueRequestKind::Put(settings) => {
                 settings.check().map_err(QueueRefusal::Invalid)?;
                 self.make_topic(name, settings.clone())?;
-                self.desk(work, name).ok_or(QueueRefusal::UnknownTopic)?.change(settings);
+                self.desk(name).ok_or(QueueRefusal::UnknownTopic)?.change(settings);
                 return Ok(QueueAnswer::Count(1));
             }
             QueueRequestKind::Delete => return self.delete_topic(name),
             QueueRequestKind::Seed(settings) => return self.seed_topic(name, settings),
             _ => {}
         }
-        let mut desk = self.desk(work, name).ok_or(QueueRefusal::UnknownTopic)?;
+        let mut desk = self.desk(name).ok_or(QueueRefusal::UnknownTopic)?;
         desk.ask(what)
     }
 
-    /// Publishes a message of a delivery or of the state itself, in the same step.
-    pub(crate) fn offer(
+    /// Leases only as many messages as fit into [`GrantedLeases`](super::again::GrantedLeases).
+    pub(crate) fn lease_repeatably(
         &mut self,
-        work: &mut Work,
-        topic: &str,
-        message: &Publish,
-        kept: StoredContent,
-    ) {
+        name: &str,
+        group: &str,
+        max: u32,
+        lease_ms: Millis,
+    ) -> Result<Vec<Leased>, QueueRefusal> {
+        self.desk(name).ok_or(QueueRefusal::UnknownTopic)?.lease(group, max, lease_ms, true)
+    }
+
+    /// Publishes a message that no client requested. Returns true if it was accepted: the caller then stores `body`.
+    pub(crate) fn offer(&mut self, topic: &str, message: &Publish, body: BodyRef) -> bool {
         let settings = TopicSettings { drop_oldest: true, ..TopicSettings::default() };
-        if self.make_topic(topic, settings).is_ok()
-            && let Some(mut desk) = self.desk(work, topic)
-        {
-            desk.offer(message, kept);
-        }
+        self.make_topic(topic, settings).is_ok()
+            && self.desk(topic).is_some_and(|mut desk| desk.offer(message, body))
     }
 
     /// Creates a topic, if there is none of this name.
     fn make_topic(&mut self, name: &str, settings: TopicSettings) -> Result<(), QueueRefusal> {
-        let queue = &mut self.data.queue;
+        let queue = &mut *self.queue;
         if queue.topics.contains_key(name) {
             return Ok(());
         }
@@ -102,20 +88,20 @@ impl State {
         settings: TopicSettings,
     ) -> Result<QueueAnswer, QueueRefusal> {
         settings.check().map_err(QueueRefusal::Invalid)?;
-        if self.data.queue.seeded.contains(name) {
+        if self.queue.seeded.contains(name) {
             return Ok(QueueAnswer::Count(0));
         }
-        if self.data.queue.seeded.len() >= TOPICS_MAX {
+        if self.queue.seeded.len() >= TOPICS_MAX {
             return Err(QueueRefusal::TooMany(alloc::format!("{TOPICS_MAX} topics of files")));
         }
         self.make_topic(name, settings)?;
-        self.data.queue.seeded.insert(name.into());
+        self.queue.seeded.insert(name.into());
         Ok(QueueAnswer::Count(1))
     }
 
     /// Deletes a topic. Its messages are dropped a few at a time.
     fn delete_topic(&mut self, name: &str) -> Result<QueueAnswer, QueueRefusal> {
-        let queue = &mut self.data.queue;
+        let queue = &mut *self.queue;
         let mut topic = queue.topics.remove(name).ok_or(QueueRefusal::UnknownTopic)?;
         self.lists.unname_topic(&topic);
         let left = Arc::make_mut(&mut topic);
@@ -126,67 +112,46 @@ impl State {
         Ok(QueueAnswer::Count(messages))
     }
 
-    pub(super) fn desk<'a>(&'a mut self, work: &'a mut Work, name: &str) -> Option<TopicWork<'a>> {
-        let topic = self.data.queue.topics.get_mut(name).map(Arc::make_mut)?;
-        let (dedup, messages) = (&mut self.data.queue.dedup, &mut self.data.queue.messages);
-        let Work { effects, looks, stamp, .. } = work;
-        let lists = &mut self.lists;
-        Some(TopicWork {
-            topic,
-            lists,
-            dedup,
-            messages,
-            effects,
-            looks,
-            stamp: *stamp,
-            leaving: false,
-        })
+    fn desk(&mut self, name: &str) -> Option<TopicWork<'_>> {
+        let Self { queue: Queue { topics, dedup, messages, .. }, lists, looks, .. } = self;
+        let topic = topics.get_mut(name).map(Arc::make_mut)?;
+        let (bodies, stamp) = (&mut *self.bodies, self.stamp);
+        Some(TopicWork { topic, lists, dedup, messages, bodies, looks, stamp, leaving: false })
     }
 
     /// The desk of a topic by its number, also of a deleted one.
-    fn desk_at<'a>(&'a mut self, work: &'a mut Work, number: u32) -> Option<TopicWork<'a>> {
-        if !self.data.queue.leaving.contains_key(&number) {
+    fn desk_at(&mut self, number: u32) -> Option<TopicWork<'_>> {
+        if !self.queue.leaving.contains_key(&number) {
             let name = self.lists.name_of(number)?;
-            return self.desk(work, &name);
+            return self.desk(&name);
         }
-        let queue = &mut self.data.queue;
-        let topic = queue.leaving.get_mut(&number).map(Arc::make_mut)?;
-        let (dedup, messages) = (&mut queue.dedup, &mut queue.messages);
-        let Work { effects, looks, stamp, .. } = work;
-        let lists = &mut self.lists;
-        Some(TopicWork {
-            topic,
-            lists,
-            dedup,
-            messages,
-            effects,
-            looks,
-            stamp: *stamp,
-            leaving: true,
-        })
+        let Self { queue: Queue { leaving, dedup, messages, .. }, lists, looks, .. } = self;
+        let topic = leaving.get_mut(&number).map(Arc::make_mut)?;
+        let (bodies, stamp) = (&mut *self.bodies, self.stamp);
+        Some(TopicWork { topic, lists, dedup, messages, bodies, looks, stamp, leaving: true })
     }
 
     /// Runs the timers and the clean-up that are due, up to a limit. The next command continues.
-    pub(crate) fn wake_queue(&mut self, work: &mut Work) {
-        let now = work.stamp.now;
-        self.data.queue.dedup.expire(now, |_| 0);
+    pub(crate) fn wake(&mut self) {
+        let now = self.stamp.now;
+        self.queue.dedup.expire(now, |_| 0);
         for _ in 0..EXPIRED_PER_COMMAND_MAX {
             let Some(timer) = self.lists.due(now) else { break };
             let (Timer::Message { topic, .. }
             | Timer::Delayed { topic, .. }
             | Timer::Key { topic, .. }) = timer;
-            let Some(mut desk) = self.desk_at(work, topic) else { continue };
+            let Some(mut desk) = self.desk_at(topic) else { continue };
             desk.wake_up(timer);
         }
         let mut budget = Budget::whole();
         while !budget.is_spent()
             && let Some(number) = self.lists.due_walk(now)
         {
-            let Some(mut desk) = self.desk_at(work, number) else { break };
+            let Some(mut desk) = self.desk_at(number) else { break };
             if !desk.leaving {
                 desk.walk(&mut budget);
             } else if !desk.clear(&mut budget)
-                && let Some(topic) = self.data.queue.leaving.remove(&number)
+                && let Some(topic) = self.queue.leaving.remove(&number)
             {
                 self.lists.forget_topic(&topic);
             }

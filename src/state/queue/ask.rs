@@ -5,9 +5,9 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use super::lane::Lane;
 use super::settings::TopicSettings;
 use super::{Message, MessageId};
-use crate::command::origin::Lane;
 use crate::{Key, Millis};
 
 /// A request to one topic. Many requests are committed together.

@@ -1,7 +1,7 @@
 //! How many messages of a topic each group still has to handle, and since when.
 
-use crate::State;
-use crate::command::origin::Lane::{Normal, Urgent};
+use crate::queue::lane::Lane::{Normal, Urgent};
+use crate::queue::lists::QueueLists;
 use crate::queue::{Group, MessageId, Topic};
 
 /// The messages of a group, by status.
@@ -22,8 +22,8 @@ pub struct GroupBacklog {
 impl GroupBacklog {
     /// Counts the messages of one group.
     #[must_use]
-    pub fn of(state: &State, topic: &Topic, group: &Group) -> Self {
-        let [ready, leased, retried, parked] = state.queue().held(topic, group);
+    pub fn of(lists: &QueueLists, topic: &Topic, group: &Group) -> Self {
+        let [ready, leased, retried, parked] = lists.held(topic, group);
         Self {
             ready: count(topic.ahead(group) + ready + parked),
             delayed: count(retried),

@@ -2,13 +2,14 @@
 
 use alloc::vec::Vec;
 
+use super::lane::Lane;
 use super::lists::{GroupLists, QueueLists, Timer};
-use super::{GivenUpMessage, Group, Message, MessageId, StartedMessage, StartedState, Topic};
+use super::{
+    BodyStore, GivenUpMessage, Group, Message, MessageId, StartedMessage, StartedState, Topic,
+};
 use crate::collections::dedup::Expiring;
-use crate::command::origin::Lane;
 use crate::limits::{DEAD_KEEP_MS, GIVEN_UP_MAX, SWEPT_AT_ONCE_MAX};
-use crate::machine::Stamp;
-use crate::{Effects, Id, Key, Millis};
+use crate::{Id, Key, Millis, Stamp};
 
 /// A topic that a request changes, with the data outside the topic that change with it.
 pub(super) struct TopicWork<'a> {
@@ -17,7 +18,7 @@ pub(super) struct TopicWork<'a> {
     pub(super) dedup: &'a mut Expiring<Key, (u32, MessageId, Millis)>,
     /// Messages of all topics.
     pub(super) messages: &'a mut u64,
-    pub(super) effects: &'a mut Effects,
+    pub(super) bodies: &'a mut dyn BodyStore,
     /// See [`look`].
     pub(super) looks: &'a mut usize,
     pub(super) stamp: Stamp,
@@ -25,7 +26,7 @@ pub(super) struct TopicWork<'a> {
     pub(super) leaving: bool,
 }
 
-/// A group that was taken out of its topic to be changed. [`Desk::rise`] puts it back.
+/// A group that was taken out of its topic to be changed. [`TopicWork::rise`] puts it back.
 pub(super) struct Seat {
     /// Empty if the group was deleted.
     pub(super) name: Id,
@@ -104,7 +105,7 @@ impl TopicWork<'_> {
     pub(super) fn drop_body(&mut self, message: Message) {
         self.topic.bytes = self.topic.bytes.saturating_sub(message.bytes.into());
         *self.messages = self.messages.saturating_sub(1);
-        self.effects.dropped.push((message.index, message.n));
+        self.bodies.release(message.index, message.n);
     }
 
     /// Sets the state of a message that a group has started.

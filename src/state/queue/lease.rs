@@ -5,9 +5,9 @@ use alloc::vec::Vec;
 use super::again::Runs;
 use super::ask::{LeaseId, Leased, QueueRefusal};
 use super::desk::{Seat, TopicWork, look};
+use super::lane::Lane;
 use super::lists::Timer;
 use super::{Group, MessageId, StartedMessage, StartedState};
-use crate::command::origin::Lane;
 use crate::limits::{
     CLOSED_KEYS_MAX, DELAY_MAX_MS, GROUPS_MAX, HELD_MAX, LEASE_BYTES_MAX, LEASE_MAX_MS,
     LEASE_MESSAGES_MAX, LEASE_MIN_MS, NAME_LEN_MAX, SWEPT_AT_ONCE_MAX,

@@ -4,8 +4,8 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
+use super::lane::Lane;
 use super::{Group, MessageId, Queue, StartedMessage, StartedState, Topic};
-use crate::command::origin::Lane;
 use crate::limits::{CLOSED_KEYS_MAX, DEAD_KEEP_MS};
 use crate::{Id, Millis};
 

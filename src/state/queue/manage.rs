@@ -5,10 +5,10 @@ use alloc::vec::Vec;
 
 use super::ask::{From, Publish, Published, QueueRefusal};
 use super::desk::{Seat, TopicWork};
+use super::lane::Lane;
 use super::settings::TopicSettings;
 use super::{MessageId, Schedule};
 use crate::Millis;
-use crate::command::origin::Lane;
 use crate::limits::{NAME_LEN_MAX, PAUSED_KEYS_MAX, REQUEST_MESSAGES_MAX, SCHEDULES_MAX};
 
 impl TopicWork<'_> {

@@ -14,6 +14,7 @@
 //! | `answer` | what passes requests on to topics, and does what is due |
 //! | `desk` | a topic that is being changed, and a group of it |
 //! | `publish` | how messages enter a topic, and how they leave it for good |
+//! | `lane` | the two priorities |
 //! | `lease` | leases and their outcomes |
 //! | `again` | repeated answers to leases under an idempotency key |
 //! | `manage` | what an operator can do |
@@ -28,6 +29,7 @@ mod answer;
 pub mod ask;
 pub mod backlog;
 mod desk;
+pub(crate) mod lane;
 mod lease;
 pub mod lists;
 mod manage;
@@ -43,12 +45,14 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use crate::collections::Visitor;
 use crate::collections::dedup::Expiring;
-use crate::command::origin::Lane;
-use crate::machine::data::Visitor;
 use crate::{Id, Key, Millis};
+pub(crate) use answer::QueueWork;
+use lane::Lane;
 use pages::{Paged, Pages};
 pub use publish::key_hash;
+pub(crate) use publish::{BodyRef, BodyStore};
 use settings::TopicSettings;
 
 /// All topics.

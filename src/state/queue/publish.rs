@@ -5,11 +5,10 @@ use alloc::vec::Vec;
 
 use super::ask::{Publish, Published, QueueRefusal};
 use super::desk::{TopicWork, look};
+use super::lane::Lane;
 use super::settings::TopicSettings;
 use super::{Delayed, Message, MessageId};
 use crate::collections::buckets::hash_of;
-use crate::command::origin::Lane;
-use crate::command::reply::{BodyToKeep, StoredContent};
 use crate::limits::{
     DEDUP_IDS_MAX, DELAY_MAX_MS, MESSAGE_BYTES_MAX, NAME_LEN_MAX, QUEUE_MESSAGES_MAX,
     REQUEST_MESSAGES_MAX,
@@ -17,6 +16,22 @@ use crate::limits::{
 
 /// The most given-up messages that are forgotten to make room for a new one.
 const FORGOTTEN_AT_ONCE_MAX: usize = 256;
+
+/// Stores the bodies of messages outside the state.
+pub(crate) trait BodyStore {
+    fn store(&mut self, key: Option<String>, body: Vec<u8>) -> BodyRef;
+    /// Drops the body with this log index and number.
+    fn release(&mut self, index: u64, n: u32);
+}
+
+/// A body of the current command.
+#[derive(Clone, Copy)]
+pub(crate) struct BodyRef {
+    /// Its number within the command.
+    pub(crate) n: u32,
+    /// Its size, as it counts against the limits of a topic.
+    pub(crate) bytes: usize,
+}
 
 impl TopicWork<'_> {
     /// Publishes messages: all of them, or none.
@@ -43,17 +58,19 @@ impl TopicWork<'_> {
     }
 
     /// Publishes a message that no client requested, such as one about a delivery. A full topic drops other messages to
-    /// make room for it. `kept` is its body.
-    pub(super) fn offer(&mut self, message: &Publish, kept: StoredContent) {
+    /// make room for it. Returns true if it was accepted.
+    pub(super) fn offer(&mut self, message: &Publish, body: BodyRef) -> bool {
         if self.known(message).is_some() {
-            return;
+            return false;
         }
-        if check(message).is_ok() && self.make_room_at_any_price(kept.len()) {
-            self.take_in(message, kept);
+        let is_accepted = check(message).is_ok() && self.make_room_at_any_price(body.bytes);
+        if is_accepted {
+            self.take_in(message, body);
         } else {
             self.topic.dropped += 1;
         }
         self.time_walk();
+        is_accepted
     }
 
     /// Makes room for one more message. If need be, dead letters are forgotten too: a worker that fails must not keep
@@ -75,9 +92,8 @@ impl TopicWork<'_> {
         if let Some(id) = self.known(&message) {
             return Published::Duplicate(id);
         }
-        let body = core::mem::take(&mut message.body);
-        let kept = StoredContent::Message { key: message.key.clone(), body };
-        self.take_in(&message, kept)
+        let body = self.bodies.store(message.key.clone(), core::mem::take(&mut message.body));
+        self.take_in(&message, body)
     }
 
     fn known(&self, message: &Publish) -> Option<MessageId> {
@@ -86,15 +102,13 @@ impl TopicWork<'_> {
         (*topic == self.topic.number && *expires > self.stamp.now).then_some(*id)
     }
 
-    fn take_in(&mut self, asked: &Publish, kept: StoredContent) -> Published {
+    fn take_in(&mut self, asked: &Publish, body: BodyRef) -> Published {
         let now = self.stamp.now;
-        let n = u32::try_from(self.effects.bodies.len()).unwrap_or(u32::MAX);
-        let bytes = u32::try_from(kept.len()).unwrap_or(u32::MAX);
+        let bytes = u32::try_from(body.bytes).unwrap_or(u32::MAX);
         let key = asked.key.as_deref().map_or(0, key_hash);
-        self.effects.bodies.push(BodyToKeep { n, kept });
         self.topic.bytes += u64::from(bytes);
         *self.messages += 1;
-        let message = Message { index: self.stamp.index, n, bytes, key, time: now };
+        let message = Message { index: self.stamp.index, n: body.n, bytes, key, time: now };
         let (published, id) = if asked.delay_ms == 0 {
             let id = self.append(asked.lane, message);
             (Published::New(id), id)

@@ -7,10 +7,10 @@
 use alloc::vec::Vec;
 
 use super::desk::{Seat, TopicWork};
+use super::lane::Lane;
 use super::lists::Timer;
 use super::settings::LeaseLimit;
 use super::{Group, MessageId, StartedState};
-use crate::command::origin::Lane;
 use crate::limits::{SWEPT_AT_ONCE_MAX, SWEPT_PER_COMMAND_MAX, WALKED_PER_COMMAND_MAX};
 
 /// The work that one command may still do to clean up.

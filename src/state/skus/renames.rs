@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::allocation::policy::Policy;
 use crate::changes::{ChangeRows, ChangeStep};
+use crate::collections::Visitor;
 use crate::collections::buckets::Buckets;
 use crate::command::{ApiRequest, Command, Fact, Segment};
 use crate::erp::DeliveryLine;
 use crate::limits::FORMER_NAMES_MAX;
-use crate::machine::data::Visitor;
 use crate::order::Order;
 use crate::stock::escrow::events::QuotaEventKind;
 use crate::stock::kits::Parts;

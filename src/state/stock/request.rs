@@ -10,14 +10,13 @@ use crate::collections::dedup::{KeyMeaning, Seen};
 use crate::command::reply::{AnsweredRequest, RequestRefusal};
 use crate::command::{ApiRequest, Confirm, MovementRequest, Movements, StockCount};
 use crate::ledger::{BookingRefusal, MovementKind, is_quantity};
-use crate::limits;
 use crate::machine::answers::{FirstAnswer, Of};
 use crate::machine::versions::Feature;
-use crate::machine::{Stamp, State, Work};
+use crate::machine::{State, Work};
 use crate::stock::Stock;
 use crate::stock::booking::Booking;
 use crate::stock::kits::Parts;
-use crate::{Key, MovementOutcome, Reply};
+use crate::{Key, MovementOutcome, Reply, Stamp, limits};
 
 impl State {
     /// Answers a request, once per idempotency key.

@@ -4,11 +4,10 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use crate::channel::{Lanes, Owner, Paused, Reading};
-use crate::limits;
 use crate::listing::{Class, Listing, Place, Stale, place_of};
 use crate::machine::versions::Feature;
-use crate::machine::{Stamp, State, Work};
-use crate::{Millis, NodeId, Reply};
+use crate::machine::{State, Work};
+use crate::{Millis, NodeId, Reply, Stamp, limits};
 
 /// Checks for drift pause once a channel has used this part (1/n) of its daily calls, for whatever purpose.
 const RECONCILED_PART: u64 = 4;
