@@ -235,14 +235,13 @@ impl State {
     }
 
     /// Does the next part of a walk. It takes whole buckets, so a few more SKUs than [`limits::WALKED_SKUS_MAX`].
-    /// Returns false if there was no walk.
-    pub(crate) fn continue_sku_walk(&mut self, work: &mut Work) -> bool {
-        let Some(mut walk) = self.data.walk else { return false };
+    pub(crate) fn continue_sku_walk(&mut self, work: &mut Work) {
+        let Some(mut walk) = self.data.walk else { return };
         let mut count = 0;
         while count < limits::WALKED_SKUS_MAX {
             let Some(skus) = self.data.stock.keys_in(walk.bucket) else {
                 work.walked = true;
-                return true;
+                return;
             };
             for sku in skus {
                 count += 1;
@@ -252,7 +251,6 @@ impl State {
             walk.bucket += 1;
         }
         self.data.walk = Some(walk);
-        true
     }
 
     /// Updates the number of units of a SKU that may be oversold at the moment.

@@ -221,9 +221,9 @@ impl State {
         Reply::Done
     }
 
-    /// Undoes some rows, those of the newest change first. Returns false if no change is being undone.
-    pub(crate) fn continue_undo(&mut self, work: &mut Work) -> bool {
-        let (is_undoing, mut left) = (self.data.changes.is_undoing(), UNDONE_PER_COMMAND_MAX);
+    /// Undoes some rows, those of the newest change first.
+    pub(crate) fn continue_undo(&mut self, work: &mut Work) {
+        let mut left = UNDONE_PER_COMMAND_MAX;
         while left > 0
             && let Some(&id) = self.data.changes.undoing.last()
         {
@@ -236,7 +236,6 @@ impl State {
                 self.data.changes.wake_before(id);
             }
         }
-        is_undoing
     }
 
     fn undo_rows(&mut self, work: &mut Work, id: u64, rows: Vec<UndoRow>) {

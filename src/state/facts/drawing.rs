@@ -242,9 +242,11 @@ impl State {
         }
     }
 
-    /// Goes on moving the orders of one SKU. Returns false if none wait for that.
-    pub(crate) fn continue_moving(&mut self, work: &mut Work) -> bool {
-        self.data.moving.pop_first().map(|sku| work.touch(&sku, None)).is_some()
+    /// Goes on moving the orders of one SKU.
+    pub(crate) fn continue_moving(&mut self, work: &mut Work) {
+        if let Some(sku) = self.data.moving.pop_first() {
+            work.touch(&sku, None);
+        }
     }
 
     /// The newest lines of a SKU at a location that have as many units as it lacks, oldest first. Only lines count whose

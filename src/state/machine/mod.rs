@@ -3,6 +3,7 @@
 pub mod answers;
 pub mod data;
 pub mod invariant;
+mod jobs;
 pub mod pieces;
 pub mod restore;
 pub mod summaries;
@@ -23,7 +24,6 @@ use crate::command::{CheckReport, Command, Segment};
 use crate::links::catalogue::CatalogueIndex;
 use crate::listing::{Class, Difference, DueListings, Listing, Place, Stale, Suspect, place_of};
 use crate::machine::data::Data;
-use crate::machine::restore::Restored;
 use crate::machine::versions::Feature;
 use crate::notices::{NoticeEvent, SkuBefore};
 use crate::order::{CloseAs, OrderIndex, OrderPlace};
@@ -280,35 +280,6 @@ impl State {
         &self.dues.wakes
     }
 
-    /// When a [`Command::Tick`] must be proposed if no other command is: the time at which something is due next.
-    #[must_use]
-    pub fn wakes_at(&self) -> Option<Millis> {
-        let data = &self.data;
-        let more = !data.names.ready().is_empty()
-            || data.walk.is_some()
-            || data.escrow.is_coming_back()
-            || data.changes.is_undoing()
-            || !data.moving.is_empty()
-            || self.goes_on_reading().is_some();
-        let named = more.then_some(data.now);
-        let woken = self.dues.wakes.first().map(|(time, ..)| time);
-        let let_go = self.holds.first().map(|(time, _)| *time);
-        let channels = self.data.channels.iter();
-        let goes_on = channels.filter_map(|(name, known)| {
-            let waits = self.dues.due.count(name) + self.dues.flights.count(name) > 0;
-            known.goes_on_at(self.data.now).filter(|_| waits)
-        });
-        let unpaid = self.held_ends.first().map(|(time, _)| *time);
-        let restored = data.awaits_orders().map(Restored::waits_until);
-        let retried = self.next_retry().map(|(time, _)| time);
-        let swept = data.catalogues.wakes_at();
-        let of_channels = [woken, unpaid, restored, retried, swept, self.opens_at()]
-            .into_iter()
-            .flatten()
-            .chain(goes_on);
-        named.into_iter().chain(of_channels).chain(let_go).chain(self.lists.wakes_at()).min()
-    }
-
     /// SKUs whose available units are below zero at some location: by a shortfall, or by pre-orders.
     #[must_use]
     pub const fn short(&self) -> &BTreeSet<Id> {
@@ -414,7 +385,7 @@ impl State {
                 let report = PushReport { epoch, lane, intent, calls };
                 self.settle(work, &channel, report, outcomes)
             }
-            Command::Tick => self.tick(work),
+            Command::Tick => self.go_on(work),
             Command::PutLocations(locations) => self.put_locations(locations),
             Command::Checkpoint => self.checkpoint(work.stamp),
             Command::Report { checkpoint, node, report } => self.report(checkpoint, node, report),
@@ -458,21 +429,6 @@ impl State {
             Command::Attention(event) => self.data.attention.apply(now, event),
             Command::NodeIdUsed(node) => self.note_node_id(node),
         }
-    }
-
-    fn tick(&mut self, work: &mut Work) -> Reply {
-        self.go_on(work);
-        Reply::Done
-    }
-
-    /// Continues work that was too much for one command: one piece of it with each tick.
-    fn go_on(&mut self, work: &mut Work) {
-        let _ = self.return_quotas(work)
-            || self.continue_moving(work)
-            || self.continue_undo(work)
-            || self.continue_sku_walk(work)
-            || self.continue_sweep(work)
-            || self.continue_reading(work);
     }
 
     /// Updates what depends on the changed SKUs: shares, stale listings and notices.

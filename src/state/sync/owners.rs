@@ -100,7 +100,8 @@ impl State {
             !places.is_empty()
         } else if listed {
             known.reading = Some(Reading { bucket: 0, known_by: None });
-            self.continue_reading(work)
+            self.continue_reading(work);
+            true
         } else {
             false
         };
@@ -188,10 +189,9 @@ impl State {
     }
 
     /// Continues the reading of all listings of a channel. It takes whole buckets, so a few more SKUs than the limit.
-    /// Returns false if there was none to continue.
-    pub(crate) fn continue_reading(&mut self, work: &mut Work) -> bool {
+    pub(crate) fn continue_reading(&mut self, work: &mut Work) {
         let next = self.goes_on_reading().map(|(name, reading)| (name.to_string(), reading));
-        let Some((channel, reading)) = next else { return false };
+        let Some((channel, reading)) = next else { return };
         let mut bucket = reading.bucket;
         let most = match reading.known_by {
             Some(_) => limits::RECONCILED_AT_ONCE_MAX,
@@ -230,7 +230,6 @@ impl State {
             }
             self.push_anew(work, &place, Class::Adjustment);
         }
-        true
     }
 
     /// The listings that a name on a channel stands for. The name of a SKU stands for all its listings there.

@@ -112,10 +112,14 @@ impl Catalogues {
         self.channels.get(channel).is_some_and(|of| of.read >= Some(of.asked) && of.sweep.is_none())
     }
 
-    /// When a tick has work: a sweep, or the end of a wait.
-    pub(crate) fn wakes_at(&self) -> Option<Millis> {
-        let sweeps = self.channels.values().filter_map(|known| Some(known.sweep?.at));
-        sweeps.chain(self.awaited.values().map(|awaited| awaited.until)).min()
+    /// When the next sweep is due.
+    pub(crate) fn sweeps_at(&self) -> Option<Millis> {
+        self.channels.values().filter_map(|known| Some(known.sweep?.at)).min()
+    }
+
+    /// When the first wait for a listing ends.
+    pub(crate) fn awaits_until(&self) -> Option<Millis> {
+        self.awaited.values().map(|awaited| awaited.until).min()
     }
 
     pub(crate) fn visit(&self, visitor: &mut impl Visitor) {

@@ -51,12 +51,12 @@ impl State {
         self.catalogue_mut(channel).sweep = Some(Sweep { at, bucket: 0 });
     }
 
-    /// Continues a sweep. Returns false if none is due.
-    pub(crate) fn continue_sweep(&mut self, work: &mut Work) -> bool {
+    /// Continues a sweep.
+    pub(crate) fn continue_sweep(&mut self, work: &mut Work) {
         let mut sweeps =
             self.data.catalogues.channels.iter().filter_map(|(name, of)| Some((name, of.sweep?)));
         let Some((channel, sweep)) = sweeps.find(|(_, sweep)| sweep.at <= work.stamp.now) else {
-            return false;
+            return;
         };
         let (channel, mut keys, mut next) = (channel.clone(), Vec::new(), Some(sweep));
         while let Some(sweep) = next.filter(|_| keys.len() < limits::WALKED_SKUS_MAX) {
@@ -81,7 +81,6 @@ impl State {
         if is_gone && next.is_none() {
             self.data.catalogues.channels.remove(&channel);
         }
-        true
     }
 
     fn forget_entry(&mut self, key: &Listed) {

@@ -34,9 +34,9 @@ impl State {
     }
 
     /// Returns the next part of the reservations and quotas of closed holders. Reservations come first, because their
-    /// time starts again when they are returned. Returns false if there was nothing to do.
-    pub(crate) fn return_quotas(&mut self, work: &mut Work) -> bool {
-        let Some(mut bucket) = self.data.escrow.comes_back else { return false };
+    /// time starts again when they are returned.
+    pub(crate) fn return_quotas(&mut self, work: &mut Work) {
+        let Some(mut bucket) = self.data.escrow.comes_back else { return };
         let holders = self.data.escrow.holders.iter();
         let closed: Vec<Holder> =
             holders.filter(|(_, known)| known.closed).map(|(holder, _)| *holder).collect();
@@ -54,7 +54,7 @@ impl State {
         while room > 0 {
             let Some(skus) = self.data.escrow.skus.keys_in(bucket) else {
                 self.data.escrow.comes_back = None;
-                return true;
+                return;
             };
             let skus: Vec<Id> = skus.cloned().collect();
             for sku in skus {
@@ -64,7 +64,6 @@ impl State {
             bucket += 1;
         }
         self.data.escrow.comes_back = Some(bucket);
-        true
     }
 
     /// Returns the quotas of closed holders for a SKU, and says how many there were.
