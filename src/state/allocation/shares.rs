@@ -155,7 +155,7 @@ impl State {
         let kit = (!booking.parts.is_empty()).then_some((booking.sku, booking.quantity));
         for (sku, units) in booking.moves().chain(kit) {
             // If several listings may have sold it, the first one is charged. The next rebalance evens that out.
-            let site = work.site.as_deref().unwrap_or(booking.location);
+            let site = booking.site.unwrap_or(booking.location);
             let Some((key, sku)) =
                 self.meant(channel, sku, site, booking.listing).into_iter().next()
             else {

@@ -133,6 +133,7 @@ impl State {
                 reference: booking.reference.clone(),
                 reason: Some(WAS_COUNTED),
                 occurred: booking.occurred,
+                is_sale_in_erp: booking.is_sale_in_erp,
                 ..Booking::new(work, kind, sku, units, booking.location, booking.cause)
             };
             if self.write_lines(work, &back).is_ok() {

@@ -245,21 +245,13 @@ impl State {
             (compared.units, compared.counted, compared.is_listed) = (0, None, false);
             quantity
         });
+        let cause = alloc::format!("{channel}:count@{at}");
         let booking = Booking {
-            kind: MovementKind::Adjustment,
-            sku,
-            parts: &[],
-            quantity,
-            location,
-            to_location: None,
             channel: Some(channel),
             is_reported: true,
-            listing: None,
-            cause: &alloc::format!("{channel}:count@{at}"),
-            reference: None,
             reason: Some("the ERP's quantity was taken as the count"),
             occurred: Some(at),
-            since: work.stamp.now,
+            ..Booking::new(work, MovementKind::Adjustment, sku, quantity, location, &cause)
         };
         // A SKU that must have no stock books nothing.
         let _ = self.admit_stock(work, sku);

@@ -5,10 +5,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
-use super::places::LineId;
+use super::context::OrderContext;
 use super::{Cause, next_letter};
 use crate::Millis;
 use crate::allocation::sums::{Reach, Router, is_sum};
+use crate::ledger::MovementKind;
 use crate::limits::MOVED_PER_COMMAND_MAX;
 use crate::machine::data::Data;
 use crate::machine::{State, Work};
@@ -148,17 +149,17 @@ impl State {
     pub(super) fn draw_order(
         &mut self,
         work: &mut Work,
-        cause: Cause<'_>,
+        context: OrderContext<'_>,
         (number, order): (&str, &mut Order),
         lines: &ChangedLines,
         happened: Option<Millis>,
     ) {
-        let whole = self.data.whole_locations(cause.channel, order, lines);
+        let whole = self.data.whole_locations(context.cause.channel, order, lines);
         for (id, before) in lines {
             let Some((line, places)) = order.lines.get(id).zip(order.places.get_mut(id)) else {
                 continue;
             };
-            self.data.draw_line(cause.channel, (line, places), before, &whole);
+            self.data.draw_line(context.cause.channel, (line, places), before, &whole);
             let after = places.everywhere(line);
             let own = line.decided(order.whole);
             if after.iter().map(|of| of.units.sold()).sum::<i64>() >= own.sold - own.cancelled {
@@ -166,12 +167,12 @@ impl State {
             } else if places.handed_over.is_empty() {
                 places.handed_over = by_location(before);
             }
-            if work.closing != Some(CloseAs::Booked) {
+            if context.closing != Some(CloseAs::Booked) {
                 let sale = Booking {
-                    is_reported: work.closing.is_none(),
-                    reason: work.reason(line.written_off(order.whole) > 0),
+                    is_reported: context.closing.is_none(),
+                    reason: context.reason(line.written_off(order.whole) > 0),
                     occurred: Some(happened.unwrap_or(line.version)),
-                    ..line_booking(work, cause, (number, id), line)
+                    ..context.booking((number, id), line, MovementKind::Sale, 0)
                 };
                 self.book_drawn(work, &sale, before, &after);
             }
@@ -194,12 +195,12 @@ impl State {
         for (location, site) in sites {
             let [had, has] =
                 [&had, &has].map(|all| all.get(location).copied().unwrap_or_default().movements());
-            work.site = Some(site.clone());
             for (kind, quantity) in had.up_to(has).into_iter().filter(|(_, units)| *units > 0) {
                 let booking = Booking {
                     kind,
                     quantity,
                     location,
+                    site: Some(site),
                     reference: booking.reference.clone(),
                     ..*booking
                 };
@@ -209,7 +210,6 @@ impl State {
                 }
             }
         }
-        work.site = None;
     }
 
     /// Moves orders of the changed SKUs from locations that lack units to others of their sums. If there are too many, the
@@ -322,30 +322,13 @@ impl State {
             letter: next_letter(work),
         };
         let reason = Some("the order moves, because its location lacks units");
-        let booking = Booking { reason, ..line_booking(work, cause, (&place.1, id), line) };
+        let sale = OrderContext::new(cause).booking((&place.1, id), line, MovementKind::Sale, 0);
+        let booking = Booking { reason, is_reported: false, ..sale };
         self.book_drawn(work, &booking, &before, &places.everywhere(line));
         self.put_order(place.clone(), &order);
         if order.delivery.is_some() {
             work.drawn_deliveries.push(place.clone());
         }
         true
-    }
-}
-
-/// A movement of a line, without its kind, units and location.
-fn line_booking<'a>(
-    work: &Work,
-    cause: Cause<'a>,
-    (order, id): LineId<'_>,
-    line: &'a OrderLine,
-) -> Booking<'a> {
-    let sku = line.sku.as_deref().unwrap_or_default();
-    Booking {
-        parts: &line.parts,
-        channel: Some(cause.channel),
-        listing: line.listing.as_deref(),
-        reference: Some(alloc::format!("{order}/{id}")),
-        since: cause.received,
-        ..Booking::new(work, crate::ledger::MovementKind::Sale, sku, 0, "", cause.delivery)
     }
 }

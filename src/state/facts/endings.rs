@@ -4,6 +4,7 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use super::context::OrderContext;
 use super::{Cause, NotApplied, next_letter};
 use crate::command::CloseOrder;
 use crate::limits;
@@ -40,7 +41,7 @@ impl State {
             }
         }
         let changed = lines.iter().map(|of| of.line.clone()).collect();
-        self.settle_order(work, cause, (place, known), &changed, Some(version))
+        self.settle_order(work, OrderContext::new(cause), (place, known), &changed, Some(version))
     }
 
     /// Ends the open units of an order, and of the other orders of its sale, as a person says.
@@ -73,10 +74,9 @@ impl State {
         let cause =
             Cause { channel, delivery: &delivery, received: now, letter: next_letter(work) };
         let lines: BTreeSet<String> = known.lines.keys().cloned().collect();
-        work.closing = Some(*outcome);
+        let context = OrderContext { closing: Some(*outcome), ..OrderContext::new(cause) };
         // A line without a SKU has its dead letter already.
-        let _ = self.settle_order(work, cause, (place, known), &lines, Some(now));
-        work.closing = None;
+        let _ = self.settle_order(work, context, (place, known), &lines, Some(now));
         Ok(())
     }
 

@@ -3,13 +3,14 @@
 //!
 //! | module | applies |
 //! | --- | --- |
-//! | `orders`, `settling` | facts about orders, and the movements that follow |
+//! | `orders`, `settling`, `context` | facts about orders, and the movements that follow |
 //! | `numbers`, `copies` | numbers that are given out again, and copies of orders |
 //! | `endings` | units that will never be shipped, and orders that a person closes |
 //! | `places`, `renaming` | units of orders that move to another location, or to another SKU |
 //! | `drawing` | orders at a sum of locations |
 //! | `moved` | stock that moved outside of any order |
 
+mod context;
 mod copies;
 mod drawing;
 mod endings;

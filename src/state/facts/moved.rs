@@ -83,21 +83,17 @@ impl State {
             .cloned()
             .unwrap_or_default();
         let parts = self.data.kits.recipe(&sku);
+        let location = moved.location.as_deref().unwrap_or(&own);
         let booking = Booking {
-            kind: moved.kind,
-            sku: &sku,
             parts: &parts,
-            quantity: moved.quantity,
-            location: moved.location.as_deref().unwrap_or(&own),
             to_location: moved.to_location.as_deref(),
             channel: Some(cause.channel),
             is_reported: true,
             listing,
-            cause: cause.delivery,
             reference: moved.reference.clone(),
-            reason: None,
             occurred: Some(moved.version),
             since: cause.received,
+            ..Booking::new(work, moved.kind, &sku, moved.quantity, location, cause.delivery)
         };
         let is_comparable = |id| self.data.is_comparable(cause.channel, id, &sku);
         let is_counted = moved.is_count && listing.is_some_and(is_comparable);

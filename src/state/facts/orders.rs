@@ -4,6 +4,7 @@ use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use super::context::OrderContext;
 use super::numbers::Identified;
 use super::{Cause, NotApplied, next_letter};
 use crate::Packed;
@@ -81,7 +82,7 @@ impl State {
                 self.data.reloads.remove(&place);
             }
         }
-        self.settle_order(work, cause, (place, known), &changed, Some(version))?;
+        self.settle_order(work, OrderContext::new(cause), (place, known), &changed, Some(version))?;
         let lost = displaced.and_then(|place| self.note_displaced(&place, cause.letter));
         lost.map_or(Ok(()), |why| Err(NotApplied::Dead(why)))
     }
@@ -127,7 +128,8 @@ impl State {
             }
         }
         let changed = lines.iter().map(|line| line.line.clone()).collect();
-        match self.settle_order(work, cause, (place, known), &changed, Some(version)) {
+        let context = OrderContext::new(cause);
+        match self.settle_order(work, context, (place, known), &changed, Some(version)) {
             Ok(()) | Err(NotApplied::Waits) if full => {
                 Err("an order line has too many refunds or shipments".into())
             }
@@ -244,6 +246,6 @@ impl State {
             self.join_sale((&place, &mut known), &[], false);
         }
         // If a level is at its bounds, the next fact about the order lists it again.
-        let _ = self.settle_order(work, cause, (place, known), &named, None);
+        let _ = self.settle_order(work, OrderContext::new(cause), (place, known), &named, None);
     }
 }

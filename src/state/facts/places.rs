@@ -4,6 +4,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use super::context::{LineId, OrderContext};
 use super::{Cause, NotApplied};
 use crate::command::AssignedUnits;
 use crate::ledger::MovementKind;
@@ -12,9 +13,6 @@ use crate::machine::{State, Work};
 use crate::order::{BookedUnits, LinePlaces, OrderLine};
 use crate::stock::booking::Booking;
 use crate::{Millis, Packed};
-
-/// A line of an order: the channel's ids of the order and of the line.
-pub(super) type LineId<'a> = (&'a str, &'a str);
 
 impl State {
     /// The site of a place: its location, or its sum. `None` if it has none.
@@ -108,7 +106,7 @@ impl State {
             let sum = lines.entry(line).or_default().entry(location).or_default();
             *sum = sum.saturating_add((*units).clamp(0, crate::limits::QUANTITY_MAX));
         }
-        let mut changed = BTreeSet::new();
+        let (mut changed, mut located) = (BTreeSet::new(), BTreeSet::new());
         for (id, assigned) in lines {
             let Some(line) = known.lines.get_mut(id) else { continue };
             let places = known.places.entry(id.into()).or_default();
@@ -116,7 +114,7 @@ impl State {
                 continue;
             }
             if places.assigned.is_empty() {
-                work.placed.insert(id.into());
+                located.insert(id);
             }
             (places.assigned, places.assigned_version) = (assigned, version);
             if let Some(to) = places.main().filter(|to| **to != line.location).cloned() {
@@ -125,19 +123,18 @@ impl State {
             }
             changed.insert(id.into());
         }
-        let outcome = self.settle_order(work, cause, (place, known), &changed, Some(version));
-        work.placed.clear();
-        outcome
+        let context = OrderContext { placed: &located, ..OrderContext::new(cause) };
+        self.settle_order(work, context, (place, known), &changed, Some(version))
     }
 
     /// Notes units that were sold and cancelled before the line's location was known. The channel took them off sale there
     /// too, and may have put them back.
     fn hear_cancelled(&mut self, cause: Cause<'_>, id: LineId<'_>, line: &OrderLine) {
         let units = line.moved.cancelled;
-        let Some(sku) = line.sku.as_deref().filter(|_| units > 0) else { return };
-        for kind in [MovementKind::Sale, MovementKind::Cancellation] {
-            let moved = (kind, units, line.location.as_str());
-            self.hear(&Booking { parts: &line.parts, ..booking(cause, id, line, (sku, moved)) });
+        if line.sku.is_some() && units > 0 {
+            for kind in [MovementKind::Sale, MovementKind::Cancellation] {
+                self.hear(&OrderContext::new(cause).booking(id, line, kind, units));
+            }
         }
     }
 
@@ -146,7 +143,7 @@ impl State {
     pub(super) fn bring_back(
         &mut self,
         work: &mut Work,
-        cause: Cause<'_>,
+        context: OrderContext<'_>,
         id: LineId<'_>,
         line: &OrderLine,
         (places, wanted): (&mut LinePlaces, &BTreeMap<String, BookedUnits>),
@@ -164,7 +161,7 @@ impl State {
                 (MovementKind::Adjustment, goods, at),
                 (MovementKind::Adjustment, -goods, &line.location),
             ] {
-                self.book_elsewhere(work, cause, id, line, (kind, units, location));
+                self.book_elsewhere(work, context, id, line, (kind, units, location));
             }
             let now = BookedUnits { committed: before.committed - freed, on_hand: after.on_hand };
             if now != BookedUnits::default() {
@@ -177,7 +174,7 @@ impl State {
     pub(super) fn commit_elsewhere(
         &mut self,
         work: &mut Work,
-        cause: Cause<'_>,
+        context: OrderContext<'_>,
         id: LineId<'_>,
         line: &OrderLine,
         (places, wanted): (&mut LinePlaces, &BTreeMap<String, BookedUnits>),
@@ -188,7 +185,7 @@ impl State {
             for (kind, location) in
                 [(MovementKind::Cancellation, &line.location), (MovementKind::Sale, at)]
             {
-                self.book_elsewhere(work, cause, id, line, (kind, more, location));
+                self.book_elsewhere(work, context, id, line, (kind, more, location));
             }
             places.booked.insert(at.clone(), *after);
         }
@@ -198,7 +195,7 @@ impl State {
     fn book_elsewhere(
         &mut self,
         work: &mut Work,
-        cause: Cause<'_>,
+        context: OrderContext<'_>,
         (order, id): LineId<'_>,
         line: &OrderLine,
         (kind, units, location): (MovementKind, i64, &str),
@@ -206,44 +203,24 @@ impl State {
         let Some(sku) = line.sku.clone().filter(|_| units != 0) else { return };
         let parts = if line.parts.is_empty() { alloc::vec![(sku, 1)] } else { line.parts.clone() };
         for (part, each) in parts {
-            let moved = (kind, units.saturating_mul(each), location);
-            let booking = booking(cause, (order, id), line, (&part, moved));
+            let booking = Booking {
+                sku: &part,
+                parts: &[],
+                location,
+                reason: Some("the channel names another of its places"),
+                ..context.booking((order, id), line, kind, units.saturating_mul(each))
+            };
             // A level at its limit stays as it is. Somebody must count it in any case.
-            if !work.is_by_site && self.book(work, &booking).is_err() {
+            if !context.is_by_site && self.book(work, &booking).is_err() {
                 continue;
             }
-            if kind == MovementKind::Cancellation && work.placed.contains(id) {
+            if kind == MovementKind::Cancellation && context.placed.contains(id) {
                 self.note_sold_elsewhere(&booking);
-            } else if work.is_by_site {
+            } else if context.is_by_site {
                 self.note_on_sale(&booking);
             } else {
                 self.hear(&booking);
             }
         }
-    }
-}
-
-/// A movement of a line's units at any location.
-fn booking<'a>(
-    cause: Cause<'a>,
-    (order, id): LineId<'_>,
-    line: &'a OrderLine,
-    (sku, (kind, quantity, location)): (&'a str, (MovementKind, i64, &'a str)),
-) -> Booking<'a> {
-    Booking {
-        kind,
-        sku,
-        parts: &[],
-        quantity,
-        location,
-        to_location: None,
-        channel: Some(cause.channel),
-        is_reported: true,
-        listing: line.listing.as_deref(),
-        cause: cause.delivery,
-        reference: Some(alloc::format!("{order}/{id}")),
-        reason: Some("the channel names another of its places"),
-        occurred: None,
-        since: cause.received,
     }
 }

@@ -72,21 +72,17 @@ impl State {
                 for (kind, of) in
                     [(MovementKind::Cancellation, &before), (MovementKind::Sale, &*line)]
                 {
+                    let sku = of.sku.as_deref().unwrap_or_default();
                     let booking = Booking {
-                        kind,
-                        sku: of.sku.as_deref().unwrap_or_default(),
                         parts: &of.parts,
-                        quantity,
-                        location: &location,
-                        to_location: None,
                         channel: Some(&place.0),
                         is_reported: true,
                         listing: of.listing.as_deref(),
-                        cause: cause.delivery,
                         reference: Some(alloc::format!("{}/{line_id}", place.1)),
                         reason: Some("the listing was mapped to another SKU"),
                         occurred: Some(of.version),
                         since: cause.received,
+                        ..Booking::new(work, kind, sku, quantity, &location, cause.delivery)
                     };
                     // The shop put nothing back. It took the units off the listing that is mapped now.
                     if self.book(work, &booking).is_ok()

@@ -5,6 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt::Write as _;
 
+use super::context::{LineId, OrderContext};
 use super::drawing::ChangedLines;
 use super::{Cause, NotApplied};
 use crate::ledger::MovementKind;
@@ -17,9 +18,8 @@ use crate::{Millis, Packed};
 
 /// A line whose movements are booked.
 struct LineToBook<'a> {
-    cause: Cause<'a>,
-    /// The ids of the order and the line.
-    reference: String,
+    context: OrderContext<'a>,
+    id: LineId<'a>,
     /// See [`Order::whole`].
     whole: u64,
     /// When the change happened, by the channel's clock.
@@ -40,22 +40,8 @@ impl LineToBook<'_> {
         // older than that sale, or the channel's listing would ignore it.
         let undoes =
             self.is_before && matches!(kind, MovementKind::Cancellation | MovementKind::Return);
-        Booking {
-            kind,
-            sku: line.sku.as_deref().unwrap_or_default(),
-            parts: &line.parts,
-            quantity,
-            location: &line.location,
-            to_location: None,
-            channel: Some(self.cause.channel),
-            is_reported: true,
-            listing: line.listing.as_deref(),
-            cause: self.cause.delivery,
-            reference: Some(self.reference.clone()),
-            reason: None,
-            occurred: Some(if undoes { self.at.max(line.version) } else { self.at }),
-            since: self.cause.received,
-        }
+        let occurred = Some(if undoes { self.at.max(line.version) } else { self.at });
+        Booking { occurred, ..self.context.booking(self.id, line, kind, quantity) }
     }
 }
 
@@ -65,7 +51,7 @@ impl State {
     pub(super) fn settle_order(
         &mut self,
         work: &mut Work,
-        cause: Cause<'_>,
+        context: OrderContext<'_>,
         (place, mut order): (OrderPlace, Order),
         lines: &BTreeSet<String>,
         happened: Option<Millis>,
@@ -80,7 +66,7 @@ impl State {
                 self.plan_delivery(&mut alone);
             }
             let [order] = alone;
-            return self.settle_lines(work, cause, order, lines, happened);
+            return self.settle_lines(work, context, order, lines, happened);
         };
         orders.push((place.clone(), order));
         orders.sort_by(|(one, _), (other, _)| one.cmp(other));
@@ -89,7 +75,7 @@ impl State {
             |name: &str| channels.get(name).is_some_and(|of| !of.places.known.is_empty());
         sale::divide(&mut orders, has_places);
         self.plan_delivery(&mut orders);
-        work.is_sale_in_erp = orders.iter().any(|(_, order)| order.erp.is_some());
+        let is_sale_in_erp = orders.iter().any(|(_, order)| order.erp.is_some());
         let mut outcome = Ok(());
         for (of, mut order) in orders {
             // The orders of a sale are forgotten together.
@@ -100,20 +86,20 @@ impl State {
                 all.filter(|(id, line)| line.part.is_some() || is_told && lines.contains(*id));
             let all = all.map(|(id, _)| id.clone()).collect();
             let channel = of.0.clone();
-            let cause = Cause { channel: &channel, ..cause };
-            let settled = self.settle_lines(work, cause, (of, order), &all, happened);
+            let cause = Cause { channel: &channel, ..context.cause };
+            let context = OrderContext { cause, is_sale_in_erp, ..context };
+            let settled = self.settle_lines(work, context, (of, order), &all, happened);
             if is_told {
                 outcome = settled;
             }
         }
-        work.is_sale_in_erp = false;
         outcome
     }
 
     fn settle_lines(
         &mut self,
         work: &mut Work,
-        cause: Cause<'_>,
+        context: OrderContext<'_>,
         (place, mut order): (OrderPlace, Order),
         lines: &BTreeSet<String>,
         happened: Option<Millis>,
@@ -134,35 +120,35 @@ impl State {
                 line.waits = moves;
                 continue;
             }
-            let (reference, at) = ([&place.1, "/", id].concat(), happened.unwrap_or(line.version));
-            let to_book = LineToBook { cause, reference, whole, at, is_before };
             let mut places = order.places.remove(id).unwrap_or_default();
             let wanted = places.wanted(line, line.due(whole));
-            work.is_by_site = places.has_sums(line);
-            if work.is_by_site {
+            let context = OrderContext { is_by_site: places.has_sums(line), ..context };
+            let at = happened.unwrap_or(line.version);
+            let to_book = LineToBook { context, id: (&place.1, id), whole, at, is_before };
+            if context.is_by_site {
                 at_sums.insert(id.clone(), places.everywhere(line));
             }
-            if work.closing == Some(CloseAs::Booked) {
+            if context.closing == Some(CloseAs::Booked) {
                 (line.moved, places.booked) = (line.due(whole), wanted.clone());
             }
-            self.bring_back(work, cause, (&place.1, id), line, (&mut places, &wanted));
+            self.bring_back(work, context, to_book.id, line, (&mut places, &wanted));
             if !self.book_line(work, &to_book, line) {
                 outcome = Err("the level would leave its bounds".into());
             }
             self.hear_part(work, &to_book, line);
-            self.commit_elsewhere(work, cause, (&place.1, id), line, (&mut places, &wanted));
-            if core::mem::take(&mut work.is_by_site) || !places.is_empty() {
+            self.commit_elsewhere(work, context, to_book.id, line, (&mut places, &wanted));
+            if context.is_by_site || !places.is_empty() {
                 order.places.insert(id.clone(), places);
             }
         }
-        self.draw_order(work, cause, (&place.1, &mut order), &at_sums, happened);
+        self.draw_order(work, context, (&place.1, &mut order), &at_sums, happened);
         if waits.is_empty() {
             self.unlist_order(work, &mut order);
             outcome = if still { outcome.and(Err(NotApplied::Waits)) } else { outcome };
         } else {
             outcome = Err(NotApplied::Pending(in_words(&waits)));
             if order.letters.len() < limits::ORDER_LETTERS_MAX {
-                order.letters.push(cause.letter);
+                order.letters.push(context.cause.letter);
             }
         }
         if order.delivery.is_some() && !at_sums.is_empty() {
@@ -179,18 +165,18 @@ impl State {
         to_book: &LineToBook<'_>,
         line: &mut OrderLine,
     ) -> bool {
-        let mut is_booked = true;
+        let (context, mut is_booked) = (to_book.context, true);
         for (kind, quantity) in line.owed(to_book.whole).into_iter().filter(|(_, units)| *units > 0)
         {
             let is_written_off =
                 kind == MovementKind::Fulfilment && line.written_off(to_book.whole) > 0;
-            let (reason, is_reported) = (work.reason(is_written_off), work.closing.is_none());
+            let (reason, is_reported) = (context.reason(is_written_off), context.closing.is_none());
             let booking = Booking { is_reported, reason, ..to_book.booking(line, kind, quantity) };
-            if !work.is_by_site && self.book(work, &booking).is_err() {
+            if !context.is_by_site && self.book(work, &booking).is_err() {
                 is_booked = false;
                 continue;
             }
-            if !work.is_by_site {
+            if !context.is_by_site {
                 self.note_on_hand(&booking);
             }
             if line.part.is_none() {

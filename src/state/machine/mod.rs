@@ -26,7 +26,7 @@ use crate::listing::{Class, Difference, DueListings, Listing, Place, Stale, Susp
 use crate::machine::data::Data;
 use crate::machine::versions::Feature;
 use crate::notices::{NoticeEvent, SkuBefore};
-use crate::order::{CloseAs, OrderIndex, OrderPlace};
+use crate::order::{OrderIndex, OrderPlace};
 use crate::queue::lists::QueueLists;
 use crate::skus::Barcodes;
 use crate::stock::Stock;
@@ -82,20 +82,10 @@ pub(crate) struct Work {
     pub(crate) looks: usize,
     /// The channel's place of each line and removal in the current delivery, by the id of the line or removal.
     pub(crate) places: BTreeMap<String, String>,
-    /// Lines of an order whose place becomes known with the current fact. Until then, their sales were noted at another.
-    pub(crate) placed: BTreeSet<String>,
     /// The number and the id of the order in the current delivery, if a later order has that number by now.
     pub(crate) former_order: Option<(String, Id)>,
-    /// Set while a person closes an order.
-    pub(crate) closing: Option<CloseAs>,
-    /// True while the orders of a sale are booked of which an ERP has one.
-    pub(crate) is_sale_in_erp: bool,
-    /// True while the facts of a line at a [sum](crate::allocation::sums) are merged by site. The ledger follows after that.
-    pub(crate) is_by_site: bool,
     /// Orders whose delivery in an ERP must follow the locations that their units were drawn from.
     pub(crate) drawn_deliveries: Vec<OrderPlace>,
-    /// The site of the units that are being booked at a location.
-    pub(crate) site: Option<String>,
 }
 
 impl Work {
@@ -109,12 +99,6 @@ impl Work {
         let result = request(self);
         self.token = outer;
         result
-    }
-
-    /// The reason for a movement of an order line, if it is no usual one.
-    pub(crate) fn reason(&self, is_written_off: bool) -> Option<&'static str> {
-        let written_off = is_written_off.then_some("taken out of the order without a restock");
-        self.closing.map(|_| "a person closed the order").or(written_off)
     }
 
     /// Marks a SKU as changed, so that its shares and listings are updated at the end of the command. `cause` is the
@@ -348,13 +332,8 @@ impl State {
             noted: Vec::new(),
             looks: limits::LOOKED_AT_MAX,
             places: BTreeMap::new(),
-            placed: BTreeSet::new(),
             former_order: None,
-            closing: None,
-            is_sale_in_erp: false,
-            is_by_site: false,
             drawn_deliveries: Vec::new(),
-            site: None,
         };
         self.expire(&mut work);
         work

@@ -34,6 +34,10 @@ pub(crate) struct Booking<'a> {
     pub(crate) occurred: Option<Millis>,
     /// When that was received. The deadlines of pushes count from then.
     pub(crate) since: u64,
+    /// The site that sold the units, if they are drawn from a [sum](crate::allocation::sums).
+    pub(crate) site: Option<&'a str>,
+    /// True if an ERP has an order of the same sale, and so knows of this movement.
+    pub(crate) is_sale_in_erp: bool,
 }
 
 impl<'a> Booking<'a> {
@@ -61,6 +65,8 @@ impl<'a> Booking<'a> {
             reason: None,
             occurred: None,
             since: work.stamp.now,
+            site: None,
+            is_sale_in_erp: false,
         }
     }
 
@@ -90,7 +96,7 @@ impl<'a> Booking<'a> {
             }
             if let Some((compared, sign)) = level.compared.as_mut().zip(kind.on_hand_sign())
                 && self.channel != Some(&compared.channel)
-                && !work.is_sale_in_erp
+                && !self.is_sale_in_erp
             {
                 compared.note_other(self.occurred.unwrap_or(stamp.now), sign * quantity);
             }

@@ -179,21 +179,15 @@ impl State {
             Ok(judged) => judged,
             Err(why) => return MovementOutcome::Rejected(why),
         };
+        let (sku, location) = (&request.sku, &request.location);
         let booking = Booking {
-            kind: request.kind,
-            sku: &request.sku,
             parts: &parts,
-            quantity,
-            location: &request.location,
             to_location: request.to_location.as_deref(),
             channel: request.channel.as_deref(),
-            is_reported: false,
-            listing: None,
-            cause: &request.id,
             reference: request.reference.clone(),
             reason: request.reason.as_deref(),
             occurred: request.occurred_ms,
-            since: work.stamp.now,
+            ..Booking::new(work, request.kind, sku, quantity, location, &request.id)
         };
         // A count that agrees with the ledger moves nothing.
         if request.count.is_some() {

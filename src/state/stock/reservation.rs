@@ -283,20 +283,11 @@ impl State {
         };
         let expired = kind == MovementKind::Release && over;
         let booking = Booking {
-            kind,
-            sku: &line.sku,
             parts: &line.parts,
-            quantity,
-            location: &line.location,
-            to_location: None,
             channel: of.channel.as_deref(),
-            is_reported: false,
-            listing: None,
-            cause: id,
             reference: of.reference.clone(),
             reason: expired.then_some("expired"),
-            occurred: None,
-            since: work.stamp.now,
+            ..Booking::new(work, kind, &line.sku, quantity, &line.location, id)
         };
         self.book(work, &booking)
     }

@@ -152,21 +152,12 @@ impl State {
             }
             let followed =
                 [(units, &source), (-units, &target)].into_iter().all(|(quantity, location)| {
+                    let kind = MovementKind::Adjustment;
                     let booking = Booking {
-                        kind: MovementKind::Adjustment,
-                        sku: &sku,
-                        parts: &[],
-                        quantity,
-                        location,
-                        to_location: None,
                         channel: Some(key.channel()),
                         is_reported: true,
-                        listing: None,
-                        cause: "transfer",
-                        reference: None,
                         reason: Some("the channel shows them at another of its places"),
-                        occurred: None,
-                        since: work.stamp.now,
+                        ..Booking::new(work, kind, &sku, quantity, location, "transfer")
                     };
                     let is_booked = self.book(work, &booking).is_ok();
                     if is_booked {

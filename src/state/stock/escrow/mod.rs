@@ -316,22 +316,9 @@ impl State {
         (kind, quantity): (MovementKind, i64),
         channel: Option<&str>,
     ) -> Result<(), BookingRefusal> {
-        let booking = Booking {
-            kind,
-            sku,
-            parts: &[],
-            quantity,
-            location,
-            to_location: None,
-            channel,
-            is_reported: false,
-            listing: None,
-            cause: &alloc::format!("escrow/{}", holder.node),
-            reference: None,
-            reason: None,
-            occurred: None,
-            since: work.stamp.now,
-        };
+        let cause = alloc::format!("escrow/{}", holder.node);
+        let booking =
+            Booking { channel, ..Booking::new(work, kind, sku, quantity, location, &cause) };
         self.book(work, &booking)
     }
 
