@@ -1,5 +1,6 @@
 //! Channels as the cluster knows them, without their secrets.
 
+mod capabilities;
 pub mod closing;
 pub mod connections;
 pub(crate) mod leaving;
@@ -19,6 +20,8 @@ use crate::limits::{self, DAY_MS};
 use crate::listing::{Class, Listing};
 use crate::sync::writers::SecondWriter;
 use crate::{Millis, NodeId};
+
+pub use capabilities::Capabilities;
 
 /// One in this many of a day's calls is kept for sales.
 const CALLS_KEPT_FOR_SALES: u64 = 5;
@@ -91,27 +94,14 @@ impl Definition {
         self.per_day == 0 || self.per_day.saturating_sub(spent) > kept
     }
 
-    /// Returns true if it shows the stock on hand at its location, sold or not. Nobody buys by that number, so it takes
-    /// no share and adds no exposure.
+    pub(crate) fn capabilities(&self) -> Capabilities {
+        Capabilities::of(&self.kind)
+    }
+
+    /// See [`Capabilities::shows_on_hand`].
     #[must_use]
     pub fn shows_on_hand(&self) -> bool {
-        self.kind == "odoo"
-    }
-
-    /// Returns true if it has orders and stock in one database, so that it lists an order as soon as it takes its units.
-    /// Odoo has too, but another channel may report its shipments minutes later, and it must not be set back meanwhile.
-    pub(crate) fn lists_at_once(&self) -> bool {
-        self.kind == "woocommerce"
-    }
-
-    /// Returns true if it lists a purchase only once it is paid.
-    pub(crate) fn lists_when_paid(&self) -> bool {
-        self.kind == "ebay"
-    }
-
-    /// Returns true if it holds units for unpaid orders, which no reading shows.
-    pub(crate) fn holds_unpaid(&self) -> bool {
-        self.kind == "woocommerce"
+        self.capabilities().shows_on_hand
     }
 }
 
@@ -319,7 +309,7 @@ impl Channel {
 
     /// The longest time that the channel takes to list an order after it took the order's units off sale.
     pub(crate) fn lists_within_ms(&self) -> Millis {
-        if self.definition.lists_when_paid() {
+        if self.definition.capabilities().lists_when_paid {
             limits::PAID_WITHIN_MS
         } else {
             limits::LISTED_WITHIN_MS
@@ -328,7 +318,11 @@ impl Channel {
 
     /// The time within which the channel lists most orders.
     pub(crate) fn lists_most_within_ms(&self) -> Millis {
-        if self.definition.lists_at_once() { limits::SECOND_MS } else { limits::ASKED_AFTER_MS }
+        if self.definition.capabilities().lists_at_once {
+            limits::SECOND_MS
+        } else {
+            limits::ASKED_AFTER_MS
+        }
     }
 
     /// How long missing units may wait for their order, if the channel's orders cannot be polled.

@@ -221,7 +221,7 @@ impl State {
 
     /// The longest time that a channel takes to list an order.
     pub(crate) fn lists_within_ms(&self, channel: &Channel) -> Millis {
-        if self.uses(Feature::Offers) && channel.definition.lists_at_once() {
+        if self.uses(Feature::Offers) && channel.definition.capabilities().lists_at_once {
             return limits::LISTED_AT_ONCE_MS;
         }
         channel.lists_within_ms()

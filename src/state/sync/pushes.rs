@@ -152,7 +152,7 @@ impl State {
         let terms = self.reading_terms(known, &before);
         let all_leave = known.leaving.is_some();
         // An unpaid order may hold the units that a push takes off sale. Only a poll tells if others may have them.
-        let may_hold = known.definition.holds_unpaid() && known.definition.fetches;
+        let may_hold = known.definition.capabilities().holds_unpaid && known.definition.fetches;
         let doubts_lowering = is_new && may_hold && self.data.is_split(&place.1);
         let confirm = |listing: &mut Listing, push: InFlight| {
             if doubts_lowering {

@@ -67,7 +67,8 @@ impl State {
             return;
         }
         // Where a purchase is listed only once it is paid, a poll says nothing about a few units.
-        let units_min = if known.definition.lists_when_paid() { limits::DRIFT_MIN } else { 1 };
+        let units_min =
+            if known.definition.capabilities().lists_when_paid { limits::DRIFT_MIN } else { 1 };
         let through = began.saturating_sub(limits::ASKED_AFTER_MS);
         let fell = |place| {
             let listing = self.data.listing_at(place)?;

@@ -1,0 +1,34 @@
+//! The differences between kinds of channel that rules depend on.
+
+/// How a kind of channel treats stock and orders. It is derived from the kind, and not stored.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the capabilities are independent")]
+pub struct Capabilities {
+    /// It is an ERP, and shows the stock on hand, sold or not. Nobody buys by that number, so it takes no share and
+    /// adds no exposure.
+    pub shows_on_hand: bool,
+    /// It has orders and stock in one database, so it lists an order as soon as it takes its units.
+    pub lists_at_once: bool,
+    /// It lists a purchase only once it is paid.
+    pub lists_when_paid: bool,
+    /// It holds units for unpaid orders, which no reading shows.
+    pub holds_unpaid: bool,
+}
+
+impl Capabilities {
+    /// The capabilities of a kind. Logs replay through this table, so a change of it is a change of a rule. A kind
+    /// without a row has none, because a log may name any kind.
+    #[must_use]
+    #[inline]
+    pub fn of(kind: &str) -> Self {
+        let none = Self::default();
+        match kind {
+            "ebay" => Self { lists_when_paid: true, ..none },
+            // Odoo has one database too. But another channel may report its shipments minutes later, and its quantity
+            // must not be set back meanwhile.
+            "odoo" => Self { shows_on_hand: true, ..none },
+            "woocommerce" => Self { lists_at_once: true, holds_unpaid: true, ..none },
+            _ => none,
+        }
+    }
+}
