@@ -13,33 +13,39 @@
 //! * **Pure and total.** The same commands give the same state on every node; no input panics.
 //! * **Facts are recorded, requests are judged.** A sale that a channel reports is booked even if available falls below
 //!   zero. A request may be [rejected](MovementOutcome::Rejected).
-//! * **Once.** A segment applies once by its [origin sequence](origin), a delivery once by its [key](dedup), and a fact
+//! * **Once.** A segment applies once by its [origin sequence](command::origin), a delivery once by its [key](collections::dedup), and a fact
 //!   about an order once by the [`order`] itself. These marks are written in the same step as the movements.
 //! * **No raise causes an oversell** where a SKU is split between channels: see [`listing`].
 //! * **Integers only**, and every collection has a bound in [`limits`].
 //!
-//! A snapshot is cheap. [`State::data`] consists of maps in shared buckets ([`buckets`]), so a clone copies pointers,
+//! A snapshot is cheap. [`State::data`] consists of maps in shared buckets ([`collections::buckets`]), so a clone copies pointers,
 //! and another thread can write it out while commands go on.
 //!
-//! | modules | hold |
+//! | module | holds |
 //! | --- | --- |
-//! | `machine`, `command`, `reply` | [`State::apply`], with what goes in and what comes out |
-//! | `facts`, `order`, `names`, `origin` | deliveries and the events in them, orders, SKUs behind channels' ids |
-//! | `request`, `reservation`, `escrow`, `answers` | requests through the API, reservations, quotas |
-//! | `ledger`, `booking`, `kits`, `mapping` | levels and movements; components and listings of SKUs |
-//! | `catalogue` | the listings that channels have, and their links to SKUs |
-//! | `skus` | names and barcodes of SKUs, renames and merges, SKUs without stock, the search |
-//! | `listing`, `pushes`, `owners`, `drift` | quantities on channels, and the nodes that push them |
-//! | `held`, `writers`, `restore` | units that channels hold, second programs that write, old beliefs after a restore |
-//! | `changes` | imports, receipts, mappings and policies with their undo; feeds |
-//! | `erp` | the stock, the orders and the deliveries of an ERP |
-//! | `allocation`, `policy`, `shares`, `velocity` | how much each channel may show |
-//! | `sums`, `preorders` | selling from several locations; selling ahead of stock |
-//! | `channel`, `setup`, `leaving` | channels: their definition, changes and removal |
-//! | `queue`, `notices`, `attention` | topics for external workers; notices for people; faults of nodes, and what was mailed |
-//! | `data`, `buckets`, `bytes`, `dedup`, `dues`, `packed`, `pieces`, `ranks` | the replicated data, its containers and derived lists |
-//! | `limits`, `tables`, `summaries` | bounds, their use, and what remains of the entries of a full table |
-//! | `invariant`, `versions` | rules that every state keeps, versions of commands |
+//! | [`machine`] | [`State::apply`], the replicated [`Data`], deferred jobs, versions and invariants |
+//! | [`command`] | commands, replies and effects |
+//! | `facts` | the rules for events that channels report |
+//! | [`order`] | orders, merged from those events |
+//! | [`stock`] | the stock of a SKU; requests, reservations, quotas, kits and pre-orders |
+//! | [`skus`] | names and barcodes, renames and merges, the search |
+//! | [`changes`] | imports, receipts, mappings and policies with their undo; feeds |
+//! | [`channel`] | channels: definition, capabilities, connection, closing and removal |
+//! | [`links`] | catalogues of channels, and the SKUs behind their ids |
+//! | [`listing`] | the quantity that one listing shows |
+//! | [`allocation`] | the quantity that it may show |
+//! | [`sync`] | pushes, the nodes that send them, and drift |
+//! | [`erp`] | the stock, orders and delivery orders of an ERP |
+//! | [`notices`] | events and errors that a person should see |
+//!
+//! These rules rest on lower layers. Each layer imports only those below it, and the plain types of this file:
+//!
+//! | layer | holds |
+//! | --- | --- |
+//! | [`queue`] | topics for external workers |
+//! | [`ledger`] | levels and movements |
+//! | [`collections`] | containers that are compact and cheap to clone |
+//! | [`limits`] | all bounds |
 #![no_std]
 #![forbid(unsafe_code)]
 #![deny(clippy::float_arithmetic)]

@@ -1,4 +1,11 @@
 //! Allocation: how much of the available stock each channel may show.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `policy` | an operator's rules |
+//! | `shares` | each listing's part of a split SKU |
+//! | `sums` | selling from several locations |
+//! | `velocity` | sales rates and lags |
 
 pub mod policy;
 pub mod shares;

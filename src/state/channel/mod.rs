@@ -1,4 +1,11 @@
-//! Channels as the cluster knows them, without their secrets.
+//! Channels as the cluster knows them.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `capabilities` | the differences between kinds of channel |
+//! | `setup` | commands that set channels, policies and locations |
+//! | `connections` | settings and sealed credentials that the cluster keeps |
+//! | `closing`, `leaving` | closing a channel for a time; removing a channel or a listing |
 
 mod capabilities;
 pub mod closing;

@@ -1,4 +1,11 @@
 //! Containers of the replicated data. They know nothing of stock.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `buckets`, `ranks` | a map whose clone copies pointers; an index of sets of its entries |
+//! | `dedup` | maps whose entries expire |
+//! | `packed` | values that are stored as bytes |
+//! | `bytes` | the encoding of bodies |
 
 pub mod buckets;
 pub(crate) mod bytes;

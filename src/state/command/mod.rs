@@ -1,8 +1,11 @@
 //! The commands of the log. Variants are only ever appended, because their order is their encoding. A new field or
 //! variant needs a mark of its format: see [`formats`].
 //!
-//! `movements` has movements of stock. `change` has the other changes that a client can request under an
-//! `Idempotency-Key`. `in_place` reads segments without copying their texts.
+//! | module | holds |
+//! | --- | --- |
+//! | `movements`, `change` | movements of stock; other changes that a client requests |
+//! | `origin`, `in_place` | sequence numbers of segments; decoding of segments without copies |
+//! | `reply` | replies and effects |
 
 mod change;
 mod in_place;

@@ -1,4 +1,10 @@
 //! Links between the channels' listings and the ledger's SKUs.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `catalogue` | the listings that channels have, and automatic links |
+//! | `names` | the SKUs behind the channels' ids |
+//! | `mapping` | commands that set the listings and settings of a SKU |
 
 pub mod catalogue;
 pub(crate) mod mapping;

@@ -1,4 +1,15 @@
 //! The state machine: the state, and the one way to change it.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `data`, `pieces` | the replicated data, and its layout in a snapshot |
+//! | `jobs` | deferred jobs, and the time of the next tick |
+//! | `answers` | responses that are kept under idempotency keys |
+//! | `topics` | the connection to the queue |
+//! | `tables`, `summaries` | how full the tables are, and what remains of evicted entries |
+//! | `restore` | the changes that a restore from a backup makes |
+//! | `versions` | versions of commands, for rolling upgrades |
+//! | `invariant` | the invariants, as functions |
 
 pub mod answers;
 pub mod data;

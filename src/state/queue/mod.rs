@@ -11,7 +11,7 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `ask` | requests and answers |
-//! | `answer` | what passes requests on to topics, and does what is due |
+//! | `answer` | the entry points: requests, offered messages and timers |
 //! | `desk` | a topic that is being changed, and a group of it |
 //! | `publish` | how messages enter a topic, and how they leave it for good |
 //! | `lane` | the two priorities |

@@ -1,4 +1,11 @@
-//! The rules that change levels: movements, reservations, quotas, kits and pre-orders.
+//! The stock of a SKU, and the rules that change its levels.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `booking` | writes movements to the ledger, and notes them at the listings |
+//! | `request` | checks and applies API requests |
+//! | `reservation`, `escrow` | reservations; quotas from which a node reserves by itself |
+//! | `kits`, `preorders` | SKUs that consist of others; selling ahead of stock |
 
 pub(crate) mod booking;
 pub mod escrow;

@@ -1,4 +1,11 @@
 //! The rules that keep listings at their targets: pushes, their owners, and drift.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `pushes`, `owners` | pushes and their outcomes; the node that sends them |
+//! | `drift`, `writers` | differences that no order explains; other programs that write quantities |
+//! | `held` | units that a channel holds for unpaid orders |
+//! | `dues` | derived lists of listings that wait |
 
 pub mod drift;
 pub(crate) mod dues;

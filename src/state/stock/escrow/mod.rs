@@ -13,7 +13,7 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `size` | how large quotas should be, and whether one suffices for a request |
-//! | `told` | events that holders report |
+//! | `events` | events that holders report |
 //! | `destroyed` | returns the quotas of destroyed holders |
 
 mod destroyed;
