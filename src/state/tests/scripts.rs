@@ -1,6 +1,6 @@
 //! The manual of this crate, and the proof that it is true.
 //!
-//! Each file `tests/scripts/*.txt` tells a story: a command, `----`, and its outcome up to an empty line.
+//! Each file `tests/scripts/AREA/*.txt` tells a story: a command, `----`, and its outcome up to an empty line.
 //! `UPDATE=1 cargo test -p stockraft-state-tests --test scripts` writes down the present outcomes.
 //!
 //! A command is one of
@@ -66,42 +66,49 @@ use state::stock::escrow::QuotaGrant;
 use state::stock::escrow::events::QuotaEvent;
 use state::{Millis, State};
 
-/// Defines a test for each script, and a list of their names.
+/// Defines a module for each folder, a test for each script, and a list of their files.
 macro_rules! scripts {
-    ($($name:ident)*) => {
-        const SCRIPTS: &[&str] = &[$(stringify!($name)),*];
+    ($($area:ident: $($name:ident)*;)*) => {
+        const SCRIPTS: &[&str] = &[$($(concat!(stringify!($area), "/", stringify!($name), ".txt")),*),*];
 
-        mod script {
+        $(mod $area {
             $(
                 #[test]
                 fn $name() {
-                    super::tells_the_truth(stringify!($name));
+                    super::tells_the_truth(concat!(stringify!($area), "/", stringify!($name)));
                 }
             )*
-        }
+        })*
     };
 }
 
 scripts! {
-    a_copy_in_an_erp a_copy_of_an_order a_count_at_the_channel a_kit_and_its_parts a_lost_webhook a_reading_that_lags a_refused_number a_report_from_before_a_rename a_restock_that_hides_a_sale a_restore a_sale_between_reading_and_setting a_second_writer
-    a_sku_is_renamed
-    a_sku_without_stock a_sum_and_its_places a_sum_in_an_erp a_sum_is_split a_sum_of_locations
-    an_answer_that_is_lost an_edit_by_hand an_erp_is_compared an_erp_of_release_0_2 an_opening_count an_order_older_than_its_stock an_order_that_is_not_paid_yet an_order_that_moves_and_hides_a_sale an_order_that_names_no_listing cancellations closed_channels counts dead_letters deliveries drifts escrow escrow_and_shares feeds fulfilment going_live held_units kits
-    links_follow_the_shop links_in_doubt links_make_themselves links_of_a_person
-    listings_taken_out mapping movements_told notices observations orders_closed_by_hand orders_in_any_order orders_move_with_a_mapping origins owners paused places pre_orders pre_orders_by_policy pushing raises readings_told_again receipt_transfer_incoming reloads removed_channels requests reservations several_listings shares shipped_from_another_place six_sales_after_a_receipt
-    skus_are_found
-    skus_are_merged
-    sold_before_it_was_connected two_channels_sell_the_last_unit two_orders_at_two_places
-    two_skus_swap_their_names
+    allocation: a_kit_and_its_parts a_sum_and_its_places a_sum_is_split a_sum_of_locations escrow_and_shares
+        pre_orders_by_policy raises shares two_channels_sell_the_last_unit;
+    channels: closed_channels going_live listings_taken_out owners paused places removed_channels;
+    deliveries: dead_letters deliveries movements_told origins reloads;
+    erp: a_copy_in_an_erp a_sum_in_an_erp an_erp_is_compared an_erp_of_release_0_2;
+    links: links_follow_the_shop links_in_doubt links_make_themselves links_of_a_person mapping
+        orders_move_with_a_mapping several_listings;
+    orders: a_copy_of_an_order an_order_older_than_its_stock an_order_that_is_not_paid_yet
+        an_order_that_names_no_listing cancellations fulfilment held_units orders_closed_by_hand
+        orders_in_any_order shipped_from_another_place sold_before_it_was_connected two_orders_at_two_places;
+    pushes: a_refused_number a_restore a_sale_between_reading_and_setting an_answer_that_is_lost feeds pushing
+        six_sales_after_a_receipt;
+    readings: a_count_at_the_channel a_lost_webhook a_reading_that_lags a_restock_that_hides_a_sale
+        a_second_writer an_edit_by_hand an_opening_count an_order_that_moves_and_hides_a_sale drifts
+        observations readings_told_again;
+    skus: a_report_from_before_a_rename a_sku_is_renamed a_sku_without_stock skus_are_found skus_are_merged
+        two_skus_swap_their_names;
+    stock: counts escrow kits notices pre_orders receipt_transfer_incoming requests reservations;
 }
 
 #[test]
 fn every_script_is_played() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts");
-    let files = folder.read_dir().unwrap().map(|file| file.unwrap().path());
-    let mut found: Vec<_> =
-        files.map(|file| file.file_stem().unwrap().display().to_string()).collect();
-    found.sort();
+    let files = common::files(&folder, "txt");
+    let found: Vec<_> =
+        files.iter().map(|file| file.strip_prefix(&folder).unwrap().to_str().unwrap()).collect();
     assert_eq!(found, SCRIPTS, "`scripts!` names each file, in order");
 }
 

@@ -11,6 +11,7 @@ pub mod told;
 pub mod words;
 
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
 use state::allocation::policy::{Buffer, Each, Weights};
 use state::allocation::{Mode, Policy};
@@ -25,6 +26,20 @@ use state::limits::DAY_MS;
 use state::machine::versions::KNOWN;
 use state::order::{LineImage, Removal, RemovalLine};
 use state::{Effects, Key, Millis, Reply, Stamp, State};
+
+/// The files with this extension at or below a path, sorted.
+pub fn files(path: &Path, extension: &str) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+    if path.metadata().unwrap().is_dir() {
+        found.extend(
+            path.read_dir().unwrap().flat_map(|entry| files(&entry.unwrap().path(), extension)),
+        );
+        found.sort();
+    } else if path.extension().is_some_and(|own| own == extension) {
+        found.push(path.into());
+    }
+    found
+}
 
 /// The number of cases for a property; `PROPTEST_CASES` asks for more. A failure prints its case, so nothing is written
 /// beside the tests.
