@@ -1,21 +1,13 @@
 //! Connecting a channel that has sold before: units that had left by then are on no shelf that is counted later.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    missing_docs,
-    reason = "a test stops at what it did not expect"
-)]
-
-mod common;
-
-use common::{Node, START, cases, definition, delivery, image, image_of, refund, segment};
 use proptest::prelude::*;
 use state::Millis;
 use state::command::{Command, Fact, ListingSpec};
 use state::limits::{DAY_MS, HOUR_MS};
 use state::machine::invariant;
 use state::order::{LineImage, Removal};
+
+use crate::common::{Node, START, cases, definition, delivery, image, image_of, refund, segment};
 
 /// A node that was connected to a shop at the beginning.
 fn shop() -> Node {

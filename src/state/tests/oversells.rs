@@ -17,17 +17,6 @@
 //!
 //! `OVERSELL_SEEDS=10000` asks for more seeds of each kind.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    clippy::print_stdout,
-    missing_docs,
-    reason = "a test stops at what it did not expect, and tells what it counted"
-)]
-
-mod common;
-
-use common::{definition, delivery, image, intend, movements, policy, request, settle};
 use state::allocation::policy::Each;
 use state::allocation::{Mode, Policy};
 use state::command::reply::PushStep;
@@ -35,6 +24,10 @@ use state::command::{Command, Delivery, ListingSpec, Settled};
 use state::ledger::MovementKind;
 use state::limits::{MINUTE_MS, SECOND_MS, SETTING_KEEP_MS};
 use state::{Millis, Reply, Stamp, State};
+
+use crate::common::{
+    self, definition, delivery, image, intend, movements, policy, request, settle,
+};
 
 const SKU: &str = "MUG";
 const NAMES: [&str; 4] = ["amazon", "ebay", "shop", "walmart"];

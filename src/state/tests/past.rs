@@ -1,23 +1,15 @@
 //! Reverting movements gives the stock as it was at any time.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    missing_docs,
-    reason = "a test stops at what it did not expect"
-)]
-
-mod common;
-
 use std::collections::BTreeMap;
 
-use common::commands::{self, Taste};
-use common::{Node, cases};
 use proptest::prelude::*;
 use proptest::sample::select;
 use state::ledger::{Level, Movement, MovementKind};
 use state::limits::LEVEL_MAX;
 use state::stock::Stock;
+
+use crate::common::commands::{self, Taste};
+use crate::common::{Node, cases};
 
 const KINDS: [MovementKind; 12] = [
     MovementKind::Sale,

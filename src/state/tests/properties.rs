@@ -1,25 +1,9 @@
 //! Properties of any commands in any order.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    missing_docs,
-    reason = "a test stops at what it did not expect"
-)]
-
-mod changes;
-mod common;
-
-use common::skus;
 use state::skus::SkuEdit;
 
 use std::collections::BTreeMap;
 
-use common::commands::{self, Taste};
-use common::{
-    Node, START, ask, cases, definition, delivery, image, image_of, movements, refund, request,
-    segment,
-};
 use proptest::prelude::*;
 use state::collections::dedup::KeyMeaning;
 use state::command::origin::{Lane, Origin};
@@ -29,6 +13,13 @@ use state::limits::{self, DAY_MS, EXPIRED_PER_COMMAND_MAX, HOUR_MS, QUANTITY_MAX
 use state::machine::invariant;
 use state::order::{LineImage, Removal};
 use state::{Reply, State};
+
+use crate::common::commands::{self, Taste};
+use crate::common::skus;
+use crate::common::{
+    self, Node, START, ask, cases, definition, delivery, image, image_of, movements, refund,
+    request, segment,
+};
 
 /// The location that each channel's orders draw from.
 const LOCATIONS: [(&str, &str); 2] = [("ebay", "main"), ("shop", "outlet")];

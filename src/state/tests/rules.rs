@@ -1,18 +1,5 @@
 //! Single rules that random commands rarely test.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    missing_docs,
-    reason = "a test stops at what it did not expect"
-)]
-
-mod common;
-
-use common::{
-    Node, START, definition, delivery, image, image_of, key, map, movements, policy, refund,
-    request, segment,
-};
 use state::allocation::Mode;
 use state::channel::Definition;
 use state::collections::dedup::Expiring;
@@ -33,6 +20,11 @@ use state::stock::escrow::events::{QuotaEvent, QuotaEventKind, QuotaReservation}
 use state::stock::escrow::{Holder, QuotaGrant, Size};
 use state::stock::reservation::ReservedLine;
 use state::{ListingCounts, Reply};
+
+use crate::common::{
+    self, Node, START, definition, delivery, image, image_of, key, map, movements, policy, refund,
+    request, segment,
+};
 
 fn shop(pushes: bool) -> Node {
     let mut node = Node { now: START, ..Node::default() };

@@ -1,18 +1,6 @@
 //! A full table forgets nothing that changes a quantity. A state whose tables have no room is compared with one that keeps
 //! everything.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    missing_docs,
-    reason = "a test stops at what it did not expect"
-)]
-
-mod common;
-
-use common::{
-    Node, START, cases, definition, delivery, image_of, movements, refund, request, segment,
-};
 use proptest::prelude::*;
 use state::command::reply::AnsweredRequest;
 use state::command::{Command, Fact, StockMove};
@@ -20,6 +8,10 @@ use state::ledger::MovementKind;
 use state::limits::{DAY_MS, HOUR_MS};
 use state::order::{LineImage, OrderTraits, Removal};
 use state::{MovementOutcome, Reply};
+
+use crate::common::{
+    Node, START, cases, definition, delivery, image_of, movements, refund, request, segment,
+};
 
 /// A node with a shop.
 struct Seller {

@@ -1,18 +1,8 @@
 //! Promise: in `split`, the shops together never show more than can be shipped to them, whichever warehouses each sells
 //! from. The judge tries every way to ship, and knows nothing of shares.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    missing_docs,
-    reason = "a test stops at what it did not expect"
-)]
-
-mod common;
-
 use std::collections::{BTreeSet, VecDeque};
 
-use common::{Node, START, cases, definition, delivery, image, policy, request, segment};
 use proptest::prelude::*;
 use state::Reply;
 use state::allocation::policy::{Each, Preorders, WHOLE_PPM};
@@ -21,6 +11,10 @@ use state::channel::Definition;
 use state::command::reply::PushStep;
 use state::command::{Command, MovementRequest, Settled, SkuSettings};
 use state::ledger::MovementKind;
+
+use crate::common::{
+    self, Node, START, cases, definition, delivery, image, policy, request, segment,
+};
 
 const WAREHOUSES: [&str; 3] = ["main", "north", "south"];
 const SHOPS: [&str; 3] = ["amazon", "ebay", "woo"];

@@ -1,5 +1,5 @@
 //! Builders of commands for the tests of this crate.
-#![allow(dead_code, unreachable_pub, reason = "each test file uses some of it")]
+#![allow(unreachable_pub, reason = "a test program exports nothing")]
 
 pub mod catalogue;
 pub mod commands;

@@ -3,7 +3,7 @@
 use state::limits::MINUTE_MS;
 use state::order::Removal;
 
-use crate::{Fate, Op, World};
+use super::{Fate, Op, World};
 
 #[test]
 fn what_was_put_back_before_a_lowering_is_not_put_back_twice() {

@@ -13,8 +13,8 @@ use state::queue::settings::{LeaseLimit, TopicSettings};
 use state::queue::{MessageId, Queue, key_hash};
 use state::{Command, Data, Reply, Stamp, State};
 
+use super::desk::{Desk, quick, written_and_read};
 use crate::common::{START, cases, key};
-use crate::desk::{Desk, quick, written_and_read};
 
 const TOPICS: [&str; 2] = ["a", "b"];
 const GROUPS: [&str; 2] = ["erp", "mail"];

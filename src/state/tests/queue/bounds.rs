@@ -14,8 +14,8 @@ use state::queue::settings::{LeaseLimit, TopicSettings};
 use state::queue::{MessageId, key_hash};
 use state::{Command, Reply};
 
+use super::desk::{Desk, TOPIC, keyed, publish, quick, urgent};
 use crate::common::{START, delivery, key, request, segment};
-use crate::desk::{Desk, TOPIC, keyed, publish, quick, urgent};
 
 fn many(count: usize) -> Vec<Publish> {
     (0..count).map(|n| publish(&n.to_string())).collect()

@@ -5,8 +5,8 @@ use state::queue::MessageId;
 use state::queue::ask::{From, Published, QueueAnswer, QueueRefusal, QueueRequestKind};
 use state::queue::settings::TopicSettings;
 
+use super::desk::{Desk, keyed, publish, quick};
 use crate::common::START;
-use crate::desk::{Desk, keyed, publish, quick};
 
 // A full topic that takes more would fill the memory of every node. One that drops messages silently would lose work.
 #[test]

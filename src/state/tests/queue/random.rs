@@ -8,8 +8,8 @@ use state::command::origin::Lane;
 use state::queue::ask::{LeaseId, Leased, Publish, QueueAnswer, QueueRefusal, QueueRequestKind};
 use state::queue::{MessageId, StartedState};
 
+use super::desk::{Desk, TOPIC, quick};
 use crate::common::{self, cases};
-use crate::desk::{Desk, TOPIC, quick};
 
 const GROUPS: [&str; 2] = ["erp", "mail"];
 

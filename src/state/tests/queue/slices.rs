@@ -9,7 +9,7 @@ use state::queue::settings::{LeaseLimit, TopicSettings};
 use state::queue::{Topic, key_hash};
 use state::{Command, Reply};
 
-use crate::desk::{Desk, TOPIC, keyed, publish, quick, urgent};
+use super::desk::{Desk, TOPIC, keyed, publish, quick, urgent};
 
 const GROUP: &str = "erp";
 const MANY: usize = 9_000;

@@ -6,8 +6,8 @@ use state::queue::MessageId;
 use state::queue::ask::{Publish, Published, QueueAnswer, QueueRefusal, QueueRequestKind};
 use state::queue::settings::{LeaseLimit, TopicSettings};
 
+use super::desk::{Desk, keyed, publish, quick, urgent};
 use crate::common::key;
-use crate::desk::{Desk, keyed, publish, quick, urgent};
 
 // Otherwise a slow worker could finish a message that another one is working on.
 #[test]

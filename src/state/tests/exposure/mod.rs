@@ -27,20 +27,9 @@
 //! **Everything comes to rest.** Whatever happened, with cancellations and overwritten sales too, all channels show
 //! their targets in the end, and together no more than is there.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    missing_docs,
-    reason = "a test stops at what it did not expect"
-)]
-
-#[path = "../common/mod.rs"]
-mod common;
 mod found;
 mod pushes;
 
-use common::ops::{Fate, Op, op};
-use common::{Node, definition, delivery, image, movements, policy, refund, request, settle};
 use proptest::prelude::*;
 use state::allocation::{Exposures, Mode};
 use state::channel::Definition;
@@ -53,6 +42,11 @@ use state::listing::ListingKey;
 use state::machine::invariant;
 use state::order::Removal;
 use state::{Millis, Reply};
+
+use crate::common::ops::{Fate, Op, op};
+use crate::common::{
+    self, Node, definition, delivery, image, movements, policy, refund, request, settle,
+};
 
 const SKU: &str = "MUG";
 const NAMES: [&str; 3] = ["ebay", "shop", "walmart"];

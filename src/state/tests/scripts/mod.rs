@@ -1,7 +1,7 @@
 //! The manual of this crate, and the proof that it is true.
 //!
 //! Each file `tests/scripts/AREA/*.txt` tells a story: a command, `----`, and its outcome up to an empty line.
-//! `UPDATE=1 cargo test -p stockraft-state-tests --test scripts` writes down the present outcomes.
+//! `UPDATE=1 cargo test -p stockraft-state-tests scripts::` writes down the present outcomes.
 //!
 //! A command is one of
 //! * movements that are requested together, a line each: `receipt MUG 5 @main ref=PO-1 id=r1`. A first line `atomic` or
@@ -38,25 +38,10 @@
 //! * `close CHANNEL for=7d`, `open CHANNEL`; `live CHANNEL MUG*5` goes live, and keeps that the channel showed 5;
 //! * queries: `exported`, `wakes` (the next tick of an idle cluster), `show`, `drifts`, `reloads`, `cursor`, `due`, `idle`, `judge`.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    missing_docs,
-    reason = "a test stops at what it did not expect"
-)]
-
-mod common;
-
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use common::told::{difference, drifts, noticed, show, told};
-use common::words::{
-    carried_out, close, defined, duration, fact, holder, lane_of, mapping, movement, number,
-    option, place_of, policy_of, reservation, size, spec, units_of, what,
-};
-use common::{Node, START, delivery, key};
 use state::allocation::velocity::Measured;
 use state::command::origin::{Lane, Origin};
 use state::command::{ApiRequest, Command, Fact, Movements, Segment, Settled, SkuSettings};
@@ -65,6 +50,13 @@ use state::machine::restore::RestorePlan;
 use state::stock::escrow::QuotaGrant;
 use state::stock::escrow::events::QuotaEvent;
 use state::{Millis, State};
+
+use crate::common::told::{difference, drifts, noticed, show, told};
+use crate::common::words::{
+    carried_out, close, defined, duration, fact, holder, lane_of, mapping, movement, number,
+    option, place_of, policy_of, reservation, size, spec, units_of, what,
+};
+use crate::common::{self, Node, START, delivery, key};
 
 /// Defines a module for each folder, a test for each script, and a list of their files.
 macro_rules! scripts {

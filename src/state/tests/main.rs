@@ -1,0 +1,16 @@
+//! The tests of the state, as one program. Each module begins with the promise that it checks.
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
+
+mod changes;
+mod common;
+mod connected;
+mod exposure;
+mod formats;
+mod oversells;
+mod past;
+mod properties;
+mod queue;
+mod rules;
+mod scripts;
+mod summaries;
+mod warehouses;
