@@ -223,7 +223,7 @@ fn arrive(segments: Vec<Vec<Delivery>>) -> Result<Node, TestCaseError> {
 }
 
 proptest! {
-    #![proptest_config(cases(48))]
+    #![proptest_config(cases(96))]
 
     #[test]
     fn the_order_of_arrival_does_not_matter(

@@ -439,7 +439,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(common::cases(250))]
+    #![proptest_config(common::cases(500))]
 
     #[test]
     fn no_raise_causes_an_oversell(
