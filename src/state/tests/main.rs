@@ -6,6 +6,7 @@ mod common;
 mod connected;
 mod exposure;
 mod formats;
+mod layers;
 mod oversells;
 mod past;
 mod properties;

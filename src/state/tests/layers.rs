@@ -1,0 +1,72 @@
+//! Promise: the lower layers of the crate do not import the rules that use them.
+
+use std::path::Path;
+
+use crate::common::files;
+
+/// The layers, lowest first. Each has the names at the crate's root that it and the layers above it may use.
+const LAYERS: [(&str, &[&str]); 4] = [
+    ("limits.rs", &["limits", "Id", "Key", "Millis", "NodeId", "Stamp"]),
+    ("collections", &["collections", "Packed", "PackedMap", "PackedRef", "Visitor"]),
+    ("ledger.rs", &["ledger"]),
+    ("queue", &["queue"]),
+];
+
+/// The names at the crate's root that a source uses. Its module is `depth` levels below the root.
+fn root_names(source: &str, depth: usize) -> Vec<String> {
+    let code: String =
+        source.split_inclusive('\n').filter(|line| !line.trim_start().starts_with("//")).collect();
+    let (product, tests) = code.split_once("\nmod tests {").unwrap_or((&code, ""));
+    let absolute = |code: &str, depth| code.replace(&"super::".repeat(depth), "crate::");
+    let code = [absolute(product, depth), absolute(tests, depth + 1)].concat();
+    let mut names = Vec::new();
+    for path in code.split("crate::").skip(1) {
+        let (mut braces, mut name, mut is_first) = (0, String::new(), true);
+        for c in path.chars() {
+            if c.is_alphanumeric() || c == '_' || c == '*' {
+                name.extend(is_first.then_some(c));
+                continue;
+            }
+            if !name.is_empty() {
+                names.push(std::mem::take(&mut name));
+                is_first = false;
+            }
+            braces += i32::from(c == '{') - i32::from(c == '}');
+            is_first |= c == ',' && braces == 1;
+            if braces <= 0 {
+                break;
+            }
+        }
+    }
+    names
+}
+
+// The compiler accepts cycles between modules, so one import would tie a layer to all rules.
+#[test]
+fn lower_layers_import_nothing_from_above() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let mut allowed = Vec::new();
+    for (layer, names) in LAYERS {
+        allowed.extend_from_slice(names);
+        for file in files(&root.join(layer), "rs") {
+            let path = file.strip_prefix(root).unwrap();
+            let depth = path.iter().filter(|part| *part != "mod.rs").count();
+            let mut upward = root_names(&std::fs::read_to_string(&file).unwrap(), depth);
+            upward.retain(|name| !allowed.contains(&name.as_str()));
+            assert!(upward.is_empty(), "{} imports {upward:?} from above", path.display());
+        }
+    }
+}
+
+// A form of import that the check overlooks would pass it.
+#[test]
+fn imports_are_found_in_every_form() {
+    let source = "/// See [`crate::Effects`].
+use crate::{Id, limits::{A, B},
+    State as Machine};
+use super::{Topic, desk};
+use super::super::order::Order;
+fn f(work: &crate::machine::Work, n: u8) {}
+mod tests { use super::super::Queue; use crate::*; }";
+    assert_eq!(root_names(source, 2), ["Id", "limits", "State", "order", "machine", "*"]);
+}
