@@ -12,21 +12,23 @@ pub(crate) struct Bug {
     pub(crate) caught_by: Test,
 }
 
-/// The member of the workspace, the test file, and the name of one test in it, or an empty string for all its tests.
+/// The folder of a package, its test program, and the name of one test, or of a module with `::` at its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Test(pub(crate) &'static str, pub(crate) &'static str, pub(crate) &'static str);
 
-const ARRIVAL: Test = Test("src/state/tests", "properties", "the_order_of_arrival_does_not_matter");
-const SEGMENTS: Test =
-    Test("src/state/tests", "properties", "segments_apply_once_each_and_in_order");
-const REPLAY: Test = Test("src/state/tests", "properties", "a_log_gives_one_state");
-const SENSIBLE: Test =
-    Test("src/state/tests", "properties", "sensible_commands_keep_what_must_hold");
-const RULES: Test = Test("src/state/tests", "rules", "");
-const EXPOSURE: Test = Test("src/state/tests", "exposure", "");
-const OVERSELLS: Test = Test("src/state/tests", "oversells", "");
+const fn state(name: &'static str) -> Test {
+    Test("src/state/tests", "state", name)
+}
+
+const ARRIVAL: Test = state("properties::the_order_of_arrival_does_not_matter");
+const SEGMENTS: Test = state("properties::segments_apply_once_each_and_in_order");
+const REPLAY: Test = state("properties::a_log_gives_one_state");
+const SENSIBLE: Test = state("properties::sensible_commands_keep_what_must_hold");
+const RULES: Test = state("rules::");
+const EXPOSURE: Test = state("exposure::");
+const OVERSELLS: Test = state("oversells::");
 const RESTART: Test = Test("cluster", "nodes", "counter::a_restart_of_all_nodes_forgets_nothing");
-const SIGNATURES: Test = Test("channels", "verifying", "signatures::");
+const SIGNATURES: Test = Test("src/channels", "verifying", "signatures::");
 
 pub(crate) static BUGS: &[Bug] = &[
     Bug {
@@ -34,7 +36,7 @@ pub(crate) static BUGS: &[Bug] = &[
         file: "src/state/collections/dedup.rs",
         right: "self.get(key)",
         wrong: "self.get(key).filter(|seen| seen.body != *body)",
-        caught_by: Test("src/state/tests", "scripts", "script::origins"),
+        caught_by: state("scripts::deliveries::origins"),
     },
     Bug {
         breaks: "a segment is applied only behind the one before it",
@@ -69,21 +71,21 @@ pub(crate) static BUGS: &[Bug] = &[
         file: "src/state/ledger.rs",
         right: "self.on_hand - self.committed - self.reserved - self.escrowed",
         wrong: "self.on_hand - self.committed - self.escrowed",
-        caught_by: Test("src/state/tests", "scripts", "script::reservations"),
+        caught_by: state("scripts::stock::reservations"),
     },
     Bug {
         breaks: "a reservation ends by agreed time",
         file: "src/state/stock/reservation.rs",
         right: "*time > work.stamp.now",
         wrong: "*time > work.stamp.now + 600_000",
-        caught_by: Test("src/state/tests", "scripts", "script::reservations"),
+        caught_by: state("scripts::stock::reservations"),
     },
     Bug {
         breaks: "what a region sold of its quota is sold once, though another sold it too",
         file: "src/state/stock/escrow/events.rs",
         right: "sold.saturating_sub(line.confirmed).min(limits::QUANTITY_MAX)",
         wrong: "(*sold).min(limits::QUANTITY_MAX)",
-        caught_by: Test("src/state/tests", "scripts", "script::escrow"),
+        caught_by: state("scripts::stock::escrow"),
     },
     Bug {
         breaks: "a restarted node lets go what is held when its time is over",
@@ -119,35 +121,35 @@ pub(crate) static BUGS: &[Bug] = &[
         file: "src/state/stock/escrow/mod.rs",
         right: "quota.left -= units;",
         wrong: "",
-        caught_by: Test("src/state/tests", "scripts", "script::escrow"),
+        caught_by: state("scripts::stock::escrow"),
     },
     Bug {
         breaks: "what a feed sets over a newer quantity is found",
         file: "src/state/listing/mod.rs",
         right: "self.request(stamp);\n        self.must_read = true;",
         wrong: "",
-        caught_by: Test("src/state/tests", "scripts", "script::feeds"),
+        caught_by: state("scripts::pushes::feeds"),
     },
     Bug {
         breaks: "a request is answered once an idempotency key",
         file: "src/state/stock/request.rs",
         right: "return if known.body == body { known.reply } else { Reply::KeyReused };",
         wrong: "if known.body != body {\n                return Reply::KeyReused;\n            }",
-        caught_by: Test("src/state/tests", "scripts", "script::requests"),
+        caught_by: state("scripts::stock::requests"),
     },
     Bug {
         breaks: "nobody else pushes to a channel while its owner's lease runs",
         file: "src/state/sync/owners.rs",
         right: "now < owner.lease_until",
         wrong: "now > limits::TIME_MAX",
-        caught_by: Test("src/state/tests", "scripts", "script::owners"),
+        caught_by: state("scripts::channels::owners"),
     },
     Bug {
         breaks: "a push that was confirmed may have overwritten a sale",
         file: "src/state/listing/mod.rs",
         right: "self.open = self.since_request;",
         wrong: "self.open = Open::default();",
-        caught_by: Test("src/state/tests", "scripts", "script::a_sale_between_reading_and_setting"),
+        caught_by: state("scripts::pushes::a_sale_between_reading_and_setting"),
     },
     Bug {
         breaks: "a push of an unknown outcome may still be applied",
@@ -161,7 +163,7 @@ pub(crate) static BUGS: &[Bug] = &[
         file: "src/state/listing/mod.rs",
         right: "self.must_read |= self.unanswered.is_some_and(|push| push.until <= now);",
         wrong: "",
-        caught_by: Test("src/state/tests", "scripts", "script::an_answer_that_is_lost"),
+        caught_by: state("scripts::pushes::an_answer_that_is_lost"),
     },
     Bug {
         breaks: "what a kit may still sell counts against its components",
@@ -175,21 +177,21 @@ pub(crate) static BUGS: &[Bug] = &[
         file: "src/state/allocation/mod.rs",
         right: "over.saturating_sub(self.saleable_at(part, None, location, true).max(0))",
         wrong: "over.min(0)",
-        caught_by: Test("src/state/tests", "scripts", "script::kits"),
+        caught_by: state("scripts::stock::kits"),
     },
     Bug {
         breaks: "a sale comes off the share of its channel, and nobody else's",
         file: "src/state/allocation/shares.rs",
         right: "-1",
         wrong: "if kind == MovementKind::Sale { return } else { -1 }",
-        caught_by: Test("src/state/tests", "scripts", "script::shares"),
+        caught_by: state("scripts::allocation::shares"),
     },
     Bug {
         breaks: "a listing that is taken out counts until it shows nothing",
         file: "src/state/channel/leaving.rs",
         right: "leaves && !may_sell",
         wrong: "leaves && (listing.leaves || !may_sell)",
-        caught_by: Test("src/state/tests", "scripts", "script::listings_taken_out"),
+        caught_by: state("scripts::channels::listings_taken_out"),
     },
     Bug {
         breaks: "a raise waits for what may still be sold elsewhere",
@@ -210,60 +212,56 @@ pub(crate) static BUGS: &[Bug] = &[
         file: "src/state/allocation/mod.rs",
         right: "missing.saturating_add(held)",
         wrong: "missing.min(0) + held",
-        caught_by: Test("src/state/tests", "scripts", "script::a_lost_webhook"),
+        caught_by: state("scripts::readings::a_lost_webhook"),
     },
     Bug {
         breaks: "a raise of a sum waits for what others may sell from its locations",
         file: "src/state/allocation/mod.rs",
         right: "exposures.placements.room(self, (sku, key), sources)",
         wrong: "exposures.placements.room(self, (sku, key), sources).max(i64::MAX / 2)",
-        caught_by: Test(
-            "src/state/tests",
-            "warehouses",
-            "shops_never_show_more_than_can_be_shipped",
-        ),
+        caught_by: state("warehouses::shops_never_show_more_than_can_be_shipped"),
     },
     Bug {
         breaks: "missing units that no order explains are on sale again",
         file: "src/state/listing/unexplained.rs",
         right: "found.since <= through",
         wrong: "found.since > through",
-        caught_by: Test("src/state/tests", "scripts", "script::an_edit_by_hand"),
+        caught_by: state("scripts::readings::an_edit_by_hand"),
     },
     Bug {
         breaks: "who was replaced as the owner of a channel pushes nothing",
         file: "src/state/sync/owners.rs",
         right: "owner.epoch == epoch",
         wrong: "owner.epoch >= epoch",
-        caught_by: Test("src/state/tests", "scripts", "script::owners"),
+        caught_by: state("scripts::channels::owners"),
     },
     Bug {
         breaks: "the answer to an older request says nothing",
         file: "src/state/listing/reading.rs",
         right: "self.requested > intent",
         wrong: "false",
-        caught_by: Test("src/state/tests", "scripts", "script::readings_told_again"),
+        caught_by: state("scripts::readings::readings_told_again"),
     },
     Bug {
         breaks: "an order explains missing units, and is not taken off beside them",
         file: "src/state/listing/reading.rs",
         right: "self.unexplained.explain(units)",
         wrong: "units",
-        caught_by: Test("src/state/tests", "scripts", "script::a_lost_webhook"),
+        caught_by: state("scripts::readings::a_lost_webhook"),
     },
     Bug {
         breaks: "a listing is read after each order that its channel reports",
         file: "src/state/listing/reading.rs",
         right: "self.must_read |= rest != 0 || is_late && units < 0;",
         wrong: "",
-        caught_by: Test("src/state/tests", "scripts", "script::cancellations"),
+        caught_by: state("scripts::orders::cancellations"),
     },
     Bug {
         breaks: "stock that the ledger never counted is left alone",
         file: "src/state/listing/reading.rs",
         right: "self.uncounted = true;",
         wrong: "",
-        caught_by: Test("src/state/tests", "scripts", "script::an_opening_count"),
+        caught_by: state("scripts::readings::an_opening_count"),
     },
     Bug {
         breaks: "time that was agreed on does not go back",
@@ -273,61 +271,117 @@ pub(crate) static BUGS: &[Bug] = &[
         caught_by: RULES,
     },
     Bug {
+        breaks: "variants with one SKU text do not link themselves",
+        file: "src/state/links/catalogue/matching.rs",
+        right: "twins.len() >= limits::SAME_TEXT_MAX || twins.iter().any(is_sibling)",
+        wrong: "twins.len() >= limits::SAME_TEXT_MAX",
+        caught_by: state("scripts::links::links_make_themselves"),
+    },
+    Bug {
+        breaks: "a late webhook does not bring a deleted listing back",
+        file: "src/state/links/catalogue/intake.rs",
+        right: "is_deleted && product.version <= known.version && source == Source::Webhook",
+        wrong: "false",
+        caught_by: state("scripts::links::links_follow_the_shop"),
+    },
+    Bug {
+        breaks: "an undo takes its count off the stock",
+        file: "src/state/changes/undo.rs",
+        right: "-difference",
+        wrong: "difference",
+        caught_by: state("changes::a_change_then_sales_then_its_undo_give_the_stock_of_the_sales"),
+    },
+    Bug {
+        breaks: "the undo of a count restores the shipments that the count absorbed",
+        file: "src/state/changes/counts.rs",
+        right: "self.data.changes.keep(count.index, &row.into_iter().collect());",
+        wrong: "",
+        caught_by: state("changes::a_shipment_from_before_a_count_is_deducted_once"),
+    },
+    Bug {
+        breaks: "an order is committed at a location that can ship all of it",
+        file: "src/state/allocation/sums/routing.rs",
+        right: "self.has(location, Reach::Free) >= units",
+        wrong: "self.has(location, Reach::Free) > 0",
+        caught_by: state("scripts::allocation::a_sum_of_locations"),
+    },
+    Bug {
+        breaks: "an order avoids the units that other listings have on sale",
+        file: "src/state/allocation/sums/routing.rs",
+        right: "reach < Reach::Any",
+        wrong: "false",
+        caught_by: state("scripts::allocation::a_sum_is_split"),
+    },
+    Bug {
+        breaks: "an ERP's count is taken only when two polls agree",
+        file: "src/state/erp/comparison.rs",
+        right: "compared.units == units && compared.since <= began",
+        wrong: "compared.since <= began",
+        caught_by: state("scripts::erp::an_erp_is_compared"),
+    },
+    Bug {
+        breaks: "an ERP's opening count leaves counted stock alone",
+        file: "src/state/erp/comparison.rs",
+        right: "known.erp.opening.is_some() && !self.data.is_counted(&sku, location)",
+        wrong: "known.erp.opening.is_some()",
+        caught_by: state("scripts::erp::an_erp_is_compared"),
+    },
+    Bug {
+        breaks: "a short order number alone does not make an order a copy",
+        file: "src/state/facts/copies.rs",
+        right: "has_id && named.may_be_of(channel, &definition.kind)",
+        wrong: "has_id",
+        caught_by: state("scripts::orders::a_copy_of_an_order"),
+    },
+    Bug {
+        breaks: "an order that is closed as booked moves no stock",
+        file: "src/state/facts/settling.rs",
+        right: "context.closing == Some(CloseAs::Booked)",
+        wrong: "false",
+        caught_by: state("scripts::orders::orders_closed_by_hand"),
+    },
+    Bug {
         breaks: "an ack with an old lease is refused",
         file: "src/state/queue/lease.rs",
         right: "token == lease.token",
         wrong: "token >= lease.token",
-        caught_by: Test("src/state/tests", "queue", "workers::an_old_lease_does_nothing"),
+        caught_by: state("queue::workers::an_old_lease_does_nothing"),
     },
     Bug {
         breaks: "a lease that is over is nobody's",
         file: "src/state/queue/lease.rs",
         right: "StartedMessage { attempts, place: StartedState::Leased { token, until } }",
         wrong: "StartedMessage { attempts, place: StartedState::Leased { token, until: until + 60_000 } }",
-        caught_by: Test("src/state/tests", "queue", "workers::an_old_lease_does_nothing"),
+        caught_by: state("queue::workers::an_old_lease_does_nothing"),
     },
     Bug {
         breaks: "a message is tried as often as was said",
         file: "src/state/queue/lease.rs",
         right: "(held.attempts, delay)",
         wrong: "(held.attempts + 1, delay)",
-        caught_by: Test(
-            "src/state/tests",
-            "queue",
-            "workers::what_fails_n_times_is_given_up_and_can_be_tried_again",
-        ),
+        caught_by: state("queue::workers::what_fails_n_times_is_given_up_and_can_be_tried_again"),
     },
     Bug {
         breaks: "a message that is tried again keeps the place of its key",
         file: "src/state/queue/lists.rs",
         right: "of_key.active += 1;",
         wrong: "if !matches!(held.place, StartedState::Retry { .. }) {\n            of_key.active += 1;\n        }",
-        caught_by: Test(
-            "src/state/tests",
-            "queue",
-            "random::every_message_comes_until_it_is_finished",
-        ),
+        caught_by: state("queue::random::every_message_comes_until_it_is_finished"),
     },
     Bug {
         breaks: "a message is given up after so many attempts",
         file: "src/state/queue/lease.rs",
         right: "attempts >= self.topic.settings.attempts",
         wrong: "attempts > self.topic.settings.attempts",
-        caught_by: Test(
-            "src/state/tests",
-            "queue",
-            "workers::what_fails_n_times_is_given_up_and_can_be_tried_again",
-        ),
+        caught_by: state("queue::workers::what_fails_n_times_is_given_up_and_can_be_tried_again"),
     },
     Bug {
         breaks: "a message stays while a group holds it",
         file: "src/state/queue/desk.rs",
         right: "self.topic.everybody().any(|group| group.pins(id))",
         wrong: "self.topic.everybody().all(|group| group.pins(id))",
-        caught_by: Test(
-            "src/state/tests",
-            "queue",
-            "anything::whatever_is_asked_two_nodes_agree_and_workers_get_through",
+        caught_by: state(
+            "queue::anything::whatever_is_asked_two_nodes_agree_and_workers_get_through",
         ),
     },
     Bug {

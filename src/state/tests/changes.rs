@@ -155,6 +155,30 @@ proptest! {
     }
 }
 
+// The count already lacks the shipped units. Once it is undone, the shipment must take them off.
+#[test]
+fn a_shipment_from_before_a_count_is_deducted_once() {
+    let mut node = ledger();
+    let header = ChangeHeader { rows: 1, ..ChangeHeader::default() };
+    let Reply::Begun { change } = step(&mut node, ChangeStep::Begin(header)) else {
+        panic!("not begun")
+    };
+    let rows = ChangeRows::Levels(vec![CountedLevel {
+        id: "count".into(),
+        sku: "MUG".into(),
+        location: "main".into(),
+        difference: -10,
+        seen: 0,
+        at: Some(START + 30_000),
+    }]);
+    step(&mut node, ChangeStep::Piece { change, through: 1, rows });
+    sell(&mut node, &[(0, 3, Some(10_000))]);
+    let on_hand = |node: &Node| node.state.data().level("MUG", "main").unwrap().on_hand;
+    assert_eq!(on_hand(&node), 40);
+    step(&mut node, ChangeStep::Undo(change));
+    assert_eq!(on_hand(&node), 47);
+}
+
 // Orders name a SKU without spaces. They would never sell the stock that release 0.2 has stored with some.
 #[test]
 fn a_stored_sku_with_spaces_is_found_by_its_trimmed_name() {
