@@ -38,6 +38,9 @@ fn copy(from: &Path, to: &Path) {
     for entry in fs::read_dir(from).unwrap() {
         let entry = entry.unwrap();
         let (path, target) = (entry.path(), to.join(entry.file_name()));
+        if path.ends_with("target") || path.ends_with("node_modules") {
+            continue;
+        }
         if path.is_dir() {
             copy(&path, &target);
         } else {
@@ -48,7 +51,7 @@ fn copy(from: &Path, to: &Path) {
 
 /// Copies the repository to a place where it may be changed, with every bug in it.
 fn workspace() -> PathBuf {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let to = Path::new(env!("CARGO_TARGET_TMPDIR")).join("planted");
     // Files that were moved or deleted since the last run must not stay in the copy.
     let _ = fs::remove_dir_all(&to);
@@ -65,9 +68,11 @@ fn workspace() -> PathBuf {
     for file in BUGS.iter().map(|bug| bug.file).collect::<BTreeSet<_>>() {
         plant(file, &to.join(file));
     }
-    let libs = BUGS.iter().filter_map(|bug| bug.file.split('/').nth(1));
-    for member in libs.collect::<BTreeSet<_>>() {
-        let lib = to.join("src").join(member).join("lib.rs");
+    let lib_of = |bug: &Bug| {
+        let mut libs = Path::new(bug.file).ancestors().map(|folder| to.join(folder).join("lib.rs"));
+        libs.find(|lib| lib.exists()).unwrap()
+    };
+    for lib in BUGS.iter().map(lib_of).collect::<BTreeSet<_>>() {
         let mut lib = OpenOptions::new().append(true).open(lib).unwrap();
         lib.write_all(SWITCH.as_bytes()).unwrap();
     }
@@ -143,7 +148,8 @@ fn build(workspace: &Path) -> BTreeMap<(&'static str, &'static str), PathBuf> {
 /// Runs a test with a bug, or without one and with fewer cases. Returns true if it passed, and its output.
 fn run(workspace: &Path, program: &Path, test: Test, bug: Option<usize>) -> (bool, String) {
     let mut command = Command::new(program);
-    command.arg(test.2).current_dir(workspace.join(test.0));
+    command.arg(test.2).args((!test.2.ends_with("::")).then_some("--exact"));
+    command.current_dir(workspace.join(test.0));
     // A failure is enough; its shortest form is not needed.
     command.env("PROPTEST_MAX_SHRINK_ITERS", "0").env("RUST_TEST_THREADS", "1");
     match bug {
@@ -169,6 +175,9 @@ fn every_planted_bug_is_caught() {
             let program = &programs[&(test.0, test.1)];
             let (passed, said) = run(&workspace, program, test, bug.map(|(number, _)| number));
             match bug {
+                None if said.contains("running 0 tests") => {
+                    wrong.push(format!("there is no {test:?}"));
+                }
                 None if passed => {}
                 None => wrong.push(format!("{test:?} fails without any bug:\n{said}")),
                 Some((_, bug)) if passed => wrong.push(format!("{test:?} missed: {}", bug.breaks)),
