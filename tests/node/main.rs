@@ -1,8 +1,8 @@
 //! Tests of a node from outside, with real processes, sockets and files. Each file names a promise.
 //!
 //! All files form one program, because each program would have to link the whole node.
-//! `cargo test --test node kills::` runs one of them. Tests that need the whole machine or root are separate programs
-//! beside this folder.
+//! `cargo test --test node kills::` runs one of them. Tests that need the whole machine or an earlier release are separate
+//! programs beside this folder.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
 mod attacks;
@@ -15,6 +15,7 @@ mod orders;
 mod queue;
 mod released;
 mod repository;
+mod sim;
 mod stock;
 mod support;
 mod webhooks;

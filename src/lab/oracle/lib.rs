@@ -41,3 +41,14 @@ pub use verdict::{
 pub type Millis = u64;
 /// Units of a SKU.
 pub type Units = i64;
+
+#[cfg(test)]
+mod tests {
+    // An error in shared code would be in both the judge and the product, and nobody would notice it.
+    #[test]
+    fn the_judge_depends_on_nothing() {
+        let manifest = include_str!("Cargo.toml");
+        let tables: Vec<&str> = manifest.lines().filter(|line| line.starts_with('[')).collect();
+        assert_eq!(tables, ["[package]", "[lib]", "[lints]"], "a table of dependencies was added");
+    }
+}

@@ -7,6 +7,7 @@ mod failover;
 mod founding;
 mod joining;
 mod kills;
+mod power_loss;
 mod removed;
 mod steady;
 mod upgrades;

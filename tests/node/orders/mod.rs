@@ -2,5 +2,6 @@
 
 mod asked;
 mod deliveries;
+mod lives;
 pub(crate) mod search;
 mod sources;

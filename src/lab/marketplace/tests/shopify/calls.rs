@@ -3,7 +3,7 @@
 use marketplace::{Costs, ShopOptions};
 use serde_json::{Value, json};
 
-use crate::support::{LOCATION, admin_url, call, item_gid, open, options, send};
+use super::support::{LOCATION, admin_url, call, item_gid, open, options, send};
 
 /// The document that reads many levels back at once.
 const READ: &str = "query Read($ids: [ID!]!, $locationId: ID!) { nodes(ids: $ids) { ... on \

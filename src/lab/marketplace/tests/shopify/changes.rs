@@ -7,7 +7,7 @@ use marketplace::{
 };
 use serde_json::{Value, json};
 
-use crate::support::{Receiver, Seen, books, open, options, push, row, soon};
+use super::support::{Receiver, Seen, books, open, options, push, row, soon};
 
 /// A store that is subscribed to everything, and the one who listens.
 async fn subscribed() -> (SimulatedShop, Receiver) {

@@ -2,7 +2,7 @@
 
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehouse};
 
-use crate::support::{item, open, options, soon};
+use super::support::{item, open, options, soon};
 
 fn many_items() -> Vec<ShopItem> {
     (1..=20_u8).map(|n| item(&format!("SKU-{n}"), n.into(), 30)).collect()

@@ -8,7 +8,7 @@ use marketplace::{
 };
 use serde_json::Value;
 
-use crate::{
+use super::{
     orders::every_order,
     support::{Receiver, Seen, books, item, open, options, soon},
 };

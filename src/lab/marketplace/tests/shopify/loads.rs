@@ -7,7 +7,7 @@ use marketplace::{
     load::{self, LoadPlan},
 };
 
-use crate::support::{Receiver, options, soon};
+use super::support::{Receiver, options, soon};
 
 /// Deliveries that repeat an id would measure the receiver's memory for duplicates instead.
 #[tokio::test]

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use marketplace::{Costs, ShopFaults, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
 
-use crate::support::{Receiver, call, item, item_gid, open, options, soon};
+use super::support::{Receiver, call, item, item_gid, open, options, soon};
 
 /// The documents that a poller sends.
 const ORDER: &str = "query Order($id: ID!) { order(id: $id) { id updatedAt test \

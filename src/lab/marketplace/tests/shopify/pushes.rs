@@ -3,7 +3,7 @@
 use marketplace::{Costs, ShopOptions};
 use serde_json::{Value, json};
 
-use crate::support::{call, input, mutation, open, options, push, row, soon};
+use super::support::{call, input, mutation, open, options, push, row, soon};
 
 /// A right push that is not taken, or taken and not remembered, makes every later comparison stale.
 #[tokio::test]
@@ -144,7 +144,7 @@ async fn wrong_values_are_named_where_they_stand() {
 #[tokio::test]
 async fn at_most_250_rows() {
     let items: Vec<_> =
-        (1..=251).map(|n| crate::support::item(&format!("SKU-{n}"), n, 1)).collect();
+        (1..=251).map(|n| super::support::item(&format!("SKU-{n}"), n, 1)).collect();
     let store = open(ShopOptions { items, ..options() }).await;
     let rows: Vec<_> = (1..=251).map(|n| row(n, 2, 1)).collect();
     let answer = push(&store, "k1", &rows).await;

@@ -9,7 +9,7 @@ use marketplace::{
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use crate::support::{Receiver, Seen, books, open, options, soon};
+use super::support::{Receiver, Seen, books, open, options, soon};
 
 /// HMAC-SHA256 written out by its definition, so that the library that signs does not judge itself.
 fn hmac_sha256(key: &[u8], message: &[u8]) -> Vec<u8> {

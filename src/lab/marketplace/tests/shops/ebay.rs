@@ -10,7 +10,7 @@ use ring::{
 };
 use serde_json::{Value, json};
 
-use crate::support::{
+use super::support::{
     Answered, Receiver, Reply, Seen, add, busy, call, distinct, open, options, settle, sha256_hex,
     soon, truth,
 };

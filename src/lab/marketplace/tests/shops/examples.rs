@@ -10,7 +10,7 @@ use marketplace::{
 };
 use serde_json::Value;
 
-use crate::forms::{forms, strange};
+use super::forms::{forms, strange};
 
 const NOW: i64 = 1_795_186_800_000;
 

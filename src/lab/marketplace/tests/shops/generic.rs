@@ -4,7 +4,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use marketplace::{MoveKind, ShopKind, ShopOptions, Subscription, history::WebhookProgress};
 use serde_json::json;
 
-use crate::support::{Receiver, Seen, distinct, hmac_sha256, open, options, soon};
+use super::support::{Receiver, Seen, distinct, hmac_sha256, open, options, soon};
 
 fn verify(seen: &Seen, secret: &str) {
     let key = STANDARD.decode(secret.strip_prefix("whsec_").unwrap()).unwrap();

@@ -10,7 +10,7 @@ use marketplace::{
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
-use crate::support::{
+use super::support::{
     Answered, Receiver, Seen, add, busy, call, open, options, settle, soon, truth,
 };
 

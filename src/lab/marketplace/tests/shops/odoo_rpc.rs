@@ -3,7 +3,7 @@
 use marketplace::{ShopKind, ShopOptions, SimulatedShop};
 use serde_json::{Value, json};
 
-use crate::support::{call, options};
+use super::support::{call, options};
 
 async fn start(version: u16) -> SimulatedShop {
     let options = ShopOptions { odoo_version: version, ..options(ShopKind::Odoo) };

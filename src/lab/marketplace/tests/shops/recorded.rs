@@ -11,8 +11,8 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use marketplace::{MoveKind, ShopItem, ShopKind, ShopOptions, SimulatedShop, odoo};
 use serde_json::{Value, json};
 
-use crate::forms::{forms, strange};
-use crate::support::{Receiver, call, open, options, soon};
+use super::forms::{forms, strange};
+use super::support::{Receiver, call, open, options, soon};
 
 /// A database with the products, the stock and the order of the recorded one.
 struct Replayed {

@@ -6,7 +6,7 @@ use marketplace::{
     ShopError, ShopFaults, ShopKind, ShopOptions, SimulatedShop, history::WebhookProgress,
 };
 
-use crate::support::{Receiver, call, distinct, open, options, soon};
+use super::support::{Receiver, call, distinct, open, options, soon};
 
 /// A channel that sells what it does not show would make every ledger look wrong.
 #[tokio::test]

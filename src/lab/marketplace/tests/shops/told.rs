@@ -8,7 +8,7 @@ use marketplace::{
 use serde_json::{Value, json};
 use testkit::http::Http;
 
-use crate::support::{Answered, call, options};
+use super::support::{Answered, call, options};
 
 async fn start(options: ShopOptions) -> SimulatedShop {
     SimulatedShop::start(options).await.unwrap()

@@ -6,7 +6,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use marketplace::{ShopKind, ShopOptions, SimulatedShop, WalmartAuth, history::WebhookProgress};
 use serde_json::{Value, json};
 
-use crate::support::{
+use super::support::{
     Answered, Receiver, Seen, add, busy, call, distinct, hmac_sha256, open, options, settle,
     sha256_hex, soon, truth,
 };

@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use marketplace::{ShopFaults, ShopKind, ShopOptions, SimulatedShop, Subscription};
 use serde_json::{Value, json};
 
-use crate::support::{
+use super::support::{
     Answered, Receiver, Seen, add, busy, call, distinct, hmac_sha256, open, options, settle, soon,
     truth,
 };

@@ -12,7 +12,7 @@ use marketplace::{
 };
 use serde_json::{Value, json};
 
-use crate::{
+use super::{
     sns,
     support::{call, open, receive, soon},
 };
@@ -28,7 +28,7 @@ pub(crate) fn seller() -> ShopOptions {
 
 /// An account and the queue that it sends into.
 pub(crate) async fn start(options: ShopOptions) -> (SimulatedShop, sqs::SimulatedQueue) {
-    let queue = open(crate::support::options()).await;
+    let queue = open(super::support::options()).await;
     let options = ShopOptions { queue: Some(queue.clone()), ..options };
     (SimulatedShop::start(options).await.unwrap(), queue)
 }
@@ -330,7 +330,7 @@ pub(crate) fn busy() -> ShopOptions {
 async fn notifications_add_up_to_what_is_expected() {
     let queue = open(sqs::QueueOptions {
         faults: sqs::QueueFaults { twice: 0.2, shuffle: 10, ..sqs::QueueFaults::default() },
-        ..crate::support::options()
+        ..super::support::options()
     })
     .await;
     let options = ShopOptions { queue: Some(queue.clone()), ..busy() };

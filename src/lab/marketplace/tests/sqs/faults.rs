@@ -8,7 +8,7 @@ use marketplace::{
 };
 use serde_json::json;
 
-use crate::support::{call, delete, open, options, receive, request, send, soon};
+use super::support::{call, delete, open, options, receive, request, send, soon};
 
 /// A receive whose answer is lost leaves its messages in flight: they come back, and nothing is gone.
 #[tokio::test]

@@ -13,7 +13,7 @@ use marketplace::{
 use serde_json::{Value, json};
 use testkit::http::{Answer, Http};
 
-use crate::{
+use super::{
     account::{seller, start},
     orders::token,
     support::soon,

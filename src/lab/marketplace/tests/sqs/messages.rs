@@ -8,7 +8,7 @@ use std::{
 use marketplace::sqs::{MessageEventKind, QueueFaults, QueueOptions};
 use serde_json::{Value, json};
 
-use crate::support::{call, delete, open, options, receive, soon};
+use super::support::{call, delete, open, options, receive, soon};
 
 fn bodies(messages: &[Value]) -> Vec<&str> {
     messages.iter().map(|message| message["Body"].as_str().unwrap()).collect()

@@ -12,7 +12,7 @@ use marketplace::{
 };
 use serde_json::{Value, json};
 
-use crate::{
+use super::{
     account::{busy, seller, start},
     support::{Answered, send, soon},
 };

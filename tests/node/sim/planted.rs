@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use crate::run;
+use super::run;
 
 /// The number of seeds within which the simulator must find a bug.
 const SEEDS_MAX: u64 = 24;

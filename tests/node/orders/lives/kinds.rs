@@ -7,8 +7,8 @@ use channels::{amazon, ebay, generic, odoo, shopify, walmart, woocommerce};
 use hyper::HeaderMap;
 use serde_json::{Value, json};
 
-use crate::database;
-use crate::life::{Done, Fate, Line, Manner, Order, Parcel, Part, Returns, SKUS, START_MS};
+use super::database;
+use super::life::{Done, Fate, Line, Manner, Order, Parcel, Part, Returns, SKUS, START_MS};
 
 /// One kind.
 pub(crate) struct Kind {

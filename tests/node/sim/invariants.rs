@@ -1,7 +1,7 @@
 //! Promise: every invariant holds, whatever fails above the consensus library and whenever, and a run can be repeated
 //! exactly.
 
-use crate::sim;
+use super::sim;
 
 fn count(said: &str, name: &str) -> u64 {
     let found = said.split(['·', '\n']).find_map(|cell| cell.trim().strip_prefix(name));

@@ -1,6 +1,5 @@
 //! Promise: whatever happens to an order, and however it is reported (late, twice, out of order, by webhook or from
 //! the API), the ledger ends with the same quantities, for every kind of channel.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
 mod database;
 mod kinds;

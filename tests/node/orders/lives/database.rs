@@ -4,8 +4,8 @@ use channels::odoo;
 use channels::poll::PolledRecord;
 use serde_json::{Value, json};
 
-use crate::kinds::{Webhook, bare, each, naive, variant};
-use crate::life::{Fate, Line, Order, Parcel, START_MS};
+use super::kinds::{Webhook, bare, each, naive, variant};
+use super::life::{Fate, Line, Order, Parcel, START_MS};
 
 pub(crate) fn settings() -> odoo::MoveSettings {
     let locations = [(8, "main".into())].into();

@@ -1,5 +1,4 @@
 //! Tests that run the simulator. They use virtual time only, so a busy machine changes none of their results.
-#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 mod invariants;
 mod offers;

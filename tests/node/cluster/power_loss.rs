@@ -1,6 +1,5 @@
 //! Promise: an order that was answered 200 survives a power loss, and so does the node. A database survives a full
 //! disk.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
@@ -172,7 +171,12 @@ fn history_survives(writer: &str, usual: usize, enough: impl Fn(u32) -> String) 
     for cut in 1..=u32::try_from(cuts(usual)).unwrap() {
         let dir = disk.path().join("history");
         let mut writer = Command::new(std::env::current_exe().unwrap())
-            .args(["--ignored", "--exact", "--nocapture", writer])
+            .args([
+                "--ignored",
+                "--exact",
+                "--nocapture",
+                &format!("cluster::power_loss::{writer}"),
+            ])
             .env("HISTORY_DIR", &dir)
             .stdout(Stdio::piped())
             .spawn()
@@ -184,7 +188,7 @@ fn history_survives(writer: &str, usual: usize, enough: impl Fn(u32) -> String) 
         writer.kill().unwrap();
         writer.wait().unwrap();
         disk.restore();
-        let db = Db::open(&dir, RecordSize::Medium).unwrap();
+        let db = unlocked(|| Db::open(&dir, RecordSize::Medium)).unwrap();
         for (key, value) in (0..HISTORY).map(record) {
             assert!(db.get(&key).unwrap() == Some(value), "cut {cut}: {key:?} is lost");
         }

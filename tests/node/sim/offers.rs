@@ -1,7 +1,7 @@
 //! Promise: shops show the stock that is there. The judge knows the stock that was put in and the marketplaces' own
 //! orders, but nothing of the product's state.
 
-use crate::sim;
+use super::sim;
 
 // A shop that shows too little loses sales; one that shows too much loses trust. If the product were judged by its
 // own targets, neither would be noticed.

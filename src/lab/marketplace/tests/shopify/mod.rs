@@ -1,11 +1,5 @@
 //! The simulated Shopify store from outside, over real sockets.
 
-#![expect(
-    clippy::indexing_slicing,
-    clippy::unwrap_used,
-    reason = "clippy knows the tests themselves, and not the functions that they share"
-)]
-
 mod calls;
 mod changes;
 mod customers;
