@@ -7,6 +7,7 @@
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Instant;
 
 use rustix::fs::{FallocateFlags, fallocate};
 use rustix::ioctl::{Setter, ioctl, opcode};
@@ -87,7 +88,11 @@ impl Disk {
 
     /// Restores the power. Nobody may use the disk meanwhile.
     pub fn restore(&mut self) {
-        run("umount", &[&self.path()]).unwrap();
+        // A process that another test starts has copies of this one's open files, until its program runs.
+        let began = Instant::now();
+        while let Err(why) = run("umount", &[&self.path()]) {
+            assert!(began.elapsed() < crate::PATIENCE, "{why}");
+        }
         self.mounted = false;
         self.mount().unwrap();
     }
