@@ -9,7 +9,7 @@ use std::process::Command;
 use serde_json::{Map, Value, json};
 use testkit::Cluster;
 
-use super::RELEASE_0_2;
+use super::{RELEASE_0_2, Release, WITH_INTERFACES};
 
 /// Who writes a part.
 #[derive(Clone, Copy, PartialEq)]
@@ -163,24 +163,31 @@ fn breaking_changes(released: &Value, present: &Value) -> Vec<String> {
     changes
 }
 
-fn released() -> Value {
+fn document(release: Release) -> Value {
     let mut gzip = Command::new("gzip");
-    let unpacked = gzip.arg("-dc").arg(RELEASE_0_2.file("openapi.json.gz")).output().unwrap();
+    let unpacked = gzip.arg("-dc").arg(release.file("openapi.json.gz")).output().unwrap();
     serde_json::from_slice(&unpacked.stdout).unwrap()
 }
 
 // A merchant's scripts are not upgraded together with the nodes.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_api_of_release_0_2_is_still_offered() {
+async fn the_api_of_each_release_is_still_offered() {
     let cluster = Cluster::start(1, |_| ()).await;
-    let changes = breaking_changes(&released(), &cluster.nodes[0].get("/openapi.json").await);
-    assert!(changes.is_empty(), "these changes break clients of release 0.2: {changes:#?}");
+    let present = cluster.nodes[0].get("/openapi.json").await;
+    for release in WITH_INTERFACES {
+        let changes = breaking_changes(&document(release), &present);
+        assert!(
+            changes.is_empty(),
+            "these changes break clients of {}: {changes:#?}",
+            release.name
+        );
+    }
 }
 
 // A comparison that finds nothing would pass for ever.
 #[test]
 fn breaking_changes_are_found_and_additions_are_allowed() {
-    let released = released();
+    let released = document(RELEASE_0_2);
     let after = |object: &str, key: &str, value: Option<Value>| {
         let mut present = released.clone();
         let fields = present.pointer_mut(object).unwrap().as_object_mut().unwrap();

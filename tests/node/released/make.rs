@@ -13,10 +13,11 @@ use testkit::clock::faketime;
 use testkit::{Cluster, Node, TOKEN, found, orders, until_true};
 
 use super::offered::{BusyNode, flags};
-use super::{LEFT, RELEASE_0_2, Release, plan, retain, send, tar, turn};
+use super::{LEFT, RELEASE_0_3, Release, merchant, plan, retain, tar, turn};
+use crate::support::api::send;
 
 /// The release that is pinned.
-const NEWEST: Release = RELEASE_0_2;
+const NEWEST: Release = RELEASE_0_3;
 /// The seconds between the recorded answers and the clocks of the upgraded nodes. After this time, no update in
 /// flight can explain a difference any more.
 const LATER_S: i64 = 16 * 60;
@@ -39,13 +40,15 @@ const PATHS: [&str; 13] = [
     "/v1/topics/labels/messages",
 ];
 /// Fields that depend on the time of the request, or on rules that a release may change.
-const PASSING: [&str; 10] = [
+const PASSING: [&str; 12] = [
     "as_of",
     "available_to_sell",
+    "days_left",
     "deadline",
     "desired",
     "exposure",
     "overlap",
+    "sales_per_day",
     "sent",
     "stale_since",
     "target",
@@ -66,7 +69,7 @@ async fn answers(node: &Node) -> Value {
     let ids = reservations.iter().map(|reservation| reservation["id"].as_str().unwrap());
     let paths = ids.map(|id| format!("/v1/reservations/{id}")).chain(PATHS.map(String::from));
     let mut answers = serde_json::Map::new();
-    for path in paths {
+    for path in paths.chain(merchant::PATHS.map(String::from)) {
         let mut answer = node.get(&path).await;
         retain(&mut answer, &|name| !PASSING.contains(&name));
         answers.insert(path, answer);
@@ -144,6 +147,7 @@ async fn pin_data() {
         node.start().await;
     }
     found(&cluster.nodes.iter().collect::<Vec<_>>()).await;
+    let _east = merchant::begin(&cluster.nodes[0]).await;
     begin(&cluster, &south, &west).await;
     grant_quotas(&cluster.nodes[0]).await;
     snapshot(&cluster.nodes[0]).await;
@@ -189,7 +193,8 @@ async fn begin(cluster: &Cluster, south: &SimulatedShop, west: &SimulatedShop) {
         }
     }
     send(node, "POST", "/v1/listings", &json!({ "listings": listings })).await;
-    let split = json!({ "sku": "*", "mode": "split", "weights": { "south": 2, "west": 1 } });
+    let split =
+        json!({ "sku": "*", "mode": "split", "weights": { "south": 2, "west": 1, "east": 1 } });
     send(node, "PUT", "/v1/policies", &json!({ "policies": [split] })).await;
     let parts =
         json!({ "components": [{ "sku": "MUG", "quantity": 1 }, { "sku": "CUP", "quantity": 1 }] });
@@ -257,7 +262,7 @@ async fn end(cluster: &Cluster, south: &SimulatedShop, west: &SimulatedShop) {
     let of_mugs = drifts.iter().find(|drift| drift["sku"] == "MUG").unwrap();
     let accept = format!("/v1/drifts/{}/accept", of_mugs["id"].as_str().unwrap());
     send(node, "POST", &accept, &json!({})).await;
-    let split = json!({ "sku": "*", "mode": "split", "weights": { "south": 1, "west": 1 }, "buffers": { "west": 1 } });
+    let split = json!({ "sku": "*", "mode": "split", "weights": { "south": 1, "west": 1, "east": 1 }, "buffers": { "west": 1 } });
     send(node, "PUT", "/v1/policies", &json!({ "policies": [split] })).await;
     for (n, node) in (0..).zip(&cluster.nodes) {
         order(node, 2_000 + 100 * n, "TEE", 2).await;

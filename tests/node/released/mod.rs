@@ -7,6 +7,7 @@
 mod api;
 mod former;
 mod make;
+mod merchant;
 mod offered;
 
 use std::collections::BTreeSet;
@@ -26,10 +27,15 @@ struct Release {
     name: &'static str,
     /// True if its first node granted a seat from its quota while it was alone.
     has_quota: bool,
+    /// True if its data have the changes and the connected shop of [`merchant`].
+    has_merchant: bool,
 }
 
-const RELEASE_0_1: Release = Release { name: "0.1", has_quota: false };
-const RELEASE_0_2: Release = Release { name: "0.2", has_quota: true };
+const RELEASE_0_1: Release = Release { name: "0.1", has_quota: false, has_merchant: false };
+const RELEASE_0_2: Release = Release { name: "0.2", has_quota: true, has_merchant: false };
+const RELEASE_0_3: Release = Release { name: "0.3", has_quota: true, has_merchant: true };
+/// The releases whose API, flags, metrics and settings are pinned.
+const WITH_INTERFACES: [Release; 2] = [RELEASE_0_2, RELEASE_0_3];
 
 /// An order that one node had answered with 200 and that no other node had received.
 const LEFT: u64 = 9_000;
@@ -59,11 +65,6 @@ fn gone_address() -> TcpSocket {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
     socket
-}
-
-async fn send(node: &Node, method: &str, path: &str, body: &Value) -> Value {
-    let answer = node.call(method, path, Some(body)).await;
-    answer.unwrap_or_else(|why| panic!("{method} {path}: {why}"))
 }
 
 fn tar(arguments: &[&str], dir: &Path) {
@@ -145,6 +146,11 @@ async fn three_nodes_of_release_0_2_are_upgraded_and_agree() {
     upgrade_three_nodes(RELEASE_0_2).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn three_nodes_of_release_0_3_are_upgraded_and_agree() {
+    upgrade_three_nodes(RELEASE_0_3).await;
+}
+
 async fn upgrade_three_nodes(release: Release) {
     let Some(faketime) = faketime() else { return };
     let _turn = turn().await;
@@ -193,6 +199,9 @@ async fn upgrade_three_nodes(release: Release) {
         nodes[0].get("/v1/stock/MUG").await["committed"] == committed + 1
     })
     .await;
+    if release.has_merchant {
+        merchant::resume(nodes[0]).await;
+    }
     let verdict = until("all nodes report", async || {
         let verdict = nodes[0].try_get("/cluster/verify?wait_s=20").await?;
         let nodes = verdict["nodes"].as_array().unwrap();
@@ -211,6 +220,11 @@ async fn a_backup_of_release_0_1_is_restored() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_of_release_0_2_is_restored() {
     restore_backup(RELEASE_0_2).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_of_release_0_3_is_restored() {
+    restore_backup(RELEASE_0_3).await;
 }
 
 async fn restore_backup(release: Release) {

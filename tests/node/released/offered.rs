@@ -11,11 +11,13 @@ use base::clock;
 use marketplace::SimulatedShop;
 use marketplace::sqs::{QueueOptions, SimulatedQueue};
 use serde_json::json;
+use testkit::certificates::certify;
 use testkit::http::Http;
 use testkit::orders::Webhook;
 use testkit::{Cluster, Node, PATIENCE, orders, unique, until_true, write_private};
 
-use super::{RELEASE_0_2, gone_address, send};
+use super::{RELEASE_0_2, Release, WITH_INTERFACES, gone_address};
+use crate::support::api::send;
 use crate::support::mugs;
 
 /// Separates a command from an argument without which it does not run.
@@ -23,8 +25,8 @@ const NEEDS: &str = " needs ";
 /// A secret in the form of Standard Webhooks, which every kind of channel takes.
 const SECRET: &str = "whsec_YSBzZWNyZXQgb2YgYSB0ZXN0IDAxMjM0";
 
-fn pinned(name: &str) -> BTreeSet<String> {
-    fs::read_to_string(RELEASE_0_2.file(name)).unwrap().lines().map(String::from).collect()
+fn pinned(release: Release, name: &str) -> BTreeSet<String> {
+    fs::read_to_string(release.file(name)).unwrap().lines().map(String::from).collect()
 }
 
 /// The lines of a section of a help text.
@@ -96,12 +98,15 @@ fn breaking_changes(released: &BTreeSet<String>, present: &BTreeSet<String>) -> 
 
 // Scripts and unit files name commands and flags, and nobody reads them again for an upgrade.
 #[test]
-fn the_commands_and_flags_of_release_0_2_are_still_offered() {
-    let mut released = pinned("flags.txt");
+fn the_commands_and_flags_of_each_release_are_still_offered() {
     let present = flags(&testkit::program(), &[]);
-    assert_eq!(breaking_changes(&released, &present), [""; 0]);
+    for release in WITH_INTERFACES {
+        let changes = breaking_changes(&pinned(release, "flags.txt"), &present);
+        assert_eq!(changes, [""; 0], "release {}", release.name);
+    }
 
     // The comparison can fail.
+    let mut released = pinned(RELEASE_0_2, "flags.txt");
     released.insert("stockraft serve --quickly".into());
     released.remove("stockraft stock get needs argument 1");
     assert_eq!(
@@ -152,7 +157,9 @@ impl BusyNode {
         let channel = mugs::channel(&store).replace("burst = 10", "burst = 10, per_day = 100000");
         let cluster = Cluster::start(1, |node| {
             node.program = program.to_path_buf();
-            node.more = format!("{channel}{more}");
+            certify(&node.dir.join("tls"), &[1]).unwrap();
+            let tls = "[peer_tls]\nca = \"tls/ca.pem\"\ncert = \"tls/node-1.pem\"\nkey = \"tls/node-1.key\"\n";
+            node.more = format!("{channel}{more}{tls}");
         })
         .await;
         let node = &cluster.nodes[0];
@@ -203,18 +210,19 @@ impl BusyNode {
 
 // If a metric or a label is renamed, a merchant's alert on the old name never fires.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_metrics_of_release_0_2_are_still_offered() {
+async fn the_metrics_of_each_release_are_still_offered() {
     let node = BusyNode::start(&testkit::program()).await;
-    let mut missing = pinned("metrics.txt");
+    let mut missing: BTreeSet<String> =
+        WITH_INTERFACES.into_iter().flat_map(|release| pinned(release, "metrics.txt")).collect();
     let began = Instant::now();
     while !missing.is_empty() {
-        assert!(began.elapsed() < PATIENCE, "these metrics of release 0.2 are gone: {missing:#?}");
+        assert!(began.elapsed() < PATIENCE, "these metrics are gone: {missing:#?}");
         missing = &missing - &node.metrics().await;
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
 }
 
-/// A default config in which the settings in comments are in force. Its secrets are in the files `secret` and `key`.
+/// A default config in which the settings in comments are in force. Its secrets are in the files `secret`, `key` and `chat`.
 fn with_all_settings(default: &str) -> String {
     let mut text = String::new();
     for line in default.lines().filter(|line| *line != "tokens = []") {
@@ -225,6 +233,7 @@ fn with_all_settings(default: &str) -> String {
         text.extend([setting.unwrap_or(line), "\n"]);
     }
     text = text.replace("env:STOCKRAFT_BACKUP_KEY", "file:key");
+    text = text.replace("env:STOCKRAFT_CHAT_URL", "file:chat");
     while let Some(start) = text.find("\"env:") {
         let end = start + 1 + text[start + 1..].find('"').unwrap();
         text.replace_range(start..=end, "\"file:secret\"");
@@ -234,16 +243,28 @@ fn with_all_settings(default: &str) -> String {
 
 // An upgraded node starts with the config that it had. If it refused a key, the upgrade would stop there.
 #[test]
-fn the_settings_of_release_0_2_are_still_read() {
+fn the_settings_of_each_release_are_still_read() {
     let dir = tempfile::tempdir().unwrap();
-    for file in ["ca.pem", "node-1.pem", "node-1.key", "secret"] {
+    for file in [
+        "ca.pem",
+        "node-1.pem",
+        "node-1.key",
+        "ca.key",
+        "admin.pem",
+        "admin.key",
+        "company.pem",
+        "secret",
+    ] {
         write_private(&dir.path().join(file), SECRET);
     }
     let key = "a1".repeat(32);
     write_private(&dir.path().join("key"), &key);
+    write_private(&dir.path().join("chat"), "https://chat.example/hook");
     let parse = |text: &str| Config::parse(text, &dir.path().join("node.toml"));
-    let default = fs::read_to_string(RELEASE_0_2.file("config.default.toml")).unwrap();
-    parse(&default).unwrap();
-    assert!(parse(&with_all_settings(&default)).unwrap().channels.len() >= 7);
-    assert!(parse(&default.replace("keep_log =", "kept_log =")).is_err());
+    for release in WITH_INTERFACES {
+        let default = fs::read_to_string(release.file("config.default.toml")).unwrap();
+        parse(&default).unwrap();
+        assert!(parse(&with_all_settings(&default)).unwrap().channels.len() >= 7);
+        assert!(parse(&default.replace("keep_log =", "kept_log =")).is_err());
+    }
 }

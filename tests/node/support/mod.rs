@@ -1,5 +1,6 @@
 //! Helpers that several areas share.
 
+pub(crate) mod api;
 pub(crate) mod command;
 pub(crate) mod mugs;
 pub(crate) mod seller;

@@ -38,10 +38,10 @@ pub(super) fn pin(recorded: &Path, file: &Path) {
 
 /// Gives a log the order that Raft guarantees. A test may go back to an earlier state, or set its clock back.
 fn put_in_order(log: &mut PinnedLog) {
-    let (mut index, mut now) = (0, 0);
+    let (mut index, mut now) = (None, 0);
     log.entries.retain_mut(|entry| {
-        let is_next = entry.index > index;
-        (index, now) = (index.max(entry.index), now.max(entry.at_ms));
+        let is_next = Some(entry.index) > index;
+        (index, now) = (index.max(Some(entry.index)), now.max(entry.at_ms));
         entry.at_ms = now;
         is_next
     });

@@ -6,14 +6,16 @@
 mod make;
 mod pinned;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
 use std::mem::discriminant;
 use std::path::Path;
 
 use cluster::{StateMachine, codec};
+use state::changes::ChangeStep;
 use state::command::reply::AnsweredRequest;
 use state::command::{ApiRequest, Fact};
+use state::notices::attention::AttentionEvent;
 use state::queue::ask::{QueueAnswer, QueueRequestKind};
 use state::{Command, Reply};
 
@@ -73,7 +75,16 @@ fn joined(sender: &Player, log: &PinnedLog) -> Player {
 // During an upgrade, nodes of both releases apply the same entries. One other byte, and they differ for good.
 #[test]
 fn logs_of_release_0_2_give_the_same_replies_digests_and_snapshots() {
-    for log in logs("0.2") {
+    replay_all("0.2");
+}
+
+#[test]
+fn logs_of_release_0_3_give_the_same_replies_digests_and_snapshots() {
+    replay_all("0.3");
+}
+
+fn replay_all(release: &str) {
+    for log in logs(release) {
         let mut player = Player::new();
         for entry in &log.entries {
             replay(&mut player, &log, entry, |_| true);
@@ -81,13 +92,22 @@ fn logs_of_release_0_2_give_the_same_replies_digests_and_snapshots() {
     }
 }
 
-// Format 2 has no room for a new field. If a rule sets one before the cluster uses the new version, a node that
+// An old format has no room for a new field. If a rule sets one before the cluster uses the new version, a node that
 // restarts loses it, and no digest shows that.
 #[test]
 fn snapshots_within_logs_of_release_0_2_lose_nothing() {
+    replay_with_restarts("0.2");
+}
+
+#[test]
+fn snapshots_within_logs_of_release_0_3_lose_nothing() {
+    replay_with_restarts("0.3");
+}
+
+fn replay_with_restarts(release: &str) {
     // The bytes of a snapshot name the generation of the history, which grows with an installation.
     let is_wanted = |name: &str| !matches!(name, "snapshot" | "export");
-    for log in logs("0.2") {
+    for log in logs(release) {
         let mut player = Player::new();
         let restart_every = RESTART_EVERY_MIN.max(log.entries.len() / RESTARTS_MAX);
         for (n, entry) in (1..).zip(&log.entries) {
@@ -130,8 +150,11 @@ impl Variants {
             (Command::Segment(segment), _) => {
                 for fact in segment.deliveries.iter().flat_map(|delivery| &delivery.facts) {
                     self.note("facts", fact);
-                    if let Fact::Escrow(event) = fact {
-                        self.note("quota events", &event.what);
+                    match fact {
+                        Fact::Escrow(event) => self.note("quota events", &event.what),
+                        Fact::Erp(fact) => self.note("ERP facts", fact),
+                        Fact::Catalogue(fact) => self.note("catalogue facts", fact),
+                        _ => {}
                     }
                 }
             }
@@ -139,6 +162,23 @@ impl Variants {
                 self.note("requests", asked);
                 if let ApiRequest::Change(change) = asked {
                     self.note("changes", change);
+                }
+            }
+            (Command::Change { step, .. }, _) => {
+                self.note("steps of changes", step);
+                match step {
+                    ChangeStep::Begin(header) => self.note("kinds of change", &header.kind),
+                    ChangeStep::Piece { rows, .. } => self.note("rows of changes", rows),
+                    ChangeStep::Feed(_, event) => self.note("feed events", event),
+                    ChangeStep::Undo(_) => {}
+                }
+            }
+            (Command::Catalogue { request, .. }, _) => self.note("catalogue requests", request),
+            (Command::Connection { event, .. }, _) => self.note("connection events", event),
+            (Command::Attention(event), _) => {
+                self.note("attention events", event);
+                if let AttentionEvent::Recipient { event, .. } = event {
+                    self.note("recipient events", event);
                 }
             }
             (Command::Settle { outcomes, .. }, _) => {
@@ -162,11 +202,10 @@ impl Variants {
     }
 }
 
-// A command that no log has, or that is always refused, could change unnoticed.
-#[test]
-fn logs_of_release_0_2_have_every_command_and_fact() {
+/// The number of variants of each enum in the logs of a release.
+fn count_variants(release: &str) -> BTreeMap<&'static str, usize> {
     let mut variants = Variants::default();
-    for log in logs("0.2") {
+    for log in logs(release) {
         let mut state = state::State::default();
         for entry in &log.entries {
             let command: Command = codec::decode(&entry.command).unwrap();
@@ -178,19 +217,38 @@ fn logs_of_release_0_2_have_every_command_and_fact() {
             }
         }
     }
-    let counts = variants.found.iter().map(|(name, found)| (*name, found.len()));
-    let of_release = [
-        ("commands", 31),
-        ("facts", 14),
-        ("quota events", 7),
-        ("requests", 7),
-        ("changes", 8),
-        ("outcomes", 5),
-        ("queue requests", 18),
-        ("starts of groups", 4),
-        ("kinds of movement", 12),
+    variants.found.iter().map(|(name, found)| (*name, found.len())).collect()
+}
+
+// A command that no log has, or that is always refused, could change unnoticed.
+#[test]
+fn logs_of_each_release_have_every_command_and_fact() {
+    let enums = [
+        ("commands", [31, 41]),
+        ("facts", [14, 18]),
+        ("quota events", [7, 7]),
+        ("requests", [7, 9]),
+        ("changes", [8, 8]),
+        ("outcomes", [5, 7]),
+        ("queue requests", [18, 18]),
+        ("starts of groups", [4, 4]),
+        ("kinds of movement", [12, 12]),
+        ("ERP facts", [0, 4]),
+        ("catalogue facts", [0, 7]),
+        ("catalogue requests", [0, 3]),
+        ("steps of changes", [0, 4]),
+        ("kinds of change", [0, 8]),
+        ("rows of changes", [0, 8]),
+        ("feed events", [0, 7]),
+        ("connection events", [0, 6]),
+        ("attention events", [0, 2]),
+        ("recipient events", [0, 5]),
     ];
-    assert_eq!(counts.collect::<HashMap<_, _>>(), of_release.into());
+    for (n, release) in ["0.2", "0.3"].into_iter().enumerate() {
+        let mut expected = BTreeMap::from(enums.map(|(name, counts)| (name, counts[n])));
+        expected.retain(|_, count| *count > 0);
+        assert_eq!(count_variants(release), expected, "release {release}");
+    }
 }
 
 #[test]
