@@ -1,4 +1,4 @@
-//! Three nodes under traffic, each of which runs release 0.2 or this build.
+//! Three nodes under traffic, each of which runs the old release or this build.
 
 use std::path::PathBuf;
 use std::process::Output;
@@ -11,7 +11,7 @@ use testkit::{Cluster, Node, TOKEN, until, until_true};
 
 use crate::clerk::{Clerk, IN_QUOTAS, RECEIVED, RESERVED, RequestBook};
 
-/// The words by which release 0.2 names the cure when it meets newer data.
+/// The words by which the old release names the cure when it meets newer data.
 pub(crate) const CURE: &str = "install the release of the other nodes";
 /// The pause between two orders of one sender.
 const ORDER_PACE: Duration = Duration::from_millis(80);
@@ -20,7 +20,7 @@ const KEEP_LOG: usize = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Release {
-    /// Release 0.2.
+    /// The release that `tests/upgrade/run` names.
     Old,
     /// This build.
     New,
@@ -35,9 +35,12 @@ impl Release {
     }
 
     /// The latest version of commands that it knows.
-    const fn version(self) -> u32 {
+    pub(crate) fn version(self) -> u32 {
         match self {
-            Self::Old => 1,
+            Self::Old => std::env::var("RELEASED_COMMAND_VERSION")
+                .expect("run `make test-upgrade`")
+                .parse()
+                .unwrap(),
             Self::New => state::machine::versions::KNOWN,
         }
     }
@@ -64,6 +67,11 @@ impl Release {
         })
         .await;
     }
+}
+
+/// Returns true if this build has a later version of commands than the old release.
+pub(crate) fn has_switch() -> bool {
+    Release::New.version() > Release::Old.version()
 }
 
 /// Gives a node the settings of these tests.
@@ -102,9 +110,8 @@ pub(crate) struct Fleet {
 }
 
 impl Fleet {
-    /// Founds a cluster of release 0.2, gives it stock and quotas, and starts the traffic.
+    /// Founds a cluster of the old release, gives it stock and quotas, and starts the traffic.
     pub(crate) async fn found() -> Self {
-        assert!(Release::New.version() > Release::Old.version(), "this build has no new version");
         let cluster = Cluster::start(3, |node| prepare(node, Release::Old)).await;
         let opening = [RECEIVED, RESERVED, IN_QUOTAS].map(|sku| {
             json!({ "id": sku, "kind": "receipt", "sku": sku, "quantity": 100_000, "reference": "opening" })
@@ -117,6 +124,10 @@ impl Fleet {
         let clerk = Clerk::start(&requests, cluster.nodes.iter().map(Node::admin).collect());
         let fleet = Self { cluster, orders, requests, senders: Some(Senders { webhooks, clerk }) };
         fleet.work().await;
+        until_true("RELEASED has the version of the release in FROM", async || {
+            fleet.has_reported(0, Release::Old).await
+        })
+        .await;
         fleet
     }
 
@@ -184,7 +195,7 @@ impl Fleet {
         self.work().await;
     }
 
-    /// Asserts that no node uses the version of this build.
+    /// Asserts that all nodes use the version of the old release.
     pub(crate) async fn assert_not_switched(&self) {
         for n in 0..3 {
             assert_eq!(self.status(n).await["command_version"], Release::Old.version());
@@ -229,13 +240,13 @@ impl Fleet {
         }
     }
 
-    /// Starts release 0.2 on a node that does not run. It must stop by itself and name the cure.
+    /// Starts the old release on a node that does not run. It must stop by itself and name the cure.
     pub(crate) async fn assert_old_release_stops(&mut self, n: usize) {
         let node = self.node_mut(n);
         let logged = node.log().len();
         node.program = Release::Old.program();
         node.spawn();
-        until_true("release 0.2 stops", async || node.has_ended()).await;
+        until_true("the old release stops", async || node.has_ended()).await;
         assert_cure(&node.log()[logged..]);
     }
 
@@ -268,5 +279,5 @@ impl Fleet {
 }
 
 pub(crate) fn assert_cure(said: &str) {
-    assert!(said.contains(CURE), "release 0.2 does not say `{CURE}`, but:\n{said}");
+    assert!(said.contains(CURE), "the old release does not say `{CURE}`, but:\n{said}");
 }

@@ -1,7 +1,8 @@
-//! Promise: a cluster of release 0.2 is upgraded node by node while it works, and loses or repeats nothing.
+//! Promise: a cluster of an earlier release is upgraded node by node while it works, and loses or repeats nothing.
 //!
 //! These tests run the real program of that release beside this build. `make test-upgrade` builds it and starts them.
-//! The *switch* is the log entry from which the cluster uses the new version of commands.
+//! The *switch* is the log entry from which the cluster uses the new version of commands. There is none if both
+//! programs know the same version.
 //!
 //! | module | holds |
 //! | --- | --- |

@@ -1,18 +1,35 @@
 //! Mistakes and failures during an upgrade. Each ends in a right ledger, or in a refusal that names the cure.
 //!
-//! The traffic goes on meanwhile, so a node of release 0.2 may acknowledge webhooks and reservations before it stops.
+//! The traffic goes on meanwhile, so a node of the old release may acknowledge webhooks and reservations before it stops.
 
+use std::io::Write as _;
 use std::path::Path;
 use std::time::Duration;
 
 use testkit::{Cluster, Node, until_true};
 
 use crate::fleet::Release::{self, New, Old};
-use crate::fleet::{CURE, Fleet, assert_cure, prepare};
+use crate::fleet::{CURE, Fleet, assert_cure, has_switch, prepare};
 
-// If release 0.2 applied newer entries by its own rules, or damaged the directory, the node would be lost.
+/// Returns true, and says so, if the old release has nothing to refuse. The harness would hide `eprintln!`.
+fn lacks_switch() -> bool {
+    if !has_switch() {
+        let thread = std::thread::current();
+        let test = thread.name().unwrap();
+        let _ = writeln!(
+            std::io::stderr(),
+            "not applicable: {test} needs a switch: set FROM to an older release"
+        );
+    }
+    !has_switch()
+}
+
+// If the old release applied newer entries by its own rules, or damaged the directory, the node would be lost.
 #[tokio::test(flavor = "multi_thread")]
-async fn release_0_2_refuses_a_data_directory_after_the_switch() {
+async fn the_old_release_refuses_a_data_directory_after_the_switch() {
+    if lacks_switch() {
+        return;
+    }
     let mut fleet = Fleet::found().await;
     fleet.upgrade().await;
     for has_snapshot in [false, true] {
@@ -44,24 +61,32 @@ async fn switched_without_the_third() -> Fleet {
     fleet
 }
 
-// An operator takes one node back to 0.2 while another operator upgrades the last one.
+// An operator takes one node back to the old release while another operator upgrades the last one.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_of_release_0_2_that_returns_stops_at_the_log() {
+async fn a_node_of_the_old_release_that_returns_stops_at_the_log() {
+    if lacks_switch() {
+        return;
+    }
     let mut fleet = switched_without_the_third().await;
     fleet.assert_old_release_stops(2).await;
     fleet.install(2, New).await;
     fleet.finish().await;
 }
 
-// A snapshot skips the switch, which is the entry at which release 0.2 would stop.
+// A snapshot skips the switch, which is the entry at which the old release would stop.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_of_release_0_2_that_returns_refuses_a_snapshot() {
+async fn a_node_of_the_old_release_that_returns_refuses_a_snapshot() {
+    if lacks_switch() {
+        return;
+    }
     let mut fleet = switched_without_the_third().await;
     let index = fleet.leave_third_behind().await;
     let logged = fleet.node(2).log().len();
     fleet.restart(2, Old).await;
-    until_true("release 0.2 names the cure", async || fleet.node(2).log()[logged..].contains(CURE))
-        .await;
+    until_true("the old release names the cure", async || {
+        fleet.node(2).log()[logged..].contains(CURE)
+    })
+    .await;
     // The node runs on with its old state, and takes webhooks and reservations.
     fleet.work().await;
     let status = fleet.status(2).await;
@@ -73,7 +98,10 @@ async fn a_node_of_release_0_2_that_returns_refuses_a_snapshot() {
 
 // A new machine may come from an old image.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_node_of_release_0_2_stops_after_the_switch() {
+async fn a_new_node_of_the_old_release_stops_after_the_switch() {
+    if lacks_switch() {
+        return;
+    }
     let mut fleet = Fleet::found().await;
     fleet.upgrade().await;
     let mut node = Node::new(4, fleet.node(0).dir.with_file_name("node-4"));
@@ -84,7 +112,7 @@ async fn a_new_node_of_release_0_2_stops_after_the_switch() {
         answer.status != 503
     })
     .await;
-    until_true("release 0.2 stops", async || node.has_ended()).await;
+    until_true("the old release stops", async || node.has_ended()).await;
     assert_cure(&node.log());
     fleet.cluster.nodes.push(node);
     fleet.install(3, New).await;
@@ -110,7 +138,7 @@ async fn kill_all(moment: Moment, delay_ms: u64, third: Release) {
         Moment::LastNodeStarted => true,
         Moment::LastNodeReported => fleet.has_reported(2, New).await,
         Moment::LeaderSwitched => {
-            fleet.status(fleet.cluster.leader().await).await["command_version"] != 1
+            fleet.status(fleet.cluster.leader().await).await["command_version"] == New.version()
         }
     })
     .await;
@@ -126,7 +154,7 @@ async fn kill_all(moment: Moment, delay_ms: u64, third: Release) {
     fleet.work().await;
     if third == Old {
         // The operator cannot know whether the switch was committed. Either the node works, or it names the cure.
-        until_true("release 0.2 works or stops", async || {
+        until_true("the old release works or stops", async || {
             fleet.node_mut(2).has_ended() || works_with_old_version(&fleet).await
         })
         .await;
@@ -142,11 +170,11 @@ async fn kill_all(moment: Moment, delay_ms: u64, third: Release) {
     fleet.finish().await;
 }
 
-/// Returns true if the third node is back at release 0.2, and has applied what the first node had applied.
+/// Returns true if the third node is back at the old release, and has applied what the first node had applied.
 async fn works_with_old_version(fleet: &Fleet) -> bool {
     let first = fleet.status(0).await;
     let third = fleet.node(2).try_get("/cluster/status").await;
-    first["members"][2]["command_version"] == 1
+    first["members"][2]["command_version"] == Old.version()
         && third.is_some_and(|third| third["applied"].as_u64() >= first["applied"].as_u64())
 }
 
@@ -200,17 +228,17 @@ async fn send_snapshot(senders: Release, receiver: Release) {
 
 // The upgrade of a node may take longer than the others keep their logs.
 #[tokio::test(flavor = "multi_thread")]
-async fn this_build_installs_a_snapshot_of_release_0_2() {
+async fn this_build_installs_a_snapshot_of_the_old_release() {
     send_snapshot(Old, New).await;
 }
 
-// The last node of release 0.2 may fall behind before it is upgraded.
+// The last node of the old release may fall behind before it is upgraded.
 #[tokio::test(flavor = "multi_thread")]
-async fn release_0_2_installs_a_snapshot_of_this_build_before_the_switch() {
+async fn the_old_release_installs_a_snapshot_of_this_build_before_the_switch() {
     send_snapshot(New, Old).await;
 }
 
-/// Writes a backup on the first node, and then loses the cluster. Returns a new node of release 0.2.
+/// Writes a backup on the first node, and then loses the cluster. Returns a new node of the old release.
 async fn back_up_and_lose(fleet: &mut Fleet, file: &Path) -> Cluster {
     fleet.come_to_rest().await;
     let written = New.cluster_command(fleet.node(0), &["backup", file.to_str().unwrap()]).await;
@@ -223,7 +251,7 @@ async fn back_up_and_lose(fleet: &mut Fleet, file: &Path) -> Cluster {
 
 // A scheduled backup may run on an upgraded node, and be the only way back.
 #[tokio::test(flavor = "multi_thread")]
-async fn release_0_2_restores_a_backup_of_this_build_from_before_the_switch() {
+async fn the_old_release_restores_a_backup_of_this_build_from_before_the_switch() {
     let mut fleet = Fleet::found().await;
     fleet.install(0, New).await;
     fleet.work().await;
@@ -238,7 +266,10 @@ async fn release_0_2_restores_a_backup_of_this_build_from_before_the_switch() {
 
 // In a hurry, an operator takes the newest backup and any program.
 #[tokio::test(flavor = "multi_thread")]
-async fn release_0_2_refuses_a_backup_from_after_the_switch() {
+async fn the_old_release_refuses_a_backup_from_after_the_switch() {
+    if lacks_switch() {
+        return;
+    }
     let mut fleet = Fleet::found().await;
     fleet.upgrade().await;
     let file = fleet.node(0).dir.join("after.stockraft");

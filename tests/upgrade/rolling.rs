@@ -1,11 +1,12 @@
 //! The upgrade of one node after another, with a step back before the last.
 
 use serde_json::{Value, json};
+use state::machine::versions::FIRST;
 use testkit::CHANNEL;
 
 use crate::clerk::{IN_QUOTAS, RECEIVED};
-use crate::fleet::Fleet;
 use crate::fleet::Release::{self, New, Old};
+use crate::fleet::{Fleet, has_switch};
 
 /// Installs a release on a node, lets that node lead for a while, and verifies the cluster.
 async fn step(fleet: &mut Fleet, n: usize, release: Release) {
@@ -22,7 +23,7 @@ async fn three_nodes_are_replaced_one_by_one_under_traffic() {
     let mut fleet = Fleet::found().await;
     step(&mut fleet, 0, New).await;
     step(&mut fleet, 1, New).await;
-    // Release 0.2 reads a snapshot, a log, an inbox and a quota journal that this build has written.
+    // The old release reads a snapshot, a log, an inbox and a quota journal that this build has written.
     fleet.snapshot(1).await;
     fleet.work().await;
     step(&mut fleet, 1, Old).await;
@@ -34,11 +35,17 @@ async fn three_nodes_are_replaced_one_by_one_under_traffic() {
     fleet.switched().await;
     let after = fleet.status(0).await["applied"].as_u64().unwrap();
     fleet.work().await;
+    if !has_switch() {
+        // The way back stays open after the last node.
+        fleet.snapshot(2).await;
+        step(&mut fleet, 2, Old).await;
+    }
     let ledger = fleet.finish().await;
     for n in [0, 1] {
         assert!(fleet.check_ledger(fleet.node(n)).await == ledger, "the ledgers differ");
     }
-    assert_bookers(&ledger, before, after);
+    // Only the first version records no bookers.
+    assert_bookers(&ledger, if Old.version() == FIRST { before } else { 0 }, after);
 }
 
 /// Asserts that no movement up to the index `before` says who booked it, and that those behind `after` do.
