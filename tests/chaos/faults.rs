@@ -296,7 +296,7 @@ impl World {
         self.nodes[old].kill();
         std::fs::remove_dir_all(&self.nodes[old].data_dir).unwrap();
         self.nodes[old] = self.node(old);
-        stores::name_in_config(&self.stores, &mut self.nodes[old]);
+        stores::name_in_config(self, old);
     }
 
     async fn snapshot(&mut self, step: Step) {

@@ -11,6 +11,7 @@
 mod clients;
 mod faults;
 mod jobs;
+mod merchant;
 mod plan;
 mod shops;
 mod stores;
@@ -82,6 +83,7 @@ async fn chaos(mut world: World, seed: u64, lasts: Duration) -> Vec<String> {
     let holders = Holders::start(HOLDERS, &skus, OPERATIONS, &world.apis, &http);
     let movers = clients::Movers::start(&world, seed, &http);
     let jobs = jobs::Jobs::start(&world, &http).await;
+    let merchant = merchant::Merchant::start(&world, &http).await;
     let intruder = clients::Intruder::start(&world, &http).await;
     let watch = watch::Watch::start(&world, &http);
     traffic.more(40).await;
@@ -105,6 +107,7 @@ async fn chaos(mut world: World, seed: u64, lasts: Duration) -> Vec<String> {
         held: holders.stop().await,
         moved: movers.stop().await,
         jobs: jobs.stop().await,
+        count: merchant.stop().await,
         intruder: intruder.stop().await,
         watched: watch.stop().await,
     };

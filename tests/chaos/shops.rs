@@ -57,6 +57,16 @@ impl Shop {
         Self(SimulatedShop::start(options).await.unwrap())
     }
 
+    /// The [merchant's](crate::merchant) shop. It has no customers or faults of its own.
+    pub(crate) async fn outlet() -> Self {
+        let options = ShopOptions {
+            listen: (Wan::address(0), 0).into(),
+            items: vec![ShopItem { sku: crate::merchant::HAT.into(), listing: 1, units: 0 }],
+            ..ShopOptions::new("outlet", ShopKind::Shopify)
+        };
+        Self(SimulatedShop::start(options).await.unwrap())
+    }
+
     /// The name of its channel.
     pub(crate) fn name(&self) -> &str {
         &self.options().name

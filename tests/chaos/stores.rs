@@ -46,11 +46,12 @@ pub(crate) async fn open(world: &mut World, seed: u64) {
     ] {
         world.stores.push(Shop::open(kind, name, &skus, seed(n), &of).await);
     }
-    for node in &mut world.nodes {
-        name_in_config(&world.stores, node);
-        for (store, ports) in world.stores.iter().zip(ports()) {
+    world.outlet = Some(Shop::outlet().await.into());
+    for region in 0..world.nodes.len() {
+        name_in_config(world, region);
+        for (store, ports) in world.shops().zip(ports()) {
             for (port, address) in ports.into_iter().zip(store.addresses()) {
-                node.network.as_ref().unwrap().forward(port, address);
+                world.nodes[region].network.as_ref().unwrap().forward(port, address);
             }
         }
     }
@@ -61,26 +62,24 @@ fn ports() -> impl Iterator<Item = [u16; 2]> {
     (FIRST_PORT..).step_by(2).map(|port| [port, port + 1])
 }
 
-/// Adds the stores' channels to a configuration, and splits their stock between them.
-pub(crate) fn name_in_config(stores: &[Shop], node: &mut Node) {
-    let webhooks = webhooks(node);
-    for (store, ports) in stores.iter().zip(ports()) {
+/// Adds the stores' channels to the configuration of a region's node, and splits their stock between them.
+pub(crate) fn name_in_config(world: &mut World, region: usize) {
+    let (webhooks, mut config) = (webhooks(&world.nodes[region]), String::new());
+    for (store, ports) in world.shops().zip(ports()) {
         write!(
-            node.more,
+            config,
             "\n[[channel]]\n{}rate = {{ per_second = 40, burst = 40 }}\n\
              poll = {{ every = \"5s\", overlap = \"10m\" }}\n",
             store.config(&webhooks, &ports),
         )
         .unwrap();
     }
-    let sellers = stores.iter().filter(|store| store.sells());
+    let sellers = world.stores.iter().filter(|store| store.sells());
     let weights: Vec<String> = sellers.map(|store| format!("{} = 1", store.name())).collect();
     let weights = weights.join(", ");
-    writeln!(
-        node.more,
-        "\n[[policy]]\nsku = \"TEE-*\"\nmode = \"split\"\nweights = {{ {weights} }}"
-    )
-    .unwrap();
+    writeln!(config, "\n[[policy]]\nsku = \"TEE-*\"\nmode = \"split\"\nweights = {{ {weights} }}")
+        .unwrap();
+    world.nodes[region].more += &config;
 }
 
 /// The URL at which a node accepts webhooks, without the channel's name.

@@ -12,6 +12,7 @@ use testkit::wan::Link;
 use crate::UNITS;
 use crate::clients::{self, Intrusion, Moved};
 use crate::jobs::Done;
+use crate::merchant::Count;
 use crate::shops::Shop;
 use crate::stores;
 use crate::truth;
@@ -30,6 +31,7 @@ pub(crate) struct Seen {
     pub(crate) held: Report,
     pub(crate) moved: Vec<Moved>,
     pub(crate) jobs: Done,
+    pub(crate) count: Count,
     pub(crate) intruder: Intrusion,
     pub(crate) watched: Watched,
 }
@@ -63,6 +65,8 @@ pub(crate) async fn give(world: &World, seen: &Seen) -> Vec<String> {
     let mut verdict = Verdict::default();
     judge_stores(world, &mut verdict).await;
     judge_owners(world, &mut verdict).await;
+    let edits = seen.count.check_ledger(world, node);
+    verdict.judge("merchant: each undo, rename, merge and close counts once", edits).await;
     verdict
         .judge("replicas: one digest at one index", async {
             agree(&world.member_nodes()).await;
@@ -102,7 +106,7 @@ pub(crate) async fn give(world: &World, seen: &Seen) -> Vec<String> {
         })
         .await;
     verdict.judge("forgery: nothing comes of it", seen.intruder.check(world, node)).await;
-    judge_later(world, &mut verdict).await;
+    judge_later(world, &seen.count, &mut verdict).await;
     verdict.0
 }
 
@@ -170,7 +174,7 @@ async fn check_rates(world: &World) {
 }
 
 /// Checks what the stores show when no push can still be in flight.
-async fn judge_later(world: &World, verdict: &mut Verdict) {
+async fn judge_later(world: &World, count: &Count, verdict: &mut Verdict) {
     let node = &world.nodes[world.members[0]];
     if world.faketime.is_none() {
         return;
@@ -189,4 +193,7 @@ async fn judge_later(world: &World, verdict: &mut Verdict) {
             })
             .await;
     }
+    verdict
+        .judge("merchant: the outlet shows the count", count.check_outlet(&world.outlet()))
+        .await;
 }

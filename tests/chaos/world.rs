@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use marketplace::Warehouse;
@@ -41,6 +42,8 @@ pub(crate) struct World {
     pub(crate) webhooks: Doors,
     pub(crate) apis: Doors,
     pub(crate) stores: Vec<Shop>,
+    /// The merchant's shop, once the stores are open. It does not sell from the warehouse.
+    pub(crate) outlet: Option<Arc<Shop>>,
     pub(crate) warehouse: Warehouse,
     pub(crate) disks: Vec<Disk>,
     /// The library that changes clocks, if this machine has it.
@@ -67,6 +70,7 @@ impl World {
             webhooks: Doors::new::<Door>(&[]),
             apis: Doors::new::<Door>(&[]),
             stores: Vec::new(),
+            outlet: None,
             warehouse: Warehouse::default(),
             disks: disks?,
             faketime: faketime(),
@@ -130,6 +134,15 @@ impl World {
         self.announce().await;
     }
 
+    pub(crate) fn outlet(&self) -> Arc<Shop> {
+        self.outlet.clone().expect("the stores are open")
+    }
+
+    /// The stores and the outlet.
+    pub(crate) fn shops(&self) -> impl Iterator<Item = &Shop> {
+        self.stores.iter().chain(self.outlet.as_deref())
+    }
+
     pub(crate) fn member_nodes(&self) -> Vec<&Node> {
         self.members.iter().map(|n| &self.nodes[*n]).collect()
     }
@@ -138,7 +151,7 @@ impl World {
     pub(crate) async fn announce_to(&self, members: &[usize]) {
         let nodes = || members.iter().map(|n| &self.nodes[*n]);
         let webhooks: Vec<String> = nodes().map(crate::stores::webhooks).collect();
-        self.stores.iter().for_each(|store| store.send_to(&webhooks));
+        self.shops().for_each(|store| store.send_to(&webhooks));
         self.apis.set(nodes().map(Node::admin).collect()).await;
         self.webhooks.set(nodes().map(Node::public).collect()).await;
     }
