@@ -2,7 +2,9 @@
 
 use crate::policy::WHOLE_PPM;
 use crate::stock::FOUND_MS;
-use crate::{Excuse, Figures, Millis, OversellCause, SharingPolicy, Verdict, WrongOffer, percent};
+use crate::{
+    Excuse, Figures, Millis, OversellCause, SharingPolicy, Units, Verdict, WrongOffer, percent,
+};
 
 /// The least part of the target quantities that must be on sale: for each kind of channel in `shared`, and for all
 /// offers of a SKU together in `split`. The rest also bounds the units above the target. With faults, both bounds
@@ -11,6 +13,11 @@ const FILL_SHARED_PPM: u64 = 997_000;
 const FILL_SPLIT_PPM: u64 = 990_000;
 /// The most units that may be oversold in `shared`, where the last unit may be sold twice within seconds.
 const OVERSOLD_SHARED_PPM: u64 = 1_500;
+/// The most units that may be oversold with faults, whatever their causes.
+const CEILING_SHARED_PPM: Units = 30_000;
+const CEILING_SPLIT_PPM: Units = 5_000;
+/// Units on top of a ceiling. A short run has few last units, and one order can take several.
+const CEILING_MARGIN: Units = 4;
 /// The most units that may be turned away in `shared`.
 const TURNED_AWAY_SHARED_PPM: u64 = 1_000;
 /// The most changes that may be late without an excuse. Amazon applies a push after it has answered, and its own
@@ -75,6 +82,16 @@ fn on_the_way(verdict: &Verdict, of: Conditions) -> Vec<String> {
         };
         if !is_allowed {
             misses.push(format!("{units} units were oversold: {cause}"));
+        }
+    }
+    if of.has_faults {
+        let ppm = if of.policy.is_split() { CEILING_SPLIT_PPM } else { CEILING_SHARED_PPM };
+        let (oversold, sold) = (whole.oversold_units(), whole.sold);
+        let ceiling = sold * ppm / WHOLE_PPM.cast_signed() + CEILING_MARGIN;
+        if oversold > ceiling {
+            misses.push(format!(
+                "{oversold} of {sold} units were oversold, more than {ceiling} with any excuse"
+            ));
         }
     }
     if of.has_faults || of.policy.is_split() {

@@ -454,3 +454,20 @@ fn a_split_must_fit_the_warehouses() {
         "{missed}"
     );
 }
+
+// Each unit may have an excuse, and the merchant still has to cancel all these orders.
+#[test]
+fn excused_oversells_have_a_ceiling() {
+    for (policy, ceiling) in
+        [(SharingPolicy::Shared, 34), (SharingPolicy::Split { low_share_ppm: LOW }, 9)]
+    {
+        for units in [ceiling, ceiling + 1] {
+            let mut run = Run::new(policy, 1_000 - units, &[("a", 1, 1_000 - units)]);
+            run.take(0, &StockEvent::Edited { channel: "a".into(), quantity: 1_000 })
+                .sells(SECOND, "a", 1_000);
+            assert_eq!(run.oversold(MINUTE), [(OversellCause::Edited, units)]);
+            let missed = run.missed_with_faults(MINUTE);
+            assert_eq!(missed.contains("oversold"), units > ceiling, "{missed}");
+        }
+    }
+}
