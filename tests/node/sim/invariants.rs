@@ -1,7 +1,7 @@
 //! Promise: every invariant holds, whatever fails above the consensus library and whenever, and a run can be repeated
 //! exactly.
 
-use super::sim;
+use super::{has_fresh_seeds, seed, sim};
 
 fn count(said: &str, name: &str) -> u64 {
     let found = said.split(['·', '\n']).find_map(|cell| cell.trim().strip_prefix(name));
@@ -15,9 +15,12 @@ fn count(said: &str, name: &str) -> u64 {
 fn every_invariant_holds_while_everything_fails() {
     let (mut faults, mut under_leases, mut stood_in, mut heaps) = (0, 0, 0, 0);
     let (mut feeds, mut ahead, mut late) = (0, 0, 0);
-    for seed in [4, 6] {
-        let (kept, said) = sim(&format!("--seed {seed} --hours 2 --events 250"));
+    for seed in [4, 5, 6].map(seed) {
+        let (kept, said) = sim(&format!("--seed {seed} --hours 3 --events 300"));
         assert!(kept, "{said}");
+        if has_fresh_seeds() {
+            continue;
+        }
         assert!(count(&said, "sale") > 40 && count(&said, "raise taken") > 20, "{said}");
         assert!(count(&said, "webhook answered 200") > 40, "{said}");
         assert!(count(&said, "ack done") > 40 && count(&said, "ack gone") > 10, "{said}");
@@ -38,7 +41,10 @@ fn every_invariant_holds_while_everything_fails() {
         under_leases += count(&said, "node-killed under a lease");
         under_leases += count(&said, "power-lost under a lease");
     }
-    assert!(faults > 4, "{faults} nodes died");
+    if has_fresh_seeds() {
+        return;
+    }
+    assert!(faults > 10, "{faults} nodes died");
     assert!(stood_in > 2, "no channel was pushed to by another node than its home");
     assert!(under_leases > 0, "no node died while a worker had a lease");
     assert!(feeds > 10, "{feeds} feeds");
@@ -53,8 +59,12 @@ fn every_invariant_holds_while_everything_fails() {
 // off then, some of them are committed, and others arrive after a gap. None may be lost, and none booked twice.
 #[test]
 fn a_backlog_over_a_distance_survives_faults() {
-    let (kept, said) = sim("--seed 5 --hours 2 --events 60 --distance 200 --backlog 300");
+    let (kept, said) =
+        sim(&format!("--seed {} --hours 2 --events 60 --distance 200 --backlog 300", seed(5)));
     assert!(kept, "{said}");
+    if has_fresh_seeds() {
+        return;
+    }
     assert!(count(&said, "fault during a backlog") > 2, "{said}");
     assert!(count(&said, "reply gap") > 0, "{said}");
 }
@@ -62,7 +72,7 @@ fn a_backlog_over_a_distance_survives_faults() {
 // After the switch movements have a later format. Nodes that restart from older snapshots must reach the same chain.
 #[test]
 fn replicas_stay_equal_across_the_switch_to_this_release() {
-    let (kept, said) = sim("--seed 4 --hours 1 --events 150 --upgrade");
+    let (kept, said) = sim(&format!("--seed {} --hours 1 --events 150 --upgrade", seed(4)));
     assert!(kept, "{said}");
     assert_eq!(count(&said, "command use version"), 1, "{said}");
 }
@@ -77,7 +87,7 @@ fn the_same_seed_is_the_same_run() {
         let digest = said.lines().find_map(|line| line.strip_prefix("digest ")).unwrap();
         digest.to_string()
     };
-    let first = digest(11);
-    assert_eq!(first, digest(11));
-    assert_ne!(first, digest(12));
+    let first = digest(seed(11));
+    assert_eq!(first, digest(seed(11)));
+    assert_ne!(first, digest(seed(12)));
 }

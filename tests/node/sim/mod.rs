@@ -1,4 +1,6 @@
 //! Tests that run the simulator. They use virtual time only, so a busy machine changes none of their results.
+//!
+//! `SIM_SEED` is the first seed, by default 1. The output of a failed test has the command of each of its runs.
 
 mod invariants;
 mod offers;
@@ -6,8 +8,20 @@ mod offers;
 #[cfg(debug_assertions)]
 mod planted;
 
+/// The `n`th seed, counted from 1.
+fn seed(n: u64) -> u64 {
+    let first = std::env::var("SIM_SEED").ok().filter(|text| !text.is_empty());
+    first.map_or(1_u64, |text| text.parse().expect("SIM_SEED is a number")).wrapping_add(n - 1)
+}
+
+/// Returns true if the seeds are not the default ones. Only those are known to cause each rare event.
+fn has_fresh_seeds() -> bool {
+    seed(1) != 1
+}
+
 /// Runs the simulator with this planted bug, or with none. Returns its exit code and its output.
 fn run(bug: Option<&str>, options: &str) -> (Option<i32>, String) {
+    eprintln!("SIM_SEED={}: stockraft sim {options}", seed(1));
     let run = testkit::stockraft()
         .arg("sim")
         .args(options.split_whitespace())

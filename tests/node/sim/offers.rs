@@ -1,16 +1,51 @@
 //! Promise: shops show the stock that is there. The judge knows the stock that was put in and the marketplaces' own
 //! orders, but nothing of the product's state.
 
-use super::sim;
+use std::collections::BTreeSet;
+
+use super::{has_fresh_seeds, seed, sim};
+
+/// Words of the misses that are rates. A run of three minutes can miss a rate by chance.
+const RATES: [&str; 5] =
+    ["fill of", "above the target", "changes were late", "oversold, more than", "turned away"];
+/// The fresh seeds within which each row must reach its rates.
+const ATTEMPTS: u64 = 10;
+
+/// Sells for three minutes. Returns true if every figure is reached, and the output.
+fn sell(seed: u64, rows: &str) -> (bool, String) {
+    sim(&format!("--offers --seed {seed} --minutes 3 --no-yardstick {rows}"))
+}
+
+/// Asserts that each row reaches every figure with the `n`th seed. With fresh seeds, a row that misses only rates may
+/// reach them with a following seed.
+fn assert_reached(n: u64, rows: &str) {
+    let mut always_missed: Option<BTreeSet<String>> = None;
+    for n in n..n + ATTEMPTS {
+        let (is_reached, said) = sell(seed(n), rows);
+        let misses: Vec<(&str, &str)> = said
+            .lines()
+            .filter_map(|line| line.strip_prefix("missed: ")?.split_once(": "))
+            .collect();
+        let only_rates = !misses.is_empty()
+            && misses.iter().all(|(_, figure)| RATES.iter().any(|rate| figure.contains(rate)));
+        assert!(is_reached || has_fresh_seeds() && only_rates, "{said}");
+        let missed_rows: BTreeSet<String> = misses.iter().map(|(row, _)| (*row).into()).collect();
+        let left = always_missed.as_ref().unwrap_or(&missed_rows) & &missed_rows;
+        if left.is_empty() {
+            return;
+        }
+        eprintln!("{said}");
+        always_missed = Some(left);
+    }
+    panic!("these rows missed a rate with {ATTEMPTS} seeds in a row: {always_missed:?}");
+}
 
 // A shop that shows too little loses sales; one that shows too much loses trust. If the product were judged by its
 // own targets, neither would be noticed.
 #[test]
 fn shops_show_what_there_is() {
-    for rows in ["--sales 1", "--sales 2 --troubles scarce+lag"] {
-        let (is_reached, said) =
-            sim(&format!("--offers --seed 1 --minutes 3 --no-yardstick {rows}"));
-        assert!(is_reached, "{said}");
+    for rows in ["--sales 1", "--sales 8", "--sales 2 --troubles scarce+lag"] {
+        assert_reached(1, rows);
     }
 }
 
@@ -23,49 +58,45 @@ fn the_same_seed_is_the_same_run() {
         let rows = said.lines().filter(|line| line.contains("/s, ")).map(ToString::to_string);
         rows.collect::<Vec<_>>()
     };
-    let first = figures(3);
+    let first = figures(seed(3));
     assert_eq!(first.len(), 2, "{first:?}");
-    assert_eq!(first, figures(3));
-    assert_ne!(first, figures(4));
+    assert_eq!(first, figures(seed(3)));
+    assert_ne!(first, figures(seed(4)));
 }
 
 // Shopify refuses a whole batch for one stale row, and Amazon's own sales hide whether it has applied a push. If either
 // held up the next push, a SKU that sells every second would miss its window again and again.
 #[test]
 fn busy_skus_are_pushed_in_time() {
-    let options = "--sales 8 --modes shared --faults none --no-yardstick";
-    let (is_reached, said) = sim(&format!("--offers --seed 2 --minutes 3 {options}"));
-    assert!(is_reached, "{said}");
+    assert_reached(2, "--sales 8 --modes shared --faults none");
 }
 
 // A refused raise, an omitted offer, lost webhooks of a flash sale, a second writer and copied orders each left shops
 // wrong for minutes, or for good.
 #[test]
 fn one_shops_mistakes_do_not_last() {
-    let options = "--offers --seed 1 --minutes 3 --sales 2 --modes shared --no-yardstick";
-    let (is_reached, said) =
-        sim(&format!("{options} --troubles scarce+limit+omitted+flash,writer+copies"));
-    assert!(is_reached, "{said}");
+    assert_reached(
+        1,
+        "--sales 2 --modes shared --troubles scarce+limit+omitted+flash,writer+copies",
+    );
 }
 
 // Real shops tell sales a minute late, hold units for unpaid orders, and sell restocked units before either is told.
 // The rules of 0.2 offer such units elsewhere. If the judge did not notice that, its verdict would mean nothing.
 #[test]
 fn held_and_restocked_units_are_not_sold_twice() {
-    let options = "--offers --seed 1 --minutes 3 --sales 2 --modes shared --no-yardstick \
-                   --troubles scarce+queue+unpaid+restock";
-    let (is_reached, said) = sim(options);
-    assert!(is_reached, "{said}");
-    let (is_reached, said) = sim(&format!("{options} --rules 0.2"));
+    let row = "--sales 2 --modes shared --troubles scarce+queue+unpaid+restock";
+    assert_reached(1, row);
+    // This seed is known to sell held units.
+    let (is_reached, said) = sell(1, &format!("{row} --rules 0.2"));
     assert!(!is_reached && said.contains("held units on sale"), "{said}");
+    assert!(said.contains("with any excuse"), "the ceiling on oversells is not exceeded: {said}");
 }
 
 // Marketplaces sell from some of three warehouses, and ahead of goods that come short or to another warehouse.
 #[test]
 fn shops_show_their_warehouses_and_the_goods_on_their_way() {
     for rows in ["--modes shared", "--modes split --preorders"] {
-        let options = "--offers --seed 1 --minutes 3 --sales 1 --faults none --no-yardstick";
-        let (is_reached, said) = sim(&format!("{options} --warehouses {rows}"));
-        assert!(is_reached, "{said}");
+        assert_reached(1, &format!("--sales 1 --faults none --warehouses {rows}"));
     }
 }

@@ -34,7 +34,7 @@ async fn many_large_orders_at_once_are_all_agreed_on() {
     let cluster = Cluster::start(1, patient).await;
     let node = &cluster.nodes[0];
     // The most lines that an order may have, and the most that a body can hold.
-    let webhooks = (1..=30).map(|n| large(n, if n % 3 == 0 { 950 } else { 3_400 }));
+    let webhooks = (1..=60).map(|n| large(n, if n % 3 == 0 { 950 } else { 3_400 }));
     let webhooks: Vec<Webhook> = webhooks.collect();
     let http = Http::patient(PATIENCE);
     let sent = webhooks.iter().map(|webhook| webhook.send(&http, node.public()));
@@ -46,7 +46,7 @@ async fn many_large_orders_at_once_are_all_agreed_on() {
     }
     let small = orders::create(7_000, "MUG", 1);
     assert_eq!(node.webhook(&small).await.unwrap().status, 200);
-    for order in [7_000, 3, 15, 30] {
+    for order in [7_000, 3, 30, 60] {
         let path = format!("/v1/orders/{CHANNEL}/{order}");
         until("an order is agreed on", async || node.try_get(&path).await).await;
     }
