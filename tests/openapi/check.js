@@ -1,12 +1,14 @@
-// Compares each answer that the nodes of a test run gave with their OpenAPI document: node check.js DIR
+// Compares each answer that the nodes of a test run gave with their OpenAPI document: node check.js DIR [--partial]
 //
 // The nodes write both into DIR (src/api/openapi/recorded.rs). A client that is generated from the document fails on a status,
-// a type or a field that the document does not have.
+// a type or a field that the document does not have. Each operation must also have succeeded once, or its response was never
+// compared. `--partial` allows untested operations, for a run in which tests were skipped.
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import Ajv from "ajv/dist/2020.js";
 
 const dir = process.argv[2];
+const isPartial = process.argv[3] === "--partial";
 const document = JSON.parse(readFileSync(join(dir, "openapi.json")));
 const ajv = new Ajv({ strict: false, validateFormats: false }).addSchema(document, "api");
 const escaped = (part) => encodeURIComponent(part.replaceAll("~", "~0").replaceAll("/", "~1"));
@@ -49,7 +51,8 @@ for (const file of readdirSync(dir).filter((name) => name.endsWith(".log"))) {
 }
 
 const operations = Object.entries(document.paths).flatMap(([path, item]) => Object.keys(item).map((method) => `${method.toUpperCase()} ${path}`));
-console.log(`no test has these succeed: ${operations.filter((operation) => !succeeded.has(operation)).join(", ")}`);
+const untested = operations.filter((operation) => !succeeded.has(operation));
+if (untested.length) console.error(`these operations succeeded in no test: ${untested.join(", ")}`);
 for (const [why, body] of faults) console.error(`${why}\n    ${body}`.trim());
 console.log(`${answers} answers of ${succeeded.size} operations were compared with /openapi.json; faults: ${faults.size}`);
-process.exitCode = faults.size || !answers ? 1 : 0;
+process.exitCode = faults.size || !answers || (untested.length && !isPartial) ? 1 : 0;

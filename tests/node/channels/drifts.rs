@@ -4,7 +4,7 @@
 use crate::support::mugs;
 use serde_json::{Value, json};
 use testkit::clock::faketime;
-use testkit::{Cluster, until_true};
+use testkit::{Cluster, until, until_true};
 
 /// After this time, nothing in flight can explain a difference any more.
 const LATER_S: i64 = 16 * 60;
@@ -47,6 +47,17 @@ async fn an_edit_by_hand_is_found_and_decided_on() {
     assert_eq!(node.get("/v1/stock/MUG").await["on_hand"], 33);
     until_true("the store is told what it had", async || store.available("MUG") == Some(33)).await;
     assert_eq!(node.list("/v1/drifts", 1).await, Vec::<Value>::new());
+
+    // The next edit is a mistake.
+    store.set_available("MUG", 90).unwrap();
+    node.post("/v1/channels/south/reconcile", &json!({})).await;
+    until_true("the edit is overwritten", async || store.available("MUG") == Some(33)).await;
+    node.set_clock(2 * LATER_S);
+    let drift = until("a second drift", async || node.list("/v1/drifts", 1).await.pop()).await;
+    let reject = format!("/v1/drifts/{}/reject", drift["id"].as_str().unwrap());
+    assert_eq!(node.post(&reject, &json!({})).await.status, 200);
+    assert_eq!(node.list("/v1/drifts", 1).await, Vec::<Value>::new());
+    assert_eq!(node.get("/v1/stock/MUG").await["on_hand"], 33);
     cluster.nodes[0].stop().await;
     store.shutdown().await;
 }

@@ -4,6 +4,7 @@ use marketplace::ShopKind;
 use serde_json::json;
 
 use crate::orders::search::run;
+use crate::support::api::{attention, await_attention, send};
 use crate::support::seller::{Seller, shop, shows};
 
 // Going live overwrote a shop's quantities without a word, and a shop that was paused for a holiday went on selling.
@@ -62,12 +63,14 @@ async fn a_channel_goes_live_is_closed_and_is_removed() {
     shows(store, &[("MUG", 0), ("CUP", 0), ("PEN", 0)]).await;
     says("channel list", "closed").await;
     says("stock explain shopify MUG", "since the channel is closed").await;
+    assert_warning_without_pushes(node).await;
     says("policy remove CUP", "the policies are set").await;
     says("channel open shopify", "shopify").await;
     shows(store, &[("MUG", 8), ("CUP", 8), ("PEN", 7)]).await;
 
     says("channel remove shopify --abandon", "shopify is removed\n").await;
     says("channel list", "stockraft channel add shopify").await;
+    assert_eq!(node.get("/v1/config/channels").await["missing"], json!(["shopify"]));
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("before.csv").display().to_string();
     says(&format!("channel export shopify {file}"), "quantities").await;
@@ -78,4 +81,13 @@ async fn a_channel_goes_live_is_closed_and_is_removed() {
     .await;
     says("channel add shopify", "shopify").await;
     says("channel list", "shadow").await;
+}
+
+/// A closed channel that gets no pushes may go on selling.
+async fn assert_warning_without_pushes(node: &testkit::Node) {
+    let pushes = "/v1/channels/shopify/pushes";
+    send(node, "PUT", pushes, &json!({ "pushes": false })).await;
+    assert_eq!(await_attention(node, "shop_warning").await["id"], "shop_warning/shopify/closed");
+    send(node, "PUT", pushes, &json!({ "pushes": true })).await;
+    assert_eq!(attention(node, "shop_warning").await, None);
 }

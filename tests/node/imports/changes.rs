@@ -9,6 +9,7 @@ use testkit::http::Http;
 use testkit::{Cluster, Node, TOKEN, until_true};
 
 use crate::imports::files::{Said, done, on_hand, run};
+use crate::support::api::{attention, await_attention};
 use crate::support::seller::{Seller, shop, shows};
 
 /// Runs a command with a file that has this text. `FILE` in the command stands for it.
@@ -250,6 +251,7 @@ async fn a_feed_is_booked_or_held() {
     }
     assert_eq!(upload(path, "<html>").await, 422);
     assert_eq!(node.get("/v1/feeds/north").await["status"], "failing");
+    assert_eq!(await_attention(node, "feed_failing").await["feed"], "north");
     assert_eq!(upload(path, "sku,n\nA,0\nC,1\n").await, 202);
     assert_eq!(
         (stock(node).as_str(), &node.get("/v1/feeds/north").await["status"]),
@@ -258,6 +260,7 @@ async fn a_feed_is_booked_or_held() {
     done(node, &["stock", "receive", "C", "2"]);
     done(node, &["feed", "accept", "north", "--yes"]);
     assert_eq!(stock(node), "C=3");
+    assert_eq!(attention(node, "feed_failing").await, None);
 
     let server = Fake::always(200, "Item;Qty\nA;9\n").await;
     let feed =
@@ -287,7 +290,15 @@ async fn a_change_and_its_undo_survive_kills() {
     tokio::select! { _ = import(node) => {} () = begun => {} }
     node.kill();
     node.start().await;
+    // A change needs attention after 30 s without a piece. On a busy machine, the kill may come after the last piece.
+    until_true("the unfinished change is listed", async || {
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        let (change, item) = (last(node).await, attention(node, "unfinished_change").await);
+        change["rows_done"] == ROWS || item.is_some_and(|item| item["change"] == change["id"])
+    })
+    .await;
     assert_eq!(import(node).await.unwrap().status, 200);
+    assert_eq!(attention(node, "unfinished_change").await, None);
     assert_eq!(on_hand(node).iter().map(|(.., units)| *units).collect::<Vec<_>>(), vec![2; ROWS]);
     assert_eq!(node.list("/v1/changes", 9).await.len(), 1);
 

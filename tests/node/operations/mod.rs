@@ -7,5 +7,6 @@ mod monitoring;
 mod outgoing;
 mod package;
 mod reload;
+mod routes;
 mod runbooks;
 pub(crate) mod tls;

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use testkit::{Node, until_true};
 
 use crate::channels::erp::call;
+use crate::support::api::{attention, await_attention};
 use crate::support::seller::{Seller, shop, shows};
 
 /// A Shopify store and an Odoo that gets its deliveries, with 20 units of each SKU. Odoo lacks `JUG`.
@@ -129,10 +130,14 @@ async fn lots_and_unknown_products_wait_for_a_person() {
     let order = store.sell(&[("MUG", 1), ("LOT-TEA", 2)]).unwrap();
     store.ship(order).unwrap();
     seller.reports("odoo", "lot or serial number of 2").await;
+    let item = await_attention(seller.node(), "erp_delivery").await;
+    assert_eq!(item["order"], order.to_string(), "{item}");
+    assert!(item["reason"].as_str().unwrap().contains("lot or serial number"), "{item}");
     moves_are(odoo, order, &[("assigned", 2.0), ("done", 1.0)]).await;
     let backorder = json!({ "ids": [transfers(odoo, order).await[1]["id"]] });
     call(odoo, "stock.picking", "button_validate", &backorder).await;
     seller.reports("odoo", "\"deliveries_waiting\":0").await;
+    assert_eq!(attention(seller.node(), "erp_delivery").await, None);
 
     let partly = store.sell(&[("MUG", 4), ("JUG", 1)]).unwrap();
     seller.reports("odoo", "Odoo has no product").await;

@@ -203,3 +203,22 @@ async fn quota_comes_back_when_it_is_let_go_or_its_region_is_destroyed() {
         ledger(node).await;
     }
 }
+
+// The quota of a lost disk would stay set aside for good, if its node goes on under the same id.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_quota_of_a_replaced_disk_is_released() {
+    let (mut cluster, links) = three().await;
+    let follower = (cluster.leader().await + 1) % 3;
+    let node = &mut cluster.nodes[follower];
+    node.kill();
+    std::fs::remove_dir_all(&node.data_dir).unwrap();
+    node.start().await;
+    links.know(&cluster.nodes);
+    let (node, other) = (&cluster.nodes[follower], &cluster.nodes[(follower + 1) % 3]);
+    put(other, "/v1/skus/CUP", &json!({ "escrow": { "max": 0 } })).await;
+    let escrowed = async || other.get("/v1/stock/CUP").await["escrowed"].clone();
+    until_true("only the lost disk has a quota", async || escrowed().await == QUOTA).await;
+    let path = format!("/cluster/members/{}/former-disk-destroyed", node.id);
+    until_true(&path, async || node.call("POST", &path, None).await.is_ok()).await;
+    until_true("its quota is released", async || escrowed().await == 0).await;
+}
