@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::sent::Sent;
 
 static VECTORS: LazyLock<Value> = LazyLock::new(|| {
-    let text = include_str!("../../../src/channels/tests/vectors/vectors.json");
+    let text = include_str!("../../../src/connectors/tests/signature/vectors.json");
     serde_json::from_str(text).expect("the vectors are JSON")
 });
 

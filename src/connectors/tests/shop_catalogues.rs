@@ -295,7 +295,7 @@ async fn woocommerce_skips_nothing_while_products_are_deleted() {
 // Answers of WooCommerce 10.5. Older stores lack the list of all variations, and must give the same listings.
 #[tokio::test]
 async fn a_recorded_catalogue_of_woocommerce_is_read() {
-    let recorded = include_str!("../../channels/tests/recorded/woocommerce-10-catalogue.json");
+    let recorded = include_str!("../woocommerce/parser/tests/recorded/woocommerce-10-catalogue.json");
     for is_old in [false, true] {
         let fake = Fake::start(move |asked: FakeRequest| {
             let recorded: Value = serde_json::from_str(recorded).unwrap();

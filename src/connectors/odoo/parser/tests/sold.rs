@@ -23,7 +23,7 @@ const OUTPUT: u64 = 9;
 const ELSEWHERE: u64 = 30;
 
 fn sample() -> Value {
-    let body = include_str!("samples/odoo/json2_sale.order_search_read_response.json");
+    let body = include_str!("../../samples/json2_sale.order_search_read_response.json");
     serde_json::from_str::<Value>(body).unwrap()[0].take()
 }
 
@@ -102,7 +102,7 @@ fn answers_that_are_no_lists_of_sales_are_errors() {
     assert_eq!(count("[]"), Ok(0));
     assert_eq!(count(r#"[{"id":1},{"id":2}]"#), Ok(2));
     assert!(count(r#"[{"id":1},{"id":1}]"#).is_err());
-    assert!(count(include_str!("samples/odoo/json2_error_401.json")).is_err());
+    assert!(count(include_str!("../../samples/json2_error_401.json")).is_err());
 }
 
 // If a normal order were taken for a copy, it would commit nothing, and its units would be sold again. A sales team is

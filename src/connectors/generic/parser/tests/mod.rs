@@ -51,7 +51,7 @@ fn image(version: u64, whole: bool, lines: Vec<LineImage>) -> Fact {
 #[test]
 fn the_sample_shows_a_quantity() {
     let parsed = parse_with(
-        include_str!("samples/generic/standard_webhook.json"),
+        include_str!("../../samples/standard_webhook.json"),
         &[],
         &SenderSettings::default(),
     );

@@ -37,7 +37,7 @@ fn names(page: &CataloguePage) -> Vec<String> {
 #[test]
 fn the_products_of_a_real_odoo_are_read() {
     let recorded: Value =
-        serde_json::from_str(include_str!("recorded/odoo-products.json")).unwrap();
+        serde_json::from_str(include_str!("../odoo/parser/tests/recorded/odoo-products.json")).unwrap();
     let read = |name: &str| {
         let page =
             odoo::catalogue::products(recorded[name].to_string().as_bytes(), |_| None).unwrap();

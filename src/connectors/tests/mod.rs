@@ -2,9 +2,9 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
 mod common;
-#[path = "common/database.rs"]
+#[path = "../odoo/parser/tests/database.rs"]
 mod database;
-#[path = "common/payloads.rs"]
+#[path = "payloads.rs"]
 mod payloads;
 mod support;
 

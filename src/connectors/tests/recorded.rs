@@ -28,7 +28,7 @@ fn reduced(line: &Value) -> i64 {
 // The shop sells what it has left. If the ledger took off another number, it would push a wrong quantity.
 #[test]
 fn the_ledger_takes_off_what_the_shop_took_off() {
-    let sent: Value = serde_json::from_str(include_str!("recorded/woocommerce-11.json")).unwrap();
+    let sent: Value = serde_json::from_str(include_str!("../woocommerce/parser/tests/recorded/woocommerce-11.json")).unwrap();
     for sent in sent.as_array().unwrap() {
         let (what, topic) = (&sent["what"], sent["topic"].as_str().unwrap());
         let body = sent["body"].to_string();
@@ -76,7 +76,7 @@ fn each_move_changes_the_shelf_as_it_did_in_odoo() {
     let settings =
         MoveSettings { locations, tree, customers: [2].into(), ..MoveSettings::default() };
     let parse = |headers: &HeaderMap, body: Verified<'_>| odoo::parse(headers, body, &settings);
-    let sent: Value = serde_json::from_str(include_str!("recorded/odoo-19.json")).unwrap();
+    let sent: Value = serde_json::from_str(include_str!("../odoo/parser/tests/recorded/odoo-19.json")).unwrap();
     let (mut orders, mut booked) = (Vec::new(), 0);
     for sent in sent.as_array().unwrap() {
         let mut changed = 0;
