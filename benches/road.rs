@@ -129,7 +129,7 @@ fn understanding() -> Fallible<()> {
     println!("2. nanoseconds a delivery of Shopify, one thread");
     let deliveries = load::prebuild(&store(), 2_000)?;
     let requests = load::sign_all(&deliveries, "http://127.0.0.1/webhooks/bench", SECRET)?;
-    let scheme = Scheme::shopify(&[SECRET])?;
+    let scheme = connectors::shopify::parser::signature::scheme(&[SECRET])?;
     let timed = |what: &str, work: &dyn Fn(usize)| {
         let began = Instant::now();
         for round in 0..20 * deliveries.len() {
@@ -155,7 +155,7 @@ fn understanding() -> Fallible<()> {
         if let Ok(SignatureVerdict::Genuine(verified)) =
             verify(&scheme, &asked(headers, body), None)
         {
-            let parsed = channels::shopify::parse(headers, verified);
+            let parsed = connectors::shopify::parser::parse(headers, verified);
             black_box(deliver(&router, "bench", parsed, body, 1));
         }
     });
@@ -174,31 +174,30 @@ fn every_channel() -> Fallible<()> {
             "shopify",
             "orders_create",
             ("x-shopify-topic", "orders/create"),
-            channels::shopify::parse,
+            connectors::shopify::parser::parse,
         ),
         (
             "woocommerce",
             "order.created",
             ("x-wc-webhook-topic", "order.created"),
             |headers, body| {
-                channels::woocommerce::parse(
+                connectors::woocommerce::parser::parse(
                     headers,
                     body,
-                    &channels::woocommerce::OrderSettings::default(),
+                    &connectors::woocommerce::parser::OrderSettings::default(),
                 )
             },
         ),
         ("amazon", "ORDER_CHANGE", ("x-none", ""), |_, body| {
-            channels::amazon::notification(body.bytes())
+            connectors::amazon::parser::notification(body.bytes())
         }),
-        ("ebay", "ORDER_CONFIRMATION", ("x-none", ""), channels::ebay::parse),
-        ("walmart", "PO_CREATED", ("x-none", ""), channels::walmart::parse),
+        ("ebay", "ORDER_CONFIRMATION", ("x-none", ""), connectors::ebay::parser::parse),
+        ("walmart", "PO_CREATED", ("x-none", ""), connectors::walmart::parser::parse),
     ];
     let scheme = Scheme::github(&[SECRET])?;
     for (kind, sample, (name, topic), understand) in kinds {
         let root = env!("CARGO_MANIFEST_DIR");
-        let body =
-            std::fs::read(format!("{root}/src/channels/tests/samples/{kind}/{sample}.json"))?;
+        let body = std::fs::read(format!("{root}/src/connectors/{kind}/samples/{sample}.json"))?;
         let mac = || -> Fallible<_> {
             let mac = Hmac::<Sha256>::new_from_slice(SECRET.as_bytes())?;
             Ok(mac.chain_update(&body).finalize().into_bytes())

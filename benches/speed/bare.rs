@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 
 use bytes::Bytes;
-use channels::signature::{Scheme, verify};
+use channels::signature::verify;
 use http_body_util::{BodyExt, Collected, Full};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
@@ -25,7 +25,7 @@ pub(crate) async fn serve() -> Fallible<()> {
                 let service = service_fn(|request: Request<Incoming>| async {
                     let (head, body) = request.into_parts();
                     let body = body.collect().await.map(Collected::to_bytes).unwrap_or_default();
-                    let scheme = Scheme::shopify(&[SECRET]);
+                    let scheme = connectors::shopify::parser::signature::scheme(&[SECRET]);
                     let judged =
                         scheme.map(|scheme| verify(&scheme, &asked(&head.headers, &body), None));
                     let status = match judged {

@@ -1,33 +1,28 @@
-//! Parses and verifies what channels send: their signatures, and what their payloads say about stock. All functions
-//! are pure. The same bytes at the same time give the same result, and no socket, file or clock is used.
+//! The parts that the parsers of all kinds of channel share: signatures, bounded JSON, times, and the types of their
+//! results. All functions are pure. The same bytes at the same time give the same result, and no socket, file or clock is
+//! used. A kind's own parsers are in the crate `connectors`, in `<kind>::parser`.
 //!
 //! The path of a request:
 //!
 //! ```text
-//! Request ── signature::verify ──► Verified ── <channel>::parse ──► Parsed ──► facts for `state`
+//! Request ── signature::verify ──► Verified ── parser::parse ──► Parsed ──► facts for `state`
 //! ```
 //!
 //! Only `signature` can create a [`Verified`], and the `parse` function for webhooks of every channel requires one.
-//! Answers of a channel's API were fetched over TLS and are trusted for that reason. `<channel>::poll` parses them.
+//! Answers of a channel's API were fetched over TLS and are trusted for that reason. `parser::poll` parses them.
 
-pub mod amazon;
 pub mod catalogue;
-pub mod ebay;
-pub mod generic;
 pub mod json;
-mod lines;
-mod listings;
-pub mod odoo;
-mod originals;
+pub mod kits;
+pub mod lines;
+pub mod listings;
+pub mod originals;
 pub mod poll;
 pub mod report;
-pub mod shopify;
 pub mod signature;
 pub mod site;
-mod stage;
+pub mod stage;
 pub mod time;
-pub mod walmart;
-pub mod woocommerce;
 
 use state::command::Fact;
 

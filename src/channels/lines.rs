@@ -10,7 +10,7 @@ use crate::json::{self, Scalar, shortened};
 
 /// The lines of an order that cannot be booked.
 #[derive(Default)]
-pub(crate) struct OddLines {
+pub struct OddLines {
     /// The fault of the first one, and its id.
     first: Option<(String, String)>,
     odd: usize,
@@ -19,7 +19,7 @@ pub(crate) struct OddLines {
 
 impl OddLines {
     /// Returns a line that was read, or notes its fault. `id` is the line's, as far as it can be read.
-    pub(crate) fn take<T>(&mut self, id: &str, line: Result<T, String>) -> Option<T> {
+    pub fn take<T>(&mut self, id: &str, line: Result<T, String>) -> Option<T> {
         match line {
             Ok(_) => self.good += 1,
             Err(_) => self.odd += 1,
@@ -28,7 +28,7 @@ impl OddLines {
     }
 
     /// Reads the lines that have the expected shape and valid values. `id` is the member with a line's id.
-    pub(crate) fn read<'a, Line: Deserialize<'a>, T>(
+    pub fn read<'a, Line: Deserialize<'a>, T>(
         &mut self,
         lines: &'a [Value],
         id: &str,
@@ -45,12 +45,13 @@ impl OddLines {
     }
 
     /// Returns true if all lines were read. Otherwise the image is not whole, and the odd lines stay as they were.
-    pub(crate) const fn is_empty(&self) -> bool {
+    #[must_use]
+    pub const fn is_empty(&self) -> bool {
         self.odd == 0
     }
 
     /// Adds the dead letter for the odd lines to the facts about their order.
-    pub(crate) fn add_to(
+    pub fn add_to(
         self,
         order: &str,
         understood: Result<Understood, String>,
@@ -63,7 +64,7 @@ impl OddLines {
     }
 
     /// The dead letter for the odd lines, if there are any. If no line was read, the error is that of the first.
-    pub(crate) fn fact(self, order: &str) -> Result<Option<Fact>, String> {
+    pub fn fact(self, order: &str) -> Result<Option<Fact>, String> {
         let Some((why, id)) = self.first else { return Ok(None) };
         if self.good == 0 {
             return Err(why);

@@ -11,24 +11,26 @@ use crate::catalogue::CataloguePage;
 use crate::json;
 
 /// A listing whose id is its SKU, with any spaces around it.
-pub(crate) fn named_by_sku(text: &str) -> Result<CatalogueItem, String> {
+pub fn named_by_sku(text: &str) -> Result<CatalogueItem, String> {
     let sku = json::sku(Some(text))?.ok_or("it has no SKU")?;
     Ok(CatalogueItem { sku: Some(sku), ..with_id(json::name("a SKU", text)?) })
 }
 
 /// A listing of which only the id is known.
-pub(crate) fn with_id(id: String) -> CatalogueItem {
+#[must_use]
+pub fn with_id(id: String) -> CatalogueItem {
     let spec = ListingSpec { id, settings: BTreeMap::new() };
     CatalogueItem { spec, ..CatalogueItem::default() }
 }
 
 /// A listing that is not grouped with others.
-pub(crate) fn alone(item: CatalogueItem) -> Product {
+#[must_use]
+pub fn alone(item: CatalogueItem) -> Product {
     Product { items: vec![item], ..Product::default() }
 }
 
 /// A page of JSON records. A record that `read` makes `None` of is left out.
-pub(crate) fn page_of(
+pub fn page_of(
     records: &[Value],
     read: impl Fn(&Value) -> Result<Option<Product>, String>,
 ) -> CataloguePage {

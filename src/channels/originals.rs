@@ -15,11 +15,11 @@ const SHAPES: [[usize; 3]; 2] = [[3, 7, 7], [2, 5, 5]];
 
 /// The numbers that were found in an order, the first ones only.
 #[derive(Default)]
-pub(crate) struct Originals(pub(crate) Vec<OriginalNumber>);
+pub struct Originals(pub Vec<OriginalNumber>);
 
 impl Originals {
     /// Adds the value of a field that holds such a number. `source` says whose it is.
-    pub(crate) fn add(&mut self, source: &str, value: &Value) {
+    pub fn add(&mut self, source: &str, value: &Value) {
         match value {
             Value::String(text) => self.add_text(source, text),
             Value::Number(number) => self.add_text(source, &number.to_string()),
@@ -29,7 +29,7 @@ impl Originals {
 
     /// Adds a named value if its name speaks of an order and `is_marked`, or else the numbers in it that have a
     /// marketplace's shape.
-    pub(crate) fn add_named(&mut self, name: &str, value: &Value, is_marked: bool) {
+    pub fn add_named(&mut self, name: &str, value: &Value, is_marked: bool) {
         if is_related(name) {
             return;
         }
@@ -42,7 +42,7 @@ impl Originals {
     }
 
     /// Adds the numbers in a short text, such as a tag, that have the shape of Amazon's or eBay's.
-    pub(crate) fn add_shaped(&mut self, text: &str) {
+    pub fn add_shaped(&mut self, text: &str) {
         let words = text.split(|c: char| !c.is_ascii_digit() && c != '-');
         for number in words.map(|word| word.trim_matches('-')) {
             let has_shape = |shape: &[usize; 3]| number.split('-').map(str::len).eq(*shape);
@@ -54,7 +54,7 @@ impl Originals {
 
     /// Adds the numbers in a reference that a person or a connector wrote: `SHOP-1001`, `Shopify #1001`. A word counts
     /// as it is, and without the letters before its first digit.
-    pub(crate) fn add_reference(&mut self, field: &str, text: &str) {
+    pub fn add_reference(&mut self, field: &str, text: &str) {
         let source = format!("{field} {text}");
         for word in text.split([' ', ',', ';', ':', '(', ')']).filter(|_| !is_related(text)) {
             self.add_text(&source, word.trim_start_matches(|c: char| !c.is_ascii_digit()));
@@ -85,12 +85,12 @@ fn number(text: &str) -> Option<&str> {
 }
 
 /// The number that a shop shows for an order, if that is not its id.
-pub(crate) fn order_name(shown: &Value, id: &str) -> Option<String> {
+pub fn order_name(shown: &Value, id: &str) -> Option<String> {
     number(shown.as_str()?).filter(|name| *name != id).map(Into::into)
 }
 
 /// The hash of a value that tells two orders with one number apart; 0 for an empty one.
-pub(crate) fn order_key(value: &str) -> u64 {
+pub fn order_key(value: &str) -> u64 {
     let hash = Sha256::digest(value).first_chunk().copied().filter(|_| !value.is_empty());
     hash.map_or(0, u64::from_be_bytes)
 }

@@ -37,7 +37,7 @@ impl PolledRecord {
     }
 
     /// Parses the answer `{"order": …}` to a request for one order. The error says why the answer has another shape.
-    pub(crate) fn wrapped_order(
+    pub fn wrapped_order(
         body: &[u8],
         read: impl Fn(&Value) -> Result<Understood, String>,
     ) -> Result<Self, String> {

@@ -21,11 +21,11 @@ const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}
 /// The form of one marketplace's report.
 pub struct ReportLayout {
     /// Separates cells. With a comma, cells may be quoted.
-    pub(crate) separator: u8,
+    pub separator: u8,
     /// The headings that the column of SKUs may have, in lower case.
-    pub(crate) sku: &'static [&'static str],
+    pub sku: &'static [&'static str],
     /// Completes the listing of a row; `None` leaves it out.
-    pub(crate) complete: fn(&ReportRow<'_>, CatalogueItem) -> Option<CatalogueItem>,
+    pub complete: fn(&ReportRow<'_>, CatalogueItem) -> Option<CatalogueItem>,
 }
 
 /// The encoding of cells that are not UTF-8.
@@ -51,14 +51,15 @@ pub struct ListingReport {
 }
 
 /// One row of a report.
-pub(crate) struct ReportRow<'a> {
+pub struct ReportRow<'a> {
     report: &'a ListingReport,
     cells: &'a [Vec<u8>],
 }
 
 impl ReportRow<'_> {
     /// The cell under one of these headings; `None` if there is no such column, or the text cannot be decoded.
-    pub(crate) fn text(&self, headings: &[&str]) -> Option<String> {
+    #[must_use]
+    pub fn text(&self, headings: &[&str]) -> Option<String> {
         self.report.decode(self.cells.get(self.report.column(headings)?)?)
     }
 }

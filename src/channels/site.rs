@@ -13,26 +13,29 @@ use state::command::Fact;
 use crate::json::shortened;
 use crate::{Parsed, Understood};
 
-/// The headers in which `WooCommerce` and Shopify name the sending site.
-const HEADERS: [&str; 3] = ["x-wc-webhook-source", "x-shopify-shop-domain", "shopify-shop-domain"];
-
 /// The sites whose webhooks are believed. Without any, all are.
 #[derive(Clone, Debug, Default)]
-pub struct Sites(BTreeSet<String>);
+pub struct Sites {
+    headers: &'static [&'static str],
+    known: BTreeSet<String>,
+}
 
 impl Sites {
-    /// The sites at these addresses.
-    pub fn new<'a>(addresses: impl IntoIterator<Item = &'a str>) -> Self {
-        Self(addresses.into_iter().map(site_of).collect())
+    /// The sites at these addresses. A webhook names its site in one of `headers`.
+    pub fn new<'a>(
+        headers: &'static [&'static str],
+        addresses: impl IntoIterator<Item = &'a str>,
+    ) -> Self {
+        Self { headers, known: addresses.into_iter().map(site_of).collect() }
     }
 
     /// The sender of a webhook, shortened, if it names one that is none of these sites.
     #[must_use]
     pub fn stranger(&self, headers: &HeaderMap) -> Option<String> {
-        let sender = HEADERS.iter().find_map(|name| headers.get(*name))?;
+        let sender = self.headers.iter().find_map(|name| headers.get(*name))?;
         let sender = String::from_utf8_lossy(sender.as_bytes());
         let site = site_of(&sender);
-        let is_known = self.0.is_empty() || site.is_empty() || self.0.contains(&site);
+        let is_known = self.known.is_empty() || site.is_empty() || self.known.contains(&site);
         (!is_known).then(|| shortened(&sender))
     }
 }
@@ -82,7 +85,7 @@ mod tests {
         let is_stranger = |sites: &[&str], sender: &str| {
             let mut headers = HeaderMap::new();
             headers.insert("x-wc-webhook-source", sender.parse().unwrap());
-            Sites::new(sites.iter().copied()).stranger(&headers).is_some()
+            Sites::new(&["x-wc-webhook-source"], sites.iter().copied()).stranger(&headers).is_some()
         };
         let shop = ["https://shop.example"];
         for same in [
@@ -106,6 +109,6 @@ mod tests {
             &["https://www.shop.example/store/index.php"],
             "http://shop.example/store/"
         ));
-        assert_eq!(Sites::new(shop).stranger(&HeaderMap::new()), None);
+        assert_eq!(Sites::new(&["x-wc-webhook-source"], shop).stranger(&HeaderMap::new()), None);
     }
 }

@@ -2,7 +2,7 @@
 
 /// The stage of an order. It decides whether the order holds its units.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Stage {
+pub enum Stage {
     /// The order holds no units yet, and may never be paid.
     Before,
     /// The order holds its units.
@@ -16,7 +16,7 @@ impl Stage {
     /// cancelled image counts, whichever arrives last. An order that is revived in the second of its end holds
     /// nothing until it changes again.
     #[must_use]
-    pub(crate) const fn within_second(self, second_ms: u64) -> u64 {
+    pub const fn within_second(self, second_ms: u64) -> u64 {
         let offset = match self {
             Self::Before => 0,
             Self::Holds => 1,

@@ -15,7 +15,8 @@ use tracing_subscriber::registry::LookupSpan;
 
 use base::clock;
 use base::terminal::{harmless, say_error};
-use config::{LOG_FILTER, LogConfig, LogFormat, without_secrets};
+use config::{LOG_FILTER, LogConfig, LogFormat};
+use connectors::settings::without_secrets;
 
 /// True if lines are JSON.
 static IS_JSON: AtomicBool = AtomicBool::new(false);

@@ -5,11 +5,10 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use connectors::settings::{Secret, check_base_url, named_secret};
 use serde::Deserialize;
 
-use super::secret::{Secret, aws_variable, named_secret};
-use super::url::check_base_url;
-use crate::cron;
+use crate::{aws_variable, cron};
 
 /// When this node makes backups, and where it stores them.
 #[derive(Clone, Debug, Deserialize)]

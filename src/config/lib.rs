@@ -1,76 +1,55 @@
-//! One node's config file: its keys, their meaning, and all errors with their lines.
+//! One node's config file: its keys, their meaning, and all errors with their lines. The keys and checks of a
+//! `[[channel]]` are in [`connectors::settings`].
 //!
 //! | modules | hold |
 //! | --- | --- |
-//! | `channels`, `api`, `verify`, `sources` | a channel: its API, how it signs, and its deliveries besides webhooks |
-//! | `settings`, `tokens` | a channel that the cluster keeps: its keys as texts, and its tokens that change |
 //! | `policies`, `queue`, `backup`, `notify` | allocation policies; topics, routes and endpoints; scheduled backups; mail and chat |
 //! | `cron` | schedules |
-//! | `kind`, `log`, `console` | kinds of channel; what a node logs; the console |
+//! | `log`, `console` | what a node logs; the console |
 //! | `tls`, `invitation` | certificates of the listeners, and the trust of outgoing calls; the token of a new node |
-//! | `secret`, `hidden`, `values`, `url` | secrets; their removal from foreign text; durations and sizes; rules for URLs |
+//! | `size`, `environment` | sizes as people write them; settings that come from the environment |
 //! | `written` | what the file says, key by key, so that a node that reads it again knows what changed |
 //! | `faults` | errors, with their lines |
 #![forbid(unsafe_code)]
 
-mod api;
 mod backup;
-mod channels;
+#[cfg(test)]
+mod channel_tests;
 mod console;
 pub mod cron;
+mod environment;
 mod faults;
-mod hidden;
 mod invitation;
-mod kind;
 mod log;
 mod notify;
-mod orders;
 mod policies;
 mod queue;
-mod secret;
-mod settings;
-mod sources;
+mod size;
 mod tls;
-mod tokens;
-mod url;
-mod values;
-mod verify;
 mod written;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use connectors::settings::{check_channels, is_private_file, nearest, with_plain_http};
 use serde::Deserialize;
 use state::limits::{LOCATIONS_MAX, NAME_LEN_MAX};
 
-pub use api::{ApiConfig, FeedType};
 pub use backup::{BackupConfig, BackupKey, S3};
-pub use channels::{CHANNEL_NAME_RULE, is_channel_name};
-pub use channels::{CallLimits, ChannelConfig, Meaning};
+pub use connectors::settings::{ChannelConfig, Millis, Secret};
 pub use console::ConsoleConfig;
-pub use faults::nearest;
+pub use environment::{answers_dir, aws_variable, log_filter, log_format, planted_bug};
 pub use faults::{ConfigError, ConfigErrors};
-pub use hidden::{Credential, without_secrets};
 pub use invitation::Invitation;
-pub use kind::ChannelKind;
 pub use log::LOG_FILTER;
 pub use log::{LogConfig, LogFormat};
 pub use notify::{ChatConfig, ChatKind, MailConfig, MailSecurity, NotifyConfig};
 pub use policies::PolicyConfig;
 pub use policies::{Fraction, PreordersConfig, in_percent};
 pub use queue::{Builtin, EndpointConfig, QueueConfig, Route, TopicConfig};
-pub use secret::{
-    Secret, answers_dir, aws_variable, log_filter, log_format, named_secret, named_text,
-    planted_bug,
-};
-pub use settings::ChannelSettings;
-pub use sources::{OdooConfig, PollConfig, SnsConfig, Sqs};
+pub use size::ByteSize;
 pub use tls::{AcmeConfig, ListenerTlsConfig, OutgoingConfig, PeerTlsConfig};
-pub use tokens::{IssuedTokens, Stored, TokenStore};
-pub use url::{allow_plain_http, check_base_url, is_domain, is_host, is_on_loopback};
-pub use values::{ByteSize, Day, Millis};
-pub use verify::Verify;
 pub use written::{SettingScope, WrittenSettings};
 
 /// The largest `ingest.max_body`. A segment with one such body must fit into one log entry.
@@ -419,13 +398,13 @@ impl Config {
         let mut fault = |at: &str, message: String| {
             faults.push(ConfigError { line: faults::line_of(text, at), message });
         };
-        url::with_plain_http(config.outgoing.plain_http.clone(), || config.check(path, &mut fault));
+        with_plain_http(config.outgoing.plain_http.clone(), || config.check(path, &mut fault));
         config.written = WrittenSettings::of(text, path);
         if faults.is_empty() { Ok(config) } else { Err(ConfigErrors::of(path, faults)) }
     }
 
     fn check(&mut self, path: &Path, fault: &mut impl FnMut(&str, String)) {
-        let private = secret::is_private(path);
+        let private = is_private_file(path);
         for token in &mut self.admin.tokens {
             if let Err(why) = token.secret.resolve(path, private) {
                 fault(&format!("\"{}\"", token.name), format!("token {:?}: {why}", token.name));
@@ -443,7 +422,7 @@ impl Config {
             channel.location.clone_from(channel.sells_from.first().unwrap_or(&main));
         }
         self.check_sums(&main, fault);
-        channels::check(&mut self.channels, path, private, fault);
+        check_channels(&mut self.channels, path, private, fault);
         queue::check(self, path, private, fault);
         let known: Vec<&str> = self.channels.iter().map(|c| c.name.as_str()).collect();
         for (at, message) in policies::check(&self.policies, &known) {
@@ -455,15 +434,14 @@ impl Config {
     /// Refuses a location in `sells_from` that the file does not name otherwise. A misspelt one would show nothing.
     fn check_sums(&self, main: &String, fault: &mut impl FnMut(&str, String)) {
         let plain = self.channels.iter().filter(|channel| channel.sells_from.is_empty());
-        let of_erps =
-            self.channels.iter().flat_map(|of| &of.odoo).flat_map(|odoo| odoo.locations.values());
+        let of_erps = self.channels.iter().flat_map(ChannelConfig::erp_locations);
         let known =
             plain.map(|channel| &channel.location).chain(of_erps).chain(&self.ledger.locations);
         let known: Vec<&str> = known.chain([main]).map(String::as_str).collect();
         for ChannelConfig { name, sells_from, .. } in &self.channels {
             for location in sells_from.iter().filter(|location| !known.contains(&location.as_str()))
             {
-                let near = faults::nearest(location, known.iter().copied());
+                let near = nearest(location, known.iter().copied());
                 let cure = near.map_or("add it to ledger.locations".into(), |near| {
                     format!("did you mean {near:?}?")
                 });
@@ -525,7 +503,7 @@ impl Config {
     pub fn notes(&self) -> Vec<String> {
         let mut notes = std::collections::BTreeSet::new();
         for channel in &self.channels {
-            let places = channel.kind == ChannelKind::Shopify;
+            let places = channel.kind.settings.needs_location_id;
             if places && channel.api.as_ref().is_some_and(|api| api.location_id.is_none()) {
                 let name = &channel.name;
                 let cure = "each listing's mapping must name one";

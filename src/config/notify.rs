@@ -3,13 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use connectors::settings::{
+    CHANNEL_NAME_RULE, Millis, Secret, check_base_url, is_channel_name, is_host,
+};
 use serde::Deserialize;
 use state::limits::{HOUR_MS, MINUTE_MS, RECIPIENTS_MAX};
-
-use crate::channels::{CHANNEL_NAME_RULE, is_channel_name};
-use crate::secret::Secret;
-use crate::url::{check_base_url, is_host};
-use crate::values::Millis;
 
 /// The recipients of notifications, and the delays before they are sent.
 #[derive(Clone, Debug, Deserialize)]
@@ -171,7 +169,7 @@ impl MailConfig {
     }
 
     fn is_loopback(&self) -> bool {
-        crate::url::is_loopback(self.host())
+        connectors::settings::is_loopback(self.host())
     }
 
     fn check(&mut self, path: &Path, private: bool, fault: &mut impl FnMut(String)) {

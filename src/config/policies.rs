@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use connectors::settings::Millis;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use state::allocation::policy::{self, Buffer, Ppm, Preorders};
 use utoipa::ToSchema;
-
-use super::values::Millis;
 
 /// How a SKU is allocated. The first policy whose pattern matches applies.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, ToSchema)]
@@ -392,7 +391,7 @@ pub(super) fn check(policies: &[PolicyConfig], channels: &[&str]) -> Vec<(String
         unknown.sort_unstable();
         unknown.dedup();
         for name in unknown {
-            let near = super::faults::nearest(name, channels.iter().copied());
+            let near = connectors::settings::nearest(name, channels.iter().copied());
             let hint = near.map(|near| format!("; did you mean {near:?}?")).unwrap_or_default();
             let message = format!("policy {sku:?} names {name:?}, which is no channel here{hint}");
             faults.push((name.into(), message));

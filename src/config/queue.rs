@@ -5,13 +5,12 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use connectors::settings::{Millis, Secret, check_base_url};
 use serde::Deserialize;
 use state::queue::is_name;
 use state::queue::settings::{self, TopicSettings};
 
-use super::secret::Secret;
-use super::url::check_base_url;
-use super::values::{ByteSize, Millis};
+use crate::ByteSize;
 
 /// The built-in routes.
 #[derive(Clone, Debug, Default, Deserialize)]

@@ -2,12 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use connectors::settings::{Millis, check_base_url, is_domain, is_host};
 use serde::Deserialize;
 use state::limits::{DAY_MS, SECOND_MS};
 
 use crate::notify::is_address;
-use crate::url::{check_base_url, is_domain, is_host};
-use crate::values::Millis;
 
 /// Mutual TLS between nodes, as PEM files. A node has either `cert` and `key`, or `ca_key`.
 #[derive(Clone, Debug, Deserialize)]

@@ -1,66 +1,219 @@
-//! Kinds of sales channel. No `match` over them has an arm for the rest, so that the compiler lists what a new kind lacks.
+//! The description of a kind of channel. Code outside a kind's folder asks it for a capability, and never for the name.
+//!
+//! No field has a default, so the compiler lists what a new kind has not decided.
 
 use std::fmt;
+use std::ops::Deref;
+use std::sync::LazyLock;
+use std::time::Duration;
 
-use serde::Deserialize;
-use state::limits::DAY_MS;
+use async_trait::async_trait;
+use channels::signature::{Key, Scheme};
+use channels::{Parsed, Verified};
+use futures::future::BoxFuture;
+use http::HeaderMap;
+use serde::de::{self, Deserialize, Deserializer, VariantAccess as _};
+use serde_json::Value;
 
-/// A kind of sales channel.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum ChannelKind {
-    /// A Shopify store.
-    Shopify,
-    /// A `WooCommerce` store.
-    Woocommerce,
-    /// An Amazon seller.
-    Amazon,
-    /// An eBay seller.
-    Ebay,
-    /// A seller on Walmart's marketplace.
-    Walmart,
-    /// An Odoo database.
-    Odoo,
-    /// Any other shop, by webhooks and an adapter.
-    Generic,
+use crate::api::ApiError;
+use crate::connect::{Consent, Examination, Examined, KindGuide};
+use crate::settings::{ApiConfig, ChannelConfig, nearest};
+use crate::source::LedgerView;
+use crate::{KINDS, OrderSource, QuantityApi};
+
+/// Everything in which the kinds differ.
+pub struct KindSpec {
+    /// See [`ChannelKind::name`]. It is also the name of the kind's folder.
+    pub(crate) name: &'static str,
+    /// The name that merchants see.
+    pub label: &'static str,
+    /// The role of its channels.
+    pub role: Role,
+    /// Its keys and their checks.
+    pub settings: SettingsSpec,
+    /// Its webhooks.
+    pub webhooks: WebhookSpec,
+    /// Its polls.
+    pub polls: PollSpec,
+    /// See [`ChannelKind::compares`].
+    pub(crate) compares: bool,
+    /// True if it puts shipped units back on sale, until the next push.
+    pub resells_shipped: bool,
+    /// The prefix of a full id, if people may give the bare number in its place.
+    pub(crate) id_prefix: Option<fn(IdOf) -> &'static str>,
+    /// The instructions and questions of `channel connect`.
+    pub guide: KindGuide,
+    /// The page on which a seller grants the credentials, if there is one.
+    pub consent: Option<Consent>,
+    /// See [`crate::connect::examine`].
+    pub(crate) examine: fn(Examined<'_>) -> BoxFuture<'_, Examination>,
+    /// See [`ChannelConfig::source`].
+    pub(crate) source: fn(&ChannelConfig, LedgerView) -> Option<Box<dyn OrderSource>>,
+    /// See [`ChannelConfig::target`].
+    pub(crate) target: fn(&ChannelConfig) -> Option<Box<dyn QuantityApi>>,
 }
 
-impl ChannelKind {
-    /// All of them.
-    pub const ALL: [Self; 7] = [
-        Self::Shopify,
-        Self::Woocommerce,
-        Self::Amazon,
-        Self::Ebay,
-        Self::Walmart,
-        Self::Odoo,
-        Self::Generic,
-    ];
+/// The role of a kind's channels.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    /// A shop or a marketplace with an API of its own.
+    Shop,
+    /// A shop that has an API only if its owner writes an adapter.
+    Adapter,
+    /// The master of its own stock.
+    Erp {
+        /// The key that maps its locations to the ledger's.
+        locations_key: &'static str,
+    },
+}
 
-    /// The name in config files, in the API and in the agreed state.
+/// The keys of a kind, and their checks. Each check returns its errors.
+pub struct SettingsSpec {
+    /// Its keys among those that only some kinds have.
+    pub(crate) keys: &'static [&'static str],
+    /// The required keys of `api`, besides `base_url`.
+    pub(crate) api_needed: &'static [&'static str],
+    /// The optional keys of `api`.
+    pub(crate) api_optional: &'static [&'static str],
+    /// The default of `api.version`, if the API has versions.
+    pub(crate) api_version: Option<&'static str>,
+    /// True if each listing must name a location unless `api.location_id` does.
+    pub needs_location_id: bool,
+    /// Returns true if the credentials allow pushes.
+    pub(crate) is_granted: fn(&ApiConfig) -> bool,
+    /// The value that tells apart the sellers who share an address. It may be a secret.
+    pub seller: fn(&ApiConfig) -> Option<&str>,
+    /// Checks which keys are set, before the secrets are read.
+    pub(crate) check_keys: fn(&ChannelConfig) -> Vec<String>,
+    /// Checks the values and derives settings from them, after the secrets are read.
+    pub(crate) prepare: fn(&mut ChannelConfig) -> Vec<String>,
+}
+
+/// The webhooks of a kind.
+pub struct WebhookSpec {
+    /// The use of the channel's secret.
+    pub secret: WebhookSecret,
+    /// The values of `verify.scheme`, if it has that key.
+    pub(crate) schemes: &'static [&'static str],
+    pub(crate) scheme: NewScheme,
+    /// The issuer of the keys of a [`Scheme::Issued`].
+    pub issuer: Option<NewIssuer>,
+    /// The response to the query of a GET, if the sender checks an endpoint that way before it sends.
+    pub challenge: Option<fn(&ChannelConfig, &str) -> Option<Value>>,
+    /// The header with the topic, unless the body has it.
+    pub topic_header: Option<&'static str>,
+    /// See [`crate::parse`].
+    pub(crate) parse: fn(&ChannelConfig, &HeaderMap, Verified<'_>) -> Parsed,
+    /// Parses a message of its queue, if it notifies a queue and not `webhook_url`.
+    pub parse_queued: Option<fn(&[u8]) -> Parsed>,
+    /// How long it may repeat a webhook, if that is longer than `ingest.dedup_window`; otherwise 0.
+    pub(crate) repeats_for_ms: u64,
+    /// The delay to expect.
+    pub delay: WebhookDelay,
+}
+
+/// Creates a channel's scheme from its secrets; `None` if it has no webhooks.
+type NewScheme = fn(&ChannelConfig, &[&str]) -> Result<Option<Scheme>, String>;
+/// Creates the issuer of a channel's keys; `None` if its API cannot be used.
+type NewIssuer = fn(&ApiConfig) -> Option<Box<dyn KeyIssuer>>;
+
+/// The use of a channel's secret.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WebhookSecret {
+    /// Any text that both sides know.
+    Text,
+    /// The last segment of the webhooks' path.
+    InPath,
+    /// A key of Standard Webhooks, `whsec_` and base64, unless `verify` names another scheme.
+    Standard,
+    /// The channel has no secret.
+    Unused,
+}
+
+/// The delay to expect of a kind's webhooks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WebhookDelay {
+    /// Quick polls begin once webhooks are late.
+    UsuallyPrompt,
+    /// Quick polls run until webhooks prove prompt, and then less often.
+    OftenLate,
+    /// Polls list the very events that come as webhooks, so the log does not tell them apart.
+    Unmeasured,
+}
+
+/// The API that has the public keys with which a channel signs.
+#[async_trait]
+pub trait KeyIssuer: Send + Sync {
+    /// How long a key is used before it is fetched again.
+    fn key_life(&self) -> Duration;
+
+    /// Fetches a key; `None` if the issuer has none with this id.
+    async fn key(&self, id: &str) -> Result<Option<Key>, String>;
+}
+
+/// The polls of a kind.
+pub struct PollSpec {
+    /// Its quick polls, unless `poll.quick` is set.
+    pub quick: QuickPolling,
+    /// True if it lists a change as soon as it is made, so that polls need little overlap.
+    pub lists_at_once: bool,
+    /// True if a listing that was just fetched is not fetched again for a while.
+    pub rests_after_look_up: bool,
+    /// The advice for a failed call, if it differs from the usual one. Empty if the error says it all.
+    pub advice: fn(&ApiError) -> Option<&'static str>,
+}
+
+/// The default of a kind's quick polls.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum QuickPolling {
+    /// At this interval, while webhooks are late.
+    Every(Duration),
+    /// Seldom, and only for a channel without webhooks.
+    WithoutWebhooks,
+    /// Not at all.
+    Never,
+}
+
+/// The thing that a channel's id stands for.
+#[derive(Clone, Copy, Debug)]
+pub enum IdOf {
+    /// The item whose quantity is set.
+    Listing,
+    /// The variant that an order line names.
+    Variant,
+    /// A location of the channel.
+    Place,
+}
+
+/// A kind of sales channel: an entry of [`KINDS`].
+#[derive(Clone, Copy)]
+pub struct ChannelKind(pub(crate) &'static KindSpec);
+
+static NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| KINDS.iter().map(|kind| kind.name).collect());
+
+impl ChannelKind {
+    /// The name in config files, in the API and in the replicated state.
     #[must_use]
     pub const fn name(self) -> &'static str {
-        match self {
-            Self::Shopify => "shopify",
-            Self::Woocommerce => "woocommerce",
-            Self::Amazon => "amazon",
-            Self::Ebay => "ebay",
-            Self::Walmart => "walmart",
-            Self::Odoo => "odoo",
-            Self::Generic => "generic",
-        }
+        self.0.name
+    }
+
+    /// The names of all kinds.
+    #[must_use]
+    pub fn names() -> &'static [&'static str] {
+        &NAMES
     }
 
     /// The kind of this name.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.name() == name)
+        KINDS.iter().copied().find(|kind| kind.name == name)
     }
 
     /// The kind of this name, or an error that names the nearest one.
     pub fn parse(name: &str) -> Result<Self, String> {
         Self::named(name).ok_or_else(|| {
-            let near = super::faults::nearest(name, Self::ALL.into_iter().map(Self::name));
+            let near = nearest(name, NAMES.iter().copied());
             let hint = near.map(|near| format!("; did you mean {near:?}?")).unwrap_or_default();
             format!("there is no kind {name:?}{hint}")
         })
@@ -68,56 +221,101 @@ impl ChannelKind {
 
     /// True for an ERP, which is the master of its own stock: a new one is read, and not pushed to until somebody asks for it.
     #[must_use]
-    pub const fn is_master(self) -> bool {
-        match self {
-            Self::Odoo => true,
-            Self::Shopify
-            | Self::Woocommerce
-            | Self::Amazon
-            | Self::Ebay
-            | Self::Walmart
-            | Self::Generic => false,
-        }
+    pub fn is_master(self) -> bool {
+        matches!(self.role, Role::Erp { .. })
     }
 
-    /// True if a push names the quantity that it replaces, and the channel refuses it when it shows another one. A `generic`
-    /// channel that is not pushed to has no adapter.
+    /// True if a push names the quantity that it replaces, and the channel refuses it when it shows another one. A channel
+    /// that is not pushed to has no adapter.
     #[must_use]
-    pub const fn compares(self, pushes: bool) -> bool {
-        match self {
-            Self::Shopify => true,
-            Self::Generic => pushes,
-            Self::Woocommerce | Self::Amazon | Self::Ebay | Self::Walmart | Self::Odoo => false,
-        }
+    pub fn compares(self, pushes: bool) -> bool {
+        self.compares && (pushes || self.role != Role::Adapter)
     }
 
-    /// True if the channel puts units back on sale when they are shipped, until it is told a quantity again.
+    /// True if it accepts a key that only some kinds have, such as `sns`.
     #[must_use]
-    pub const fn resells_shipped(self) -> bool {
-        match self {
-            Self::Walmart => true,
-            Self::Shopify
-            | Self::Woocommerce
-            | Self::Amazon
-            | Self::Ebay
-            | Self::Odoo
-            | Self::Generic => false,
-        }
+    pub fn has_key(self, key: &str) -> bool {
+        self.settings.keys.contains(&key)
     }
 
-    /// For how long a sender may repeat a delivery, where that is longer than `ingest.dedup_window`: SQS keeps a message for
-    /// up to 14 days, eBay names no limit.
-    pub(super) const fn repeats_for_ms(self) -> u64 {
-        match self {
-            Self::Amazon => 15 * DAY_MS,
-            Self::Ebay => 30 * DAY_MS,
-            Self::Shopify | Self::Woocommerce | Self::Walmart | Self::Odoo | Self::Generic => 0,
-        }
+    /// True if it notifies a queue, and not `webhook_url`.
+    #[must_use]
+    pub fn has_queue(self) -> bool {
+        self.webhooks.parse_queued.is_some()
+    }
+
+    /// The text that turns a bare number into a full id; empty if ids have one spelling.
+    #[must_use]
+    pub fn id_prefix(self, what: IdOf) -> &'static str {
+        self.id_prefix.map_or("", |prefix| prefix(what))
+    }
+}
+
+impl ChannelConfig {
+    /// Its API as a source of orders; `None` if it has no API, or one that cannot be used.
+    #[must_use]
+    pub fn source(&self) -> Option<Box<dyn OrderSource>> {
+        self.source_with(LedgerView::default())
+    }
+
+    /// Like [`source`](Self::source), for polls whose records go to this ledger.
+    #[must_use]
+    pub fn source_with(&self, ledger: LedgerView) -> Option<Box<dyn OrderSource>> {
+        (self.kind.source)(self, ledger)
+    }
+
+    /// Its API as a target of quantities; `None` if it has no API, or one that cannot be used.
+    #[must_use]
+    pub fn target(&self) -> Option<Box<dyn QuantityApi>> {
+        (self.kind.target)(self)
+    }
+}
+
+impl Deref for ChannelKind {
+    type Target = KindSpec;
+
+    fn deref(&self) -> &KindSpec {
+        self.0
+    }
+}
+
+impl PartialEq for ChannelKind {
+    fn eq(&self, other: &Self) -> bool {
+        self.name == other.name
     }
 }
 
 impl fmt::Display for ChannelKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
+        f.write_str(self.name)
+    }
+}
+
+impl fmt::Debug for ChannelKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
+/// Reads the name as the variant of an enum, so that its errors are worded like those of other choices.
+impl<'de> Deserialize<'de> for ChannelKind {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_enum("ChannelKind", &NAMES, KindVisitor)
+    }
+}
+
+struct KindVisitor;
+
+impl<'de> de::Visitor<'de> for KindVisitor {
+    type Value = ChannelKind;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a kind of channel")
+    }
+
+    fn visit_enum<A: de::EnumAccess<'de>>(self, data: A) -> Result<ChannelKind, A::Error> {
+        let (name, variant) = data.variant::<String>()?;
+        variant.unit_variant()?;
+        ChannelKind::named(&name).ok_or_else(|| de::Error::unknown_variant(&name, &NAMES))
     }
 }

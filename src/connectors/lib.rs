@@ -1,12 +1,15 @@
-//! Sales channels: how verified requests are parsed, and the clients of the channels' APIs.
+//! The kinds of sales channel. Each is one folder, which exports a [`kind::KindSpec`], and one line in [`KINDS`].
 //!
-//! The crate `channels` knows how each channel signs and what its payloads mean.
-//!
-//! | modules | hold |
+//! | in a kind's folder | holds |
 //! | --- | --- |
-//! | `shopify`, `woocommerce`, `amazon`, `ebay`, `walmart`, `odoo`, `generic` | clients, by kind |
-//! | `source`, `target` | a channel of any kind, as a source of orders and as a target of quantities |
-//! | `places`, `catalogue` | places that a channel lists by itself, such as its warehouses; its listings |
+//! | `spec` | its name, keys, checks and capabilities, and the constructors of its clients |
+//! | `parser` | its signature and its payloads. Pure: no socket, file or clock |
+//! | `source`, `connect` and the rest | the clients of its API |
+//!
+//! | shared modules | hold |
+//! | --- | --- |
+//! | `kind`, `settings` | the description of a kind; the keys of a channel |
+//! | `source`, `erp`, `places` | a channel as a source of orders and listings; as an ERP; its warehouses |
 //! | `connect` | the checks of a new channel, and the subscriptions of its webhooks |
 //! | `report` | catalogues that a marketplace prepares as a file |
 //! | `outcome`, `compared`, `pushed`, `lagging` | results of pushes, and parts that several clients need for them |
@@ -16,20 +19,23 @@
 pub mod account;
 pub mod amazon;
 pub mod api;
-mod catalogue;
 pub mod compared;
 pub mod connect;
 pub mod ebay;
+pub mod erp;
 pub mod generic;
+pub mod kind;
 pub mod lagging;
 pub mod odoo;
 pub mod outcome;
 pub mod places;
 pub mod pushed;
 mod report;
+pub mod settings;
 pub mod shopify;
 pub mod source;
-pub mod target;
+#[cfg(test)]
+mod tests;
 pub mod token;
 pub mod walmart;
 pub mod woocommerce;
@@ -41,50 +47,49 @@ use sha2::{Digest, Sha256};
 use state::Key;
 use state::command::Fact;
 
-use config::ChannelKind;
+use settings::ChannelConfig;
 
+pub use kind::ChannelKind;
 pub use outcome::{
     Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
 };
 pub use source::OrderSource;
-pub use target::PushTarget;
+
+/// The registry: all kinds, in the order in which people choose among them.
+pub const KINDS: &[ChannelKind] = &[
+    shopify::KIND,
+    woocommerce::KIND,
+    amazon::KIND,
+    ebay::KIND,
+    walmart::KIND,
+    odoo::KIND,
+    generic::KIND,
+];
 
 /// Parses a verified webhook by the channel's kind. Pure.
 #[must_use]
-pub fn parse(channel: &config::ChannelConfig, headers: &HeaderMap, body: Verified<'_>) -> Parsed {
-    match channel.kind {
-        ChannelKind::Shopify => channels::shopify::parse(headers, body),
-        ChannelKind::Woocommerce => {
-            channels::woocommerce::parse(headers, body, &channel.meaning.woocommerce)
-        }
-        ChannelKind::Amazon => channels::amazon::parse(body),
-        ChannelKind::Ebay => channels::ebay::parse(headers, body),
-        ChannelKind::Walmart => channels::walmart::parse(headers, body),
-        ChannelKind::Odoo => channels::odoo::parse(headers, body, &channel.meaning.odoo),
-        ChannelKind::Generic => channels::generic::parse(headers, body, &channel.meaning.generic),
-    }
+pub fn parse(channel: &ChannelConfig, headers: &HeaderMap, body: Verified<'_>) -> Parsed {
+    (channel.kind.webhooks.parse)(channel, headers, body)
 }
 
 /// Parses a stored webhook again that could not be parsed before: the parser of its kind, or the channel's settings,
 /// may have changed. Only the topic is left of its headers.
 #[must_use]
-pub fn parse_again(channel: &config::ChannelConfig, topic: &str, body: &[u8]) -> Option<Vec<Fact>> {
+pub fn parse_again(channel: &ChannelConfig, topic: &str, body: &[u8]) -> Option<Vec<Fact>> {
     let mut headers = HeaderMap::new();
     let topic = HeaderValue::from_str(topic).ok()?;
-    headers.insert("x-shopify-topic", topic.clone());
-    headers.insert("x-wc-webhook-topic", topic);
+    if let Some(name) = channel.kind.webhooks.topic_header {
+        headers.insert(name, topic);
+    }
     let facts = |parsed: Parsed| match parsed.understood {
         Understood::Facts(facts) => Some(facts),
         // The config may name its type by now. Other kinds need their headers to tell.
-        Understood::Ignored(_) if channel.kind == ChannelKind::Generic => Some(Vec::new()),
+        Understood::Ignored(_) if channel.kind.has_key("ignore") => Some(Vec::new()),
         Understood::Ignored(_) | Understood::Dead(_) | Understood::Confirm(_) => None,
     };
     let read = facts(parse(channel, &headers, Verified::before(body)));
     // A notification from the queue has no envelope.
-    let bare = || {
-        facts(channels::amazon::notification(body)).filter(|_| channel.kind == ChannelKind::Amazon)
-    };
-    read.or_else(bare)
+    read.or_else(|| facts(channel.kind.webhooks.parse_queued?(body)))
 }
 
 /// The first half of a SHA-256. The state identifies names and bodies by it.

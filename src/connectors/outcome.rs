@@ -3,23 +3,26 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use async_trait::async_trait;
+
 /// A channel's API for setting and reading quantities.
+#[async_trait]
 pub trait QuantityApi: Send + Sync + 'static {
     /// The limits of its calls.
     fn calls(&self) -> Calls;
 
     /// Sets quantities. Returns one result for each row, in order. `key` must be new unless the rows are the same.
-    fn set(
+    async fn set(
         &self,
         rows: &[QuantityRow],
         key: &str,
-    ) -> impl Future<Output = Result<TimedAnswer<Vec<RowOutcome>>, PushError>> + Send;
+    ) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError>;
 
     /// Reads the shown quantities of listings that share one location; `None` for unknown listings.
-    fn read(
+    async fn read(
         &self,
         places: &[OfferAddress],
-    ) -> impl Future<Output = Result<TimedAnswer<Vec<Option<i64>>>, PushError>> + Send;
+    ) -> Result<TimedAnswer<Vec<Option<i64>>>, PushError>;
 
     /// The units among a listing's last reading that the channel has set aside and does not sell; `None` for a kind
     /// of channel that sets nothing aside.
@@ -38,21 +41,23 @@ pub trait QuantityApi: Send + Sync + 'static {
 
     /// Like [`read`](Self::read), with the reason for each listing that has no quantity. A client that knows the reasons
     /// saves the calls that would find such a listing by halving.
-    fn read_each(
+    async fn read_each(
         &self,
         places: &[OfferAddress],
-    ) -> impl Future<Output = Result<TimedAnswer<Vec<ListingReading>>, PushError>> + Send {
-        read_plainly(self, places)
+    ) -> Result<TimedAnswer<Vec<ListingReading>>, PushError> {
+        let TimedAnswer { value, wait } = self.read(places).await?;
+        let value = value.into_iter().map(|shown| shown.ok_or_else(|| NOT_KNOWN.into()));
+        Ok(TimedAnswer { value: value.collect(), wait })
     }
 
     /// Sets many quantities with one feed, and waits for its report, perhaps for minutes. Only called if
     /// [`Calls::feed_rows_max`] is not 0.
-    fn feed(
+    async fn feed(
         &self,
         rows: &[QuantityRow],
         key: &str,
-    ) -> impl Future<Output = Result<TimedAnswer<Vec<RowOutcome>>, PushError>> + Send {
-        self.set(rows, key)
+    ) -> Result<TimedAnswer<Vec<RowOutcome>>, PushError> {
+        self.set(rows, key).await
     }
 }
 
@@ -61,16 +66,6 @@ pub type ListingReading = Result<i64, String>;
 
 /// The reason for a listing that a reading leaves out.
 pub const NOT_KNOWN: &str = "the channel does not know this listing";
-
-/// [`QuantityApi::read_each`] of a client that knows no reasons.
-pub(crate) async fn read_plainly(
-    client: &(impl QuantityApi + ?Sized),
-    places: &[OfferAddress],
-) -> Result<TimedAnswer<Vec<ListingReading>>, PushError> {
-    let TimedAnswer { value, wait } = client.read(places).await?;
-    let value = value.into_iter().map(|shown| shown.ok_or_else(|| NOT_KNOWN.into()));
-    Ok(TimedAnswer { value: value.collect(), wait })
-}
 
 /// The limits of a channel's calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,6 @@
 use serde_json::Value;
 
 use super::api::ApiError;
-use super::source::ChannelSource;
 
 /// Most pages of a list of places.
 pub(super) const PAGES_MAX: usize = 200;
@@ -19,21 +18,6 @@ pub struct ListedPlace {
     pub name: String,
     /// Whether it is in use; `None` if the channel does not say.
     pub is_active: Option<bool>,
-}
-
-impl ChannelSource {
-    /// The places that the channel lists.
-    pub async fn places(&self) -> Result<Vec<ListedPlace>, ApiError> {
-        match self {
-            Self::Shopify(orders) => orders.places().await,
-            Self::Walmart(orders) => orders.places().await,
-            Self::Amazon(orders) => orders.places().await,
-            Self::Odoo(erp) => erp.odoo.places().await,
-            Self::WooCommerce(..) | Self::Ebay(_) | Self::Generic(_) => {
-                Err(ApiError::Refused("channels of this kind have one place".into()))
-            }
-        }
-    }
 }
 
 /// Parses a list of places. `read` returns `None` for a place of another shape, which makes the whole answer an error.

@@ -7,7 +7,8 @@ use lettre::transport::smtp::client::{Certificate, Tls, TlsParameters};
 use lettre::{Address, AsyncSmtpTransport, AsyncTransport as _, Tokio1Executor};
 
 use crate::message::Message;
-use config::{MailConfig, MailSecurity, without_secrets};
+use config::{MailConfig, MailSecurity};
+use connectors::settings::without_secrets;
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 

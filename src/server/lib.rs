@@ -20,10 +20,7 @@ use base::clock;
 use base::http::Authorities;
 use base::task;
 use config::{ChannelConfig, Config, Millis};
-use connectors::PushTarget;
-use connectors::odoo::CountedSince;
-use connectors::shopify::orders::HasPlaces;
-use connectors::source::{self, ChannelSource};
+use connectors::source::{self, CountedSince, HasPlaces, LedgerView};
 use node::credentials::{ClusterKeys, Vault};
 use node::escrow::{self, Escrow};
 use node::inbox::accept::Intake;
@@ -249,12 +246,14 @@ impl Sources<'_> {
         if channel.can_push() {
             self.push(channel, tasks, stop());
         }
-        if let Some(source) = ChannelSource::new(channel) {
+        let ledger = LedgerView {
+            counted_since: self.since(&channel.name),
+            has_places: self.has_places(&channel.name),
+        };
+        if let Some(source) = channel.source_with(ledger) {
             let poller = Poller {
                 channel: channel.clone(),
-                source: source
-                    .counting(self.since(&channel.name))
-                    .placed(self.has_places(&channel.name)),
+                source,
                 node: self.node,
                 cluster: self.member.clone(),
                 intake: self.intake.clone(),
@@ -263,8 +262,9 @@ impl Sources<'_> {
             };
             task::spawn_in(tasks, poll::run(poller, stop()));
         }
-        if let Some(sqs) = &channel.sqs {
-            let keeper = Keeper { channel: channel.name.clone(), intake: self.intake.clone() };
+        if let (Some(sqs), Some(parse)) = (&channel.sqs, channel.kind.webhooks.parse_queued) {
+            let keeper =
+                Keeper { channel: channel.name.clone(), parse, intake: self.intake.clone() };
             let settings = sqs::SqsSettings::of(&channel.name, sqs);
             match Consumer::new(settings, keeper, self.measures.queue(&channel.name)) {
                 Ok(consumer) => {
@@ -296,7 +296,7 @@ impl Sources<'_> {
     }
 
     fn push(&self, channel: &ChannelConfig, tasks: &TaskTracker, stop: CancellationToken) {
-        let Some(client) = PushTarget::new(channel) else {
+        let Some(client) = channel.target() else {
             tracing::warn!(channel = channel.name, "nothing is pushed: its API cannot be asked");
             return;
         };
@@ -306,16 +306,17 @@ impl Sources<'_> {
     }
 }
 
-/// Stores the messages of a channel's queue: Amazon's notifications.
+/// Stores the messages of a channel's queue.
 struct Keeper {
     channel: String,
+    parse: fn(&[u8]) -> channels::Parsed,
     intake: Intake,
 }
 
 impl MessageHandler for Keeper {
     async fn take(&self, body: &str) -> MessageResult {
         let raw = body.as_bytes();
-        let parsed = channels::amazon::notification(raw);
+        let parsed = (self.parse)(raw);
         let router = self.intake.router();
         match deliver(router, &self.channel, parsed, raw, clock::now_ms()) {
             WebhookAction::Ignored(_) | WebhookAction::Confirm(_) => MessageResult::Durable,
@@ -406,7 +407,7 @@ pub fn outgoing_authorities(config: &Config) -> Result<Authorities, String> {
 /// Has all outgoing calls of this process follow a config.
 fn follow_outgoing(config: &Config) -> Result<(), String> {
     outgoing_authorities(config)?.trust();
-    config::allow_plain_http(&config.outgoing.plain_http);
+    connectors::settings::allow_plain_http(&config.outgoing.plain_http);
     Ok(())
 }
 

@@ -200,7 +200,11 @@ impl FaultWatch<'_> {
     fn see(&mut self, subject: FaultSubject, why: &str) {
         let key = key(&subject, why);
         let since = self.watched.get(&key).map_or(self.now, |known| known.fault.since);
-        let fault = NodeFault { subject, why: shortened(&config::without_secrets(why)), since };
+        let fault = NodeFault {
+            subject,
+            why: shortened(&connectors::settings::without_secrets(why)),
+            since,
+        };
         self.watched.insert(key, WatchedFault { fault, until: self.now + SETTLE_MS });
     }
 

@@ -1,6 +1,7 @@
 //! `/v1/channels/{channel}/catalogue`: the listings that a channel has, and how they link themselves.
 
 use axum::extract::State;
+use connectors::kind::IdOf;
 use state::Command;
 use state::collections::buckets;
 use state::links::catalogue::{
@@ -10,7 +11,7 @@ use state::links::names::NameSource;
 
 use crate::http::extract::{Json, Path, Query, RequestBody};
 use crate::http::view;
-use crate::stock::skus::gid;
+use crate::stock::skus::prefixed_id;
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
 use model::OpenEnum;
@@ -56,10 +57,10 @@ pub(crate) fn kind_of(state: &state::State, channel: &str) -> Result<String, Pro
     known.ok_or_else(|| Problem::missing(format!("there is no channel {channel:?}")))
 }
 
-/// An id as the state has it. Shopify's may be the bare number of an inventory item or a variant.
+/// An id as the state has it. It may be given as the bare number of a listing or a variant.
 pub(crate) fn full_id(state: &state::State, channel: &str, kind: &str, id: &str) -> String {
     let [item, variant] =
-        ["InventoryItem", "ProductVariant"].map(|what| gid(kind, what, id.trim()));
+        [IdOf::Listing, IdOf::Variant].map(|what| prefixed_id(kind, what, id.trim()));
     let is_known = |id: &str| state.entry_named(channel, id).is_some();
     if !is_known(&item) && is_known(&variant) { variant } else { item }
 }

@@ -142,7 +142,7 @@ pub(crate) async fn count(
     Path(name): Path<String>,
 ) -> Result<Json<ChannelDetails>, Problem> {
     check(&admin, &name)?;
-    if admin.config.channel(&name).is_some_and(|known| !known.meaning.odoo.polled) {
+    if admin.config.channel(&name).is_some_and(|known| !known.meaning.erp.is_polled) {
         return Err(Problem::unprocessable(
             "not_polled",
             "only polls read its quantities: set poll.every",

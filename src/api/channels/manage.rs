@@ -9,7 +9,7 @@ use super::pushes::{redefine, shown};
 use crate::http::extract::{Json, Path, RequestBody};
 use crate::stock::locations;
 use crate::{AdminApi, Problem, channels};
-use config::CallLimits;
+use connectors::settings::CallLimits;
 use model::channels::ChannelDetails;
 use model::manage::{ChannelEdit, CloseRequest, MissingChannels};
 use node::leader::chores::{missing_channel_hint, missing_channels};

@@ -14,6 +14,7 @@ pub(crate) mod pushes;
 use std::collections::BTreeMap;
 
 use axum::extract::State;
+use connectors::kind::Role;
 use state::channel::closing::Closure;
 use state::channel::{Channel, Definition};
 use state::limits::{DAY_MS, DEDUP_WINDOW_MAX_MS, MINUTE_MS, NAME_LEN_MAX};
@@ -24,7 +25,8 @@ use crate::http::extract::{Json, Path, Query, RequestBody};
 use crate::http::route::{Route, routes};
 use crate::stock::locations;
 use base::clock::rfc3339;
-use config::{CHANNEL_NAME_RULE, ChannelKind, is_channel_name};
+use connectors::ChannelKind;
+use connectors::settings::{CHANNEL_NAME_RULE, is_channel_name};
 use model::channels::{CallRate, ChannelDetails, Defined, PauseReason, Polls, Windows};
 use model::manage::ClosureDetails;
 use model::page::{ListPage, Paging};
@@ -87,7 +89,7 @@ fn check(defined: &Defined, has_adapter: bool) -> Result<(), String> {
     if !(1..=NAME_LEN_MAX).contains(&defined.location.len()) {
         return Err(format!("location: between 1 and {NAME_LEN_MAX} bytes"));
     }
-    let needs_adapter = kind == ChannelKind::Generic && !has_adapter;
+    let needs_adapter = kind.role == Role::Adapter && !has_adapter;
     for (name, wanted) in [("pushes", defined.pushes), ("fetches", defined.fetches)] {
         if wanted && needs_adapter {
             return Err(format!("{name}: {NO_ADAPTER}"));
@@ -316,7 +318,7 @@ fn meaning(Channel { definition, erp, .. }: &Channel) -> Option<String> {
 
 /// The hint for an adapter that was named after the cluster learned of the channel.
 fn unused(known: &config::ChannelConfig, definition: &Definition) -> Option<String> {
-    let is_unused = known.kind == ChannelKind::Generic
+    let is_unused = known.kind.role == Role::Adapter
         && known.api.is_some()
         && !definition.fetches
         && !definition.pushes;

@@ -8,10 +8,10 @@ use state::limits::{NAME_LEN_MAX, PLACES_MAX};
 
 use crate::http::extract::{Json, Path, Query};
 use crate::stock::locations;
-use crate::stock::skus::gid;
+use crate::stock::skus::prefixed_id;
 use crate::{AdminApi, Problem};
+use connectors::kind::IdOf;
 use connectors::places::ListedPlace;
-use connectors::source::ChannelSource;
 use model::channels::{ChannelPlaces, PlaceListed, PlacesQuery};
 
 /// The locations of a channel's places. On request, also the places that the channel lists.
@@ -40,7 +40,7 @@ async fn ask(
     known: &state::channel::Channel,
 ) -> Result<Vec<PlaceListed>, Problem> {
     let configured = admin.config.channel(name);
-    let source = configured.and_then(ChannelSource::new).ok_or_else(|| {
+    let source = configured.and_then(config::ChannelConfig::source).ok_or_else(|| {
         let why = "this node's config names no api for the channel, so that it cannot be asked";
         Problem::conflict("no_api", why.into())
     })?;
@@ -48,7 +48,7 @@ async fn ask(
         Problem::conflict("channel", format!("{name:?} does not list its places: {error}"))
     })?;
     // The config has the locations of an ERP.
-    let in_config = configured.map(|channel| &channel.meaning.odoo.locations);
+    let in_config = configured.map(|channel| &channel.meaning.erp.locations);
     let location = |id: &String| {
         let named = id.parse().ok().and_then(|id: u64| in_config?.get(&id).cloned());
         let own = known.definition.settings.get("location_id") == Some(id);
@@ -100,7 +100,7 @@ pub(crate) async fn put(
     let before = known()?;
     let (mut named, mut sums) = (BTreeMap::new(), BTreeMap::new());
     for (place, location) in places {
-        let id = gid(&before.definition.kind, "Location", &place);
+        let id = prefixed_id(&before.definition.kind, IdOf::Place, &place);
         // A client that knows no sums sends back the first location.
         let kept = before.places.sums.get(&id).filter(|sum| sum.first() == location.as_ref());
         let sum = sells_from.get(&place).or(kept).filter(|sum| sum.len() > 1);

@@ -92,7 +92,7 @@ pub(crate) async fn switch(
         ));
     }
     let switch = |definition: &mut Definition| {
-        let kind = config::ChannelKind::named(&definition.kind);
+        let kind = connectors::ChannelKind::named(&definition.kind);
         (definition.pushes, definition.compares) =
             (pushes, kind.is_some_and(|of| of.compares(pushes)));
     };

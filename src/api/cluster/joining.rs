@@ -19,8 +19,9 @@ use crate::http::extract::{Json, RequestBody};
 use crate::{AdminApi, Problem};
 use base::clock::{now_ms, rfc3339};
 use base::http::is_loopback;
-use config::{Invitation, Scope, is_host};
+use config::{Invitation, Scope};
 use connectors::key;
+use connectors::settings::is_host;
 use model::Named as _;
 use model::joining::{
     AuthorityFiles, GrantedToken, InvitationRequest, JoinRequest, NewInvitation, NodeGrant,

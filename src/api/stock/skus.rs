@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use axum::extract::State;
+use connectors::kind::IdOf;
 use serde::Deserialize;
 use state::command::{ListingSpec, SkuSettings};
 use state::limits::{ALSO_LEN_MAX, LISTING_SETTINGS_MAX, NAME_LEN_MAX};
@@ -32,23 +33,24 @@ const fn quota_limit(size: Size) -> QuotaLimit {
     }
 }
 
-/// Converts a listing for the state. Shopify's ids may be given as bare numbers.
+/// Converts a listing for the state. Some kinds' ids may be given as bare numbers.
 pub(crate) fn spec(listing: &SkuListing, kind: &str) -> ListingSpec {
     let settings = listing.settings.iter().map(|(key, value)| {
         let value = match key.as_str() {
-            "variant_id" => gid(kind, "ProductVariant", value),
-            "location_id" => gid(kind, "Location", value),
+            "variant_id" => prefixed_id(kind, IdOf::Variant, value),
+            "location_id" => prefixed_id(kind, IdOf::Place, value),
             _ => value.clone(),
         };
         (key.clone(), value)
     });
-    ListingSpec { id: gid(kind, "InventoryItem", &listing.id), settings: settings.collect() }
+    ListingSpec { id: prefixed_id(kind, IdOf::Listing, &listing.id), settings: settings.collect() }
 }
 
-/// Converts an id for the state. Shopify's ids may be given as bare numbers.
-pub(crate) fn gid(kind: &str, what: &str, id: &str) -> String {
-    let is_bare = kind == "shopify" && id.bytes().all(|byte| byte.is_ascii_digit());
-    if is_bare { format!("gid://shopify/{what}/{id}") } else { id.to_string() }
+/// Converts an id for the state. Some kinds' ids may be given as bare numbers.
+pub(crate) fn prefixed_id(kind: &str, what: IdOf, id: &str) -> String {
+    let is_bare = id.bytes().all(|byte| byte.is_ascii_digit());
+    let kind = connectors::ChannelKind::named(kind).filter(|_| is_bare);
+    [kind.map_or("", |kind| kind.id_prefix(what)), id].concat()
 }
 
 /// Checks that a SKU and its listings have valid lengths.

@@ -1,5 +1,5 @@
 //! Reads the claims of a request: its headers, signatures and timestamps. Lengths are checked before anything is
-//! decoded, and any malformed value is [`Refused`].
+//! decoded, and any malformed value is a [`BadSignature`].
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -17,7 +17,7 @@ pub(super) const ENTRIES_MAX: usize = 32;
 pub(super) const TOLERANCE_MS: u64 = 300_000;
 
 /// The value of a header that may have several names. If there are two different values, both are refused.
-pub(super) fn header<'a>(headers: &'a HeaderMap, names: &[&str]) -> Result<&'a [u8], BadSignature> {
+pub fn header<'a>(headers: &'a HeaderMap, names: &[&str]) -> Result<&'a [u8], BadSignature> {
     let mut values = names.iter().flat_map(|name| headers.get_all(*name));
     let value = values.next().ok_or(BadSignature)?.as_bytes();
     let agreed = values.all(|other| other.as_bytes() == value);
@@ -31,7 +31,7 @@ pub(super) fn text<'a>(headers: &'a HeaderMap, names: &[&str]) -> Result<&'a str
 
 /// Reads a code in standard base64 with padding. It must have 44 characters, so that the same bytes cannot be written
 /// in another way.
-pub(super) fn base64_mac(text: &[u8]) -> Result<[u8; 32], BadSignature> {
+pub fn base64_mac(text: &[u8]) -> Result<[u8; 32], BadSignature> {
     let decoded = if text.len() == 44 { STANDARD.decode(text).ok() } else { None };
     decoded.and_then(|bytes| bytes.try_into().ok()).ok_or(BadSignature)
 }
@@ -52,12 +52,12 @@ pub(super) fn number(text: &[u8], digits_max: usize) -> Result<u64, BadSignature
 }
 
 /// Reads a Unix time in seconds with at most twelve digits, and returns milliseconds.
-pub(super) fn seconds(text: &[u8]) -> Result<u64, BadSignature> {
+pub fn seconds(text: &[u8]) -> Result<u64, BadSignature> {
     number(text, 12).map(|seconds| seconds * 1000)
 }
 
 /// Checks that a time differs from now by at most the tolerance, in either direction.
-pub(super) fn fresh(now_ms: u64, at_ms: u64, tolerance_ms: u64) -> Result<(), BadSignature> {
+pub fn fresh(now_ms: u64, at_ms: u64, tolerance_ms: u64) -> Result<(), BadSignature> {
     if now_ms.abs_diff(at_ms) <= tolerance_ms { Ok(()) } else { Err(BadSignature) }
 }
 

@@ -12,7 +12,7 @@ use super::BadSignature;
 const SECRETS_MAX: usize = 16;
 
 /// Checks the texts of secrets: there must be at least one, not too many, and none may be empty.
-pub(super) fn texts<S: AsRef<str>>(secrets: &[S]) -> Result<Vec<&str>, String> {
+pub fn texts<S: AsRef<str>>(secrets: &[S]) -> Result<Vec<&str>, String> {
     let secrets: Vec<&str> = secrets.iter().map(AsRef::as_ref).collect();
     if secrets.is_empty() {
         return Err("a secret is missing".into());
@@ -32,12 +32,12 @@ pub struct MacKeys(Vec<Hmac<Sha256>>);
 
 impl MacKeys {
     /// Keys that consist of the bytes of their texts.
-    pub(super) fn of_texts<S: AsRef<str>>(secrets: &[S]) -> Result<Self, String> {
+    pub fn of_texts<S: AsRef<str>>(secrets: &[S]) -> Result<Self, String> {
         Self::of_bytes(texts(secrets)?)
     }
 
     /// Keys of any bytes. An empty key is refused, because anyone could sign with it.
-    pub(super) fn of_bytes<K: AsRef<[u8]>>(keys: Vec<K>) -> Result<Self, String> {
+    pub fn of_bytes<K: AsRef<[u8]>>(keys: Vec<K>) -> Result<Self, String> {
         let key = |key: K| {
             let key = Some(key.as_ref()).filter(|key| !key.is_empty()).ok_or("a key is empty")?;
             Hmac::new_from_slice(key).map_err(|_| "a key has a length that cannot be used")
@@ -48,11 +48,7 @@ impl MacKeys {
 
     /// Accepts if any claim is the code of the message under any key. The message is given in parts. All combinations
     /// are compared, each in constant time, so that the time reveals nothing.
-    pub(super) fn verify(
-        &self,
-        message: &[&[u8]],
-        claims: &[[u8; 32]],
-    ) -> Result<(), BadSignature> {
+    pub fn verify(&self, message: &[&[u8]], claims: &[[u8; 32]]) -> Result<(), BadSignature> {
         let mut accepted = Choice::from(0);
         for key in &self.0 {
             let mac = message.iter().fold(key.clone(), Mac::chain_update);

@@ -8,23 +8,21 @@
 //! For all schemes, the length of a header is checked before it is decoded. Two contradicting headers are both
 //! refused. Codes are compared as bytes of the right length, in constant time, under every secret.
 
-mod claim;
+pub mod claim;
 pub mod described;
-pub mod ebay;
 mod github;
-mod keys;
-mod shopify;
+pub mod keys;
 pub mod sns;
 pub mod standard_webhooks;
 mod stripe;
 pub mod token;
-mod walmart;
-mod woocommerce;
+
+use std::fmt;
+use std::sync::Arc;
 
 use http::{HeaderMap, Method};
 
 pub use described::{Described, Description};
-pub use ebay::EbayKey;
 pub use keys::{MacKeys, SecretHashes};
 pub use sns::{SnsCertificates, SnsKey, SnsRules};
 pub use token::PrefixedToken;
@@ -72,33 +70,35 @@ pub struct BadSignature;
 pub enum SignatureVerdict<'a> {
     /// The sender knows a secret of the channel.
     Genuine(Verified<'a>),
-    /// The unsigned ping of a `WooCommerce` store. It is answered with 200 and changes nothing.
+    /// An unsigned ping. It is answered with 200 and changes nothing.
     Ping,
+}
+
+/// The signature check of one kind of channel, with its keys. `Debug` must not show a secret.
+pub trait Verifier: fmt::Debug + Send + Sync {
+    /// Accepts a request only if its signature is valid.
+    fn verify(&self, request: &SignedRequest<'_>) -> Result<(), BadSignature>;
+
+    /// Returns true for an unsigned request that expects status 200. Its body is not parsed.
+    fn is_ping(&self, _request: &SignedRequest<'_>) -> bool {
+        false
+    }
 }
 
 /// A signature scheme with its secrets, which `Debug` does not show. Any of several secrets is accepted, so that a
 /// secret can be replaced.
 #[derive(Clone, Debug)]
 pub enum Scheme {
-    /// Shopify's webhooks.
-    Shopify(MacKeys),
-    /// `WooCommerce`'s webhooks.
-    WooCommerce(MacKeys),
+    /// A scheme that only one kind of channel uses.
+    Own(Arc<dyn Verifier>),
     /// Amazon's messages through SNS.
     Sns(SnsRules),
-    /// eBay's notifications. eBay's public keys are fetched.
-    Ebay,
+    /// Signatures by a public key that the channel's API issues. The function returns the id of a request's key.
+    Issued(fn(&SignedRequest<'_>) -> Result<String, BadSignature>),
     /// A secret as the last segment of the path.
     PathSecret(SecretHashes),
     /// A secret in a header: a token, or basic authentication.
     Token(PrefixedToken),
-    /// Walmart's seller performance notifications.
-    WalmartPerformance {
-        /// The keys.
-        keys: MacKeys,
-        /// The most milliseconds that the timestamp may differ from now, in either direction.
-        tolerance_ms: u64,
-    },
     /// Standard Webhooks.
     StandardWebhooks(standard_webhooks::SenderKeys),
     /// Stripe's scheme.
@@ -111,16 +111,6 @@ pub enum Scheme {
 
 /// The error of each constructor is a sentence for the person who wrote the configuration, and shows no secret.
 impl Scheme {
-    /// Takes the app's client secret, and during a rotation also the previous one.
-    pub fn shopify<S: AsRef<str>>(secrets: &[S]) -> Result<Self, String> {
-        MacKeys::of_texts(secrets).map(Self::Shopify)
-    }
-
-    /// Takes the webhook's secret, as the store shows it or as it was typed.
-    pub fn woocommerce<S: AsRef<str>>(secrets: &[S]) -> Result<Self, String> {
-        woocommerce::keys(secrets).map(Self::WooCommerce)
-    }
-
     /// Takes the ARNs of the topics whose messages are accepted, and their greatest age in milliseconds. `version_1`
     /// also accepts signatures with SHA-1.
     pub fn sns<S: AsRef<str>>(
@@ -129,12 +119,6 @@ impl Scheme {
         version_1: bool,
     ) -> Result<Self, String> {
         SnsRules::new(topics, age_ms_max, version_1).map(Self::Sns)
-    }
-
-    /// eBay's scheme, which needs no secret.
-    #[must_use]
-    pub const fn ebay() -> Self {
-        Self::Ebay
     }
 
     /// Takes secrets of at least 16 characters that need no escaping in a path.
@@ -154,15 +138,6 @@ impl Scheme {
     /// A header with a secret after a prefix, such as `Authorization` and `Bearer `.
     pub fn token<S: AsRef<str>>(header: &str, prefix: &str, secrets: &[S]) -> Result<Self, String> {
         PrefixedToken::new(header, prefix, secrets).map(Self::Token)
-    }
-
-    /// Takes the webhook's secret, and the most milliseconds that timestamps may differ from now.
-    pub fn walmart_performance<S: AsRef<str>>(
-        secrets: &[S],
-        tolerance_ms: u64,
-    ) -> Result<Self, String> {
-        let keys = MacKeys::of_texts(secrets)?;
-        Ok(Self::WalmartPerformance { keys, tolerance_ms })
     }
 
     /// Takes `whsec_…` secrets and `whpk_…` public keys.
@@ -192,8 +167,8 @@ impl Scheme {
 /// A public key that must be fetched before a request can be verified.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum MissingKey {
-    /// eBay's key with this id: 1 to 64 characters of A-Z a-z 0-9 and `-`.
-    Ebay(String),
+    /// The channel's key with this id, which needs no escaping in a URL's path.
+    Issued(String),
     /// The certificate at this URL, which uses HTTPS and belongs to SNS in the topic's region.
     Sns(String),
 }
@@ -201,8 +176,8 @@ pub enum MissingKey {
 /// A fetched public key, which answers the variant of [`MissingKey`] with the same name.
 #[derive(Clone, Debug)]
 pub enum Key {
-    /// From eBay's `getPublicKey`.
-    Ebay(EbayKey),
+    /// From the channel's API.
+    Issued(Arc<dyn Verifier>),
     /// From a certificate that was checked.
     Sns(SnsKey),
 }
@@ -214,7 +189,7 @@ pub fn wanted(
     request: &SignedRequest<'_>,
 ) -> Result<Option<MissingKey>, BadSignature> {
     match scheme {
-        Scheme::Ebay => ebay::key_id(request).map(|id| Some(MissingKey::Ebay(id))),
+        Scheme::Issued(key_id) => key_id(request).map(|id| Some(MissingKey::Issued(id))),
         Scheme::Sns(sns) => sns.certificate_url(request).map(|url| Some(MissingKey::Sns(url))),
         _ => Ok(None),
     }
@@ -227,19 +202,13 @@ pub fn verify<'a>(
     key: Option<&Key>,
 ) -> Result<SignatureVerdict<'a>, BadSignature> {
     match (scheme, key) {
-        (Scheme::Shopify(keys), _) => shopify::verify(keys, request),
-        (Scheme::WooCommerce(_), _) if woocommerce::is_ping(request) => {
-            return Ok(SignatureVerdict::Ping);
-        }
-        (Scheme::WooCommerce(keys), _) => woocommerce::verify(keys, request),
+        (Scheme::Own(own), _) if own.is_ping(request) => return Ok(SignatureVerdict::Ping),
+        (Scheme::Own(own), _) => own.verify(request),
         (Scheme::Sns(sns), Some(Key::Sns(key))) => sns.verify(key, request),
-        (Scheme::Ebay, Some(Key::Ebay(key))) => ebay::verify(key, request),
-        (Scheme::Sns(_) | Scheme::Ebay, _) => Err(BadSignature),
+        (Scheme::Issued(_), Some(Key::Issued(key))) => key.verify(request),
+        (Scheme::Sns(_) | Scheme::Issued(_), _) => Err(BadSignature),
         (Scheme::PathSecret(secrets), _) => token::verify_path(secrets, request),
         (Scheme::Token(token), _) => token.verify(request),
-        (Scheme::WalmartPerformance { keys, tolerance_ms }, _) => {
-            walmart::verify(keys, *tolerance_ms, request)
-        }
         (Scheme::StandardWebhooks(keys), _) => keys.verify(request),
         (Scheme::Stripe(keys), _) => stripe::verify(keys, request),
         (Scheme::GitHub(keys), _) => github::verify(keys, request),

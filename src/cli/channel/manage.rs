@@ -184,8 +184,8 @@ fn removal_effect(channel: &ChannelDetails, abandon: bool) -> String {
     let name = &channel.name;
     let how = if abandon {
         "is removed at once, and goes on selling what it shows"
-    } else if config::ChannelKind::named(&channel.definition.kind)
-        .is_some_and(config::ChannelKind::is_master)
+    } else if connectors::ChannelKind::named(&channel.definition.kind)
+        .is_some_and(connectors::ChannelKind::is_master)
     {
         "is removed, and keeps its quantities"
     } else if !channel.definition.pushes || channel.definition.shadow {

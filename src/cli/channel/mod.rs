@@ -308,7 +308,7 @@ pub(super) async fn run(command: ChannelCommand) -> Result<(), CommandError> {
 
 /// The locations in an argument, which commas divide.
 pub(super) fn locations(text: &str) -> Vec<String> {
-    config::ChannelSettings::items(text).map(Into::into).collect()
+    connectors::settings::ChannelSettings::items(text).map(Into::into).collect()
 }
 
 /// Sets the locations of some places. A place without any is closed.

@@ -44,7 +44,7 @@ pub(crate) struct BackupSource {
 }
 
 fn key(source: &str) -> Result<BackupKey, String> {
-    BackupKey::parse(config::named_secret(source)?.expose())
+    BackupKey::parse(connectors::settings::named_secret(source)?.expose())
 }
 
 /// A directory or a bucket, and perhaps one backup in it.
@@ -74,7 +74,7 @@ impl BackupSource {
             .transpose()?;
         if let Some(config) = &config {
             server::outgoing_authorities(config)?.trust_too();
-            config::allow_plain_http(&config.outgoing.plain_http);
+            connectors::settings::allow_plain_http(&config.outgoing.plain_http);
         }
         let settings = config
             .as_ref()
@@ -186,7 +186,7 @@ fn bucket(url: &str, of_config: Option<S3>) -> Result<S3Bucket, String> {
     let uri: hyper::Uri = url.parse().map_err(|_| format!("{url}: this is no URL"))?;
     let host = uri.host().unwrap_or_default();
     // A person who types http:// has asked for it by name.
-    config::allow_plain_http(&[host.into()]);
+    connectors::settings::allow_plain_http(&[host.into()]);
     let cure = "name a node's --config, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
     let s3 = S3::of_environment(region(host))
         .map_err(|why| format!("a bucket needs credentials ({why}): {cure}"))?;

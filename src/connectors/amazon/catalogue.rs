@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use channels::amazon::catalogue::{INCLUDED_DATA, REPORT, listing};
 use channels::catalogue::{CataloguePage, LookedUp};
 use channels::report::ListingReport;
 use parking_lot::Mutex;
@@ -17,6 +16,7 @@ use state::links::catalogue::Product;
 use super::orders::AmazonOrders;
 use super::quantities::{ITEMS, complaint};
 use super::{AmazonSettings, STORAGE};
+use crate::amazon::parser::catalogue::{INCLUDED_DATA, REPORT, listing};
 use crate::api::{ApiCall, ApiError};
 use crate::pushed::is_id;
 use crate::report::{

@@ -1,15 +1,16 @@
 //! Connects an Amazon seller: the guide and the checks.
 
-use config::{CallLimits, ChannelKind, ChannelSettings};
 use serde::Deserialize;
 
 use super::AmazonSettings;
 use super::orders::AmazonOrders;
 use super::quantities::ITEMS;
 use super::subscriptions::{POLICY, queue_arn};
+use crate::amazon::KIND;
 use crate::api::{ApiCall, ApiError, quoted};
 use crate::connect::{AskedKey, Examination, Examined, KeyNeed, KindGuide};
 use crate::report::parsed;
+use crate::settings::{CallLimits, ChannelSettings};
 
 const PARTICIPATIONS: &str = "/sellers/v1/marketplaceParticipations";
 const MARKETPLACES: &str = "api.marketplaces";
@@ -124,7 +125,7 @@ pub(crate) async fn examine(Examined { name, settings, .. }: Examined<'_>) -> Ex
     // A channel needs marketplaces, and only its client can ask for them.
     let mut complete = settings.clone();
     complete.values.entry(MARKETPLACES.into()).or_insert_with(|| "unknown".into());
-    let Some(channel) = result.channel(name, ChannelKind::Amazon, &complete) else { return result };
+    let Some(channel) = result.channel(name, KIND, &complete) else { return result };
     let seller = channel.api.as_ref().and_then(AmazonSettings::of);
     let Some((Ok(orders), seller)) = seller.map(|of| (AmazonOrders::new(&of), of)) else {
         result.fault("the settings of the API cannot be used", "Check api.base_url");

@@ -6,17 +6,25 @@ pub mod orders;
 pub mod quantities;
 
 mod catalogue;
-pub(crate) mod connect;
+mod connect;
 mod feed;
+pub mod parser;
 mod places;
+mod source;
+mod spec;
 mod subscriptions;
 
 use super::account::Account;
 use super::api::{ApiCall, Credential};
 use super::token::{self, ClientIn, TokenGrant};
 
+pub use spec::KIND;
+
 /// The user agent, in Amazon's format. Calls without one are refused.
 const USER_AGENT: &str = concat!("stockraft/", env!("CARGO_PKG_VERSION"), " (Language=Rust)");
+
+/// The URL where Amazon issues tokens (Login with Amazon).
+const TOKEN_URL: &str = "https://api.amazon.com/auth/o2/token";
 
 /// The domain of the storage that documents are uploaded to and downloaded from.
 const STORAGE: &str = ".amazonaws.com";
@@ -43,10 +51,10 @@ pub struct AmazonSettings {
 impl AmazonSettings {
     /// Reads the settings from the config; `None` if some are missing.
     #[must_use]
-    pub fn of(api: &config::ApiConfig) -> Option<Self> {
+    pub fn of(api: &crate::settings::ApiConfig) -> Option<Self> {
         Some(Self {
             base_url: api.base_url.clone(),
-            token_url: api.token_url(config::ChannelKind::Amazon),
+            token_url: api.token_url.as_deref().unwrap_or(TOKEN_URL).into(),
             client_id: api.client_id.clone()?,
             client_secret: api.client_secret.as_ref()?.into(),
             refresh_token: token::RefreshToken::of(api)?,

@@ -1,13 +1,13 @@
 //! Orders of an Amazon seller, by the Orders API of the Selling Partner API, version 2026-01-01.
 
+use base::clock;
 use bytes::Bytes;
-use channels::amazon::poll::INCLUDED_DATA;
 
 use super::catalogue::AmazonCatalogue;
 use super::{AmazonSettings, account};
 use crate::account::Account;
+use crate::amazon::parser::poll::INCLUDED_DATA;
 use crate::api::{ApiAnswer, ApiCall, ApiError};
-use base::clock;
 
 const PATH: &str = "/orders/2026-01-01/orders";
 /// Most orders on one page, as the API allows.

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -298,6 +299,7 @@ impl AmazonClient {
     }
 }
 
+#[async_trait]
 impl QuantityApi for AmazonClient {
     fn calls(&self) -> Calls {
         Calls {

@@ -3,7 +3,6 @@
 //! The application owns the destinations. A seller has at most one subscription for each application and type. The
 //! notifications of listings come by `EventBridge` only, so none is made for them.
 
-use config::ChannelConfig;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -13,6 +12,7 @@ use crate::account::Account;
 use crate::api::{ApiCall, ApiError};
 use crate::connect::{Subscribing, Subscriptions};
 use crate::report::parsed;
+use crate::settings::ChannelConfig;
 use crate::token::TokenGrant;
 
 const DESTINATIONS: &str = "/notifications/v1/destinations";

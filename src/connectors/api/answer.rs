@@ -1,5 +1,7 @@
 //! The answer of a channel's API, and what its status means.
 
+use base::clock;
+use base::http::retry_after_ms;
 use bytes::Bytes;
 use hyper::header::RETRY_AFTER;
 use hyper::{HeaderMap, StatusCode};
@@ -7,9 +9,7 @@ use serde::Deserializer;
 use serde_json::Value;
 
 use super::ApiError;
-use base::clock;
-use base::http::retry_after_ms;
-use config::without_secrets;
+use crate::settings::without_secrets;
 
 /// The wait after a rate limit without a time.
 const WAIT_MS: u64 = 2_000;

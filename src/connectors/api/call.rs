@@ -1,5 +1,6 @@
 //! One call before it is sent. External values (ids, cursors, times) are encoded.
 
+use base::text::url_encoded;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -7,7 +8,6 @@ use hmac::{Hmac, KeyInit as _, Mac as _};
 use http_body_util::Full;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::{HeaderMap, Method, Request};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 use sha2::Sha256;
 
@@ -16,8 +16,6 @@ use super::NoAnswer;
 /// The body of a request.
 pub(super) type Body = Full<Bytes>;
 
-/// All characters except those that RFC 3986 calls unreserved.
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 /// Longest query with a cursor.
 const QUERY_LEN_MAX: usize = 8192;
 
@@ -79,7 +77,7 @@ impl ApiCall {
             self.fault = Some("an id that cannot stand in a path");
         }
         self.target.push('/');
-        self.target.extend(utf8_percent_encode(part, RESERVED));
+        self.target.extend(url_encoded(part));
         self
     }
 
@@ -87,9 +85,9 @@ impl ApiCall {
     #[must_use]
     pub fn query(mut self, name: &str, value: &str) -> Self {
         self.target.push(if self.target.contains('?') { '&' } else { '?' });
-        self.target.extend(utf8_percent_encode(name, RESERVED));
+        self.target.extend(url_encoded(name));
         self.target.push('=');
-        self.target.extend(utf8_percent_encode(value, RESERVED));
+        self.target.extend(url_encoded(value));
         self
     }
 
@@ -141,10 +139,9 @@ impl ApiCall {
     /// Sets the fields of a form.
     #[must_use]
     pub fn form(self, fields: &[(&str, &str)]) -> Self {
-        let encoded = |text| utf8_percent_encode(text, RESERVED);
         let fields: Vec<String> = fields
             .iter()
-            .map(|(name, value)| format!("{}={}", encoded(name), encoded(value)))
+            .map(|(name, value)| format!("{}={}", url_encoded(name), url_encoded(value)))
             .collect();
         self.body("application/x-www-form-urlencoded", fields.join("&"))
     }

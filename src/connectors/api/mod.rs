@@ -21,20 +21,20 @@ mod timeout;
 
 use std::time::Duration;
 
+use base::http::{Https, https, root};
 use bytes::Bytes;
+use channels::json;
 use http_body_util::BodyExt as _;
 use hyper::header::HeaderName;
 use hyper::{Method, Request, StatusCode};
 use tokio::time::Instant;
 
-use base::http::{Https, https, root};
-use channels::json;
-use config::check_base_url;
+use crate::settings::check_base_url;
 
+pub use crate::settings::Credential;
 pub use answer::{ApiAnswer, quoted};
 pub(crate) use answer::{described, foreign_text};
 pub use call::ApiCall;
-pub use config::Credential;
 use timeout::GrowingTimeout;
 
 /// The default limit of an answer in bytes: a page of two hundred orders, with room for shops whose extensions add much

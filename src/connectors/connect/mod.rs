@@ -3,13 +3,13 @@
 
 pub(crate) mod pasted;
 
-use config::{CallLimits, ChannelConfig, ChannelKind, ChannelSettings};
+use futures::future::BoxFuture;
 use state::Millis;
 
+use crate::ChannelKind;
 use crate::api::{ApiError, quoted};
 use crate::places::ListedPlace;
-use crate::source::ChannelSource;
-use crate::{amazon, ebay, generic, odoo, shopify, walmart, woocommerce};
+use crate::settings::{CallLimits, ChannelConfig, ChannelSettings};
 
 /// The instructions and settings that connect a kind of channel.
 pub struct KindGuide {
@@ -45,6 +45,19 @@ pub enum KeyNeed {
     /// Only the seller's consent needs it. It is no key of the config, and is not kept.
     ForConsent,
 }
+
+/// A page on which the seller grants the credentials.
+#[derive(Clone, Copy)]
+pub struct Consent {
+    /// How the result comes back.
+    pub returns: ConsentReturn,
+    /// See [`consent_page`].
+    pub(crate) page: fn(&ChannelSettings, &str, &str) -> Result<String, String>,
+    /// See [`consented`].
+    pub(crate) finish: for<'a> fn(&'a ChannelSettings, &'a str, &'a [u8]) -> Granted<'a>,
+}
+
+type Granted<'a> = BoxFuture<'a, Result<ChannelSettings, String>>;
 
 /// How the result of a seller's consent comes back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -172,7 +185,8 @@ impl Examination {
 
     /// Removes a `webhook_url` on this machine, with a warning, unless the service is on this machine too.
     pub(crate) fn check_webhook_url(&mut self, channel: &ChannelConfig) {
-        let is_local = |url: &str| url.starts_with("http://") && config::is_on_loopback(url);
+        let is_local =
+            |url: &str| url.starts_with("http://") && crate::settings::is_on_loopback(url);
         let is_simulated = channel.api.as_ref().is_some_and(|api| is_local(&api.base_url));
         if channel.webhook_url.as_deref().is_some_and(is_local) && !is_simulated {
             self.warn(
@@ -212,32 +226,8 @@ pub enum Subscribing {
     End,
 }
 
-/// The guide to a kind.
-#[must_use]
-pub const fn guide(kind: ChannelKind) -> &'static KindGuide {
-    match kind {
-        ChannelKind::Shopify => &shopify::connect::GUIDE,
-        ChannelKind::Woocommerce => &woocommerce::connect::GUIDE,
-        ChannelKind::Amazon => &amazon::connect::GUIDE,
-        ChannelKind::Ebay => &ebay::connect::GUIDE,
-        ChannelKind::Walmart => &walmart::connect::GUIDE,
-        ChannelKind::Odoo => &odoo::connect::GUIDE,
-        ChannelKind::Generic => &generic::connect::GUIDE,
-    }
-}
-
-/// How the result of the seller's consent comes back, if the kind has a page for it.
-#[must_use]
-pub const fn consent_return(kind: ChannelKind) -> Option<ConsentReturn> {
-    match kind {
-        ChannelKind::Woocommerce => Some(ConsentReturn::Posted),
-        ChannelKind::Ebay => Some(ConsentReturn::Pasted),
-        ChannelKind::Shopify
-        | ChannelKind::Amazon
-        | ChannelKind::Walmart
-        | ChannelKind::Odoo
-        | ChannelKind::Generic => None,
-    }
+fn consent(kind: ChannelKind) -> Result<Consent, String> {
+    kind.consent.ok_or_else(|| format!("kind \"{kind}\" has no page for consent"))
 }
 
 /// The address of the page on which the seller consents. `state` is a random text that the result must repeat, and
@@ -248,13 +238,7 @@ pub fn consent_page(
     state: &str,
     callback: &str,
 ) -> Result<String, String> {
-    match consent_return(kind) {
-        Some(ConsentReturn::Posted) => {
-            woocommerce::connect::consent_page(settings, state, callback)
-        }
-        Some(ConsentReturn::Pasted) => ebay::connect::consent_page(settings, state),
-        None => Err(format!("kind \"{kind}\" has no page for consent")),
-    }
+    (consent(kind)?.page)(settings, state, callback)
 }
 
 /// The settings that the result of a consent gives: the body that was posted, or the address that was pasted.
@@ -264,11 +248,7 @@ pub async fn consented(
     state: &str,
     result: &[u8],
 ) -> Result<ChannelSettings, String> {
-    match consent_return(kind) {
-        Some(ConsentReturn::Posted) => woocommerce::connect::consented(state, result),
-        Some(ConsentReturn::Pasted) => ebay::connect::consented(settings, state, result).await,
-        None => Err(format!("kind \"{kind}\" has no page for consent")),
-    }
+    (consent(kind)?.finish)(settings, state, result).await
 }
 
 /// Checks the address, the version, the rights and the shop's settings, and finds the settings that a person need not
@@ -282,16 +262,7 @@ pub async fn examine(
     settings: &ChannelSettings,
     is_secret_given: bool,
 ) -> Examination {
-    let asked = Examined { name, settings, is_secret_given };
-    match kind {
-        ChannelKind::Shopify => Box::pin(shopify::connect::examine(asked)).await,
-        ChannelKind::Woocommerce => Box::pin(woocommerce::connect::examine(asked)).await,
-        ChannelKind::Amazon => Box::pin(amazon::connect::examine(asked)).await,
-        ChannelKind::Ebay => Box::pin(ebay::connect::examine(asked)).await,
-        ChannelKind::Walmart => Box::pin(walmart::connect::examine(asked)).await,
-        ChannelKind::Odoo => Box::pin(odoo::connect::examine(asked)).await,
-        ChannelKind::Generic => Box::pin(generic::connect::examine(asked)).await,
-    }
+    (kind.examine)(Examined { name, settings, is_secret_given }).await
 }
 
 /// The arguments of [`examine`].
@@ -300,26 +271,6 @@ pub(crate) struct Examined<'a> {
     pub name: &'a str,
     pub settings: &'a ChannelSettings,
     pub is_secret_given: bool,
-}
-
-impl ChannelSource {
-    /// Brings the subscriptions for [`ChannelConfig::webhook_address`] into order, or those for Amazon's queue. Those for
-    /// other addresses stay as they are. A repetition changes nothing.
-    pub(crate) async fn subscriptions(
-        &self,
-        channel: &ChannelConfig,
-        how: Subscribing,
-    ) -> Result<Subscriptions, ApiError> {
-        match self {
-            Self::Shopify(client) => Box::pin(client.subscribe(channel, how)).await,
-            Self::WooCommerce(client, _) => Box::pin(client.subscribe(channel, how)).await,
-            Self::Amazon(client) => Box::pin(client.subscribe(channel, how)).await,
-            Self::Ebay(client) => Box::pin(client.subscribe(channel, how)).await,
-            Self::Walmart(client) => Box::pin(client.subscribe(channel, how)).await,
-            Self::Odoo(client) => Box::pin(client.subscribe(channel, how)).await,
-            Self::Generic(_) => Ok(Subscriptions::default()),
-        }
-    }
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use marketplace::fake::{Fake, FakeRequest, reply_with};
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
 
 use super::*;
-use crate::OrderSource as _;
+use crate::source::LedgerView;
 use crate::token::MemoryTokens;
 
 async fn start(kind: ShopKind, change: impl FnOnce(&mut ShopOptions)) -> SimulatedShop {
@@ -84,7 +84,7 @@ async fn subscriptions_live(
     channel: &ChannelConfig,
     topics: usize,
 ) {
-    let source = ChannelSource::new(channel).unwrap();
+    let source = channel.source().unwrap();
     let counted = async |channel, how| {
         let all = source.subscribe(channel, how).await.unwrap();
         assert_eq!(all.missing, None);
@@ -105,7 +105,7 @@ async fn subscriptions_live(
 
 #[tokio::test]
 async fn a_shopify_store_is_connected() {
-    let (kind, receiver) = (ChannelKind::Shopify, Fake::always(200, "{}").await);
+    let (kind, receiver) = (crate::shopify::KIND, Fake::always(200, "{}").await);
     let hooks = ("webhook_url", receiver.url.as_str());
     let shop = start(ShopKind::Shopify, |of| of.add_place("7").unwrap()).await;
     let good = Checked::of(&shop, kind, &[hooks]).await;
@@ -114,7 +114,8 @@ async fn a_shopify_store_is_connected() {
     assert_eq!(good.exam.other_places[0].id, "gid://shopify/Location/7");
     assert_eq!(good.exam.account.as_deref(), Some("shop.myshopify.com"));
     subscriptions_live(&shop, &receiver, &good.channel(), 14).await;
-    let placed = ChannelSource::new(&good.channel()).unwrap().placed(Arc::new(|| true));
+    let ledger = LedgerView { has_places: Arc::new(|| true), ..LedgerView::default() };
+    let placed = good.channel().source_with(ledger).unwrap();
     assert_eq!(placed.subscribe(&good.channel(), Subscribing::Repair).await.unwrap().made.len(), 2);
 
     let token =
@@ -135,17 +136,13 @@ async fn a_shopify_store_is_connected() {
     poor.says(Verdict::Fault, &["read_orders", "write_inventory"]);
     poor.says(Verdict::Warning, &["read_fulfillments"]);
     let channel = poor.settings.channel("shop", kind).unwrap();
-    let all = ChannelSource::new(&channel)
-        .unwrap()
-        .subscribe(&channel, Subscribing::Repair)
-        .await
-        .unwrap();
+    let all = channel.source().unwrap().subscribe(&channel, Subscribing::Repair).await.unwrap();
     assert!(all.made.len() == 7 && all.missing.unwrap().contains("read_fulfillments"));
 }
 
 #[tokio::test]
 async fn a_walmart_seller_is_connected() {
-    let (kind, receiver) = (ChannelKind::Walmart, Fake::always(200, "{}").await);
+    let (kind, receiver) = (crate::walmart::KIND, Fake::always(200, "{}").await);
     let shop = start(ShopKind::Walmart, |of| of.add_place("7").unwrap()).await;
     let pasted = format!("{}/v3/", shop.url());
     let mut good =
@@ -157,7 +154,7 @@ async fn a_walmart_seller_is_connected() {
     subscriptions_live(&shop, &receiver, &good.channel(), 3).await;
     good.settings.set("secret", "another-password-of-webhooks");
     let channel = good.channel();
-    ChannelSource::new(&channel).unwrap().subscribe(&channel, Subscribing::Renew).await.unwrap();
+    channel.source().unwrap().subscribe(&channel, Subscribing::Renew).await.unwrap();
     sale_arrives(&shop, &receiver, &channel).await;
 
     Checked::of(&shop, kind, &[("api.client_secret", "a-wrong-secret")])
@@ -173,7 +170,7 @@ async fn a_walmart_seller_is_connected() {
 
 #[tokio::test]
 async fn an_adapter_is_connected() {
-    let (kind, shop) = (ChannelKind::Generic, start(ShopKind::Generic, |_| {}).await);
+    let (kind, shop) = (crate::generic::KIND, start(ShopKind::Generic, |_| {}).await);
     let good = Checked::of(&shop, kind, &[("webhook_url", "https://hooks.example")]).await;
     good.says(Verdict::Good, &["signature", "https://hooks.example/webhooks/shop"]);
     assert_eq!(good.exam.findings.len(), 2);
@@ -202,20 +199,20 @@ async fn an_adapter_is_connected() {
 #[tokio::test]
 async fn clients_share_a_refresh_token_that_changes() {
     for (of_shop, kind) in [
-        (ShopKind::Shopify, ChannelKind::Shopify),
-        (ShopKind::Ebay, ChannelKind::Ebay),
-        (ShopKind::Amazon, ChannelKind::Amazon),
+        (ShopKind::Shopify, crate::shopify::KIND),
+        (ShopKind::Ebay, crate::ebay::KIND),
+        (ShopKind::Amazon, crate::amazon::KIND),
     ] {
         let shop = start(of_shop, |of| of.rotates_tokens = true).await;
         let more = [("api.marketplaces", shop.options().amazon.marketplace_id.as_str())];
-        let more = if kind == ChannelKind::Amazon { &more[..] } else { &[] };
+        let more = if kind == crate::amazon::KIND { &more[..] } else { &[] };
         let channel = Checked::of(&shop, kind, more).await.channel();
         let mut apart = channel.clone();
         apart.api.as_mut().unwrap().tokens = None;
-        let alone = ChannelSource::new(&apart).unwrap();
+        let alone = apart.source().unwrap();
         let id = shop.order_name(shop.sell_one("MUG", 1).unwrap()).unwrap();
         for _ in 0..2 {
-            let [one, other] = [(); 2].map(|()| ChannelSource::new(&channel).unwrap());
+            let [one, other] = [(); 2].map(|()| channel.source().unwrap());
             let (one, other) = tokio::join!(one.order(&id), other.order(&id));
             assert!(one.unwrap().is_some() && other.unwrap().is_some(), "{kind}");
             shop.expire_tokens();
@@ -238,7 +235,7 @@ async fn an_untidy_shop_can_be_read() {
         shop.sell_earlier().unwrap();
         assert_eq!((shop.open_orders().len(), shop.webhooks().len()), (3, 0), "{kind:?}");
         let lines = marketplace::connect::shop_config(&shop, "http://127.0.0.1:1/webhooks/");
-        let source = ChannelSource::new(&crate::source::shop_catalogues::channel(&lines)).unwrap();
+        let source = crate::tests::channel(&lines).source().unwrap();
         let since_ms = base::clock::now_ms() - 4 * 86_400_000;
         assert!(source.changes(since_ms, None).await.is_ok(), "{kind:?}");
         assert!(source.catalogue(None).await.unwrap().unwrap().unreadable.is_empty(), "{kind:?}");

@@ -8,8 +8,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use channels::catalogue::{CataloguePage, LookedUp};
-use channels::ebay::catalogue::{self, InventoryItem, Offer};
-use channels::ebay::trading::{ListingState, TradingListing, item_of};
 use hyper::StatusCode;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -21,6 +19,8 @@ use super::Ebay;
 use super::quantities::{GET, ROWS_MAX};
 use super::trading::{ListPage, PAGE, only_listing};
 use crate::api::{ApiCall, ApiError};
+use crate::ebay::parser::catalogue::{self, InventoryItem, Offer};
+use crate::ebay::parser::trading::{ListingState, TradingListing, item_of};
 
 /// The size of pages once one was too large: a listing may have 250 variations. It divides [`PAGE`].
 const SMALL_PAGE: usize = 25;

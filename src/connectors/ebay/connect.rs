@@ -4,8 +4,6 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use base::clock::{now_ms, rfc3339};
-use channels::ebay::catalogue::total;
-use config::{CallLimits, ChannelConfig, ChannelKind, ChannelSettings, check_base_url};
 use hyper::Uri;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde::Deserialize;
@@ -17,6 +15,9 @@ use super::subscriptions::{NO_ALERT_ADDRESS, NO_SCOPE, SUBSCRIPTIONS};
 use super::{Ebay, EbaySettings};
 use crate::api::{ApiCall, ApiError, ChannelApi, NoAnswer};
 use crate::connect::{AskedKey, Examination, Examined, KeyNeed, KindGuide};
+use crate::ebay::KIND;
+use crate::ebay::parser::catalogue::total;
+use crate::settings::{CallLimits, ChannelConfig, ChannelSettings, check_base_url};
 
 const PRODUCTION: &str = "https://api.ebay.com";
 /// The scopes of a consent, below [`SCOPE`].
@@ -171,7 +172,7 @@ pub(crate) async fn examine(Examined { name, settings, .. }: Examined<'_>) -> Ex
     }
     result.found.set("api.base_url", &base);
     result.found.set("api.ru_name", "");
-    let Some(channel) = result.channel(name, ChannelKind::Ebay, settings) else { return result };
+    let Some(channel) = result.channel(name, KIND, settings) else { return result };
     let ebay = channel.api.as_ref().and_then(EbaySettings::of).map(|of| Ebay::new(&of));
     let Some(Ok(ebay)) = ebay else {
         result.fault("the settings of the API cannot be used", "Check api.base_url");

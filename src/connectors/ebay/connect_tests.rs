@@ -1,13 +1,13 @@
 //! Consent, checks and subscriptions against the simulated eBay.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-use config::{ChannelKind, ChannelSettings};
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
 
 use crate::api::{ApiCall, ChannelApi};
 use crate::connect::{self, Examination, Subscribing, Verdict};
-use crate::source::ChannelSource;
+use crate::ebay::KIND;
+use crate::settings::ChannelSettings;
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 
@@ -34,7 +34,7 @@ fn with(settings: &ChannelSettings, more: &[(&str, &str)]) -> ChannelSettings {
 }
 
 async fn examined(settings: &ChannelSettings, more: &[(&str, &str)]) -> Examination {
-    connect::examine("ebay", ChannelKind::Ebay, &with(settings, more), false).await
+    connect::examine("ebay", KIND, &with(settings, more), false).await
 }
 
 fn said(result: &Examination, verdict: Verdict) -> String {
@@ -47,15 +47,14 @@ fn said(result: &Examination, verdict: Verdict) -> String {
 async fn a_pasted_address_or_code_gives_the_refresh_token() {
     let (shop, settings) = shop(|_| {}).await;
     let settings = with(&settings, &[("api.ru_name", "Shop-app-PRD")]);
-    let page = connect::consent_page(ChannelKind::Ebay, &settings, "s 1", "").unwrap();
+    let page = connect::consent_page(KIND, &settings, "s 1", "").unwrap();
     let api = ChannelApi::new(&shop.url()).unwrap();
     let agree = async || {
         let answer = api.send(ApiCall::get(page.strip_prefix(&shop.url()).unwrap())).await.unwrap();
         answer.headers["location"].to_str().unwrap().to_owned()
     };
-    let paste = async |text: &str| {
-        connect::consented(ChannelKind::Ebay, &settings, "s 1", text.as_bytes()).await
-    };
+    let paste =
+        async |text: &str| connect::consented(KIND, &settings, "s 1", text.as_bytes()).await;
     for (is_bare, is_decoded) in [(false, false), (false, true), (true, false), (true, true)] {
         let mut text = agree().await;
         if is_bare {
@@ -66,7 +65,7 @@ async fn a_pasted_address_or_code_gives_the_refresh_token() {
         }
         let given = paste(&text).await.unwrap();
         assert_eq!(given.get("api.refresh_token"), settings.get("api.refresh_token"));
-        let ends = config::Day::try_from(given.values["credential_ends"].clone()).unwrap();
+        let ends = crate::settings::Day::try_from(given.values["credential_ends"].clone()).unwrap();
         assert!((546..=547).contains(&((ends.0 - base::clock::now_ms()) / 86_400_000)));
         assert!(paste(&text).await.unwrap_err().contains("works once"));
     }
@@ -81,7 +80,7 @@ async fn a_pasted_address_or_code_gives_the_refresh_token() {
         assert!(paste(&text).await.unwrap_err().contains(error), "{text}");
     }
     let real = with(&settings, &[("api.base_url", "API.sandbox.ebay.com/")]);
-    let page = connect::consent_page(ChannelKind::Ebay, &real, "s", "").unwrap();
+    let page = connect::consent_page(KIND, &real, "s", "").unwrap();
     assert!(page.starts_with("https://auth.sandbox.ebay.com/oauth2/authorize?"), "{page}");
 }
 
@@ -117,7 +116,7 @@ async fn the_checks_name_each_missing_right_and_setting() {
     assert!(limits.iter().all(|limit| warnings.contains(limit)), "{warnings}");
     let (_hub, settings) = shop(|options| options.ebay.seller_hub = [1].into()).await;
     let settings = with(&settings, &[("rate.per_second", "23"), ("rate.burst", "800")]);
-    let channel = examined(&settings, &[]).await.channel("ebay", ChannelKind::Ebay, &settings);
+    let channel = examined(&settings, &[]).await.channel("ebay", KIND, &settings);
     assert_eq!(channel.unwrap().rate.per_day, 5_000);
 }
 
@@ -127,15 +126,15 @@ async fn the_subscription_is_made_repaired_and_ended() {
     let node = Fake::start(|asked: FakeRequest| async move {
         let (path, code) = asked.target.split_once("?challenge_code=").unwrap_or_default();
         let endpoint = format!("http://{}{path}", asked.header("host"));
-        let proof = channels::signature::ebay::challenge(code, SECRET, &endpoint);
+        let proof = crate::ebay::parser::signature::challenge(code, SECRET, &endpoint);
         reply_with(200, format!(r#"{{"challengeResponse":"{proof}"}}"#))
     })
     .await;
     let (shop, settings) = shop(|_| {}).await;
     let settings = with(&settings, &[("webhook_url", &node.url)]);
     let subscribe = async |name, more: &[(&str, &str)], how| {
-        let channel = with(&settings, more).channel(name, ChannelKind::Ebay).unwrap();
-        ChannelSource::new(&channel).unwrap().subscriptions(&channel, how).await.unwrap()
+        let channel = with(&settings, more).channel(name, KIND).unwrap();
+        channel.source().unwrap().subscribe(&channel, how).await.unwrap()
     };
     let missing = async |name, more: &[(&str, &str)]| {
         subscribe(name, more, Subscribing::Repair).await.missing.unwrap()

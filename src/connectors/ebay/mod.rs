@@ -3,16 +3,19 @@
 //! `connect` checks a new channel, and `subscriptions` keeps its notifications coming.
 
 mod catalogue;
-pub(crate) mod connect;
+mod connect;
 #[cfg(test)]
 mod connect_tests;
 mod orders;
+pub mod parser;
 pub mod quantities;
+mod source;
 mod span;
+mod spec;
 mod subscriptions;
 #[cfg(test)]
 mod tests;
 mod trading;
 
-pub(crate) use orders::PAGE;
 pub use orders::{Ebay, EbaySettings};
+pub use spec::KIND;

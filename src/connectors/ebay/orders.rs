@@ -2,12 +2,11 @@
 
 use bytes::Bytes;
 
+use super::catalogue::CatalogueCache;
+use super::span::Span;
 use crate::PushError;
 use crate::api::{ApiAnswer, ApiCall, ApiError, ChangesPage, ChannelApi, Credential};
 use crate::token::{self, ApiToken, ClientIn, TokenGrant};
-
-use super::catalogue::CatalogueCache;
-use super::span::Span;
 
 pub(super) const PATH: &str = "/sell/fulfillment/v1/order";
 /// Most orders on one page, as the API allows.
@@ -33,10 +32,10 @@ pub struct EbaySettings {
 impl EbaySettings {
     /// Reads the settings from the config; `None` if some are missing.
     #[must_use]
-    pub fn of(api: &config::ApiConfig) -> Option<Self> {
+    pub fn of(api: &crate::settings::ApiConfig) -> Option<Self> {
         Some(Self {
             base_url: api.base_url.clone(),
-            token_url: api.token_url(config::ChannelKind::Ebay),
+            token_url: api.token_url("/identity/v1/oauth2/token"),
             client_id: api.client_id.clone()?,
             client_secret: api.client_secret.as_ref()?.into(),
             refresh_token: token::RefreshToken::of(api),

@@ -3,13 +3,13 @@
 //! The application owns the address for alerts and the destinations. The seller owns the subscription, and has at most
 //! one for each application and topic.
 
-use config::ChannelConfig;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::Ebay;
 use crate::api::{ApiAnswer, ApiCall, ApiError};
 use crate::connect::{Subscribing, Subscriptions};
+use crate::settings::ChannelConfig;
 
 const CONFIG: &str = "/commerce/notification/v1/config";
 const DESTINATIONS: &str = "/commerce/notification/v1/destination";
@@ -145,7 +145,7 @@ impl Ebay {
         endpoint: &str,
         id: Option<&String>,
     ) -> Result<(), ApiError> {
-        let token = channel.secrets.first().map(config::Secret::expose);
+        let token = channel.secrets.first().map(crate::settings::Secret::expose);
         let name: String = format!("stockraft-{}", channel.name).chars().take(64).collect();
         let body = json!({
             "name": name, "status": ENABLED,

@@ -12,10 +12,10 @@ use state::links::catalogue::CatalogueItem;
 
 use super::quantities::{EbayClient, GET};
 use super::{Ebay, EbaySettings};
-use crate::source::{ChannelSource, OrderSource as _};
+use crate::source::OrderSource;
 use crate::{OfferAddress, PushError, QuantityApi as _, QuantityRow, RowOutcome};
 
-fn clients(url: &str, options: &ShopOptions) -> (ChannelSource, EbayClient) {
+fn clients(url: &str, options: &ShopOptions) -> (Box<dyn OrderSource>, EbayClient) {
     let ebay = || {
         Ebay::new(&EbaySettings {
             base_url: url.into(),
@@ -25,7 +25,7 @@ fn clients(url: &str, options: &ShopOptions) -> (ChannelSource, EbayClient) {
             refresh_token: Some(options.refresh_token.as_str().into()),
         })
     };
-    (ChannelSource::Ebay(ebay().unwrap().into()), EbayClient::of(ebay().unwrap(), 25))
+    (Box::new(super::source::EbaySource(ebay().unwrap())), EbayClient::of(ebay().unwrap(), 25))
 }
 
 /// The SKU of each item is `G` and its listing id. 1 and the variations of 10 are of the Inventory API. The variations of
@@ -33,7 +33,7 @@ fn clients(url: &str, options: &ShopOptions) -> (ChannelSource, EbayClient) {
 async fn shop(
     more: u64,
     change: impl FnOnce(&mut ShopOptions),
-) -> (SimulatedShop, ChannelSource, EbayClient) {
+) -> (SimulatedShop, Box<dyn OrderSource>, EbayClient) {
     let mut options = ShopOptions::new("ebay", ShopKind::Ebay);
     let listings = [1, 2, 3, 4, 5, 11, 12, 21, 22].into_iter().chain(100..100 + more);
     let item = |listing| ShopItem { sku: format!("G{listing}"), listing, units: 9 };
@@ -51,7 +51,7 @@ async fn shop(
 }
 
 /// The listings by id. None is there twice.
-async fn catalogue(source: &ChannelSource) -> BTreeMap<String, CatalogueItem> {
+async fn catalogue(source: &dyn OrderSource) -> BTreeMap<String, CatalogueItem> {
     let (mut all, mut next) = (BTreeMap::new(), None);
     loop {
         let page = source.catalogue(next.as_deref()).await.unwrap().unwrap();
@@ -85,7 +85,7 @@ fn hub(id: &str, from: i64, quantity: i64) -> QuantityRow {
 #[tokio::test]
 async fn each_listing_of_the_catalogue_is_sold_and_set_by_its_ids() {
     let (shop, source, client) = shop(0, |_| {}).await;
-    let all = catalogue(&source).await;
+    let all = catalogue(&*source).await;
     let ids = ["G1", "2", "3", "4", "5", "G11", "G12", "20[Style=21]", "20[Style=22]"];
     assert_eq!(all.len(), ids.len());
     let marked = &all["20[Style=21]"];
@@ -140,7 +140,7 @@ async fn only_what_ebay_no_longer_has_is_deleted() {
         assert_eq!(source.look_up(id).await, Ok(LookedUp::Unknown), "{id}");
     }
     assert_eq!(
-        catalogue(&source).await.keys().collect::<Vec<_>>(),
+        catalogue(&*source).await.keys().collect::<Vec<_>>(),
         ["20[Style=21]", "23", "4", "G11"]
     );
     let places = ["3", "5", "20[Style=22]", "23"].map(|id| hub(id, 0, 0).place);
@@ -153,9 +153,9 @@ async fn many_listings_take_few_calls() {
     let (shop, source, client) = shop(420, |_| {}).await;
     let mut calls = 0;
     let mut made = || shop.calls().len() - std::mem::replace(&mut calls, shop.calls().len());
-    let all = catalogue(&source).await;
+    let all = catalogue(&*source).await;
     let first = made();
-    assert_eq!((all.len(), catalogue(&source).await.len()), (429, 429));
+    assert_eq!((all.len(), catalogue(&*source).await.len()), (429, 429));
     // The token and three offers are not asked for again.
     assert!(first < 32 && made() == first - 4, "{first}");
     let rows: Vec<_> = (100..108).map(|id| row(&all[&id.to_string()].spec, 9, 4)).collect();
@@ -209,7 +209,7 @@ async fn each_row_of_seller_hub_has_its_own_outcome() {
 /// An eBay that answers a call of the Trading API with these elements. Its Inventory API refuses all SKUs.
 async fn answering(
     answer: impl Fn(&str, &str) -> String + Clone + Send + 'static,
-) -> (Fake, ChannelSource, EbayClient) {
+) -> (Fake, Box<dyn OrderSource>, EbayClient) {
     let fake = Fake::start(move |asked: FakeRequest| {
         std::future::ready(match asked.header("x-ebay-api-call-name") {
             "" if asked.target == GET => reply_with(400, r#"{"errors":[{"errorId":25707}]}"#),

@@ -5,13 +5,15 @@
 use std::fmt::Write as _;
 
 use base::clock::rfc3339;
-use channels::ebay::trading::{FIELDS, ListingState, TradingAnswer, TradingFault, TradingListing};
-use channels::ebay::xml::escape;
 use state::limits::DAY_MS;
 
 use super::Ebay;
 use crate::PushError;
 use crate::api::{ApiAnswer, ApiCall, ApiError, NoAnswer};
+use crate::ebay::parser::trading::{
+    FIELDS, ListingState, TradingAnswer, TradingFault, TradingListing,
+};
+use crate::ebay::parser::xml::escape;
 
 const PATH: &str = "/ws/api.dll";
 /// The version of the schema.

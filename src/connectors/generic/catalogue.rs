@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use channels::catalogue::{CataloguePage, LookedUp};
-use channels::generic::catalogue::{listing, listings};
 use serde_json::{Value, json};
 
 use super::{AdapterOrders, new_id, refusal};
 use crate::api::{ApiError, NoAnswer, check_page};
+use crate::generic::parser::catalogue::{listing, listings};
 
 /// Most listings on one page. The adapter chooses the size of its pages.
 const PAGE_MAX: usize = 1_000;

@@ -1,6 +1,6 @@
 //! Checks that an adapter answers, and which requests it knows. Its protocol has no subscriptions.
 
-use config::{CallLimits, ChannelKind};
+use base::clock;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
@@ -8,7 +8,8 @@ use serde_json::json;
 use super::{AdapterOrders, new_id, read, refusal};
 use crate::api::ApiError;
 use crate::connect::{AskedKey, Examination, Examined, KeyNeed, KindGuide};
-use base::clock;
+use crate::generic::KIND;
+use crate::settings::CallLimits;
 
 pub(crate) const GUIDE: KindGuide = KindGuide {
     steps: &[
@@ -43,7 +44,7 @@ pub(crate) async fn examine(asked: Examined<'_>) -> Examination {
     let url = asked.settings.get("api.base_url").unwrap_or_default().trim();
     exam.found
         .set("api.base_url", format!("{}{url}", if url.contains("://") { "" } else { "https://" }));
-    let Some(channel) = exam.channel(asked.name, ChannelKind::Generic, asked.settings) else {
+    let Some(channel) = exam.channel(asked.name, KIND, asked.settings) else {
         return exam;
     };
     let Some(shop) = AdapterOrders::new(&channel) else {
@@ -76,7 +77,7 @@ async fn try_optional(exam: &mut Examination, shop: &AdapterOrders) -> Result<()
     let data = json!({ "since": clock::rfc3339(clock::now_ms()), "page": null });
     let changes = shop.optional("changes.list", data).await?;
     if changes
-        .is_none_or(|body| channels::generic::poll::deliveries(&body, &shop.settings).is_err())
+        .is_none_or(|body| crate::generic::parser::poll::deliveries(&body, &shop.settings).is_err())
     {
         exam.warn(
             "the adapter lacks changes.list, so polls are off, and a lost webhook is a lost order",

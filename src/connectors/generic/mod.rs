@@ -12,10 +12,14 @@
 //! expected JSON names what came instead.
 
 mod catalogue;
-pub(crate) mod connect;
+mod connect;
 mod orders;
+pub mod parser;
 pub mod quantities;
+mod source;
+mod spec;
 
+use base::clock;
 use hyper::StatusCode;
 use hyper::header::{DATE, LOCATION, WWW_AUTHENTICATE};
 use jiff::fmt::rfc2822::DateTimeParser;
@@ -23,9 +27,9 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::api::{ApiAnswer, ApiCall, ApiError, ChannelApi, NoAnswer, quoted};
-use base::clock;
 
 pub use orders::AdapterOrders;
+pub use spec::KIND;
 
 /// The version of the protocol. New fields may be added within a version.
 const VERSION: u32 = 1;
@@ -45,7 +49,7 @@ pub struct Adapter {
 impl Adapter {
     /// The adapter that the config names; `None` if it names none.
     #[must_use]
-    pub fn new(channel: &config::ChannelConfig) -> Option<Self> {
+    pub fn new(channel: &crate::settings::ChannelConfig) -> Option<Self> {
         let url = &channel.api.as_ref()?.base_url;
         let api = ChannelApi::of_json(url).ok()?.bounded(ANSWER_BYTES_MAX);
         let path = if url.ends_with('/') { "/" } else { "" };

@@ -1,12 +1,12 @@
 //! Changes in the shop, page by page.
 
-use channels::generic;
+use base::clock;
 use channels::poll::RecordsPage;
 use serde_json::{Value, json};
 
 use super::{Adapter, new_id, read, refusal};
 use crate::api::{ApiError, check_page};
-use base::clock;
+use crate::generic::parser;
 
 /// Most deliveries on one page. The adapter chooses the size of its pages.
 const PAGE_MAX: usize = 10_000;
@@ -14,13 +14,13 @@ const PAGE_MAX: usize = 10_000;
 /// An adapter as a source of orders.
 pub struct AdapterOrders {
     pub(super) adapter: Adapter,
-    pub(super) settings: generic::SenderSettings,
+    pub(super) settings: parser::SenderSettings,
 }
 
 impl AdapterOrders {
     /// The adapter that the config names; `None` if it names none.
     #[must_use]
-    pub fn new(channel: &config::ChannelConfig) -> Option<Self> {
+    pub fn new(channel: &crate::settings::ChannelConfig) -> Option<Self> {
         let settings = channel.meaning.generic.clone();
         Some(Self { adapter: Adapter::new(channel)?, settings })
     }
@@ -38,8 +38,7 @@ impl AdapterOrders {
         }
         let body = answer.success()?;
         read::<Value>(&body).map_err(ApiError::Unreadable)?;
-        let page =
-            generic::poll::deliveries(&body, &self.settings).map_err(ApiError::Unreadable)?;
+        let page = parser::poll::deliveries(&body, &self.settings).map_err(ApiError::Unreadable)?;
         check_page(page.records.len(), PAGE_MAX)?;
         Ok(page)
     }

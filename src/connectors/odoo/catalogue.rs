@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use channels::catalogue::{CataloguePage, LookedUp};
-use channels::odoo::catalogue::{FIELDS, products};
 use hyper::StatusCode;
 use serde_json::json;
 
@@ -11,6 +10,7 @@ use super::client::fault;
 use super::records::records;
 use super::{Odoo, named};
 use crate::api::ApiError;
+use crate::odoo::parser::catalogue::{FIELDS, products};
 
 const MODEL: &str = "product.product";
 /// Products on one page.

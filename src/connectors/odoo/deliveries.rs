@@ -6,8 +6,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use channels::odoo::deliveries::{Delivery, DeliveryMove};
-use channels::poll::PolledRecord;
 use hyper::StatusCode;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -15,36 +13,12 @@ use serde_json::{Value, json};
 use state::erp::DeliveryLine;
 
 use super::client::fault;
-use super::{Erp, id};
+use super::{OdooErp, id};
 use crate::api::ApiError;
+use crate::erp::{Delivered, DeliveryPlan};
+use crate::odoo::parser::deliveries::{Delivery, DeliveryMove};
 
 const TRANSFER: &str = "stock.picking";
-
-/// The work on the delivery of an order.
-#[derive(Clone, Debug, Default)]
-pub struct DeliveryPlan {
-    /// The name of the delivery.
-    pub name: String,
-    /// The channel and the number of the order, as people read them.
-    pub origin: String,
-    /// The units that it must have.
-    pub due: Vec<DeliveryLine>,
-    /// The units that were carried out before.
-    pub sent: Vec<DeliveryLine>,
-    /// The ids of products by SKU. Other SKUs are looked up by their internal reference.
-    pub products: BTreeMap<String, u64>,
-}
-
-/// The outcome of that work.
-#[derive(Clone, Debug)]
-pub struct Delivered {
-    /// The delivery as Odoo has it now.
-    pub record: PolledRecord,
-    /// The units that are carried out.
-    pub sent: Vec<DeliveryLine>,
-    /// Why the rest waits for a person.
-    pub waits: Option<String>,
-}
 
 /// The warehouse that ships from a location of the ledger.
 #[derive(Clone, Copy, Debug)]
@@ -117,7 +91,7 @@ impl Goods {
 
 /// A run of the work on one delivery.
 struct Run<'a> {
-    erp: &'a Erp,
+    erp: &'a OdooErp,
     plan: &'a DeliveryPlan,
     delivery: Delivery,
     /// The lines that are carried out.
@@ -126,7 +100,7 @@ struct Run<'a> {
     waits: Vec<String>,
 }
 
-impl Erp {
+impl OdooErp {
     /// Brings a delivery in step with its order.
     pub async fn deliver(&self, plan: &DeliveryPlan) -> Result<Delivered, ApiError> {
         self.odoo.check_locations(&self.known).await?;

@@ -4,10 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use channels::odoo::deliveries::{self, Delivery};
-use channels::odoo::kits::{self, Kit};
-use channels::odoo::sales::{self, Sale};
-use channels::odoo::{MOVE_ID, MoveSettings, poll};
+use channels::kits::Kit;
 use channels::poll::{PolledRecord, RecordsPage};
 use channels::time;
 use parking_lot::Mutex;
@@ -20,12 +17,13 @@ use super::deliveries::Warehouse;
 use super::records::records;
 use super::{Odoo, named};
 use crate::api::ApiError;
-
-/// Returns the time since which the ledger counts the movements of a channel.
-pub type CountedSince = Arc<dyn Fn() -> Millis + Send + Sync>;
+use crate::odoo::parser::deliveries::{self, Delivery};
+use crate::odoo::parser::sales::{self, Sale};
+use crate::odoo::parser::{MOVE_ID, MoveSettings, kits, poll};
+use crate::source::CountedSince;
 
 /// A database with its settings.
-pub struct Erp {
+pub struct OdooErp {
     pub(crate) odoo: Odoo,
     pub(super) known: MoveSettings,
     pub(crate) counted_since: CountedSince,
@@ -33,7 +31,7 @@ pub struct Erp {
     pub(super) warehouses: Mutex<BTreeMap<String, Warehouse>>,
 }
 
-impl Erp {
+impl OdooErp {
     /// Creates it without a call.
     #[must_use]
     pub fn new(odoo: Odoo, known: MoveSettings) -> Self {
@@ -43,11 +41,6 @@ impl Erp {
     /// Reads the locations.
     pub(crate) async fn prepare(&self) -> Result<(), ApiError> {
         self.odoo.read_locations(&self.known).await
-    }
-
-    /// The names of the configured locations in the database.
-    pub(crate) fn locations(&self) -> Option<String> {
-        self.odoo.locations()
     }
 
     /// One sale by its id, or the sale or the delivery of a move.

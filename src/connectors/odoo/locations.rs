@@ -5,13 +5,13 @@
 
 use std::collections::BTreeMap;
 
-use channels::odoo::MoveSettings as Known;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::Odoo;
 use crate::api::ApiError;
+use crate::odoo::parser::MoveSettings as Known;
 
 /// Most locations in an error text, so that the right ones are among them.
 const LISTED_MAX: usize = 20;

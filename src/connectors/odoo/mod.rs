@@ -13,21 +13,27 @@
 
 mod catalogue;
 mod client;
-pub(crate) mod connect;
+mod connect;
 mod deliveries;
 mod erp;
 mod locations;
+pub mod parser;
 mod places;
 pub mod quantities;
 mod quants;
 mod records;
 mod rules;
+mod settings;
+pub(crate) mod source;
+mod spec;
 #[cfg(test)]
 mod tests;
 mod version;
 
 use client::{NO_API, is_missing};
+
 pub use client::{Odoo, OdooSettings};
-pub use deliveries::{Delivered, DeliveryPlan};
-pub use erp::{CountedSince, Erp};
+pub use erp::OdooErp;
 use records::{id, named};
+pub use settings::OdooConfig;
+pub use spec::KIND;

@@ -8,18 +8,18 @@
 
 use std::collections::BTreeSet;
 
+use base::clock;
 use bytes::Bytes;
-use channels::odoo::deliveries::DeliveryLists;
-use channels::odoo::kits::{KitLists, LINE_VARIANTS, VARIANT};
-use channels::odoo::sales::{REFERENCES, SaleLists};
-use channels::odoo::{MoveSettings as Known, is_unplanned};
 use serde_json::{Value, json};
 use state::erp::OrderDelivery;
 
 use super::Odoo;
 use super::version::Version;
 use crate::api::{ApiError, ChangesPage, check_page};
-use base::clock;
+use crate::odoo::parser::deliveries::DeliveryLists;
+use crate::odoo::parser::kits::{KitLists, LINE_VARIANTS, VARIANT};
+use crate::odoo::parser::sales::{REFERENCES, SaleLists};
+use crate::odoo::parser::{MoveSettings as Known, is_unplanned};
 
 /// Records on one page.
 const PAGE: usize = 500;

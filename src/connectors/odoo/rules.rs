@@ -5,16 +5,16 @@
 //!
 //! Source: the module `base_automation`, and answers of Odoo 18.0 and 19.0.
 
-use config::ChannelConfig;
 use hyper::StatusCode;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::client::fault;
-use super::{Erp, Odoo};
+use super::{Odoo, OdooErp};
 use crate::api::ApiError;
 use crate::connect::{Subscribing, Subscriptions};
+use crate::settings::ChannelConfig;
 
 const RULES: &str = "base.automation";
 const ACTIONS: &str = "ir.actions.server";
@@ -243,7 +243,7 @@ fn parsed<T: DeserializeOwned>(model: &str, body: &[u8]) -> Result<Vec<T>, ApiEr
         .map_err(|_| ApiError::Unreadable(format!("it is no list of {model}")))
 }
 
-impl Erp {
+impl OdooErp {
     pub(crate) async fn subscribe(
         &self,
         channel: &ChannelConfig,

@@ -7,18 +7,18 @@ use marketplace::fake::{Fake, FakeRequest, reply_with};
 use serde_json::json;
 
 use super::*;
-use crate::OrderSource as _;
-use crate::source::ChannelSource;
-use crate::source::listing_tests::{channel, read_all};
+use crate::OrderSource;
+use crate::tests::catalogues::read_all;
+use crate::tests::channel;
 
-fn amazon(fake: &Fake) -> ChannelSource {
+fn amazon(fake: &Fake) -> Box<dyn OrderSource> {
     let url = &fake.url;
     let config = format!(
         "name = 'a'\nkind = 'amazon'\nsns = {{ topics = ['arn:aws:sns:us-east-1:123456789012:t'] }}\n\
          api = {{ base_url = '{url}', token_url = '{url}/token', client_id = 'c', client_secret = 'a-secret', \
          refresh_token = 'Atzr|one', marketplaces = ['US', 'CA'], seller_id = 'A0' }}"
     );
-    ChannelSource::new(&channel(&config)).unwrap()
+    channel(&config).source().unwrap()
 }
 
 /// A seller with 2,500 listings in the United States. Canada has one of them, and one of its own.
@@ -59,7 +59,7 @@ async fn seller() -> Fake {
 async fn each_marketplace_has_one_report_and_one_download() {
     let fake = seller().await;
     let source = amazon(&fake);
-    let items = read_all(&source).await;
+    let items = read_all(&*source).await;
     assert_eq!(items.len(), 2_501);
     let (maple, others) = items.split_last().unwrap();
     assert_eq!(maple.spec.settings["marketplace"], "CA");

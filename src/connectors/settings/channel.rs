@@ -1,4 +1,5 @@
-//! The channels of a config file.
+//! The keys of a channel. All kinds share one struct, so that the parser reports a wrong key or value with its line. Each
+//! kind's spec says which keys it accepts, and checks their values.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -12,17 +13,16 @@ use serde::Deserialize;
 use state::limits::{DEDUP_WINDOW_MAX_MS, MINUTE_MS, NAME_LEN_MAX};
 
 use super::api::ApiConfig;
-use super::kind::ChannelKind;
-use super::orders::OrdersConfig;
 use super::secret::Secret;
-use super::sources::{OdooConfig, PollConfig, SnsConfig, Sqs};
+use super::sources::{PollConfig, SnsConfig, Sqs};
 use super::url::{check_base_url, is_private};
 use super::values::{Day, Millis};
 use super::verify::Verify;
-
-/// The error for an adapter whose requests cannot be signed.
-const UNSIGNED: &str = "api: requests to it are signed as Standard Webhooks specify. Leave out verify, and set a secret that \
-    both sides know: whsec_ and base64";
+use crate::ChannelKind;
+use crate::erp::ErpSettings;
+use crate::kind::WebhookSecret;
+use crate::odoo::OdooConfig;
+use crate::woocommerce::OrdersConfig;
 
 /// One sales channel.
 #[derive(Clone, Debug, Deserialize)]
@@ -101,17 +101,19 @@ pub struct ChannelConfig {
     pub connection_version: u64,
 }
 
-/// The settings that the parsers of some kinds need.
+/// The settings that a kind derives from the keys.
 #[derive(Clone, Debug, Default)]
 pub struct Meaning {
     /// The meaning of Odoo's records.
-    pub odoo: channels::odoo::MoveSettings,
+    pub odoo: crate::odoo::parser::MoveSettings,
     /// The deliveries of a generic channel that change no stock.
-    pub generic: channels::generic::SenderSettings,
+    pub generic: crate::generic::parser::SenderSettings,
     /// The meaning of a `WooCommerce` shop's orders.
-    pub woocommerce: channels::woocommerce::OrderSettings,
+    pub woocommerce: crate::woocommerce::parser::OrderSettings,
     /// The sites whose webhooks are believed.
     pub sites: Sites,
+    /// The settings of an ERP; empty for other channels.
+    pub erp: ErpSettings,
 }
 
 /// The calls that a channel allows.
@@ -156,14 +158,14 @@ impl ChannelConfig {
         let mut settings = BTreeMap::new();
         if let Some(api) = &self.api {
             settings.insert("base_url".into(), api.base_url.clone());
-            if self.kind == ChannelKind::Shopify {
-                settings.insert("version".into(), api.version().into());
+            if let Some(usual) = self.kind.settings.api_version {
+                settings.insert("version".into(), api.version.as_deref().unwrap_or(usual).into());
             }
             if let Some(location) = &api.location_id {
                 settings.insert("location_id".into(), location.clone());
             }
         }
-        let own_window = || dedup_window.max(self.kind.repeats_for_ms());
+        let own_window = || dedup_window.max(self.kind.webhooks.repeats_for_ms);
         state::channel::Definition {
             kind: self.kind.name().into(),
             location: self.location.clone(),
@@ -188,20 +190,26 @@ impl ChannelConfig {
             std::iter::once(&mut sqs.secret_access_key).chain(&mut sqs.session_token)
         });
         self.secrets.iter_mut().chain(api).chain(sqs).for_each(Secret::take_literally);
-        if self.kind == ChannelKind::Amazon {
+        if self.kind.webhooks.secret == WebhookSecret::Unused {
             self.secrets.clear();
         }
         Self { is_connected: true, ..self }
     }
 
-    /// The address to which the channel is to send its webhooks. That of Odoo ends with the secret, so never show it.
+    /// The address to which the channel is to send its webhooks. It may end with the secret, so never show it.
     #[must_use]
     pub fn webhook_address(&self) -> Option<String> {
         let (base, name) = (self.webhook_url.as_deref()?.trim_end_matches('/'), &self.name);
-        Some(match self.secrets.first().filter(|_| self.kind == ChannelKind::Odoo) {
-            Some(secret) => format!("{base}/webhooks/{name}/{}", secret.expose()),
-            None => format!("{base}/webhooks/{name}"),
-        })
+        Some(
+            match self
+                .secrets
+                .first()
+                .filter(|_| self.kind.webhooks.secret == WebhookSecret::InPath)
+            {
+                Some(secret) => format!("{base}/webhooks/{name}/{}", secret.expose()),
+                None => format!("{base}/webhooks/{name}"),
+            },
+        )
     }
 
     /// Replaces the secrets of its webhooks in a text, such as the error of a service that repeats their address.
@@ -213,7 +221,7 @@ impl ChannelConfig {
     /// Returns true if only polls find its sales.
     #[must_use]
     pub fn has_polls_only(&self) -> bool {
-        let is_told = if self.kind == ChannelKind::Amazon {
+        let is_told = if self.kind.has_queue() {
             self.sqs.is_some() || self.sns.is_some()
         } else {
             self.webhook_url.is_some()
@@ -230,10 +238,7 @@ impl ChannelConfig {
     /// Returns true if this node can push to it, once the cluster's definition says so.
     #[must_use]
     pub fn can_push(&self) -> bool {
-        // Without a seller's grant, eBay only returns public keys.
-        let granted =
-            |api: &ApiConfig| self.kind != ChannelKind::Ebay || api.refresh_token.is_some();
-        self.push != Some(false) && self.api.as_ref().is_some_and(granted)
+        self.push != Some(false) && self.api.as_ref().is_some_and(self.kind.settings.is_granted)
     }
 
     /// The keys that its secrets are. Public keys are left out, because they sign nothing.
@@ -246,91 +251,50 @@ impl ChannelConfig {
         decoded.filter_map(Result::ok).filter(|key| !key.is_empty()).collect()
     }
 
-    fn derive_endpoint(&mut self) {
-        if self.kind == ChannelKind::Ebay && self.endpoint.is_none() {
-            self.endpoint = self.webhook_address();
+    /// The ledger's locations that the settings of an ERP name, also before they are checked.
+    pub fn erp_locations(&self) -> impl Iterator<Item = &String> {
+        self.odoo.iter().flat_map(|odoo| odoo.locations.values())
+    }
+
+    /// Each key that only some kinds have, and whether it is set.
+    pub(crate) fn present(&self) -> [(&'static str, bool); 8] {
+        [
+            ("verify", self.verify.is_some()),
+            ("sns", self.sns.is_some()),
+            ("sqs", self.sqs.is_some()),
+            ("endpoint", self.endpoint.is_some()),
+            ("odoo", self.odoo.is_some()),
+            ("ignore", !self.ignore.is_empty()),
+            ("orders", self.orders.is_some()),
+            ("sites", !self.sites.is_empty()),
+        ]
+    }
+
+    /// How it signs; `None` if it has no webhooks.
+    fn derive_scheme(&self) -> Result<Option<Scheme>, String> {
+        let webhooks = &self.kind.webhooks;
+        if let Some(verify) = self.verify.as_ref().filter(|_| self.kind.has_key("verify")) {
+            verify.check(self.kind, webhooks.schemes)?;
         }
-    }
-
-    /// Derives the meaning of its orders, and the sites that may send them.
-    fn derive_order_settings(&mut self) -> Result<(), String> {
-        self.meaning.sites = self.own_sites();
-        self.meaning.woocommerce = self.orders.clone().unwrap_or_default().settings()?;
-        Ok(())
-    }
-
-    /// The sites whose webhooks are believed. A Shopify store names itself by its `myshopify.com` domain, so another
-    /// address of its API says nothing.
-    fn own_sites(&self) -> Sites {
-        let is_site = |url: &&str| match self.kind {
-            ChannelKind::Shopify => url.contains(".myshopify.com"),
-            kind => kind == ChannelKind::Woocommerce,
-        };
-        let api = self.api.as_ref().map(|api| api.base_url.as_str()).filter(is_site);
-        Sites::new(self.sites.iter().map(String::as_str).chain(api))
-    }
-
-    /// Returns true if requests to its adapter can be signed.
-    fn can_sign(&self) -> bool {
-        let is_standard = |verify: &Verify| verify.scheme == "standard-webhooks";
-        self.verify.as_ref().is_none_or(is_standard) && !self.signing_keys().is_empty()
+        let secrets: Vec<&str> = self.secrets.iter().map(Secret::expose).collect();
+        (webhooks.scheme)(self, &secrets).map_err(|why| format!("how it signs: {why}"))
     }
 
     /// Errors for keys that the kind requires and that are missing, or that it cannot use.
     fn check_kind(&self) -> Vec<String> {
-        use ChannelKind::{Amazon, Ebay, Generic, Odoo, Shopify, Walmart, Woocommerce};
         let (mut faults, kind) = (Vec::new(), self.kind);
-        let own = [
-            ("verify", self.verify.is_some(), &[Walmart, Generic][..]),
-            ("sns", self.sns.is_some(), &[Amazon]),
-            ("sqs", self.sqs.is_some(), &[Amazon]),
-            ("endpoint", self.endpoint.is_some(), &[Ebay]),
-            ("odoo", self.odoo.is_some(), &[Odoo]),
-            ("ignore", !self.ignore.is_empty(), &[Generic]),
-            ("orders", self.orders.is_some(), &[Woocommerce]),
-            ("sites", !self.sites.is_empty(), &[Shopify, Woocommerce]),
-        ];
-        for (key, is_there, kinds) in own {
-            if is_there && !kinds.contains(&kind) {
+        for (key, is_there) in self.present() {
+            if is_there && !kind.has_key(key) {
                 faults.push(format!("{key}: kind \"{kind}\" has no such key"));
             }
-        }
-        let has_refresh_token = self.api.as_ref().is_some_and(|api| api.refresh_token.is_some());
-        if kind == Shopify && has_refresh_token && !self.is_connected {
-            faults.push("api.refresh_token: Shopify's changes at each use, so only `channel connect` can keep it".into());
         }
         if let Some(Err(why)) = self.webhook_url.as_deref().map(check_base_url) {
             faults.push(format!("webhook_url: {why}"));
         }
-        match kind {
-            Amazon if self.sns.is_none() && self.sqs.is_none() && !self.is_connected => {
-                faults.push("needs sns or sqs: where its notifications come from".into());
-            }
-            Amazon if !self.secrets.is_empty() => {
-                faults.push("secrets: Amazon signs with its own certificates".into());
-            }
-            Amazon => {}
-            _ if self.secrets.is_empty() => {
-                faults.push("needs secrets: webhooks are always verified".into());
-            }
-            Ebay if self.api.is_none() => {
-                faults.push("needs api: the keys that eBay signs with are fetched from it".into());
-            }
-            Ebay if self.endpoint.is_none() && !self.is_connected => {
-                faults.push(
-                    "needs endpoint: the URL as registered, which its challenge covers".into(),
-                );
-            }
-            Odoo if self.odoo.is_none() => {
-                faults.push("needs odoo.locations: which of its locations are the ledger's".into());
-            }
-            Odoo => {
-                let is_polled = self.api.is_some() && self.poll.every().0 > 0;
-                let odoo = self.odoo.iter();
-                faults
-                    .extend(odoo.flat_map(|odoo| odoo.faults(is_polled, self.push == Some(true))));
-            }
-            _ => {}
+        if self.secrets.is_empty() && kind.webhooks.secret != WebhookSecret::Unused {
+            faults.push("needs secrets: webhooks are always verified".into());
+        } else {
+            faults.extend((kind.settings.check_keys)(self));
         }
         faults
     }
@@ -346,11 +310,13 @@ pub fn is_channel_name(name: &str) -> bool {
     (1..=64).contains(&name.len()) && name.chars().all(plain)
 }
 
-pub(super) fn check(
+/// Checks channels, reads their secrets and derives their settings. `path` is that of their file, and `private` says whether
+/// only its owner can read it. `fault` gets a text that finds the line of an error, and the error.
+pub fn check_channels(
     channels: &mut [ChannelConfig],
     path: &Path,
     private: bool,
-    fault: &mut impl FnMut(&str, String),
+    fault: &mut dyn FnMut(&str, String),
 ) {
     let mut names = BTreeSet::new();
     for channel in channels {
@@ -369,7 +335,6 @@ pub(super) fn check(
         }
         channel.definition(0).check_sum().err().into_iter().for_each(&mut at_channel);
         check_ranges(channel, &mut at_channel);
-        channel.derive_endpoint();
         channel.check_kind().into_iter().for_each(&mut at_channel);
         let mut unresolved = false;
         for secret in &mut channel.secrets {
@@ -390,26 +355,9 @@ pub(super) fn check(
         if let Some(sqs) = &mut channel.sqs {
             sqs.check(path, private).into_iter().for_each(&mut at_channel);
         }
-        match channel.odoo.as_ref().map(OdooConfig::settings) {
-            Some(Ok(settings)) => {
-                let polled = channel.api.is_some() && channel.poll.every().0 > 0;
-                // Only versions before 19 need the login.
-                let early = channel.api.as_ref().is_some_and(|api| api.login.is_some());
-                let fetches = channel.api.is_some();
-                channel.meaning.odoo =
-                    channels::odoo::MoveSettings { fetches, polled, early, ..settings };
-            }
-            Some(Err(why)) => at_channel(why),
-            None => {}
-        }
-        channel.derive_order_settings().unwrap_or_else(&mut at_channel);
-        channel.meaning.generic.ignore.clone_from(&channel.ignore);
+        (channel.kind.settings.prepare)(channel).into_iter().for_each(&mut at_channel);
         if !unresolved {
-            let is_adapter = channel.kind == ChannelKind::Generic && channel.api.is_some();
-            if is_adapter && !channel.can_sign() {
-                at_channel(UNSIGNED.into());
-            }
-            match super::verify::scheme(channel) {
+            match channel.derive_scheme() {
                 Ok(scheme) => channel.scheme = scheme.map(Arc::new),
                 Err(why) => at_channel(why),
             }
@@ -427,138 +375,5 @@ fn check_ranges(channel: &ChannelConfig, fault: &mut impl FnMut(String)) {
     }
     if channel.rate.milli().is_none() {
         fault("rate.per_second must be between 0.001 and 1000000".into());
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::io::Write as _;
-    use std::os::unix::fs::OpenOptionsExt as _;
-    use std::path::Path;
-
-    use crate::Config;
-
-    const SECRET: &str = "a-secret-of-a-test-that-is-long-enough";
-
-    fn faults(api: &str) -> Vec<String> {
-        faults_of("shopify", &format!("api = {{ token = \"file:/dev/null\", {api} }}"))
-    }
-
-    fn faults_of(kind: &str, keys: &str) -> Vec<String> {
-        let text = format!(
-            "[node]\nid = 1\nregion = \"eu\"\ndata_dir = \"data\"\n\
-             [[channel]]\nname = \"a\"\nkind = \"{kind}\"\nsecrets = [\"file:/dev/null\"]\n{keys}\n"
-        );
-        let faults = Config::parse(&text, Path::new("F")).unwrap_err();
-        let said = faults.all().iter().map(|fault| fault.message.clone());
-        said.filter(|message| !message.contains("a secret has")).collect()
-    }
-
-    // With an older version every push would fail. A host whose name begins like loopback may be anywhere, and the
-    // token would be sent there in clear text.
-    #[test]
-    fn an_api_that_cannot_be_pushed_to_is_a_fault() {
-        let url = |url: &str| format!("base_url = \"{url}\", location_id = \"gid://l/1\"");
-        for good in
-            ["https://a.example", "http://127.0.0.1:9", "http://[::1]:9", "http://localhost"]
-        {
-            assert_eq!(faults(&url(good)), Vec::<String>::new(), "{good}");
-        }
-        let evil =
-            ["http://127.0.0.1.evil.example.com", "http://localhost.example", "http://10.0.0.1"];
-        for bad in evil.iter().chain(&["ftp://localhost", "https://", "no url"]) {
-            let said = faults(&url(bad)).concat();
-            assert!(said.contains("api.base_url: "), "{bad}: {said}");
-        }
-        let said = faults("base_url = \"http://u:pass-word@a.example\"").concat();
-        assert!(said.contains("api.base_url: ") && !said.contains("pass-word"), "{said}");
-        let version = |version: &str| {
-            let good = url("https://a.example");
-            faults(&format!("{good}, version = \"{version}\"")).concat()
-        };
-        assert_eq!(version("2026-07") + &version("2031-01"), "");
-        assert!(version("2026-01").contains("or later"));
-        for bad in ["unstable", "2026-13", "2026-7", "20260-07", "2026-+7"] {
-            assert!(version(bad).contains("a year and month"), "{bad}");
-        }
-    }
-
-    // An Odoo manages its own stock, and a push there changes a company's books. A cluster that already pushes to one
-    // must continue, although its nodes' config files never had `push`.
-    #[test]
-    fn an_erp_is_pushed_to_only_where_somebody_says_so() {
-        let told = |kind: &str, keys: &str| {
-            let text = format!(
-                "[node]\nid = 1\nregion = \"eu\"\ndata_dir = \"data\"\n\
-                 [[channel]]\nname = \"a\"\nkind = \"{kind}\"\nsecrets = [\"{SECRET}\"]\n{keys}\n"
-            );
-            let dir = tempfile::tempdir().unwrap();
-            let path = dir.path().join("node.toml");
-            let mut file = std::fs::File::options();
-            let mut file = file.create_new(true).write(true).mode(0o600).open(&path).unwrap();
-            file.write_all(text.as_bytes()).unwrap();
-            let config = Config::load(&path).unwrap_or_else(|faults| panic!("{faults}"));
-            let channel = &config.channels[0];
-            (channel.definition(0).pushes, channel.can_push())
-        };
-        let odoo = format!(
-            "odoo = {{ locations = {{ 5 = \"main\" }} }}\n\
-             api = {{ base_url = \"https://a.example\", token = \"{SECRET}\" }}"
-        );
-        assert_eq!(told("odoo", &odoo), (false, true));
-        assert_eq!(told("odoo", &format!("push = true\n{odoo}")), (true, true));
-        assert_eq!(told("odoo", &format!("push = false\n{odoo}")), (false, false));
-        let shop = format!("api = {{ base_url = \"https://a.example\", token = \"{SECRET}\" }}");
-        assert_eq!(told("shopify", &shop), (true, true));
-    }
-
-    // An adapter that cannot verify the sender would accept quantities from anybody, or from nobody.
-    #[test]
-    fn requests_to_an_adapter_are_signed() {
-        let said = |secret: &str, keys: &str| {
-            let text = format!(
-                "[node]\nid = 1\nregion = \"eu\"\ndata_dir = \"data\"\n\
-                 [[channel]]\nname = \"a\"\nkind = \"generic\"\nsecrets = [\"file:secret\"]\n{keys}\n"
-            );
-            let dir = tempfile::tempdir().unwrap();
-            std::fs::write(dir.path().join("secret"), secret).unwrap();
-            let path = dir.path().join("node.toml");
-            Config::parse(&text, &path).map(|config| config.channels[0].definition(0)).map_err(
-                |faults| faults.all().iter().map(|fault| fault.message.clone()).collect::<String>(),
-            )
-        };
-        let (shared, public) = (
-            "whsec_YSBzZWNyZXQgb2YgYSB0ZXN0IDAxMjM0",
-            "whpk_AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=",
-        );
-        let api = "api = { base_url = \"https://shop.example/stockraft\" }";
-        let of = |definition: state::channel::Definition| {
-            (definition.pushes, definition.fetches, definition.compares)
-        };
-        assert_eq!(said(shared, api).map(of), Ok((true, true, true)));
-        assert_eq!(said(shared, &format!("push = false\n{api}")).map(of), Ok((false, true, false)));
-        assert_eq!(said(shared, "").map(of), Ok((false, false, false)));
-        assert_eq!(said(public, "").map(of), Ok((false, false, false)));
-        assert!(said(public, api).unwrap_err().contains("whsec_"));
-        let github = format!("verify = {{ scheme = \"github\" }}\n{api}");
-        assert!(said(shared, &github).unwrap_err().contains("Leave out verify"));
-        let token = "api = { base_url = \"https://a.example\", token = \"file:secret\" }";
-        assert!(said(shared, token).unwrap_err().contains("has no such key"));
-    }
-
-    // Odoo's webhooks do not say to whose sale a move belongs. Without polls, its shipped units would stay in stock.
-    #[test]
-    fn mirrored_sales_without_polls_are_a_fault() {
-        let said = |mirrored: &str, keys: &str| {
-            let odoo = format!("{{ locations = {{ 8 = \"main\" }}, mirrored = {{ {mirrored} }} }}");
-            faults_of("odoo", &format!("odoo = {odoo}\n{keys}")).concat()
-        };
-        let api = "api = { base_url = \"https://a.example\", token = \"file:/dev/null\" }\n";
-        let never = format!("{api}poll = {{ every = \"0s\" }}");
-        let marked = "client_order_ref = \"SHOP-\"";
-        assert_eq!(said("", "") + &said("", &never) + &said(marked, api), "");
-        assert!(said(marked, "").contains("needs api and polls"));
-        assert!(said(marked, &never).contains("needs api and polls"));
-        assert!(said("\"partner_id.name\" = \"Shop\"", api).contains("no field"));
     }
 }

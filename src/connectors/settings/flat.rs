@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use toml::{Table, Value};
 
-use super::channels::{self, ChannelConfig};
-use super::faults::reword;
-use super::kind::ChannelKind;
+use super::channel::{ChannelConfig, check_channels};
+use super::messages::reword;
 use super::tokens::TokenStore;
+use crate::ChannelKind;
 
 /// Most keys of one channel, and most bytes of a value. Tokens of eBay and Amazon have some thousands.
 const KEYS_MAX: usize = 200;
@@ -162,7 +162,7 @@ impl ChannelSettings {
         });
         let mut channel = [parsed?.into_connected()];
         let (mut faults, own) = (Vec::new(), format!("channel {name:?}: "));
-        channels::check(&mut channel, Path::new(""), false, &mut |_, why| {
+        check_channels(&mut channel, Path::new(""), false, &mut |_, why| {
             faults.push(why.strip_prefix(&own).unwrap_or(&why).to_string());
         });
         let [mut channel] = channel;
@@ -228,7 +228,7 @@ mod tests {
             ("secret", "a-secret-of-webhooks"),
         ];
         let all = needed.into_iter().chain(more.iter().copied());
-        all.collect::<ChannelSettings>().channel("erp", ChannelKind::Odoo)
+        all.collect::<ChannelSettings>().channel("erp", crate::odoo::KIND)
     }
 
     // A node that read `file:` here would send its own files to any address that a request names.

@@ -1,11 +1,11 @@
-//! Secrets: where they come from, and how they stay hidden. The only file that reads the environment.
+//! Secrets: where they come from, and how they stay hidden.
 
 use std::fmt;
 use std::path::Path;
 
 use serde::Deserialize;
 
-use crate::hidden::{Credential, SECRET_LEN_MIN};
+use super::hidden::{Credential, SECRET_LEN_MIN};
 
 /// A secret as the config names it, and its value once it is resolved.
 #[derive(Clone, Deserialize)]
@@ -41,13 +41,18 @@ impl Secret {
         self.value.expose()
     }
 
+    /// Returns true if it has a valid value.
+    pub(crate) fn is_resolved(&self) -> bool {
+        self.expose().len() >= SECRET_LEN_MIN
+    }
+
     /// Takes the text as the value, whatever it begins with.
     pub(super) fn take_literally(&mut self) {
         self.value = self.source.as_str().into();
     }
 
     /// Reads the value: `env:NAME`, `file:PATH` relative to the config, or a literal in a private file.
-    pub(super) fn resolve(&mut self, config: &Path, private: bool) -> Result<(), String> {
+    pub fn resolve(&mut self, config: &Path, private: bool) -> Result<(), String> {
         let value = if !self.expose().is_empty() {
             self.expose().into()
         } else if let Some(value) = read(&self.source, config) {
@@ -98,38 +103,9 @@ pub fn named_secret(source: &str) -> Result<Secret, String> {
 }
 
 /// Returns true if only its owner can read a file.
-pub(super) fn is_private(path: &Path) -> bool {
+#[must_use]
+pub fn is_private_file(path: &Path) -> bool {
     use std::os::unix::fs::PermissionsExt;
     std::fs::metadata(path)
         .is_ok_and(|metadata| metadata.permissions().mode().trailing_zeros() >= 6)
-}
-
-/// The log filter in the environment.
-#[must_use]
-pub fn log_filter() -> Option<String> {
-    std::env::var("STOCKRAFT_LOG").ok()
-}
-
-/// How the environment wants lines of the log to be written.
-#[must_use]
-pub fn log_format() -> Option<String> {
-    std::env::var("STOCKRAFT_LOG_FORMAT").ok()
-}
-
-/// A variable of the environment that Amazon's tools read too, such as `AWS_REGION`; `None` if it is empty.
-#[must_use]
-pub fn aws_variable(name: &str) -> Option<String> {
-    std::env::var(format!("AWS_{name}")).ok().filter(|value| !value.is_empty())
-}
-
-/// The directory in which tests collect the API's answers. A release does not ask.
-#[must_use]
-pub fn answers_dir() -> Option<String> {
-    if cfg!(debug_assertions) { std::env::var("STOCKRAFT_ANSWERS_DIR").ok() } else { None }
-}
-
-/// The bug that a test plants. What is built without debug assertions, as a release is, does not ask.
-#[must_use]
-pub fn planted_bug() -> Option<String> {
-    if cfg!(debug_assertions) { std::env::var("STOCKRAFT_PLANTED_BUG").ok() } else { None }
 }

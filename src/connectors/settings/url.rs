@@ -19,7 +19,7 @@ pub fn allow_plain_http(hosts: &[String]) {
 }
 
 /// Runs checks as if plain HTTP were allowed to these hosts.
-pub(crate) fn with_plain_http(hosts: Vec<String>, checks: impl FnOnce()) {
+pub fn with_plain_http(hosts: Vec<String>, checks: impl FnOnce()) {
     CHECKED_HOSTS.set(Some(hosts));
     checks();
     CHECKED_HOSTS.set(None);
@@ -59,7 +59,8 @@ pub fn is_on_loopback(url: &str) -> bool {
 }
 
 /// Returns true if a host is this machine.
-pub(crate) fn is_loopback(host: &str) -> bool {
+#[must_use]
+pub fn is_loopback(host: &str) -> bool {
     host == "localhost" || bare(host).parse().is_ok_and(|address: IpAddr| address.is_loopback())
 }
 

@@ -1,4 +1,4 @@
-//! Durations and sizes as people write them.
+//! Durations and days as people write them.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
@@ -45,28 +45,6 @@ impl Serialize for Millis {
         let fits = units.iter().find(|(unit, _)| self.0.is_multiple_of(*unit));
         let (unit, name) = fits.copied().unwrap_or((1, "ms"));
         to.serialize_str(&format!("{}{name}", self.0 / unit))
-    }
-}
-
-/// A size: `"1MiB"`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ByteSize(pub u64);
-
-impl ByteSize {
-    /// As a length in memory.
-    #[must_use]
-    pub fn as_len(self) -> usize {
-        usize::try_from(self.0).unwrap_or(usize::MAX)
-    }
-}
-
-impl<'de> Deserialize<'de> for ByteSize {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        let size: bytesize::ByteSize = text.parse().map_err(|error| {
-            de::Error::custom(format!("{text:?} is no size like \"1MiB\": {error}"))
-        })?;
-        Ok(Self(size.as_u64()))
     }
 }
 

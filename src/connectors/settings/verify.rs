@@ -1,13 +1,11 @@
-//! How a channel signs its webhooks. It follows from the kind, the secrets and, if the kind has several ways, the
-//! config.
+//! How a channel signs its webhooks, if its kind has several ways.
 
 use channels::signature::described::{Encoding, KeyForm, Timestamp, Unit};
 use channels::signature::{Description, Scheme};
 use serde::Deserialize;
 
-use super::channels::ChannelConfig;
-use super::kind::ChannelKind;
 use super::values::Millis;
+use crate::ChannelKind;
 
 /// How a channel signs, if its kind has several ways. The keys depend on `scheme`.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -105,13 +103,9 @@ impl Verify {
         ]
     }
 
-    fn check(&self, kind: ChannelKind) -> Result<(), String> {
-        let (scheme, walmart) = (self.scheme.as_str(), kind == ChannelKind::Walmart);
-        let schemes: &[&str] = if walmart {
-            &["basic", "token", "signature", "described"]
-        } else {
-            &["standard-webhooks", "stripe", "github", "basic", "token", "described"]
-        };
+    /// Checks that the scheme is one of the kind's, and that the keys fit it.
+    pub(crate) fn check(&self, kind: ChannelKind, schemes: &[&str]) -> Result<(), String> {
+        let scheme = self.scheme.as_str();
         if !schemes.contains(&scheme) {
             let known = schemes.join(", ");
             return Err(format!("verify.scheme: kind \"{kind}\" has {known}, not {scheme:?}"));
@@ -128,8 +122,27 @@ impl Verify {
         Ok(())
     }
 
+    /// The most milliseconds that a signed time may differ from this node's clock.
+    pub(crate) fn tolerance_ms(&self) -> u64 {
+        self.tolerance.unwrap_or(TOLERANCE).0
+    }
+
+    /// Creates the scheme, if it is one that any kind can use.
+    pub(crate) fn shared_scheme(&self, secrets: &[&str]) -> Result<Scheme, String> {
+        let (header, prefix) = (self.header.as_deref(), self.prefix.as_deref().unwrap_or_default());
+        match self.scheme.as_str() {
+            "basic" => Scheme::basic(header, self.user.as_deref().unwrap_or_default(), secrets),
+            "token" => Scheme::token(header.unwrap_or_default(), prefix, secrets),
+            "stripe" => Scheme::stripe(secrets),
+            "github" => Scheme::github(secrets),
+            "described" => Scheme::described(&self.description(), secrets),
+            "standard-webhooks" => Scheme::standard_webhooks(secrets),
+            other => Err(format!("there is no scheme {other:?}")),
+        }
+    }
+
     fn description(&self) -> Description {
-        let tolerance_ms = self.tolerance.unwrap_or(TOLERANCE).0;
+        let tolerance_ms = self.tolerance_ms();
         let timestamp = self.timestamp_header.clone().map(|header| Timestamp {
             header,
             unit: match self.timestamp_unit {
@@ -156,45 +169,4 @@ impl Verify {
             separator: self.separator.clone(),
         }
     }
-}
-
-/// How this channel signs; `None` if it has no webhooks. The error is for people.
-pub(super) fn scheme(channel: &ChannelConfig) -> Result<Option<Scheme>, String> {
-    let secrets: Vec<&str> = channel.secrets.iter().map(super::secret::Secret::expose).collect();
-    let secrets = secrets.as_slice();
-    let made = match channel.kind {
-        ChannelKind::Shopify => Scheme::shopify(secrets),
-        ChannelKind::Woocommerce => Scheme::woocommerce(secrets),
-        ChannelKind::Amazon => match &channel.sns {
-            None => return Ok(None),
-            Some(sns) => Scheme::sns(&sns.topics, sns.max_age.0, sns.sha1),
-        },
-        ChannelKind::Ebay => Ok(Scheme::ebay()),
-        ChannelKind::Odoo => Scheme::path_secret(secrets),
-        kind @ (ChannelKind::Walmart | ChannelKind::Generic) => {
-            let usual = || Verify {
-                scheme: if kind == ChannelKind::Walmart { "basic" } else { "standard-webhooks" }
-                    .into(),
-                user: (kind == ChannelKind::Walmart).then(|| channel.name.clone()),
-                ..Verify::default()
-            };
-            let verify = channel.verify.clone().unwrap_or_else(usual);
-            verify.check(kind)?;
-            let header = verify.header.as_deref();
-            let prefix = verify.prefix.as_deref().unwrap_or_default();
-            let tolerance_ms = verify.tolerance.unwrap_or(TOLERANCE).0;
-            match verify.scheme.as_str() {
-                "basic" => {
-                    Scheme::basic(header, verify.user.as_deref().unwrap_or_default(), secrets)
-                }
-                "token" => Scheme::token(header.unwrap_or_default(), prefix, secrets),
-                "signature" => Scheme::walmart_performance(secrets, tolerance_ms),
-                "stripe" => Scheme::stripe(secrets),
-                "github" => Scheme::github(secrets),
-                "described" => Scheme::described(&verify.description(), secrets),
-                _ => Scheme::standard_webhooks(secrets),
-            }
-        }
-    };
-    made.map(Some).map_err(|why| format!("how it signs: {why}"))
 }

@@ -6,7 +6,6 @@
 use std::time::Duration;
 
 use channels::catalogue::{CataloguePage, LookedUp};
-use channels::shopify::catalogue::{self, BULK_QUERY, PROGRESS_QUERY, START_MUTATION};
 use parking_lot::{Mutex, MutexGuard};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -14,6 +13,7 @@ use serde_json::{Value, json};
 use super::download::Download;
 use super::orders::ShopifyOrders;
 use crate::api::{ApiError, quoted};
+use crate::shopify::parser::catalogue::{self, BULK_QUERY, PROGRESS_QUERY, START_MUTATION};
 
 /// The pause between two checks of an operation.
 const PROGRESS_WAIT_MS: u64 = 1_000;

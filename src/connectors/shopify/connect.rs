@@ -3,7 +3,6 @@
 //! Source: shopify.dev, the references of `currentAppInstallation` and `Location`.
 
 use channels::json::shaped;
-use config::{CallLimits, ChannelKind};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -12,6 +11,8 @@ use super::ShopifySettings;
 use super::orders::ShopifyOrders;
 use crate::api::{ApiError, quoted};
 use crate::connect::{AskedKey, Examination, Examined, KeyNeed, KindGuide};
+use crate::settings::CallLimits;
+use crate::shopify::KIND;
 
 pub(crate) const GUIDE: KindGuide = KindGuide {
     steps: &[
@@ -144,7 +145,7 @@ pub(crate) async fn examine(asked: Examined<'_>) -> Examination {
     let mut exam = Examination::default();
     let base_url = base_url(asked.settings.get("api.base_url").unwrap_or_default());
     exam.found.set("api.base_url", &base_url);
-    let Some(channel) = exam.channel(asked.name, ChannelKind::Shopify, asked.settings) else {
+    let Some(channel) = exam.channel(asked.name, KIND, asked.settings) else {
         return exam;
     };
     let settings = channel.api.as_ref().and_then(ShopifySettings::of);
@@ -209,7 +210,7 @@ fn base_url(given: &str) -> String {
     let rest = rest.strip_prefix("admin.shopify.com/store/").unwrap_or(rest);
     let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
     let plain = format!("http://{host}");
-    if config::check_base_url(&plain).is_ok() && !given.starts_with("https://") {
+    if crate::settings::check_base_url(&plain).is_ok() && !given.starts_with("https://") {
         plain
     } else if host.is_empty() || host.contains(['.', ':']) {
         format!("https://{host}")

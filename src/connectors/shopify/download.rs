@@ -6,6 +6,7 @@
 use std::io;
 use std::time::Duration;
 
+use base::http::{https, root};
 use bytes::Bytes;
 use http_body_util::combinators::BoxBody;
 use http_body_util::{BodyExt as _, Full};
@@ -13,7 +14,6 @@ use hyper::header::RANGE;
 use hyper::{Request, StatusCode};
 
 use crate::api::{ApiAnswer, ApiError};
-use base::http::{https, root};
 
 /// The least size of a part that is not the file's end.
 const PART_BYTES: usize = 1 << 20;
@@ -42,7 +42,8 @@ impl Download {
         allows_loopback: bool,
     ) -> Result<Self, ApiError> {
         let refused = || ApiError::Refused("the catalogue's file has no https address".into());
-        let is_sound = config::check_base_url(url.split('?').next().unwrap_or_default()).is_ok();
+        let is_sound =
+            crate::settings::check_base_url(url.split('?').next().unwrap_or_default()).is_ok();
         if !(is_sound && (allows_loopback || url.starts_with("https://"))) {
             return Err(refused());
         }

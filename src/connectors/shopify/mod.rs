@@ -4,12 +4,16 @@
 
 mod catalogue;
 pub mod client;
-pub(crate) mod connect;
+mod connect;
 mod download;
 pub mod orders;
+pub mod parser;
 mod places;
+pub(crate) mod source;
+mod spec;
 mod store;
 mod subscriptions;
 mod whole;
 
+pub use spec::KIND;
 pub use store::{Access, ShopifySettings};

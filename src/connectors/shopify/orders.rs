@@ -9,11 +9,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use base::clock;
 use bytes::Bytes;
-use channels::shopify::poll::{
-    self, ASSIGNED_OF_ORDER, ASSIGNED_OF_PAGE, ASSIGNED_QUERY, ORDER_OF_QUERY, ORDER_QUERY,
-    ORDERS_MAX, ORDERS_QUERY,
-};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
@@ -24,7 +21,11 @@ use super::store::ShopifyStore;
 use super::whole::OrderCalls;
 use crate::api::ApiError;
 use crate::outcome::PushError;
-use base::clock;
+use crate::shopify::parser::poll::{
+    self, ASSIGNED_OF_ORDER, ASSIGNED_OF_PAGE, ASSIGNED_QUERY, ORDER_OF_QUERY, ORDER_QUERY,
+    ORDERS_MAX, ORDERS_QUERY,
+};
+use crate::source::HasPlaces;
 
 /// The note for `channel status` if the scope for fulfillment orders is missing.
 const UNPLACED: &str = "the shop does not tell from which place it will ship an order, so online orders count at the channel's own \
@@ -35,9 +36,6 @@ const UNPLACED: &str = "the shop does not tell from which place it will ship an 
 const ROUTING_TRIES: u32 = 5;
 /// Most orders that wait to be routed. Others are taken as they are.
 const UNROUTED_MAX: usize = 10_000;
-
-/// Returns true if the ledger has several places for the channel.
-pub type HasPlaces = Arc<dyn Fn() -> bool + Send + Sync>;
 
 /// A store's orders.
 pub struct ShopifyOrders {

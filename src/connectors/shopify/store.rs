@@ -5,6 +5,7 @@
 
 use serde_json::{Value, json};
 
+use super::spec::VERSION_MIN;
 use crate::PushError;
 use crate::api::{ApiAnswer, ApiCall, ApiError, ChannelApi, Credential, NoAnswer};
 use crate::token::{self, ApiToken, ClientIn, TokenGrant};
@@ -41,18 +42,22 @@ pub enum Access {
 impl ShopifySettings {
     /// Reads the settings from the config; `None` if some are missing.
     #[must_use]
-    pub fn of(api: &config::ApiConfig) -> Option<Self> {
+    pub fn of(api: &crate::settings::ApiConfig) -> Option<Self> {
         let access = match (&api.token, &api.client_id, &api.client_secret) {
             (Some(token), ..) if api.refresh_token.is_none() => Access::Token(token.into()),
             (_, Some(id), Some(secret)) => Access::App {
-                token_url: api.token_url(config::ChannelKind::Shopify),
+                token_url: api.token_url("/admin/oauth/access_token"),
                 id: id.clone(),
                 secret: secret.into(),
                 refresh: token::RefreshToken::of(api),
             },
             _ => return None,
         };
-        Some(Self { base_url: api.base_url.clone(), version: api.version().into(), access })
+        Some(Self {
+            base_url: api.base_url.clone(),
+            version: api.version.as_deref().unwrap_or(VERSION_MIN).into(),
+            access,
+        })
     }
 }
 

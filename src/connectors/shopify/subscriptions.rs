@@ -3,7 +3,6 @@
 //!
 //! Source: shopify.dev, the references of `webhookSubscriptions` and `WebhookSubscriptionTopic`.
 
-use config::ChannelConfig;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -11,6 +10,7 @@ use super::connect::{Installation, Nodes, ROUTING, grant};
 use super::orders::ShopifyOrders;
 use crate::api::{ApiError, quoted};
 use crate::connect::{Subscribing, Subscriptions};
+use crate::settings::ChannelConfig;
 
 /// The topics, by the scope that they need.
 const TOPICS: [(&str, &[&str]); 5] = [

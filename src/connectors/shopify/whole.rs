@@ -4,13 +4,13 @@
 use std::time::Duration;
 
 use channels::json;
-use channels::shopify::poll::{
-    LISTS_ARE_WHOLE, LISTS_QUERY, NestedList, ORDER_LIST_MAX, UPDATED_QUERY,
-};
 use serde_json::{Value, json};
 
 use super::orders::ShopifyOrders;
 use crate::api::{ANSWER_BYTES_MAX, ApiError};
+use crate::shopify::parser::poll::{
+    LISTS_ARE_WHOLE, LISTS_QUERY, NestedList, ORDER_LIST_MAX, UPDATED_QUERY,
+};
 
 /// Most calls for one order: enough for 1,000 lines and some hundred shipments.
 const CALLS_MAX: usize = 500;
@@ -170,7 +170,7 @@ mod tests {
         }
         let orders = client(shop.url(), &shop.options().api_secret).placed(Arc::new(|| true));
         let body = orders.order(&order.to_string()).await.unwrap();
-        let record = channels::shopify::poll::order(&body).unwrap().unwrap();
+        let record = crate::shopify::parser::poll::order(&body).unwrap().unwrap();
         let Understood::Facts(facts) = record.understood else { panic!("{:?}", record.understood) };
         let (mut ordered, mut removed, mut assigned) = (0, 0, 0);
         for fact in facts {

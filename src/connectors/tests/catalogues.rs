@@ -1,10 +1,9 @@
 //! The catalogues of Amazon, Walmart, Odoo and adapters.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::time::Duration;
 
+use channels::catalogue::LookedUp;
 use marketplace::connect::shop_config;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 use marketplace::{Label, ShopItem, ShopKind, ShopOptions, SimulatedShop};
@@ -12,27 +11,15 @@ use serde_json::json;
 use state::command::Fact;
 use state::links::catalogue::{CatalogueFact, CatalogueItem, Tracking};
 
-use super::*;
-use crate::{OfferAddress, PushTarget, QuantityApi as _, QuantityRow};
+use super::channel;
+use crate::settings::ChannelConfig;
+use crate::{OfferAddress, OrderSource, QuantityRow};
 
 const NAME: &str = "<b>Tasse</b>, \"groß\" 杯";
 const PICTURE: &str = "https://shop.example/mug.jpg";
 
-pub(crate) fn channel(config: &str) -> ChannelConfig {
-    let text = format!("[node]\nid = 1\nregion = 'eu'\ndata_dir = 'data'\n[[channel]]\n{config}");
-    // Secrets may only stand in a file that nobody else can read.
-    let name = format!("stockraft-{}-{:?}.toml", std::process::id(), std::thread::current().id());
-    let path = std::env::temp_dir().join(name);
-    let mut file =
-        std::fs::File::options().write(true).create_new(true).mode(0o600).open(&path).unwrap();
-    file.write_all(text.as_bytes()).unwrap();
-    let config = config::Config::load(&path);
-    std::fs::remove_file(path).unwrap();
-    config.unwrap().channels.remove(0)
-}
-
 /// All listings, without the pauses that the channel asks for.
-pub(crate) async fn read_all(source: &ChannelSource) -> Vec<CatalogueItem> {
+pub(crate) async fn read_all(source: &dyn OrderSource) -> Vec<CatalogueItem> {
     let (mut items, mut cursor) = (Vec::new(), None);
     loop {
         let page = source.catalogue(cursor.as_deref()).await.unwrap().unwrap();
@@ -61,7 +48,7 @@ async fn untidy(kind: ShopKind, odoo_version: u16, items: u64) -> (SimulatedShop
     (shop, channel)
 }
 
-async fn found(source: &ChannelSource, id: &str) -> CatalogueItem {
+async fn found(source: &dyn OrderSource, id: &str) -> CatalogueItem {
     match source.look_up(id).await.unwrap() {
         LookedUp::Found(mut product) => product.items.remove(0),
         other => panic!("{id}: {other:?}"),
@@ -71,12 +58,12 @@ async fn found(source: &ChannelSource, id: &str) -> CatalogueItem {
 /// Returns the first two listings, after the shop has shown that their ids work.
 async fn follow(kind: ShopKind, odoo_version: u16, count: u64) -> [CatalogueItem; 2] {
     let (shop, channel) = untidy(kind, odoo_version, count).await;
-    let source = ChannelSource::new(&channel).unwrap();
-    let items = read_all(&source).await;
+    let source = channel.source().unwrap();
+    let items = read_all(&*source).await;
     let ids: std::collections::BTreeSet<_> = items.iter().map(|item| &item.spec.id).collect();
     assert_eq!([ids.len(), items.len()], [usize::try_from(count).unwrap(); 2]);
     let mug = &items[0];
-    for item in [mug, &found(&source, &mug.spec.id).await] {
+    for item in [mug, &found(&*source, &mug.spec.id).await] {
         assert_eq!((&item.spec, item.sku.as_deref()), (&mug.spec, Some("mug/ä 1")));
         assert_eq!(item.description.name.as_deref(), Some(NAME));
         assert_eq!(item.description.barcode.as_deref(), Some("04012345678901"));
@@ -88,20 +75,20 @@ async fn follow(kind: ShopKind, odoo_version: u16, count: u64) -> [CatalogueItem
         settings: mug.spec.settings.clone(),
     };
     let row = QuantityRow { place, quantity: 9, from: 3 };
-    PushTarget::new(&channel).unwrap().set(&[row], "key").await.unwrap();
-    let shown = found(&source, &mug.spec.id).await.quantity;
+    channel.target().unwrap().set(&[row], "key").await.unwrap();
+    let shown = found(&*source, &mug.spec.id).await.quantity;
     assert_eq!((shop.available("S1"), shown.unwrap_or(9)), (Some(9), 9));
 
     shop.delete_product("S3").unwrap();
     assert_eq!(source.look_up(&items[2].spec.id).await, Ok(LookedUp::Deleted));
     shop.remake("S3", 1).unwrap();
     shop.rename("S4", "NEW").unwrap();
-    let after = read_all(&source).await;
+    let after = read_all(&*source).await;
     let has_ids = matches!(kind, ShopKind::Odoo | ShopKind::Generic);
     let id_of = |sku| &after.iter().find(|item| item.sku.as_deref() == Some(sku)).unwrap().spec.id;
     assert_eq!(*id_of("S3") != items[2].spec.id, has_ids);
     assert_eq!(*id_of("NEW") == items[3].spec.id, has_ids);
-    assert_eq!(found(&source, id_of("NEW")).await.sku.as_deref(), Some("NEW"));
+    assert_eq!(found(&*source, id_of("NEW")).await.sku.as_deref(), Some("NEW"));
     shop.shutdown().await;
     [items[0].clone(), items[1].clone()]
 }
@@ -123,7 +110,7 @@ async fn walmarts_catalogue_is_followed() {
 #[tokio::test]
 async fn a_large_seller_at_walmart_is_read_by_a_report() {
     let (_shop, channel) = untidy(ShopKind::Walmart, 19, 11_001).await;
-    let items = read_all(&ChannelSource::new(&channel).unwrap()).await;
+    let items = read_all(&*channel.source().unwrap()).await;
     let reported = &items[1_000..];
     assert_eq!(reported.len(), 11_001);
     assert_eq!(reported[0].description.name.as_deref(), Some(NAME));
@@ -158,9 +145,9 @@ async fn an_adapters_catalogue_is_followed() {
 async fn sales_and_webhooks_name_the_listings_of_the_catalogue() {
     for kind in [ShopKind::Walmart, ShopKind::Odoo, ShopKind::Generic, ShopKind::Amazon] {
         let (shop, channel) = untidy(kind, 19, 3).await;
-        let source = ChannelSource::new(&channel).unwrap();
+        let source = channel.source().unwrap();
         shop.rename("S1", "NEW").unwrap();
-        let items = read_all(&source).await;
+        let items = read_all(&*source).await;
         let order = shop.order_name(shop.sell_one("S1", 1).unwrap()).unwrap();
         let record = match kind {
             ShopKind::Generic => source.changes(0, None).await.unwrap().records.remove(0),
@@ -214,7 +201,7 @@ async fn an_adapter_need_not_have_a_catalogue() {
              api = {{ base_url = '{}' }}",
             fake.url
         );
-        let source = ChannelSource::new(&channel(&config)).unwrap();
+        let source = channel(&config).source().unwrap();
         assert_eq!(source.catalogue(None).await, Ok(None), "{status} {body}");
         assert_eq!(source.look_up("A").await, Ok(LookedUp::Unknown), "{status} {body}");
         assert!(source.catalogue(Some("2")).await.is_err(), "a reading would seem to be whole");
@@ -233,7 +220,7 @@ async fn only_an_archived_or_missing_product_of_odoo_is_deleted() {
         }
     })
     .await;
-    let source = super::tests::odoo(&fake);
+    let source = super::sources::odoo(&fake);
     for (id, is_deleted) in [("1", false), ("2", true), ("3", true), ("MUG", false)] {
         let expected = if is_deleted { LookedUp::Deleted } else { LookedUp::Unknown };
         assert_eq!(source.look_up(id).await, Ok(expected), "{id}");
@@ -267,8 +254,8 @@ async fn walmarts_list_goes_on_after_its_cursor_has_ended() {
          api = {{ base_url = '{}', client_id = 'c', client_secret = 'a-secret' }}",
         fake.url
     );
-    let source = ChannelSource::new(&channel(&config)).unwrap();
-    let ids: Vec<String> = read_all(&source).await.into_iter().map(|item| item.spec.id).collect();
+    let source = channel(&config).source().unwrap();
+    let ids: Vec<String> = read_all(&*source).await.into_iter().map(|item| item.spec.id).collect();
     assert_eq!(ids, ["A", "B", "C"]);
     for sku in ["count", "A", ".."] {
         assert_eq!(source.look_up(sku).await, Ok(LookedUp::Unknown), "{sku}");

@@ -1,5 +1,4 @@
 //! Helpers for the tests of all channels: a verified body, and golden files.
-#![allow(dead_code, unreachable_pub, reason = "each test file uses some of it")]
 
 use channels::signature::{self, Scheme, SignatureVerdict, SignedRequest};
 use channels::{Parsed, Verified};
@@ -8,7 +7,7 @@ use http::header::{HeaderMap, HeaderName, HeaderValue};
 
 /// Parses a body. Only a signature scheme can make a body [`Verified`], and the parser does not depend on which one.
 /// This uses a secret in the path, which accepts any body.
-pub fn parsed(
+pub(crate) fn parsed(
     parse: impl Fn(&HeaderMap, Verified<'_>) -> Parsed,
     headers: &[(&str, &str)],
     body: &[u8],
@@ -29,10 +28,10 @@ pub fn parsed(
     }
 }
 
-/// Compares a text with `tests/golden/<channel>/<sample>.txt`. `UPDATE=1` writes the file anew. A missing file fails
+/// Compares a text with `<channel>/golden/<sample>.txt`. `UPDATE=1` writes the file anew. A missing file fails
 /// the test.
-pub fn golden(channel: &str, sample: &str, shown: &str) {
-    let folder = format!("{}/tests/golden/{channel}", env!("CARGO_MANIFEST_DIR"));
+pub(crate) fn golden(channel: &str, sample: &str, shown: &str) {
+    let folder = format!("{}/{channel}/golden", env!("CARGO_MANIFEST_DIR"));
     let path = format!("{folder}/{sample}.txt");
     let shown = format!("{}\n", shown.trim_end());
     if std::env::var_os("UPDATE").is_some_and(|update| update == "1") {
@@ -46,6 +45,10 @@ pub fn golden(channel: &str, sample: &str, shown: &str) {
 }
 
 /// Parses a webhook of a `WooCommerce` shop without settings.
-pub fn woo(headers: &HeaderMap, body: Verified<'_>) -> Parsed {
-    channels::woocommerce::parse(headers, body, &channels::woocommerce::OrderSettings::default())
+pub(crate) fn woo(headers: &HeaderMap, body: Verified<'_>) -> Parsed {
+    crate::woocommerce::parser::parse(
+        headers,
+        body,
+        &crate::woocommerce::parser::OrderSettings::default(),
+    )
 }

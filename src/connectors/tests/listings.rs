@@ -6,13 +6,13 @@ use std::io::Cursor;
 
 use channels::catalogue::{CataloguePage, LookedUp};
 use channels::report::{ListingReport, ReportLayout};
-use channels::{amazon, generic, odoo, walmart};
 use serde_json::{Value, json};
 use state::command::Fact;
 use state::links::catalogue::{CatalogueFact, CatalogueItem, Tracking};
 
-use crate::common::parsed;
-use crate::payloads::facts;
+use crate::tests::common::parsed;
+use crate::tests::payloads::facts;
+use crate::{amazon, generic, odoo, walmart};
 
 fn report(
     layout: &'static ReportLayout,
@@ -37,10 +37,12 @@ fn names(page: &CataloguePage) -> Vec<String> {
 #[test]
 fn the_products_of_a_real_odoo_are_read() {
     let recorded: Value =
-        serde_json::from_str(include_str!("../odoo/parser/tests/recorded/odoo-products.json")).unwrap();
+        serde_json::from_str(include_str!("../odoo/parser/tests/recorded/odoo-products.json"))
+            .unwrap();
     let read = |name: &str| {
         let page =
-            odoo::catalogue::products(recorded[name].to_string().as_bytes(), |_| None).unwrap();
+            odoo::parser::catalogue::products(recorded[name].to_string().as_bytes(), |_| None)
+                .unwrap();
         assert_eq!(page.products.len(), recorded[name].as_array().unwrap().len(), "{page:?}");
         page
     };
@@ -69,7 +71,7 @@ fn odd_products_of_odoo_stop_no_others() {
         "4",
         { "id": 5, "default_code": " A ", "is_storable": false },
     ]);
-    let page = odoo::catalogue::products(records.to_string().as_bytes(), |_| None).unwrap();
+    let page = odoo::parser::catalogue::products(records.to_string().as_bytes(), |_| None).unwrap();
     let skus: Vec<_> = items(&page).into_iter().map(|item| item.sku.as_deref().unwrap()).collect();
     assert_eq!((skus, page.unreadable.len()), (vec!["", "A"], 2));
     assert!(items(&page).iter().all(|item| item.tracking == Some(Tracking::Untracked)));
@@ -78,7 +80,7 @@ fn odd_products_of_odoo_stop_no_others() {
 // A SKU in the wrong encoding, or from the wrong column, would be a listing that takes no push.
 #[test]
 fn amazons_report_is_read_in_any_language_and_encoding() {
-    let read = |charset, file: &[u8]| report(&amazon::catalogue::REPORT, charset, file);
+    let read = |charset, file: &[u8]| report(&amazon::parser::catalogue::REPORT, charset, file);
     let german = b"Artikelbezeichnung\tH\xe4ndler-SKU\tMenge\tProdukt-ID\tVersender\r\n\
         \"Tasse 5 \x80\tM\xdcG \t4\t4012345678901\tDEFAULT\r\n\r\n\
         Tee\tTEE\t\tB00V7I4DHA\tAMAZON_EU\r\n\
@@ -107,37 +109,38 @@ fn walmarts_items_are_read_unless_they_are_retired() {
     let file = "SKU,Product Name,Lifecycle Status,Fulfillment Type\n\
         \"A,1\",\"5\"\" mug,\r\nred\",ACTIVE,WFS Eligible\nB,12\" plate,ACTIVE,Walmart Fulfilled\n\
         C,\"\",RETIRED,\nD,\"cut";
-    let page = report(&walmart::catalogue::REPORT, "UTF-8", file.as_bytes()).unwrap();
+    let page = report(&walmart::parser::catalogue::REPORT, "UTF-8", file.as_bytes()).unwrap();
     assert_eq!(names(&page), ["A,1=5\" mug, red", "B=12\" plate"]);
     let tracking: Vec<_> = items(&page).into_iter().map(|item| item.tracking.clone()).collect();
     assert_eq!(tracking, [Tracking::Own, Tracking::Marketplace].map(Some));
     assert_eq!(page.unreadable.len(), 1);
     let list = br#"{"ItemResponse":[{"sku":"A"},{"sku":"C","lifecycleStatus":"RETIRED"},{}]}"#;
-    let listed = walmart::catalogue::items(list).unwrap();
+    let listed = walmart::parser::catalogue::items(list).unwrap();
     assert_eq!((names(&listed.page), listed.records), (vec!["A=-".into()], 3));
-    assert_eq!(walmart::catalogue::item(list, "C"), Ok(LookedUp::Deleted));
-    assert_eq!(walmart::catalogue::item(list, "B"), Ok(LookedUp::Unknown));
+    assert_eq!(walmart::parser::catalogue::item(list, "C"), Ok(LookedUp::Deleted));
+    assert_eq!(walmart::parser::catalogue::item(list, "B"), Ok(LookedUp::Unknown));
 }
 
 #[test]
 fn webhooks_tell_of_products() {
     let outdated = [Fact::Catalogue(CatalogueFact::Outdated { id: "7".into() })];
     let status = br#"{"detail":{"NotificationType":"LISTINGS_ITEM_STATUS_CHANGE","Payload":{"Sku":"7","Status":["DELETED"]}}}"#;
-    assert_eq!(facts(amazon::notification(status).understood), outdated);
+    assert_eq!(facts(amazon::parser::notification(status).understood), outdated);
     let offer =
         br#"{"source":{"eventType":"OFFER_PUBLISHED","eventTime":1},"payload":{"sku":"7"}}"#;
-    assert_eq!(facts(parsed(walmart::parse, &[], offer).understood), outdated);
-    let (rule, moves) = (br#"{"_model":"product.product","_id":7}"#, odoo::MoveSettings::default());
+    assert_eq!(facts(parsed(walmart::parser::parse, &[], offer).understood), outdated);
+    let (rule, moves) =
+        (br#"{"_model":"product.product","_id":7}"#, odoo::parser::MoveSettings::default());
     assert_eq!(
-        facts(parsed(|head, body| odoo::parse(head, body, &moves), &[], rule).understood),
+        facts(parsed(|head, body| odoo::parser::parse(head, body, &moves), &[], rule).understood),
         outdated
     );
     let sent = |kind: &str, data: Value| {
         let body =
             json!({ "type": kind, "timestamp": "1970-01-01T00:00:01Z", "data": data }).to_string();
-        let sender = generic::SenderSettings::default();
+        let sender = generic::parser::SenderSettings::default();
         facts(
-            parsed(|head, body| generic::parse(head, body, &sender), &[], body.as_bytes())
+            parsed(|head, body| generic::parser::parse(head, body, &sender), &[], body.as_bytes())
                 .understood,
         )
         .remove(0)

@@ -1,12 +1,11 @@
-//! Promise: parsing a body needs memory in proportion to its length, whatever the body repeats.
+//! Promise: parsing a body needs memory in proportion to its length, whatever the body repeats. The test reads the
+//! peak of its process, so it is a program of its own.
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
-mod common;
-
-use channels::{Understood, shopify};
-use common::parsed;
+use channels::{Understood, Verified};
 use serde_json::json;
+use stockraft_connectors::shopify;
 
 /// The peak memory use of this process in KiB.
 fn peak() -> u64 {
@@ -27,10 +26,13 @@ fn a_long_sku_is_not_multiplied() {
         "line_items": [{"id": 1, "quantity": 1, "sku": "x".repeat(256 << 10)}],
         "refunds": [{"id": 1, "created_at": at, "refund_line_items": refunded}],
     });
-    let headers = [("x-shopify-topic", "orders/create")];
+    let headers = http::HeaderMap::from_iter([(
+        "x-shopify-topic".parse().unwrap(),
+        "orders/create".parse().unwrap(),
+    )]);
     let body = order.to_string().into_bytes();
     let before = peak();
-    let understood = parsed(shopify::parse, &headers, &body).understood;
+    let understood = shopify::parser::parse(&headers, Verified::before(&body)).understood;
     assert!(matches!(understood, Understood::Dead(_)), "{understood:?}");
     let more = peak() - before;
     assert!(more < 32 << 10, "{} KiB took {more} KiB", body.len() >> 10);

@@ -1,27 +1,29 @@
-//! The tests of payloads, one file for each kind of channel. They form one program, which is built and linked once.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
+//! Tests of several kinds at once, and the helpers that the tests in the kinds' folders share.
 
-mod common;
-#[path = "../odoo/parser/tests/database.rs"]
-mod database;
-#[path = "payloads.rs"]
-mod payloads;
-mod support;
-
-mod amazon;
-mod ebay;
-mod generic;
+pub(crate) mod catalogues;
+pub(crate) mod common;
+mod conformance;
 mod json;
 mod listings;
-mod odoo;
 mod odoo_and_generic;
-mod odoo_kits;
-mod odoo_sales;
-mod odoo_versions;
 mod order_ends;
+pub(crate) mod payloads;
 mod recorded;
-mod shopify;
-mod shopify_poll;
-mod walmart;
-mod woocommerce;
-mod woocommerce_lines;
+mod repository;
+mod shop_catalogues;
+mod signature;
+mod sources;
+pub(crate) mod support;
+
+use std::path::Path;
+
+use crate::settings::{ChannelConfig, check_channels};
+
+/// Parses and checks the section of a channel in a private config file.
+pub(crate) fn channel(section: &str) -> ChannelConfig {
+    let mut channel: ChannelConfig = toml::from_str(section).unwrap();
+    check_channels(std::slice::from_mut(&mut channel), Path::new(""), true, &mut |_, why| {
+        panic!("{why}")
+    });
+    channel
+}

@@ -1,13 +1,15 @@
 //! Promise: samples of Odoo and of the generic format keep their meaning, Odoo's webhooks and polls give the same
 //! facts, and no payload of either stops the node.
 
-use crate::common::{golden, parsed};
-use crate::database::settings;
-use crate::payloads::{facts, sample, sample_json, shown};
-use channels::{Parsed, Understood, generic, odoo};
+use channels::{Parsed, Understood};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use state::command::Fact;
+
+use crate::odoo::parser::tests::database::settings;
+use crate::tests::common::{golden, parsed};
+use crate::tests::payloads::{facts, sample, sample_json, shown};
+use crate::{generic, odoo};
 
 const WEBHOOKS: [&str; 3] =
     ["webhook_sale.order.json", "webhook_stock.move.json", "webhook_stock.quant.json"];
@@ -17,7 +19,7 @@ const NOT_PARSED: [(&str, &str); 5] = [
     ("json2_error_401.json", "an error of the API, read by whoever called it"),
     (
         "json2_sale.order_search_read_response.json",
-        "its lines are another answer: tests/odoo_sales.rs",
+        "its lines are another answer: odoo/parser/tests/sold.rs",
     ),
     ("json2_stock.quant_search_read_request.json", "what we ask for, not what we are told"),
     ("jsonrpc_error_http200.json", "an error of an API that is not used here"),
@@ -25,12 +27,16 @@ const NOT_PARSED: [(&str, &str); 5] = [
 ];
 
 fn of_odoo(body: &[u8]) -> Parsed {
-    parsed(|headers, body| odoo::parse(headers, body, &settings()), &[], body)
+    parsed(|headers, body| odoo::parser::parse(headers, body, &settings()), &[], body)
 }
 
 fn of_generic(body: &[u8]) -> Parsed {
-    let settings = generic::SenderSettings::default();
-    parsed(|headers, body| generic::parse(headers, body, &settings), &[("webhook-id", "w1")], body)
+    let settings = generic::parser::SenderSettings::default();
+    parsed(
+        |headers, body| generic::parser::parse(headers, body, &settings),
+        &[("webhook-id", "w1")],
+        body,
+    )
 }
 
 // An unintended change of a parser would move other stock than before.
@@ -42,16 +48,17 @@ fn samples_mean_what_they_meant() {
     // The move of a sale is told with its sale.
     let mut moves = sample_json("odoo", MOVES);
     moves[0]["sale_line_id"] = json!(false);
-    let moves = odoo::poll::moves(moves.to_string().as_bytes(), b"[]", &settings()).unwrap();
+    let moves =
+        odoo::parser::poll::moves(moves.to_string().as_bytes(), b"[]", &settings()).unwrap();
     golden("odoo", MOVES, &shown(&moves));
-    let quants = odoo::poll::stock(b"[]", &sample("odoo", QUANTS), &settings()).unwrap();
+    let quants = odoo::parser::poll::stock(b"[]", &sample("odoo", QUANTS), &settings()).unwrap();
     golden("odoo", QUANTS, &shown(&quants));
     let parsed = [&WEBHOOKS[..], &[MOVES, QUANTS]].concat();
-    crate::payloads::assert_all_named("odoo", &parsed, &NOT_PARSED);
+    crate::tests::payloads::assert_all_named("odoo", &parsed, &NOT_PARSED);
 
     let file = "standard_webhook.json";
     golden("generic", file, &format!("{:#?}", of_generic(&sample("generic", file))));
-    crate::payloads::assert_all_named("generic", &[file], &[]);
+    crate::tests::payloads::assert_all_named("generic", &[file], &[]);
 }
 
 /// One message of each type of the generic format.
@@ -72,18 +79,18 @@ fn any_generic() -> impl Strategy<Value = Value> {
         ("order.fulfilled", &order),
     ]
     .map(|(kind, data)| json!({"type": kind, "timestamp": "2026-11-20T15:00:00Z", "data": data}));
-    prop::sample::select(bodies.to_vec()).prop_flat_map(crate::payloads::spoilt)
+    prop::sample::select(bodies.to_vec()).prop_flat_map(crate::tests::payloads::spoilt)
 }
 
 fn any_odoo() -> impl Strategy<Value = Value> {
     let bodies = WEBHOOKS.iter().map(|file| sample_json("odoo", file));
     let answers = [MOVES, QUANTS].map(|file| sample_json("odoo", file));
     let bodies: Vec<Value> = bodies.chain(answers).collect();
-    prop::sample::select(bodies).prop_flat_map(crate::payloads::spoilt)
+    prop::sample::select(bodies).prop_flat_map(crate::tests::payloads::spoilt)
 }
 
 proptest! {
-    #![proptest_config(crate::payloads::cases())]
+    #![proptest_config(crate::tests::payloads::cases())]
 
     // Odoo sends each webhook only once, so every move is polled as well. If the two differed, stock would move
     // twice.
@@ -106,7 +113,7 @@ proptest! {
         webhook["_model"] = "stock.move".into();
         let answer = json!([record(&|id, name| json!([id, name]))]);
         let pushed = of_odoo(webhook.to_string().as_bytes()).understood;
-        let polled = odoo::poll::moves(answer.to_string().as_bytes(), b"[]", &settings()).unwrap();
+        let polled = odoo::parser::poll::moves(answer.to_string().as_bytes(), b"[]", &settings()).unwrap();
         let Some(polled) = polled.records.first().map(|record| record.understood.clone()) else {
             prop_assert!(sale != false && matches!(pushed, Understood::Facts(_)));
             return Ok(());
@@ -132,10 +139,10 @@ proptest! {
         let read_all = |bytes: &[u8]| {
             of_odoo(bytes);
             of_generic(bytes);
-            let _ = odoo::poll::moves(bytes, bytes, &settings());
-            let _ = odoo::poll::stock(bytes, bytes, &settings());
-            let lists = odoo::sales::SaleLists { orders: bytes, lines: bytes, moves: bytes, picked: bytes };
-            let _ = odoo::sales::read(&lists, &settings(), 0);
+            let _ = odoo::parser::poll::moves(bytes, bytes, &settings());
+            let _ = odoo::parser::poll::stock(bytes, bytes, &settings());
+            let lists = odoo::parser::sales::SaleLists { orders: bytes, lines: bytes, moves: bytes, picked: bytes };
+            let _ = odoo::parser::sales::read(&lists, &settings(), 0);
         };
         read_all(odoo.to_string().as_bytes());
         read_all(generic.to_string().as_bytes());

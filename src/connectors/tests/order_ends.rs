@@ -3,16 +3,17 @@
 
 use std::collections::BTreeMap;
 
-use crate::common::parsed;
-use crate::payloads::facts;
-use channels::woocommerce::{self, OrderSettings};
-use channels::{amazon, generic, shopify};
 use serde_json::{Value, json};
 use state::channel::Definition;
 use state::command::origin::{Lane, Origin};
 use state::command::{Command, Delivery, Fact, Segment};
 use state::machine::{invariant, versions};
 use state::{Stamp, State};
+
+use crate::tests::common::parsed;
+use crate::tests::payloads::facts;
+use crate::woocommerce::parser::OrderSettings;
+use crate::{amazon, generic, shopify, woocommerce};
 
 /// When the channels are connected: 2026-11-20T15:00:00Z.
 const START_MS: u64 = 1_795_186_800_000;
@@ -38,7 +39,10 @@ fn with(mut object: Value, more: &Value) -> Value {
 
 fn store(topic: &str, body: &Value) -> Told {
     let headers = [("x-shopify-topic", topic)];
-    ("store", facts(parsed(shopify::parse, &headers, body.to_string().as_bytes()).understood))
+    (
+        "store",
+        facts(parsed(shopify::parser::parse, &headers, body.to_string().as_bytes()).understood),
+    )
 }
 
 fn mugs(quantity: i64) -> Value {
@@ -72,7 +76,7 @@ fn store_polled(minute: u64, (quantity, shipped): (i64, i64), more: &Value) -> T
     let order = json!({ "id": "gid://shopify/Order/42", "updatedAt": at(minute), "test": false, "refunds": [],
         "lineItems": page(json!([line])), "fulfillments": if shipped > 0 { vec![left] } else { vec![] } });
     let answer = json!({ "data": { "order": with(order, more) } }).to_string();
-    ("store", facts(shopify::poll::order(answer.as_bytes()).unwrap().unwrap().understood))
+    ("store", facts(shopify::parser::poll::order(answer.as_bytes()).unwrap().unwrap().understood))
 }
 
 /// A line of `WooCommerce`, whose units the shop has taken off its stock.
@@ -98,12 +102,12 @@ fn woo(minute: u64, status: &str, lines: &[Value], more: &Value) -> Told {
     let body = with(order, more).to_string();
     let headers = [("x-wc-webhook-topic", "order.updated")];
     let sent = parsed(
-        |headers, body| woocommerce::parse(headers, body, &settings),
+        |headers, body| woocommerce::parser::parse(headers, body, &settings),
         &headers,
         body.as_bytes(),
     );
     assert_eq!(
-        woocommerce::poll::order(body.as_bytes(), &settings).unwrap().understood,
+        woocommerce::parser::poll::order(body.as_bytes(), &settings).unwrap().understood,
         sent.understood
     );
     ("woo", facts(sent.understood))
@@ -115,18 +119,22 @@ fn marketplace(minute: u64, status: &str, shipped: i64) -> Told {
     let change = json!({ "OrderChangeNotification": { "AmazonOrderId": AMAZON_NUMBER, "Summary": summary } });
     let message = json!({ "NotificationType": "ORDER_CHANGE", "EventTime": at(minute), "Payload": change,
         "NotificationMetadata": { "NotificationId": "n" } });
-    ("amazon", facts(amazon::notification(message.to_string().as_bytes()).understood))
+    ("amazon", facts(amazon::parser::notification(message.to_string().as_bytes()).understood))
 }
 
 fn webshop(minute: u64, data: &Value) -> Told {
     let body =
         json!({ "type": "order.updated", "timestamp": at(minute), "data": data }).to_string();
-    let settings = generic::SenderSettings::default();
+    let settings = generic::parser::SenderSettings::default();
     (
         "webshop",
         facts(
-            parsed(|headers, body| generic::parse(headers, body, &settings), &[], body.as_bytes())
-                .understood,
+            parsed(
+                |headers, body| generic::parser::parse(headers, body, &settings),
+                &[],
+                body.as_bytes(),
+            )
+            .understood,
         ),
     )
 }

@@ -1,5 +1,4 @@
 //! Samples, random damage to them, and checks that hold for every parsed payload.
-#![allow(dead_code, unreachable_pub, reason = "each test file uses some of it")]
 
 use std::collections::BTreeSet;
 
@@ -12,28 +11,28 @@ use state::limits::{NAME_LEN_MAX, ORDER_LINES_MAX, QUANTITY_MAX};
 use state::links::catalogue::CatalogueFact;
 
 fn folder(kind: &str, channel: &str) -> String {
-    format!("{}/tests/{kind}/{channel}", env!("CARGO_MANIFEST_DIR"))
+    format!("{}/{channel}/{kind}", env!("CARGO_MANIFEST_DIR"))
 }
 
 /// The settings of property tests. `PROPTEST_CASES` asks for more cases. A failure prints its input, so no file is
 /// written beside the tests.
-pub fn cases() -> ProptestConfig {
+pub(crate) fn cases() -> ProptestConfig {
     ProptestConfig { failure_persistence: None, ..ProptestConfig::default() }
 }
 
 /// A sample's bytes.
-pub fn sample(channel: &str, file: &str) -> Vec<u8> {
+pub(crate) fn sample(channel: &str, file: &str) -> Vec<u8> {
     std::fs::read(format!("{}/{file}", folder("samples", channel))).unwrap()
 }
 
 /// A sample as JSON.
-pub fn sample_json(channel: &str, file: &str) -> Value {
+pub(crate) fn sample_json(channel: &str, file: &str) -> Value {
     serde_json::from_slice(&sample(channel, file)).unwrap()
 }
 
 /// Asserts that `parsed` and `not_parsed` together name all samples of a channel, and that every golden file belongs
 /// to a parsed sample.
-pub fn assert_all_named(channel: &str, parsed: &[&str], not_parsed: &[(&str, &str)]) {
+pub(crate) fn assert_all_named(channel: &str, parsed: &[&str], not_parsed: &[(&str, &str)]) {
     let files = |kind: &str| -> BTreeSet<String> {
         let entries = std::fs::read_dir(folder(kind, channel)).unwrap();
         entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect()
@@ -44,14 +43,14 @@ pub fn assert_all_named(channel: &str, parsed: &[&str], not_parsed: &[(&str, &st
 }
 
 /// A page without the raw records, for a golden file.
-pub fn shown(page: &RecordsPage) -> String {
+pub(crate) fn shown(page: &RecordsPage) -> String {
     let records: Vec<_> =
         page.records.iter().map(|record| (record.topic, &record.understood)).collect();
     format!("{records:#?}\nnext: {:?}\nnewest_ms: {:?}", page.next, page.newest_ms)
 }
 
 /// The facts. Fails the test if there are none.
-pub fn facts(understood: Understood) -> Vec<Fact> {
+pub(crate) fn facts(understood: Understood) -> Vec<Fact> {
     match understood {
         Understood::Facts(facts) => facts,
         other => panic!("{other:?}"),
@@ -59,7 +58,7 @@ pub fn facts(understood: Understood) -> Vec<Fact> {
 }
 
 /// Asserts that the payload is a dead letter whose reason contains `reason`.
-pub fn assert_dead(understood: &Understood, reason: &str) {
+pub(crate) fn assert_dead(understood: &Understood, reason: &str) {
     match understood {
         Understood::Dead(why) => assert!(why.contains(reason), "{why:?} does not say {reason:?}"),
         other => panic!("{other:?} is not dead for {reason:?}"),
@@ -67,7 +66,7 @@ pub fn assert_dead(understood: &Understood, reason: &str) {
 }
 
 /// Any JSON, with values that often break parsers of numbers and names.
-pub fn any_json() -> impl Strategy<Value = Value> {
+pub(crate) fn any_json() -> impl Strategy<Value = Value> {
     let leaf = prop_oneof![
         Just(Value::Null),
         any::<bool>().prop_map(Value::from),
@@ -89,7 +88,7 @@ pub fn any_json() -> impl Strategy<Value = Value> {
 }
 
 /// The sample with up to three values replaced, and sometimes with a list repeated.
-pub fn spoilt(sample: Value) -> impl Strategy<Value = Value> {
+pub(crate) fn spoilt(sample: Value) -> impl Strategy<Value = Value> {
     let change = (any::<prop::sample::Index>(), any_json(), any::<bool>());
     prop::collection::vec(change, 0..4).prop_map(move |changes| {
         let mut value = sample.clone();
@@ -124,7 +123,7 @@ fn collect_places(value: &Value, place: String, places: &mut Vec<String>) {
 
 /// Asserts everything that the state expects of a parsed payload.
 #[expect(clippy::too_many_lines, reason = "one arm for each kind of fact")]
-pub fn assert_sound(understood: &Understood) {
+pub(crate) fn assert_sound(understood: &Understood) {
     let facts = match understood {
         Understood::Facts(facts) => facts,
         Understood::Dead(why) => {

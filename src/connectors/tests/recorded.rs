@@ -3,14 +3,16 @@
 //! `recorded/` holds webhooks that `WooCommerce` 11.0.1 sent, without addresses and prices, and those of automation rules
 //! of Odoo 19. With each line `WooCommerce` says how many units it has taken off for it: `_reduced_stock`.
 
-use crate::common::parsed;
-use crate::payloads::facts;
-use channels::odoo::{self, LocationTree, MoveSettings};
 use channels::{Understood, Verified};
 use http::HeaderMap;
 use serde_json::Value;
 use state::command::{Fact, StockMove};
 use state::ledger::MovementKind;
+
+use crate::odoo;
+use crate::odoo::parser::{LocationTree, MoveSettings};
+use crate::tests::common::parsed;
+use crate::tests::payloads::facts;
 
 /// Recorded quantities have a decimal point.
 fn whole(units: f64) -> i64 {
@@ -28,12 +30,16 @@ fn reduced(line: &Value) -> i64 {
 // The shop sells what it has left. If the ledger took off another number, it would push a wrong quantity.
 #[test]
 fn the_ledger_takes_off_what_the_shop_took_off() {
-    let sent: Value = serde_json::from_str(include_str!("../woocommerce/parser/tests/recorded/woocommerce-11.json")).unwrap();
+    let sent: Value = serde_json::from_str(include_str!(
+        "../woocommerce/parser/tests/recorded/woocommerce-11.json"
+    ))
+    .unwrap();
     for sent in sent.as_array().unwrap() {
         let (what, topic) = (&sent["what"], sent["topic"].as_str().unwrap());
         let body = sent["body"].to_string();
-        let said = parsed(crate::common::woo, &[("x-wc-webhook-topic", topic)], body.as_bytes())
-            .understood;
+        let said =
+            parsed(crate::tests::common::woo, &[("x-wc-webhook-topic", topic)], body.as_bytes())
+                .understood;
         let facts = facts(said);
         let [Fact::Image { order, lines, .. }, ..] = &facts[..] else {
             panic!("{what}: {facts:?}")
@@ -75,14 +81,16 @@ fn each_move_changes_the_shelf_as_it_did_in_odoo() {
     let locations = [(SHELF, "main".to_string())].into();
     let settings =
         MoveSettings { locations, tree, customers: [2].into(), ..MoveSettings::default() };
-    let parse = |headers: &HeaderMap, body: Verified<'_>| odoo::parse(headers, body, &settings);
-    let sent: Value = serde_json::from_str(include_str!("../odoo/parser/tests/recorded/odoo-19.json")).unwrap();
+    let parse =
+        |headers: &HeaderMap, body: Verified<'_>| odoo::parser::parse(headers, body, &settings);
+    let sent: Value =
+        serde_json::from_str(include_str!("../odoo/parser/tests/recorded/odoo-19.json")).unwrap();
     let (mut orders, mut booked) = (Vec::new(), 0);
     for sent in sent.as_array().unwrap() {
         let mut changed = 0;
         match parsed(parse, &[], sent.to_string().as_bytes()).understood {
             // The node's own pushes are in the ledger already.
-            Understood::Ignored(_) if sent["reference"] == odoo::OWN_ADJUSTMENT => continue,
+            Understood::Ignored(_) if sent["reference"] == odoo::parser::OWN_ADJUSTMENT => continue,
             Understood::Ignored(_) => {}
             other => {
                 for fact in facts(other) {

@@ -2,11 +2,10 @@
 #![allow(clippy::indexing_slicing, reason = "tests fail by panicking")]
 
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use channels::catalogue::{CataloguePage, LookedUp};
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 use marketplace::shopify::sign::WebhookTopic;
 use marketplace::{Label, ShopItem, ShopKind, ShopOptions, SimulatedShop};
@@ -14,33 +13,25 @@ use serde_json::{Value, json};
 use state::command::Fact;
 use state::links::catalogue::{CatalogueFact, CatalogueItem, Product, Tracking};
 
-use super::*;
-use crate::{OfferAddress, PushTarget, QuantityApi, QuantityRow};
+use super::channel;
+use crate::api::ApiError;
+use crate::settings::ChannelConfig;
+use crate::{OfferAddress, OrderSource, QuantityRow};
 
 const OWN_PLACE: &str = "gid://shopify/Location/24826418";
 
-pub(crate) fn channel(lines: &str) -> ChannelConfig {
-    let text = format!("[node]\nid = 1\nregion = \"eu\"\ndata_dir = \"d\"\n[[channel]]\n{lines}");
-    // Only a private file may have secrets.
-    let path = std::env::temp_dir().join(format!("stockraft-{}.toml", getrandom::u64().unwrap()));
-    File::options().write(true).create_new(true).mode(0o600).open(&path).unwrap();
-    let config = config::Config::parse(&text, &path);
-    std::fs::remove_file(path).unwrap();
-    config.unwrap().channel("shop").unwrap().clone()
-}
-
-fn source_at(fake: &Fake, kind: &str, keys: &str) -> ChannelSource {
+fn source_at(fake: &Fake, kind: &str, keys: &str) -> Box<dyn OrderSource> {
     let api = format!("api = {{ base_url = \"{}\", {keys} }}", fake.url);
     let lines =
         format!("name = \"shop\"\nkind = \"{kind}\"\nsecrets = [\"a-secret-of-the-test\"]\n{api}");
-    ChannelSource::new(&channel(&lines)).unwrap()
+    channel(&lines).source().unwrap()
 }
 
 /// A simulated shop, its client, and the receiver of its webhooks.
 struct UntidyShop {
     shop: SimulatedShop,
     channel: ChannelConfig,
-    source: ChannelSource,
+    source: Box<dyn OrderSource>,
     receiver: Fake,
 }
 
@@ -73,7 +64,7 @@ impl UntidyShop {
         let shop = SimulatedShop::start(options).await.unwrap();
         shop.subscribed().await;
         let channel = channel(&marketplace::connect::shop_config(&shop, ""));
-        Self { source: ChannelSource::new(&channel).unwrap(), shop, channel, receiver }
+        Self { source: channel.source().unwrap(), shop, channel, receiver }
     }
 
     async fn found(&self, id: &str) -> Product {
@@ -88,7 +79,7 @@ impl UntidyShop {
         let place =
             OfferAddress { sku: listing.clone(), listing, location: OWN_PLACE.into(), settings };
         let row = QuantityRow { place, quantity, from: item.quantity.unwrap() };
-        PushTarget::new(&self.channel).unwrap().set(&[row], &item.spec.id).await.unwrap();
+        self.channel.target().unwrap().set(&[row], &item.spec.id).await.unwrap();
     }
 
     /// The news in all webhooks so far.
@@ -106,7 +97,7 @@ impl UntidyShop {
 
 /// Reads a catalogue. `between` runs after each page.
 async fn read(
-    source: &ChannelSource,
+    source: &dyn OrderSource,
     mut between: impl FnMut(&CataloguePage),
 ) -> Result<Vec<CatalogueItem>, ApiError> {
     let (mut items, mut next) = (Vec::new(), None);
@@ -132,7 +123,8 @@ async fn an_untidy_catalogue_is_read_followed_and_pushed_to() {
     for kind in [ShopKind::Shopify, ShopKind::WooCommerce] {
         let untidy = UntidyShop::start(kind, 0, |_| {}).await;
         let UntidyShop { shop, source, .. } = &untidy;
-        let items = read(source, |page| assert!(page.unreadable.is_empty())).await.unwrap();
+        let items =
+            read(source.as_ref(), |page| assert!(page.unreadable.is_empty())).await.unwrap();
         let (mug, tee) = (with_sku(&items, "mug 01"), with_sku(&items, ""));
         let label = shop.product("MUG").unwrap().1.label;
         let texts = mug.description.clone();
@@ -191,7 +183,7 @@ async fn shopifys_file_is_downloaded_once_and_resumed_anywhere() {
             .await;
     let mut last = None;
     let items =
-        read(&untidy.source, |page| last = page.next.clone().or(last.take())).await.unwrap();
+        read(&*untidy.source, |page| last = page.next.clone().or(last.take())).await.unwrap();
     assert_eq!(items.len(), 1_005);
     assert!(items.iter().all(|item| item.places == ["gid://shopify/Location/7", OWN_PLACE]));
     let again = untidy.source.catalogue(last.as_deref()).await.unwrap().unwrap();
@@ -221,7 +213,7 @@ fn variant_line(id: u64, padding: usize) -> String {
 }
 
 /// A store whose bulk operation is in this state. Its host of files knows no ranges.
-async fn store_with(progress: Value, file: String) -> (Fake, ChannelSource) {
+async fn store_with(progress: Value, file: String) -> (Fake, Box<dyn OrderSource>) {
     let url = Arc::new(OnceLock::<String>::new());
     let own = Arc::clone(&url);
     let fake = Fake::start(move |asked: FakeRequest| {
@@ -248,7 +240,7 @@ async fn shopifys_file_is_read_with_care() {
         + &variant_line(13, 0);
     let (fake, source) = store_with(done(json!("OWN/file?Signature=s")), file).await;
     let mut pages = Vec::new();
-    let items = read(&source, |page| pages.push(page.clone())).await.unwrap();
+    let items = read(&*source, |page| pages.push(page.clone())).await.unwrap();
     assert!(items.len() == 13 && items.iter().all(|item| item.places.len() == 1));
     assert_eq!(pages.iter().flat_map(|page| &page.unreadable).count(), 1);
     let downloads: Vec<_> =
@@ -258,7 +250,7 @@ async fn shopifys_file_is_read_with_care() {
     assert_eq!(again.products[0], pages[2].products[0]);
 
     assert_eq!(
-        read(&store_with(done(Value::Null), String::new()).await.1, |_| {}).await,
+        read(&*store_with(done(Value::Null), String::new()).await.1, |_| {}).await,
         Ok(Vec::new())
     );
     for (progress, file, why) in [
@@ -271,7 +263,7 @@ async fn shopifys_file_is_read_with_care() {
         (done(json!("OWN/file")), variant_line(1, 3 << 20), "longer than"),
     ] {
         let (_fake, source) = store_with(progress, file).await;
-        let error = read(&source, |_| {}).await.unwrap_err().to_string();
+        let error = read(&*source, |_| {}).await.unwrap_err().to_string();
         assert!(error.contains(why), "{error}");
     }
 }
@@ -287,7 +279,7 @@ async fn woocommerce_skips_nothing_while_products_are_deleted() {
             untidy.shop.delete_product(&format!("ITEM-{nth}")).unwrap();
         }
     };
-    let items = read(&untidy.source, delete).await.unwrap();
+    let items = read(&*untidy.source, delete).await.unwrap();
     let ids: BTreeSet<_> = items.iter().map(|item| &item.spec.id).collect();
     assert_eq!((ids.len(), items.len()), (335, 335));
 }
@@ -295,7 +287,8 @@ async fn woocommerce_skips_nothing_while_products_are_deleted() {
 // Answers of WooCommerce 10.5. Older stores lack the list of all variations, and must give the same listings.
 #[tokio::test]
 async fn a_recorded_catalogue_of_woocommerce_is_read() {
-    let recorded = include_str!("../woocommerce/parser/tests/recorded/woocommerce-10-catalogue.json");
+    let recorded =
+        include_str!("../woocommerce/parser/tests/recorded/woocommerce-10-catalogue.json");
     for is_old in [false, true] {
         let fake = Fake::start(move |asked: FakeRequest| {
             let recorded: Value = serde_json::from_str(recorded).unwrap();
@@ -321,7 +314,7 @@ async fn a_recorded_catalogue_of_woocommerce_is_read() {
             "woocommerce",
             "consumer_key = \"ck_12345\", consumer_secret = \"cs_12345\"",
         );
-        let items = read(&source, |page| assert!(page.unreadable.is_empty())).await.unwrap();
+        let items = read(&*source, |page| assert!(page.unreadable.is_empty())).await.unwrap();
         let ids: BTreeSet<u64> = items.iter().map(|item| item.spec.id.parse().unwrap()).collect();
         assert!(
             ids.into_iter().eq((10..=21).chain(25..=35)),

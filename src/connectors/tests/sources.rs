@@ -1,29 +1,35 @@
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
+//! Promise: a source reports every order that it can read, and refuses responses that it cannot trust.
 
-use channels::{odoo, time};
+use std::future::ready;
+
+use channels::poll::PolledRecord;
+use channels::time;
+use marketplace::fake::{Fake, FakeRequest, reply_with};
 use serde_json::{Value, json};
 
-use super::*;
-use crate::odoo as odoo_api;
+use crate::OrderSource;
+use crate::api::ApiError;
+use crate::odoo::source::OdooSource;
+use crate::odoo::{self, Odoo, OdooErp, OdooSettings};
+use crate::shopify::source::ShopifySource;
 use crate::shopify::{Access, ShopifySettings, orders};
-use marketplace::fake::{Fake, FakeRequest, reply_with};
 
-fn shopify(fake: &Fake) -> ChannelSource {
+fn shopify(fake: &Fake) -> Box<dyn OrderSource> {
     let settings = ShopifySettings {
         base_url: fake.url.clone(),
         version: "2026-04".into(),
         access: Access::Token("shpat_1".into()),
     };
-    ChannelSource::Shopify(orders::ShopifyOrders::new(settings).unwrap())
+    Box::new(ShopifySource(orders::ShopifyOrders::new(settings).unwrap()))
 }
 
-pub(super) fn odoo(fake: &Fake) -> ChannelSource {
+pub(super) fn odoo(fake: &Fake) -> Box<dyn OrderSource> {
     let (base_url, key) = (fake.url.clone(), "key".into());
-    let settings = odoo_api::OdooSettings { base_url, key, database: None, login: None };
+    let settings = OdooSettings { base_url, key, database: None, login: None };
     let api = Odoo::of_version(settings, 19);
     let locations = [(8, "main".to_string())].into();
-    let known = odoo::MoveSettings { locations, ..odoo::MoveSettings::default() };
-    ChannelSource::Odoo(Erp::new(api, known).into())
+    let known = odoo::parser::MoveSettings { locations, ..odoo::parser::MoveSettings::default() };
+    Box::new(OdooSource(OdooErp::new(api, known)))
 }
 
 /// If an existing order counted as unknown, it would be lost, and so would one that the store refuses to return.

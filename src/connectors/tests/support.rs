@@ -1,18 +1,18 @@
 //! The test vectors, as requests that can be verified.
-#![allow(dead_code, reason = "each test uses a part of it")]
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use channels::BadSignature;
 use channels::signature::{
-    EbayKey, Key, MissingKey, Scheme, SignatureVerdict, SignedRequest, SnsCertificates, sns,
-    verify, wanted,
+    Key, MissingKey, Scheme, SignatureVerdict, SignedRequest, SnsCertificates, sns, verify, wanted,
 };
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use serde_json::Value;
 
-pub(crate) const VECTORS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/vectors/vectors.json");
+use crate::ebay::parser::signature::EbayKey;
+
+pub(crate) const VECTORS: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/tests/signature/vectors.json");
 
 pub(crate) const TOLERANCE_MS: u64 = 300_000;
 
@@ -129,14 +129,16 @@ pub(crate) fn cases(name: &str, family: &Value) -> Option<Vec<Case>> {
         let secrets = secrets(vector);
         let mut sent = sent(vector);
         let scheme = match name {
-            "shopify" => Scheme::shopify(&secrets),
-            "woocommerce" => Scheme::woocommerce(&secrets),
+            "shopify" => crate::shopify::parser::signature::scheme(&secrets),
+            "woocommerce" => crate::woocommerce::parser::signature::scheme(&secrets),
             "standard_webhooks" => Scheme::standard_webhooks(&secrets),
             "stripe_style" => Scheme::stripe(&secrets),
             "github_style" => Scheme::github(&secrets),
-            "walmart_performance" => Scheme::walmart_performance(&secrets, TOLERANCE_MS),
+            "walmart_performance" => {
+                crate::walmart::parser::signature::scheme(&secrets, TOLERANCE_MS)
+            }
             "aws_sns" => Scheme::sns(&topics, 3_600_000, true),
-            "ebay" => Ok(Scheme::ebay()),
+            "ebay" => Ok(crate::ebay::parser::signature::scheme()),
             other => panic!("no scheme is made of {other}"),
         };
         let key = match name {
@@ -149,8 +151,8 @@ pub(crate) fn cases(name: &str, family: &Value) -> Option<Vec<Case>> {
                 // The certificates in the file are self-signed, so only their keys are used.
                 Some(Key::Sns(SnsCertificates::parse(pem).unwrap().key()))
             }
-            "ebay" => match sent.wanted(&Scheme::ebay()) {
-                Ok(Some(MissingKey::Ebay(id))) => ebay_key(family, &id),
+            "ebay" => match sent.wanted(&crate::ebay::parser::signature::scheme()) {
+                Ok(Some(MissingKey::Issued(id))) => ebay_key(family, &id),
                 _ => None,
             },
             _ => None,
@@ -165,7 +167,7 @@ pub(crate) fn cases(name: &str, family: &Value) -> Option<Vec<Case>> {
 
 fn ebay_key(family: &Value, id: &str) -> Option<Key> {
     let record = family["public_keys_as_returned_by_getPublicKey"].get(id)?;
-    Some(Key::Ebay(EbayKey::parse(record.to_string().as_bytes()).unwrap()))
+    Some(EbayKey::parse(record.to_string().as_bytes()).unwrap())
 }
 
 fn secrets(vector: &Value) -> Vec<String> {

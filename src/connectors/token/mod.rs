@@ -7,14 +7,14 @@ mod refresh;
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::IssuedTokens;
+use base::clock;
 use serde::Deserialize;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use super::PushError;
 use super::api::{ApiAnswer, ApiCall, ApiError, ChannelApi, Credential, NoAnswer};
-use base::clock;
+use crate::settings::IssuedTokens;
 
 #[cfg(test)]
 pub(crate) use refresh::MemoryTokens;

@@ -4,10 +4,10 @@
 use std::fmt;
 use std::sync::Arc;
 
-use config::{IssuedTokens, Stored, TokenStore};
 use tokio::sync::Mutex;
 
 use crate::api::Credential;
+use crate::settings::{IssuedTokens, Stored, TokenStore};
 
 /// The refresh token that a seller granted, and the place of its successors.
 #[derive(Clone, Debug)]
@@ -19,7 +19,7 @@ pub struct RefreshToken {
 impl RefreshToken {
     /// The refresh token of a config, if it has one. Without a store, its successors are kept in memory.
     #[must_use]
-    pub fn of(api: &config::ApiConfig) -> Option<Self> {
+    pub fn of(api: &crate::settings::ApiConfig) -> Option<Self> {
         let store = api.tokens.clone().unwrap_or_else(|| Arc::new(MemoryTokens::default()));
         Some(Self { first: api.refresh_token.as_ref()?.into(), store })
     }

@@ -3,7 +3,6 @@
 
 use channels::catalogue::{CataloguePage, LookedUp};
 use channels::report::ListingReport;
-use channels::walmart::catalogue::{ItemsPage, REPORT, item, items};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -13,6 +12,7 @@ use crate::pushed::is_id;
 use crate::report::{
     ReportApi, ReportStatus, ReportStep, download, parsed, read_cursor, with_cursor,
 };
+use crate::walmart::parser::catalogue::{ItemsPage, REPORT, item, items};
 
 const ITEMS: &str = "/v3/items";
 const REQUESTS: &str = "/v3/reports/reportRequests";

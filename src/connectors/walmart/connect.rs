@@ -4,7 +4,6 @@
 
 use std::collections::BTreeMap;
 
-use config::{CallLimits, ChannelKind};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -13,6 +12,8 @@ use super::orders::WalmartOrders;
 use super::places::THIRD_PARTY;
 use crate::api::{ApiCall, ApiError, quoted};
 use crate::connect::{AskedKey, Examination, Examined, KeyNeed, KindGuide};
+use crate::settings::CallLimits;
+use crate::walmart::KIND;
 
 pub(crate) const GUIDE: KindGuide = KindGuide {
     steps: &[
@@ -87,7 +88,7 @@ pub(crate) async fn examine(asked: Examined<'_>) -> Examination {
     let url = given.trim_end_matches('/').trim_end_matches("/v3");
     exam.found
         .set("api.base_url", format!("{}{url}", if url.contains("://") { "" } else { "https://" }));
-    let Some(channel) = exam.channel(asked.name, ChannelKind::Walmart, asked.settings) else {
+    let Some(channel) = exam.channel(asked.name, KIND, asked.settings) else {
         return exam;
     };
     let settings = channel.api.as_ref().and_then(WalmartSettings::of);

@@ -5,17 +5,49 @@ pub mod orders;
 pub mod quantities;
 
 mod catalogue;
-pub(crate) mod connect;
+mod connect;
 mod feed;
+pub mod parser;
 mod places;
+mod source;
+mod spec;
 mod subscriptions;
 
 use super::account::Account;
 use super::api::{ApiCall, Credential};
 use super::token::{self, ClientIn, TokenGrant};
-use config::ChannelKind;
 
-pub use config::FeedType;
+pub use spec::KIND;
+
+/// Types of feeds that set quantities.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FeedType {
+    /// Version 1.4 of the specification: one ship node for each feed.
+    Inventory,
+    /// Version 1.5: each row names its ship node.
+    MpInventory,
+}
+
+impl FeedType {
+    /// Parses the name in the config, which is Walmart's.
+    #[must_use]
+    pub fn of(name: &str) -> Option<Self> {
+        match name {
+            "inventory" => Some(Self::Inventory),
+            "MP_INVENTORY" => Some(Self::MpInventory),
+            _ => None,
+        }
+    }
+
+    /// The name in the config, which is Walmart's.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Inventory => "inventory",
+            Self::MpInventory => "MP_INVENTORY",
+        }
+    }
+}
 
 /// The address and credentials of a seller at Walmart.
 #[derive(Clone, Debug)]
@@ -37,10 +69,10 @@ pub struct WalmartSettings {
 impl WalmartSettings {
     /// Reads the settings from the config; `None` if some are missing.
     #[must_use]
-    pub fn of(api: &config::ApiConfig) -> Option<Self> {
+    pub fn of(api: &crate::settings::ApiConfig) -> Option<Self> {
         Some(Self {
             base_url: api.base_url.clone(),
-            token_url: api.token_url(ChannelKind::Walmart),
+            token_url: api.token_url("/v3/token"),
             client_id: api.client_id.clone()?,
             client_secret: api.client_secret.as_ref()?.into(),
             feeds: FeedType::of(api.feed_type.as_deref().unwrap_or("inventory"))?,

@@ -7,6 +7,9 @@
 
 use std::time::Duration;
 
+use async_trait::async_trait;
+use base::clock;
+use base::http::retry_after_ms;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -20,8 +23,6 @@ use crate::outcome::{
     Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
 };
 use crate::pushed::{FEED_ROWS_MIN, FeedPatience, NO_ID, OneByOne, is_id, read};
-use base::clock;
-use base::http::retry_after_ms;
 
 const INVENTORY: &str = "/v3/inventory";
 pub(super) const INVENTORIES: &str = "/v3/inventories";
@@ -181,6 +182,7 @@ impl WalmartClient {
     }
 }
 
+#[async_trait]
 impl QuantityApi for WalmartClient {
     fn calls(&self) -> Calls {
         Calls {

@@ -2,13 +2,13 @@
 //!
 //! Source: Walmart's reference of the Notifications API.
 
-use config::ChannelConfig;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::orders::WalmartOrders;
 use crate::api::{ApiCall, ApiError};
 use crate::connect::{Subscribing, Subscriptions};
+use crate::settings::ChannelConfig;
 
 const PATH: &str = "/v3/webhooks/subscriptions";
 /// The types of events, each with its resource.

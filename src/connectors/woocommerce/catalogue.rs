@@ -4,12 +4,12 @@
 //! each page begins with the last row of the previous one. If that row is missing, the reading steps back.
 
 use channels::catalogue::{CataloguePage, LookedUp};
-use channels::woocommerce::catalogue::{self, FIELDS, ProductRow, ProductRows};
 use serde::{Deserialize, Serialize};
 use state::links::catalogue::Product;
 
 use super::WoocommerceOrders;
 use crate::api::{ApiCall, ApiError, check_page};
+use crate::woocommerce::parser::catalogue::{self, FIELDS, ProductRow, ProductRows};
 
 const PRODUCTS: &str = "/wp-json/wc/v3/products";
 /// The variations of all products, since `WooCommerce` 10.3.

@@ -4,19 +4,24 @@
 mod catalogue;
 pub(crate) mod connect;
 mod orders;
+pub mod parser;
 pub mod quantities;
+mod settings;
+mod source;
+mod spec;
 mod webhooks;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use base::clock;
 use hyper::StatusCode;
 use serde_json::Value;
 
 use crate::api::{ApiAnswer, ApiCall};
-use base::clock;
 
-pub(crate) use orders::is_in_trash;
 pub use orders::{WoocommerceOrders, WoocommerceSettings};
+pub use settings::OrdersConfig;
+pub use spec::KIND;
 
 /// The end of a base URL whose calls name their route in the query too. That works with all permalinks.
 const SCRIPT: &str = "/index.php";

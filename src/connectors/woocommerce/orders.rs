@@ -7,14 +7,14 @@
 //! The status "any" does not include the trash, so the trash is listed separately afterwards. An order that was deleted
 //! permanently is in no list ([`Orders::unlisted`]).
 
+use base::clock;
 use bytes::Bytes;
-use channels::woocommerce;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::{SCRIPT, uncached, unread_key};
 use crate::api::{ApiAnswer, ApiCall, ApiError, ChangesPage, ChannelApi, Credential, check_page};
-use base::clock;
+use crate::woocommerce::parser;
 
 /// Most orders on one page, as the API allows.
 const PAGE: usize = 100;
@@ -37,7 +37,7 @@ pub struct WoocommerceSettings {
 impl WoocommerceSettings {
     /// Reads the settings from the config; `None` if some are missing.
     #[must_use]
-    pub fn of(api: &config::ApiConfig) -> Option<Self> {
+    pub fn of(api: &crate::settings::ApiConfig) -> Option<Self> {
         Some(Self {
             base_url: api.base_url.clone(),
             consumer_key: api.consumer_key.as_ref()?.into(),
@@ -119,7 +119,7 @@ impl WoocommerceOrders {
             .query("include", &ids.join(","))
             .query("_fields", "id")
             .query("per_page", &PAGE.to_string());
-        let listed = woocommerce::poll::ids(&self.send(call).await?.success()?);
+        let listed = parser::poll::ids(&self.send(call).await?.success()?);
         let listed = listed.map_err(ApiError::Unreadable)?;
         Ok(ids.iter().filter(|id| !listed.contains(*id)).cloned().collect())
     }

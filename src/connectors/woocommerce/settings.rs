@@ -1,9 +1,9 @@
 //! The meaning of a `WooCommerce` shop's orders.
 
-use channels::woocommerce::OrderSettings;
 use serde::Deserialize;
 
-use crate::Millis;
+use crate::settings::Millis;
+use crate::woocommerce::parser::OrderSettings;
 
 /// A shop's own statuses, and the metadata of its copies of other channels' orders.
 #[derive(Clone, Debug, Default, Deserialize)]

@@ -3,7 +3,6 @@
 //! The store never tells a webhook's secret. It accepts a topic twice for one address, and PHP finishes a call whose answer
 //! nobody waits for. So each round also deletes duplicates.
 
-use config::ChannelConfig;
 use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -13,6 +12,7 @@ use super::connect::parsed;
 use super::orders::WEBHOOKS;
 use crate::api::{ApiCall, ApiError, quoted};
 use crate::connect::{Subscribing, Subscriptions};
+use crate::settings::ChannelConfig;
 
 const TOPICS: [&str; 8] = [
     "order.created",

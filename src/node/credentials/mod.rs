@@ -12,7 +12,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use cluster::codec;
-use config::{ChannelConfig, ChannelKind, ChannelSettings, TokenStore};
+use config::ChannelConfig;
+use connectors::ChannelKind;
+use connectors::settings::{ChannelSettings, TokenStore};
 use parking_lot::Mutex;
 use state::Key;
 use state::channel::connections::SealedSettings;

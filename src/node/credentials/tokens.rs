@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::{IssuedTokens, Stored, TokenStore};
+use connectors::settings::{IssuedTokens, Stored, TokenStore};
 use parking_lot::Mutex;
 use state::channel::connections::ConnectionEvent;
 use state::{Command, Key};

@@ -104,7 +104,7 @@ impl Notes {
         let notes = notes.entry(channel.into()).or_default();
         match why {
             Some(why) if notes.len() < NOTES_MAX || notes.contains_key(about) => {
-                notes.insert(about.into(), config::without_secrets(&why).into());
+                notes.insert(about.into(), connectors::settings::without_secrets(&why).into());
             }
             Some(_) => {}
             None => {

@@ -6,10 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use base::Backoff;
 use channels::catalogue::{CataloguePage, LookedUp};
 use channels::{Parsed, Understood};
-use config::ChannelKind;
-use connectors::OrderSource;
 use connectors::api::ApiError;
 use state::channel::connections::Stage;
 use state::command::Fact;
@@ -38,11 +37,10 @@ const IDLE_PAGES_MAX: u32 = 2_000;
 const TRIES_MAX: u32 = 5;
 /// The pause after a failure. Each further one doubles it, up to about an hour.
 const PAUSE: Duration = Duration::from_secs(2);
-const DOUBLINGS_MAX: u32 = 11;
+const PAUSE_MAX: Duration = Duration::from_secs(4_096);
 /// How long a call gives way to sales at the most, so that a channel that takes no pushes is still read.
 const GIVES_WAY: Duration = Duration::from_secs(10);
-/// The least time between two fetches of one product of `WooCommerce`. Each push to a variation comes back as a webhook
-/// that asks for one.
+/// The least time between two fetches of one product, if its kind has `rests_after_look_up`.
 const FETCHED_REST: Duration = Duration::from_secs(20);
 /// These calls take one of so many that the channel allows in a second, and in a day.
 const RATE_PARTS: u32 = 4;
@@ -84,7 +82,7 @@ struct Progress {
 fn pause(failures: u32, why: &PollPause) -> Instant {
     let limited =
         if let PollPause::Api(ApiError::Limited { wait_ms }) = why { *wait_ms } else { 0 };
-    let pause = PAUSE * 2_u32.pow(failures.saturating_sub(1).min(DOUBLINGS_MAX));
+    let pause = Backoff::new(PAUSE, PAUSE_MAX).delay(failures.saturating_sub(1));
     Instant::now() + pause.max(Duration::from_millis(limited))
 }
 
@@ -111,7 +109,7 @@ fn news(data: &Data, channel: &str, products: Vec<Product>) -> Vec<Vec<Product>>
     facts
 }
 
-impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
+impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     pub(super) async fn follow_catalogue(&self) {
         let (mut changed, now) = (self.cluster.watch(), Instant::now());
         let mut progress = Progress {
@@ -336,7 +334,7 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
         };
         progress.fetch_failures = 0;
         if matches!(fact, Some(CatalogueFact::Fetched(_)))
-            && self.channel.kind == ChannelKind::Woocommerce
+            && self.channel.kind.polls.rests_after_look_up
         {
             progress.fetched.insert(id.clone(), Instant::now());
         }

@@ -18,7 +18,6 @@ use tokio::time::Instant;
 use super::{PollPause, Poller};
 use crate::inbox::RecordStore;
 use crate::replica::agreed::ClusterView;
-use connectors::OrderSource;
 
 /// Most orders in one request: what one page of any channel lists.
 const ASKED_MAX: usize = 100;
@@ -41,7 +40,7 @@ impl DeletedOrdersWalk {
     }
 }
 
-impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
+impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     /// Fetches orders that hold units and that the channel no longer lists.
     pub(super) async fn find_deleted(&self, walk: &mut DeletedOrdersWalk) -> Result<(), PollPause> {
         if !self.source.deletes() || Instant::now() < walk.begins {

@@ -10,9 +10,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use base::Backoff;
 use channels::Understood;
-use connectors::OrderSource;
-use connectors::odoo::{Delivered, DeliveryPlan, Erp};
+use connectors::erp::{Delivered, DeliveryPlan, Erp};
 use state::command::Fact;
 use state::erp::{DeliveryReport, ErpFact, OrderDelivery};
 use state::machine::versions::Feature;
@@ -88,7 +88,7 @@ fn plan_of(data: &Data, erp: &str, place: &OrderPlace) -> Option<(DeliveryPlan, 
     ))
 }
 
-impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
+impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     /// Works on the deliveries while this node polls the channel, if that is an ERP.
     pub(super) async fn deliver(&self) {
         let Some(erp) = self.source.erp() else { return };
@@ -119,7 +119,7 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
     }
 
     /// Does some of the work. Returns true if more may be due at once.
-    async fn work(&self, erp: &Erp, progress: &mut Progress) -> Result<bool, PollPause> {
+    async fn work(&self, erp: &dyn Erp, progress: &mut Progress) -> Result<bool, PollPause> {
         if !self.delivers().await? {
             return Ok(false);
         }
@@ -143,8 +143,9 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
             let tried = progress.tried.entry(place).or_insert(Attempt { next: now, failures: 0 });
             tried.failures = if outcome.is_ok() { 0 } else { tried.failures + 1 };
             // After a success, the state has the report within this time.
-            let patience = PATIENCE * 2_u32.saturating_pow(tried.failures.saturating_sub(1).min(8));
-            tried.next = Instant::now() + patience.min(PAUSE_MAX);
+            let patience =
+                Backoff::new(PATIENCE, PAUSE_MAX).delay(tried.failures.saturating_sub(1));
+            tried.next = Instant::now() + patience;
             outcome?;
             self.measures.notes.listing(&self.channel.name, NOTE, None);
         }
@@ -153,7 +154,7 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
 
     /// Tells the state what the config says. Returns true if this node makes deliveries now.
     async fn delivers(&self) -> Result<bool, PollPause> {
-        let (name, is_wanted) = (&self.channel.name, self.channel.meaning.odoo.deliveries);
+        let (name, is_wanted) = (&self.channel.name, self.channel.meaning.erp.delivers);
         let known = self.cluster.look(|state| {
             let known = state.data().channels.get(name).filter(|_| state.uses(Feature::Erp))?;
             Some((known.erp.delivers, known.definition.is_told(), known.definition.shadow))
@@ -181,7 +182,11 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
     }
 
     /// Takes a step of the walks. Returns the orders whose deliveries wait, or are missing.
-    async fn walk(&self, erp: &Erp, progress: &mut Progress) -> Result<Vec<OrderPlace>, PollPause> {
+    async fn walk(
+        &self,
+        erp: &dyn Erp,
+        progress: &mut Progress,
+    ) -> Result<Vec<OrderPlace>, PollPause> {
         let (waiting, mut open) = self.cluster.look(|state| {
             let waiting =
                 step(state, OrderSet::DeliveryWaits, &mut progress.waiting_after, WAITING_MAX);
@@ -213,15 +218,18 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
     }
 
     /// Brings one delivery in step with its order, and reports that.
-    async fn deliver_one(&self, erp: &Erp, place: &OrderPlace) -> Result<(), PollPause> {
+    async fn deliver_one(&self, erp: &dyn Erp, place: &OrderPlace) -> Result<(), PollPause> {
         let name = self.channel.name.as_str();
         let planned = self.cluster.look(|state| plan_of(state.data(), name, place));
         let Some((plan, known_version)) = planned else { return Ok(()) };
-        let Delivered { record, sent, mut waits } = Box::pin(erp.deliver(&plan)).await?;
+        let Delivered { record, sent, mut waits } = erp.deliver(&plan).await?;
         let mut facts = match record.understood {
             Understood::Facts(facts) => facts,
             Understood::Dead(why) => {
-                waits = Some(format!("its delivery in Odoo cannot be read: {why}"));
+                waits = Some(format!(
+                    "its delivery in {} cannot be read: {why}",
+                    self.channel.kind.label
+                ));
                 Vec::new()
             }
             Understood::Ignored(_) | Understood::Confirm(_) => Vec::new(),

@@ -4,9 +4,8 @@
 use std::collections::BTreeMap;
 
 use channels::Understood;
-use channels::odoo::kits::{Kit, Product};
+use channels::kits::{Kit, Product};
 use channels::poll::PolledRecord;
-use connectors::OrderSource;
 use state::command::{Fact, SkuSettings};
 use state::erp::{ErpFact, OnHand};
 use state::machine::versions::Feature;
@@ -80,7 +79,7 @@ fn change_of(data: &Data, channel: &str, kit: &Kit) -> Option<(String, Result<Pa
     }
 }
 
-impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
+impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     /// Stores the quantities that can change a comparison.
     pub(super) async fn tell_on_hand(&self, round: &PollRound) -> Result<(), AcceptError> {
         if round.on_hand.is_empty() {
@@ -122,10 +121,10 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
             };
             faults.extend(done.err().map(|why| format!("{sku:?}: {why}")));
         }
-        let count = faults.len();
+        let (count, label) = (faults.len(), self.channel.kind.label);
         faults.truncate(NAMED_MAX);
         let note = format!(
-            "{count} are kits in Odoo and not the same in the ledger, so their sales on other channels take the wrong \
+            "{count} are kits in {label} and not the same in the ledger, so their sales on other channels take the wrong \
              stock. Mend this, or set their components with `stockraft kit set`. {}",
             faults.join("; ")
         );

@@ -1,6 +1,6 @@
 //! Messages to operators about a channel whose API fails: the cause, and what to do about it.
 
-use config::ChannelKind;
+use connectors::ChannelKind;
 use connectors::api::ApiError;
 
 /// Refusals in a row because of the rate, after which the limit counts as lasting.
@@ -22,16 +22,11 @@ pub(super) fn words(kind: ChannelKind, error: &ApiError, delays: u32) -> Option<
 
 /// What a person can do about a failed call; empty if its error says that.
 pub(super) fn cure(kind: ChannelKind, error: &ApiError) -> &'static str {
+    if let Some(advice) = (kind.polls.advice)(error) {
+        return advice;
+    }
     match error {
-        ApiError::NotFound if kind == ChannelKind::Woocommerce => {
-            "Check api.base_url, and that the site's permalinks are not \"Plain\""
-        }
-        ApiError::Refused(why) if kind == ChannelKind::Woocommerce && why.contains("redirects") => {
-            "Set api.base_url to the address that the site redirects to, and check that its permalinks are not \"Plain\""
-        }
         ApiError::NotFound => "Check api.base_url",
-        // The error text says what an adapter has to do.
-        ApiError::Unauthorised(_) | ApiError::Unreadable(_) if kind == ChannelKind::Generic => "",
         ApiError::Unauthorised(_) => {
             "Check the rights and credentials that the page of the kind lists in the documentation"
         }
@@ -51,16 +46,18 @@ mod tests {
     #[test]
     fn a_lasting_fault_has_a_cause_and_a_cure() {
         let limited = ApiError::Limited { wait_ms: 60_000 };
-        assert_eq!(words(ChannelKind::Amazon, &limited, 1), None);
-        assert!(words(ChannelKind::Amazon, &limited, DELAYS_MAX).unwrap().contains("poll.every"));
+        assert_eq!(words(connectors::amazon::KIND, &limited, 1), None);
+        assert!(
+            words(connectors::amazon::KIND, &limited, DELAYS_MAX).unwrap().contains("poll.every")
+        );
         let gone = ApiError::NotFound;
-        assert!(words(ChannelKind::Woocommerce, &gone, 1).unwrap().contains("permalinks"));
-        assert!(!words(ChannelKind::Ebay, &gone, 1).unwrap().contains("permalinks"));
+        assert!(words(connectors::woocommerce::KIND, &gone, 1).unwrap().contains("permalinks"));
+        assert!(!words(connectors::ebay::KIND, &gone, 1).unwrap().contains("permalinks"));
         let moved = ApiError::Refused("301 Moved Permanently: redirects are not followed".into());
-        assert!(words(ChannelKind::Woocommerce, &moved, 1).unwrap().contains("permalinks"));
+        assert!(words(connectors::woocommerce::KIND, &moved, 1).unwrap().contains("permalinks"));
         let denied = ApiError::Unauthorised("Required access: `read_products`".into());
-        assert!(words(ChannelKind::Shopify, &denied, 0).unwrap().contains("read_products"));
+        assert!(words(connectors::shopify::KIND, &denied, 0).unwrap().contains("read_products"));
         let renamed = ApiError::Unreadable("missing field `orders`".into());
-        assert!(words(ChannelKind::Ebay, &renamed, 0).unwrap().contains("newer release"));
+        assert!(words(connectors::ebay::KIND, &renamed, 0).unwrap().contains("newer release"));
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use base::Backoff;
 use state::Millis;
 use tokio::time::Instant;
 
@@ -77,8 +78,7 @@ impl FullPolls {
         if let Some(round) = finished {
             (self.looked, self.failures, self.rests_until) = (round.agreed, 0, now + REST);
         } else {
-            let patience = PATIENCE.saturating_mul(2_u32.saturating_pow(self.failures));
-            self.rests_until = now + patience.min(self.every);
+            self.rests_until = now + Backoff::new(PATIENCE, self.every).delay(self.failures);
             self.failures = self.failures.saturating_add(1);
         }
     }

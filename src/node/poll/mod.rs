@@ -38,6 +38,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::Backoff;
 use channels::poll::{PolledRecord, RecordsPage};
 use channels::{Parsed, Understood};
 use cluster::durable::Db;
@@ -58,9 +59,10 @@ use crate::metrics::{self, NodeMetrics, WebhookReport};
 use crate::push::home::home;
 use crate::queue::route::Router;
 use crate::replica::agreed::ClusterView;
-use config::{ChannelConfig, ChannelKind};
+use config::ChannelConfig;
 use connectors::OrderSource;
 use connectors::api::ApiError;
+use connectors::kind::WebhookDelay;
 use full::{ClusterTime, FullPolls};
 pub use quick::without_webhooks;
 use quick::{AllowedCalls, QuickPolls};
@@ -83,11 +85,11 @@ const PATIENCE_MAX: Duration = Duration::from_secs(300);
 const REFUSALS_MAX: u32 = 8;
 
 /// Asks one channel's API for orders.
-pub struct Poller<O, A, S = Db> {
+pub struct Poller<A, S = Db> {
     /// The channel, with its credentials.
     pub channel: ChannelConfig,
     /// The channel's API.
-    pub source: O,
+    pub source: Box<dyn OrderSource>,
     /// The id of this node.
     pub node: u64,
     /// The cluster, which knows the orders to fetch and the channel's home.
@@ -123,10 +125,7 @@ enum PollPause {
 }
 
 /// Asks until `stop`, while this node is the channel's home.
-pub async fn run<S: RecordStore>(
-    poller: Poller<impl OrderSource, impl ClusterView, S>,
-    stop: CancellationToken,
-) {
+pub async fn run<S: RecordStore>(poller: Poller<impl ClusterView, S>, stop: CancellationToken) {
     let asked = futures::future::join4(
         poller.ask(),
         Box::pin(poller.keep_up()),
@@ -142,11 +141,11 @@ pub async fn run<S: RecordStore>(
     poller.measures.poll_pace(&poller.channel.name, None);
 }
 
-impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
+impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     async fn ask(&self) {
         let (name, every) = (self.channel.name.as_str(), self.channel.poll.every().duration());
-        // An adapter lists the very deliveries that it sends as webhooks, so the log does not tell them apart.
-        self.measures.webhook_delays.watch(name, self.channel.kind != ChannelKind::Generic);
+        let is_timed = self.channel.kind.webhooks.delay != WebhookDelay::Unmeasured;
+        self.measures.webhook_delays.watch(name, is_timed);
         let mut changed = self.cluster.watch();
         let mut time = ClusterTime::new(self.cluster.look(|state| state.data().now));
         let mut full = FullPolls::new(every);
@@ -279,8 +278,8 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
             let first = Tried { next: now, failures: 0, refusals: 0, fetched: None };
             let known = tried.entry(order.clone()).or_insert(first);
             let outcome = self.fetch_one(&order, asked, known).await;
-            let patience = PATIENCE * 2_u32.saturating_pow(known.failures.min(8));
-            known.next = Instant::now() + patience.min(PATIENCE_MAX);
+            known.next =
+                Instant::now() + Backoff::new(PATIENCE, PATIENCE_MAX).delay(known.failures);
             let Err(why) = outcome else { continue };
             known.failures += 1;
             known.refusals += u32::from(matches!(why, PollPause::Api(ApiError::Refused(_))));
@@ -318,7 +317,9 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
         self.keep_record(record).await?;
         self.measures.fetched.get_or_create(&metrics::of(&self.channel.name)).inc();
         // A webhook that is sent before its change is committed may have the former order fetched.
-        if tried.fetched.replace(asked) != Some(asked) && self.channel.meaning.odoo.early {
+        if tried.fetched.replace(asked) != Some(asked)
+            && self.channel.meaning.erp.has_early_webhooks
+        {
             return Ok(());
         }
         let fetched = Fact::Fetched { order: order.into(), asked };

@@ -9,9 +9,11 @@
 
 use std::time::Duration;
 
-use config::{ChannelConfig, ChannelKind};
-use connectors::OrderSource;
+use base::Backoff;
+use config::ChannelConfig;
+use connectors::ChannelKind;
 use connectors::api::ApiError;
+use connectors::kind::{QuickPolling, WebhookDelay};
 use state::Millis;
 use state::limits::{DAY_MS, SECOND_MS};
 use tokio::time::Instant;
@@ -40,25 +42,20 @@ const SCARCE: Duration = Duration::from_secs(60);
 /// Time between the quick polls that notice when prompt webhooks stop.
 const WATCHFUL: Duration = Duration::from_secs(30);
 
-/// The least overlap of a full poll of `WooCommerce` that the state asks for.
+/// The least overlap of a full poll that the state asks for, if the kind lists changes at once.
 const SHORT_OVERLAP_MS: Millis = 30 * SECOND_MS;
 
 /// The usual time between quick polls of a kind; `None` if it has no cheap question.
-const fn usual_interval(kind: ChannelKind) -> Option<Duration> {
-    match kind {
-        ChannelKind::Woocommerce => Some(Duration::from_secs(2)),
-        // Polls and pushes spend the same points.
-        ChannelKind::Shopify => Some(Duration::from_secs(10)),
-        ChannelKind::Ebay | ChannelKind::Walmart => Some(Duration::from_secs(30)),
-        // Amazon allows few calls, a poll of Odoo reads all stock, and an adapter's costs are unknown.
-        ChannelKind::Amazon | ChannelKind::Odoo | ChannelKind::Generic => None,
+fn usual_interval(kind: ChannelKind) -> Option<Duration> {
+    match kind.polls.quick {
+        QuickPolling::Every(interval) => Some(interval),
+        QuickPolling::WithoutWebhooks | QuickPolling::Never => None,
     }
 }
 
 /// The time between the quick polls of a channel, if it has any.
 fn quick_interval(channel: &ChannelConfig) -> Option<Duration> {
-    // Full polls take most of the searches that Amazon allows.
-    let is_scarce = channel.has_polls_only() && channel.kind != ChannelKind::Amazon;
+    let is_scarce = channel.has_polls_only() && channel.kind.polls.quick != QuickPolling::Never;
     let usual = usual_interval(channel.kind).or(is_scarce.then_some(SCARCE));
     // Whoever sets `poll.every` has chosen how often the channel is asked.
     let usual = usual.filter(|_| channel.poll.every.is_none());
@@ -78,8 +75,8 @@ pub fn without_webhooks(channel: &ChannelConfig) -> Duration {
 }
 
 /// The time within which a kind lists most changes.
-const fn lists_within_ms(kind: ChannelKind) -> Millis {
-    if matches!(kind, ChannelKind::Woocommerce) { 3 * SECOND_MS } else { 30 * SECOND_MS }
+fn lists_within_ms(kind: ChannelKind) -> Millis {
+    if kind.polls.lists_at_once { 3 * SECOND_MS } else { 30 * SECOND_MS }
 }
 
 /// The calls that a channel allows.
@@ -161,19 +158,18 @@ impl QuickPolls {
         punctuality: Punctuality,
         allowed: AllowedCalls,
     ) -> (Option<Duration>, &'static str) {
-        let is_woocommerce = self.kind == ChannelKind::Woocommerce;
+        let delay = self.kind.webhooks.delay;
         let (wanted, reason) = match (self.interval, punctuality) {
             _ if self.every.is_zero() => (None, "poll.every is 0"),
             (None, Punctuality::Late) => (None, "webhooks are late: set poll.quick to poll sooner"),
             (None, _) => (None, "poll.every"),
             (interval, _) if self.has_polls_only => (interval, "it has no webhooks"),
-            (interval, _) if self.kind == ChannelKind::Generic => (interval, "poll.quick"),
+            (interval, _) if delay == WebhookDelay::Unmeasured => (interval, "poll.quick"),
             (interval, Punctuality::Late) => (interval, "webhooks are late"),
-            // WooCommerce queues its webhooks by default, and switches them off after failures.
-            (interval, Punctuality::Unknown) if is_woocommerce => {
+            (interval, Punctuality::Unknown) if delay == WebhookDelay::OftenLate => {
                 (interval, "webhooks have not proved prompt yet")
             }
-            (interval, Punctuality::Prompt) if is_woocommerce => {
+            (interval, Punctuality::Prompt) if delay == WebhookDelay::OftenLate => {
                 (interval.max(Some(WATCHFUL)), "webhooks are prompt")
             }
             (_, Punctuality::Prompt) => (None, "webhooks are prompt"),
@@ -211,10 +207,10 @@ impl QuickPolls {
         self.interval_now(webhooks.punctuality, allowed).0.map(|interval| self.last + interval)
     }
 
-    /// The overlap that is enough for a full poll that the state asks for; `None` if it needs the whole. `WooCommerce`
-    /// lists changes at once, and each order on a page costs it time.
+    /// The overlap that is enough for a full poll that the state asks for; `None` if it needs the whole. Each order on
+    /// a page costs the channel time.
     pub(super) fn short_overlap_ms(&self) -> Option<Millis> {
-        (self.kind == ChannelKind::Woocommerce).then(|| self.behind_ms.max(SHORT_OVERLAP_MS))
+        self.kind.polls.lists_at_once.then(|| self.behind_ms.max(SHORT_OVERLAP_MS))
     }
 
     /// Continues behind a finished full poll. Clocks drift and are set, so the channel's is measured anew.
@@ -246,24 +242,24 @@ impl QuickPolls {
     }
 
     fn failed(&mut self, why: &PollPause) {
-        let least = self.interval.unwrap_or(SCARCE);
-        let doubled = |pause: Duration| (pause.max(least) * 2).min(self.every);
+        let backoff = Backoff::new(self.interval.unwrap_or(SCARCE), self.every);
         match why {
             PollPause::Api(ApiError::Limited { wait_ms }) => {
-                self.after_limit = doubled(self.after_limit).max(Duration::from_millis(*wait_ms));
+                self.after_limit =
+                    backoff.after(self.after_limit).max(Duration::from_millis(*wait_ms));
             }
             PollPause::Api(ApiError::Unreachable(_)) | PollPause::Later(_) => {
-                self.after_failure = doubled(self.after_failure).min(OUTAGE_PAUSE_MAX);
+                self.after_failure = backoff.after(self.after_failure).min(OUTAGE_PAUSE_MAX);
             }
             PollPause::Api(_) | PollPause::Endless(_) => {
-                self.after_failure = doubled(self.after_failure);
+                self.after_failure = backoff.after(self.after_failure);
             }
         }
         self.last = Instant::now();
     }
 }
 
-impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
+impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     /// Reads one page of a quick poll. A poll that fails is given up: the next one asks for the same changes.
     /// Returns true if the poll is finished.
     pub(super) async fn poll_quickly(

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use base::Backoff;
 use state::erp::OnHand;
 
 use super::PATIENCE;
@@ -89,8 +90,7 @@ impl PollRound {
     /// and longer each time, up to the time between two polls.
     pub(super) fn pause(&self, every: Duration) -> Duration {
         let Some(before) = self.delays.checked_sub(1) else { return self.pages.pause() };
-        let patience = PATIENCE.saturating_mul(2_u32.saturating_pow(before));
-        patience.min(every).max(self.wait)
+        Backoff::new(PATIENCE, every).delay(before).max(self.wait)
     }
 
     /// The start of the next poll, if it is later than this one's. Never later than the time at which this poll began:

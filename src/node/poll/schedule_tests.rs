@@ -1,5 +1,6 @@
 //! When a node polls. Time is paused.
 
+use async_trait::async_trait;
 use cluster::durable::RecordSize;
 use cluster::{NodeStatus, ProposalReply, ProposeError, codec};
 use connectors::{
@@ -62,6 +63,7 @@ fn image(order: usize, version: u64) -> Fact {
     Fact::Image { order: order.to_string(), version, whole: true, lines: vec![line], traits: None }
 }
 
+#[async_trait]
 impl OrderSource for World {
     async fn order(&self, _: &str) -> Result<Option<PolledRecord>, ApiError> {
         unreachable!("orders are listed whole")
@@ -87,6 +89,7 @@ impl OrderSource for World {
     }
 }
 
+#[async_trait]
 impl QuantityApi for World {
     fn calls(&self) -> Calls {
         let (feed_rows_max, feed_rows_min) = (0, 0);
@@ -166,10 +169,11 @@ impl World {
         let (inbox, writer) =
             Inbox::over(db, origin, bounds, Arc::clone(&clock), measures()).unwrap();
         tokio::spawn(writer.write_all());
-        let pusher = Pusher::new(channel.clone(), self.clone(), 1, self.clone(), measures());
+        let pusher =
+            Pusher::new(channel.clone(), Box::new(self.clone()), 1, self.clone(), measures());
         tokio::spawn(push::run(pusher, CancellationToken::new()));
         let intake = Intake::new(inbox.clone(), &IngestConfig::default(), watch::channel(false).1);
-        let (source, cluster) = (self.clone(), self.clone());
+        let (source, cluster) = (Box::new(self.clone()), self.clone());
         let poller =
             Poller { channel, source, node: 1, cluster, intake, clock, measures: measures() };
         tokio::spawn(run(poller, CancellationToken::new()));

@@ -18,15 +18,14 @@ use super::{PROPOSE_TIMEOUT, PollPause, Poller};
 use crate::inbox::RecordStore;
 use crate::inbox::accept::AcceptError;
 use crate::replica::agreed::ClusterView;
-use connectors::OrderSource;
 
 /// A reading so soon after a shipment may not show it yet.
 const SHOWN_WITHIN_MS: u64 = MINUTE_MS;
 
-impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
+impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     /// The SKUs that a page reports as shipped, and when, if their listings need a new push.
     pub(super) fn shipped(&self, records: &[PolledRecord]) -> BTreeSet<(String, u64)> {
-        if !self.channel.kind.resells_shipped() {
+        if !self.channel.kind.resells_shipped {
             return BTreeSet::new();
         }
         let facts = records.iter().filter_map(|record| match &record.understood {

@@ -8,14 +8,13 @@ use tokio::time::Instant;
 use super::Poller;
 use crate::inbox::RecordStore;
 use crate::replica::agreed::ClusterView;
-use connectors::OrderSource;
 
 /// Time between two checks while all webhooks are on.
 const EVERY: Duration = Duration::from_secs(3_600);
 /// The same while some are off, so that the note ends soon after they are switched on.
 const EVERY_WHILE_OFF: Duration = Duration::from_secs(60);
 
-impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
+impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     /// Shows operators which webhooks the channel no longer sends, if the check is `due`.
     pub(super) async fn note_silenced(&self, due: &mut Instant) {
         if Instant::now() < *due || self.channel.webhook_url.is_some() {

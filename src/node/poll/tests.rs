@@ -1,8 +1,9 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use channels::shopify::poll as shopify;
+use async_trait::async_trait;
 use cluster::durable::RecordSize;
 use cluster::{NodeStatus, ProposalReply, ProposeError};
+use connectors::shopify::parser::poll as shopify;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use state::command::origin::{Lane, Origin};
@@ -62,6 +63,7 @@ fn store() -> Store {
     }
 }
 
+#[async_trait]
 impl OrderSource for Store {
     async fn order(&self, _: &str) -> Result<Option<PolledRecord>, ApiError> {
         let once_less = |left: u32| left.checked_sub(1);
@@ -129,7 +131,7 @@ impl ClusterView for Alone {
 
 /// A poller of that shop. A test decides when its inbox is committed.
 struct Bench {
-    poller: Poller<Store, Alone>,
+    poller: Poller<Alone>,
     inbox: Inbox,
     index: u64,
     _dir: tempfile::TempDir,
@@ -159,7 +161,7 @@ fn bench() -> Bench {
     tokio::spawn(writer.write_all());
     let poller = Poller {
         channel: config.channel("shop").unwrap().clone(),
-        source: store(),
+        source: Box::new(store()),
         node: 1,
         cluster,
         intake: intake(&inbox, false),
@@ -264,7 +266,7 @@ async fn an_order_that_is_not_shown_yet_is_asked_for_again() {
         bench.poller.poll(&mut None, NOW).await.unwrap();
         bench.agree(Lane::Normal);
         bench.agree(Lane::Urgent);
-        bench.poller.source.unknown.store(unknown, Ordering::Relaxed);
+        bench.poller.source = Box::new(Store { unknown: unknown.into(), ..store() });
         let mut tried = BTreeMap::new();
         for asked in 1..=REFUSALS_MAX {
             assert!(bench.waits(), "given up after {asked} of {unknown}");
@@ -298,8 +300,8 @@ async fn an_order_that_was_deleted_holds_nothing() {
         bench.agree(Lane::Normal);
         bench.agree(Lane::Urgent);
         assert_eq!((bench.waits(), bench.committed()), (false, 2));
-        bench.poller.source.unknown.store(u32::MAX, Ordering::Relaxed);
-        bench.poller.source.deletes = true;
+        bench.poller.source =
+            Box::new(Store { unknown: u32::MAX.into(), deletes: true, ..store() });
         let mut walk = deleted::DeletedOrdersWalk::new();
         bench.poller.find_deleted(&mut walk).await.unwrap();
         bench.poller.note_silenced(&mut Instant::now()).await;
@@ -307,7 +309,7 @@ async fn an_order_that_was_deleted_holds_nothing() {
         assert!(notes[0].contains("switched off order.created to /webhooks/shop"), "{notes:?}");
         bench.agree(Lane::Urgent);
         assert!(bench.waits());
-        bench.poller.source.deletes = deletes;
+        bench.poller.source = Box::new(Store { unknown: u32::MAX.into(), deletes, ..store() });
         let mut tried = BTreeMap::new();
         for _ in 0..REFUSALS_MAX {
             assert_eq!(bench.committed(), 2, "given up too soon");
@@ -330,7 +332,7 @@ async fn an_order_that_was_deleted_holds_nothing() {
 #[tokio::test]
 async fn a_long_poll_leaves_time_to_fetch_orders() {
     let mut bench = bench();
-    (bench.poller.source.pages, bench.poller.source.on_a_page) = (3, 50);
+    bench.poller.source = Box::new(Store { pages: 3, on_a_page: 50, ..store() });
     let mut left = None;
     bench.poller.poll(&mut left, NOW).await.unwrap();
     assert_eq!(left.unwrap().page.as_deref(), Some("1"));
@@ -342,7 +344,7 @@ async fn a_long_poll_leaves_time_to_fetch_orders() {
 #[tokio::test]
 async fn a_page_that_leads_to_itself_ends_the_poll() {
     let mut bench = bench();
-    (bench.poller.source.pages, bench.poller.source.is_stuck) = (3, true);
+    bench.poller.source = Box::new(Store { pages: 3, is_stuck: true, ..store() });
     let mut left = None;
     bench.poller.poll(&mut left, NOW).await.unwrap();
     assert!(matches!(bench.poller.poll(&mut left, NOW).await, Err(PollPause::Endless(_))));
@@ -353,7 +355,7 @@ async fn a_page_that_leads_to_itself_ends_the_poll() {
 #[tokio::test]
 async fn a_poll_goes_on_after_what_could_not_be_kept() {
     let mut bench = bench();
-    bench.poller.source.pages = 3;
+    bench.poller.source = Box::new(Store { pages: 3, ..store() });
     let mut left = None;
     bench.poller.poll(&mut left, NOW).await.unwrap();
     let open = std::mem::replace(&mut bench.poller.intake, intake(&bench.inbox, true));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use connectors::OrderSource;
+use base::Backoff;
 use connectors::api::ApiError;
 use connectors::connect::Subscribing;
 use state::Command;
@@ -42,7 +42,7 @@ pub fn ending(channel: &ChannelConfig, now: u64) -> Option<String> {
     ))
 }
 
-impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
+impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     pub(super) async fn keep_up(&self) {
         let (channel, name) = (&self.channel, self.channel.name.as_str());
         let subscribes =
@@ -72,9 +72,10 @@ impl<O: OrderSource, A: ClusterView, S: RecordStore> Poller<O, A, S> {
                     } else {
                         failures + 1
                     };
-                    let pause =
-                        failures.checked_sub(1).map_or(every, |of| PAUSE * 2_u32.pow(of.min(8)));
-                    due = Instant::now() + pause.min(every);
+                    let pause = failures
+                        .checked_sub(1)
+                        .map_or(every, |retries| Backoff::new(PAUSE, every).delay(retries));
+                    due = Instant::now() + pause;
                 }
             }
             tokio::time::sleep(LOOK).await;

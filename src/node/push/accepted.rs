@@ -20,9 +20,9 @@ use super::Pusher;
 use super::rate_limit::Urgency;
 use super::send::ListingTask;
 use crate::replica::agreed::ClusterView;
-use config::ApiConfig;
+use connectors::QuantityRow;
 use connectors::lagging::{LAG, LANDS_WITHIN};
-use connectors::{QuantityApi, QuantityRow};
+use connectors::settings::ApiConfig;
 
 /// The first reading comes soon, and each further one later.
 const LOOK_MIN: Duration = Duration::from_millis(500);
@@ -110,7 +110,7 @@ impl AcceptedPush {
     }
 }
 
-impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
+impl<A: ClusterView> Pusher<A> {
     /// How long a sale waits for an accepted push of its listing.
     fn sale_waits(&self) -> Duration {
         self.channel

@@ -13,12 +13,12 @@ use super::{Lost, Pusher, Rows};
 use crate::planted::{self, Bug};
 use crate::replica::agreed::ClusterView;
 use connectors::compared::followed;
-use connectors::{QuantityApi, QuantityRow, RowOutcome};
+use connectors::{QuantityRow, RowOutcome};
 
 /// How often rows are sent again within one push.
 const FOLLOWS_MAX: usize = 2;
 
-impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
+impl<A: ClusterView> Pusher<A> {
     /// Like [`set`](Self::set). If a channel that compares finds rows stale, they are read, adapted and sent again at once.
     /// Until another intent is committed, a busy SKU has sold again.
     pub(super) async fn set_following(

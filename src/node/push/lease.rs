@@ -18,7 +18,6 @@ use tokio::time::Instant;
 use super::{LOOK, Lost, Pusher};
 use crate::push::home::{home, stands_in};
 use crate::replica::agreed::ClusterView;
-use connectors::QuantityApi;
 
 const LEASE: Duration = Duration::from_millis(LEASE_MS);
 /// Age at which a lease is renewed if nothing else renewed it.
@@ -77,7 +76,7 @@ struct Silence {
     since: Instant,
 }
 
-impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
+impl<A: ClusterView> Pusher<A> {
     /// Waits until this node should push to the channel, and claims it. Also returns whether another node had it.
     pub(super) async fn own(&self) -> (ChannelLease, bool) {
         let mut silence = Silence { lease: None, since: Instant::now() };

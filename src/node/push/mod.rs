@@ -73,7 +73,7 @@ const PROPOSE_TIMEOUT: Duration = Duration::from_secs(10);
 const LOOK: Duration = Duration::from_secs(5);
 
 /// Pushes to one channel until `stop`.
-pub async fn run(pusher: Pusher<impl QuantityApi, impl ClusterView>, stop: CancellationToken) {
+pub async fn run(pusher: Pusher<impl ClusterView>, stop: CancellationToken) {
     tokio::select! {
         biased;
         () = stop.cancelled() => {}
@@ -82,9 +82,9 @@ pub async fn run(pusher: Pusher<impl QuantityApi, impl ClusterView>, stop: Cance
 }
 
 /// Pushes to one channel.
-pub struct Pusher<Q, A> {
+pub struct Pusher<A> {
     channel: ChannelConfig,
-    client: Q,
+    client: Box<dyn QuantityApi>,
     node: u64,
     cluster: A,
     measures: Arc<NodeMetrics>,
@@ -116,11 +116,11 @@ fn are_known(rows: &[(QuantityRow, u64)], outcomes: &[Outcome]) -> bool {
     rows.iter().all(|(row, _)| known.contains(row.place.sku.as_str()))
 }
 
-impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
+impl<A: ClusterView> Pusher<A> {
     /// Creates a pusher that calls the channel's API from node `node`, and proposes intents and outcomes to `cluster`.
     pub fn new(
         channel: ChannelConfig,
-        client: Q,
+        client: Box<dyn QuantityApi>,
         node: u64,
         cluster: A,
         measures: Arc<NodeMetrics>,

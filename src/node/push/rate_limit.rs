@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use base::Backoff;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
@@ -192,7 +193,7 @@ impl RateLimiter {
         let pause = inner.pause;
         inner.failures = inner.failures.saturating_add(1);
         inner.probe = None;
-        inner.pause = (pause * 2).min(PAUSE_MAX);
+        inner.pause = Backoff::new(PAUSE_MIN, PAUSE_MAX).after(pause);
         inner.rest(pause);
     }
 

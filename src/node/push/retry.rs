@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use base::Backoff;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -149,9 +150,9 @@ impl RetryScheduleInner {
         let now = Instant::now();
         // A SKU that was not retried by then has nothing left to push.
         self.rests.retain(|_, rest| now < rest.until + ROW_PAUSE_MAX);
-        let before = self.rests.get(sku).map(|rest| (rest.since, rest.pause * 2));
+        let backoff = Backoff::new(PAUSE_MIN, most);
+        let before = self.rests.get(sku).map(|rest| (rest.since, backoff.after(rest.pause)));
         let (since, pause) = before.unwrap_or((now, PAUSE_MIN));
-        let pause = pause.min(most);
         self.rests.insert(sku.into(), PausedListing { since, pause, until: now + pause, together });
     }
 }

@@ -16,7 +16,6 @@ use tokio::time::Instant;
 use super::rate_limit::Urgency;
 use super::{LOOK, Pusher};
 use crate::replica::agreed::ClusterView;
-use connectors::QuantityApi;
 
 /// After this many rounds for sales, other changes go first once. Sales may never end, and one of them may be stuck.
 const SALES_IN_A_ROW: usize = 4;
@@ -79,7 +78,7 @@ impl Tiers {
     }
 }
 
-impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
+impl<A: ClusterView> Pusher<A> {
     /// Waits until a lane has something due, until `changed` or a timeout. Returns how urgent it is, if anything is
     /// due.
     pub(super) async fn something_is_due(

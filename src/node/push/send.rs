@@ -18,8 +18,8 @@ use super::{Lost, Pusher, Rows};
 use crate::metrics;
 use crate::planted::{self, Bug};
 use crate::replica::agreed::ClusterView;
-use config::without_secrets;
-use connectors::{OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome};
+use connectors::settings::without_secrets;
+use connectors::{OfferAddress, PushError, QuantityRow, RowOutcome};
 
 /// The reason shown for a listing without a location.
 const NO_LOCATION: &str =
@@ -33,7 +33,7 @@ const FEED_AGAIN: Duration = Duration::from_secs(600);
 /// How long a channel rests after it refused our credentials, unless an operator resumes it.
 const UNAUTHORISED_MS: u64 = 5 * MINUTE_MS;
 
-impl<Q: QuantityApi, A: ClusterView> Pusher<Q, A> {
+impl<A: ClusterView> Pusher<A> {
     /// Reads what the channel shows. Listings without an answer are left out. A listing that makes the whole call fail
     /// is found by halving.
     pub(super) async fn read_back(

@@ -17,7 +17,7 @@ use marketplace::{AnswerRate, ShopFaults, ShopOptions};
 use marketplace::{Outage, Warehouse};
 
 use config::{ChannelConfig, Config};
-use connectors::{OfferAddress, PushError, PushTarget, QuantityApi as _, QuantityRow, RowOutcome};
+use connectors::{OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome};
 use marketplace::connect::*;
 use marketplace::{ShopItem, ShopKind, SimulatedShop, odoo};
 
@@ -42,10 +42,10 @@ async fn open(kind: ShopKind, change: impl FnOnce(&mut ShopOptions)) -> Simulate
 }
 
 /// A node's client for a channel, from a config with this part.
-fn target(config: &str) -> PushTarget {
+fn target(config: &str) -> Box<dyn QuantityApi> {
     let channel = channel(config);
     assert!(channel.pushes());
-    PushTarget::new(&channel).expect("its API can be asked")
+    channel.target().expect("its API can be asked")
 }
 
 /// A channel from a config with this part.
@@ -60,7 +60,7 @@ fn channel(channel: &str) -> ChannelConfig {
     config.channels[0].clone()
 }
 
-fn connect(sender: &SimulatedShop) -> PushTarget {
+fn connect(sender: &SimulatedShop) -> Box<dyn QuantityApi> {
     target(&shop_config(sender, "http://127.0.0.1:1/webhooks/"))
 }
 
@@ -82,7 +82,7 @@ fn rows(sender: &SimulatedShop, from: i64, quantity: i64) -> Vec<QuantityRow> {
 }
 
 async fn set(
-    client: &PushTarget,
+    client: &dyn QuantityApi,
     rows: &[QuantityRow],
     key: &str,
 ) -> Result<Vec<RowOutcome>, PushError> {
@@ -123,10 +123,10 @@ async fn quantities_are_set_and_read() {
         let client = connect(&sender);
         let places: Vec<OfferAddress> = SKUS.iter().map(|sku| place(&sender, sku)).collect();
         assert_eq!(client.read(&places).await.unwrap().value, [Some(5); 3], "{kind:?}");
-        let outcomes = set(&client, &rows(&sender, 5, 17), "a").await.unwrap();
+        let outcomes = set(&*client, &rows(&sender, 5, 17), "a").await.unwrap();
         assert_eq!(outcomes, vec![RowOutcome::Confirmed; 3], "{kind:?}");
         assert_eq!(shown(&sender), [17].into(), "{kind:?}");
-        assert_eq!(set(&client, &rows(&sender, 17, 0), "b").await.unwrap().len(), 3);
+        assert_eq!(set(&*client, &rows(&sender, 17, 0), "b").await.unwrap().len(), 3);
         assert_eq!(client.read(&places).await.unwrap().value, [Some(0); 3], "{kind:?}");
         assert_eq!(told(&sender, "TEE"), [17, 0], "{kind:?}");
         assert!(sender.sell(&[("MUG", 1)]).is_err(), "nothing is shown, and nothing is sold");
@@ -141,7 +141,7 @@ async fn a_sale_that_was_not_heard_of_is_not_set_over() {
         let sender = open(kind, |_| {}).await;
         let client = connect(&sender);
         sender.sell(&[("MUG", 2)]).unwrap();
-        let outcomes = set(&client, &rows(&sender, 5, 9), "a").await.unwrap();
+        let outcomes = set(&*client, &rows(&sender, 5, 9), "a").await.unwrap();
         let (middle, left) = (RowOutcome::Followed { read: 3, quantity: 7 }, 7);
         let expected = [RowOutcome::Confirmed, middle, RowOutcome::Confirmed];
         assert_eq!((outcomes, sender.available("MUG")), (expected.into(), Some(left)), "{kind:?}");
@@ -166,18 +166,18 @@ async fn what_is_sold_in_odoo_is_on_hand_until_it_is_shipped() {
     let order = sender.sell(&[("MUG", 2)]).unwrap();
     assert_eq!(read().await, [Some(5)]);
     assert_eq!(
-        set(&client, &rows(&sender, 5, 9), "a").await.unwrap(),
+        set(&*client, &rows(&sender, 5, 9), "a").await.unwrap(),
         vec![RowOutcome::Confirmed; 3]
     );
     assert_eq!((read().await, sender.available("MUG")), (vec![Some(9)], Some(7)));
     sender.ship(order).unwrap();
-    let outcomes = set(&client, &rows(&sender, 9, 12), "b").await.unwrap();
+    let outcomes = set(&*client, &rows(&sender, 9, 12), "b").await.unwrap();
     assert_eq!(outcomes, [RowOutcome::Confirmed, RowOutcome::Stale, RowOutcome::Confirmed]);
     assert_eq!(read().await, [Some(7)]);
     // Reserved units are not removed.
     sender.sell(&[("MUG", 3)]).unwrap();
     let fewer = QuantityRow { place: place(&sender, "MUG"), quantity: 2, from: 7 };
-    let held = set(&client, &[fewer], "c").await.unwrap();
+    let held = set(&*client, &[fewer], "c").await.unwrap();
     assert!(matches!(&held[0], RowOutcome::Held(why) if why.contains("reserved 3")), "{held:?}");
     assert_eq!(read().await, [Some(7)]);
     sender.shutdown().await;
@@ -192,10 +192,10 @@ async fn a_call_without_an_answer_is_found_to_be_carried_out() {
         let client = connect(&sender);
         let rows = rows(&sender, 5, 17);
         sender.set_faults(ShopFaults { push_answer_lost: 1.0, ..ShopFaults::default() });
-        let lost = set(&client, &rows, "a").await;
+        let lost = set(&*client, &rows, "a").await;
         assert!(matches!(lost, Err(PushError::Unknown(_))), "{kind:?}: {lost:?}");
         sender.set_faults(ShopFaults::default());
-        let again = set(&client, &rows, "a").await.unwrap();
+        let again = set(&*client, &rows, "a").await.unwrap();
         // `WooCommerce`'s variation is in a second batch, which was not sent the first time.
         assert_eq!(again, vec![RowOutcome::Confirmed; 3], "{kind:?}");
         assert_eq!(shown(&sender), [17].into(), "{kind:?}");
@@ -213,7 +213,7 @@ async fn rows_that_fail_in_a_success_are_not_confirmed() {
         let faults = ShopFaults { row_error: 1.0, ..ShopFaults::default() };
         let sender = open(kind, |options| options.faults = faults).await;
         let client = connect(&sender);
-        let outcomes = set(&client, &rows(&sender, 5, 17), "a").await.unwrap();
+        let outcomes = set(&*client, &rows(&sender, 5, 17), "a").await.unwrap();
         assert_eq!(outcomes, vec![RowOutcome::Unknown; 3], "{kind:?}");
         assert_eq!((shown(&sender), sender.stats().rows_refused), ([5].into(), 3), "{kind:?}");
         sender.shutdown().await;
@@ -226,11 +226,11 @@ async fn a_conflict_of_odoo_is_not_applied() {
     let faults = ShopFaults { conflict: 1.0, ..ShopFaults::default() };
     let sender = open(ShopKind::Odoo, |options| options.faults = faults).await;
     let client = connect(&sender);
-    let outcomes = set(&client, &rows(&sender, 5, 17), "a").await.unwrap();
+    let outcomes = set(&*client, &rows(&sender, 5, 17), "a").await.unwrap();
     assert_eq!(outcomes, [RowOutcome::Stale, RowOutcome::Untouched, RowOutcome::Untouched]);
     assert_eq!(shown(&sender), [5].into());
     sender.set_faults(ShopFaults::default());
-    let outcomes = set(&client, &rows(&sender, 5, 17), "b").await.unwrap();
+    let outcomes = set(&*client, &rows(&sender, 5, 17), "b").await.unwrap();
     assert_eq!(outcomes, vec![RowOutcome::Confirmed; 3]);
     sender.shutdown().await;
 }
@@ -245,7 +245,7 @@ async fn a_channel_that_is_down_took_nothing() {
         let client = connect(&sender);
         let rows = rows(&sender, 5, 17);
         sender.set_outage(Outage::TooManyRequests { retry_after: 7 });
-        let limited = set(&client, &rows, "a").await;
+        let limited = set(&*client, &rows, "a").await;
         let wait = if kind == ShopKind::Ebay { 2_000 } else { 7_000 };
         if kind == ShopKind::Ebay {
             // The client requests a token first, which is limited as well.
@@ -255,7 +255,7 @@ async fn a_channel_that_is_down_took_nothing() {
         }
         for outage in [Outage::ServerError(502), Outage::DropAfterApply] {
             sender.set_outage(outage);
-            let refused = set(&client, &rows, "a").await;
+            let refused = set(&*client, &rows, "a").await;
             assert!(refused.is_err(), "{kind:?}: {refused:?}");
         }
         assert_eq!(shown(&sender), [5].into(), "{kind:?}");
@@ -269,20 +269,20 @@ async fn tokens_and_keys() {
     let sender =
         open(ShopKind::Ebay, |options| options.token_life = Some(Duration::from_secs(3600))).await;
     let client = connect(&sender);
-    assert!(set(&client, &rows(&sender, 5, 17), "a").await.is_ok());
+    assert!(set(&*client, &rows(&sender, 5, 17), "a").await.is_ok());
     sender.expire_tokens();
     // A token this young is not taken for the cause.
-    let refused = set(&client, &rows(&sender, 17, 3), "b").await;
+    let refused = set(&*client, &rows(&sender, 17, 3), "b").await;
     assert!(matches!(refused, Err(PushError::Unauthorised(_))), "{refused:?}");
     let fresh = connect(&sender);
-    assert!(set(&fresh, &rows(&sender, 17, 3), "b").await.is_ok());
+    assert!(set(&*fresh, &rows(&sender, 17, 3), "b").await.is_ok());
     sender.shutdown().await;
     // A key that may not read Odoo's locations may still set quantities, so that refusal does not count.
     for (kind, refusals) in [(ShopKind::WooCommerce, 1), (ShopKind::Odoo, 2)] {
         let sender = open(kind, |_| {}).await;
         let config = shop_config(&sender, "http://127.0.0.1:1/webhooks/");
         let wrong = config.replace(&sender.options().api_secret, "another-long-secret");
-        let refused = set(&target(&wrong), &rows(&sender, 5, 17), "a").await;
+        let refused = set(&*target(&wrong), &rows(&sender, 5, 17), "a").await;
         assert!(matches!(refused, Err(PushError::Unauthorised(_))), "{kind:?}: {refused:?}");
         assert_eq!(sender.stats().unauthorized, refusals, "{kind:?}");
         sender.shutdown().await;
@@ -296,12 +296,12 @@ async fn an_adapter_refuses_what_others_signed() {
     let config = shop_config(&sender, "http://127.0.0.1:1/webhooks/");
     let others = "whsec_YW5vdGhlci1zZWNyZXQtdGhhdC1ub2JvZHkta25vd3M=";
     let wrong = config.replace(&sender.options().secret, others);
-    let refused = set(&target(&wrong), &rows(&sender, 5, 17), "a").await;
+    let refused = set(&*target(&wrong), &rows(&sender, 5, 17), "a").await;
     assert!(matches!(refused, Err(PushError::Unauthorised(_))), "{refused:?}");
     assert_eq!((shown(&sender), sender.stats().unauthorized), ([5].into(), 1));
     // While a secret is rotated, the node knows both, and the shop only one of them.
     let both = config.replace("secrets = [", &format!("secrets = [\"{others}\", "));
-    let taken = set(&target(&both), &rows(&sender, 5, 17), "b").await;
+    let taken = set(&*target(&both), &rows(&sender, 5, 17), "b").await;
     assert_eq!(taken, Ok(vec![RowOutcome::Confirmed; 3]));
     sender.shutdown().await;
 }
@@ -310,25 +310,25 @@ async fn an_adapter_refuses_what_others_signed() {
 #[tokio::test]
 async fn faults_of_the_mapping_name_their_cure() {
     let woo = open(ShopKind::WooCommerce, |options| options.unmanaged = [102].into()).await;
-    let outcomes = set(&connect(&woo), &rows(&woo, 5, 17), "a").await.unwrap();
+    let outcomes = set(&*connect(&woo), &rows(&woo, 5, 17), "a").await.unwrap();
     assert!(matches!(&outcomes[1], RowOutcome::Failed(why) if why.contains("Stock management")));
     assert_eq!((outcomes[0].clone(), woo.available("MUG")), (RowOutcome::Confirmed, Some(5)));
     woo.shutdown().await;
     let ebay = open(ShopKind::Ebay, |_| {}).await;
     let mut wrong = rows(&ebay, 5, 17);
     wrong[0].place.settings.insert("offer_id".into(), "1".into());
-    let outcomes = set(&connect(&ebay), &wrong, "a").await.unwrap();
+    let outcomes = set(&*connect(&ebay), &wrong, "a").await.unwrap();
     assert!(matches!(&outcomes[0], RowOutcome::Failed(why) if why.contains("offer_id")));
     // The item has more units, and the listing shows no more than its offer allows.
     wrong[1].place.settings.clear();
     (wrong[1].from, wrong[1].quantity) = (17, 20);
-    let outcomes = set(&connect(&ebay), &wrong[1..2], "b").await.unwrap();
+    let outcomes = set(&*connect(&ebay), &wrong[1..2], "b").await.unwrap();
     assert_eq!((outcomes, ebay.available("MUG")), (vec![RowOutcome::Confirmed], Some(17)));
     ebay.shutdown().await;
     let odoo = open(ShopKind::Odoo, |_| {}).await;
     let mut unknown = rows(&odoo, 0, 17);
     unknown[0].place.listing = "999".into();
-    let refused = set(&connect(&odoo), &unknown[..1], "a").await;
+    let refused = set(&*connect(&odoo), &unknown[..1], "a").await;
     assert!(matches!(refused, Err(PushError::Suspect(why)) if why.contains("999")));
     odoo.shutdown().await;
 }

@@ -133,7 +133,7 @@ pub(super) fn push(
     node: u64,
     stop: &CancellationToken,
 ) -> JoinHandle<()> {
-    let client = PushTarget::new(channel).unwrap();
+    let client = channel.target().unwrap();
     let measures = Arc::new(NodeMetrics::new());
     let pusher = Pusher::new(channel.clone(), client, node, log.clone(), measures);
     tokio::spawn(push::run(pusher, stop.clone()))

@@ -16,7 +16,6 @@ use crate::metrics::NodeMetrics;
 use crate::poll::{self, Poller};
 use base::clock;
 use config::IngestConfig;
-use connectors::source::ChannelSource;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -64,7 +63,7 @@ async fn what_walmart_shipped_is_not_sold_again() {
     let (inbox, writer) = opened.unwrap();
     let writing = tokio::spawn(writer.write_all());
     let poller = Poller {
-        source: ChannelSource::new(&channel).unwrap(),
+        source: channel.source().unwrap(),
         channel,
         node: log.home.load(Ordering::SeqCst),
         cluster: log.clone(),

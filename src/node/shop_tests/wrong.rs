@@ -31,7 +31,7 @@ async fn shops() -> Vec<(&'static str, Shop)> {
 }
 
 /// The client of a kind, which finds all of the channel at another URL.
-fn client_at(shop: &Shop, url: &str) -> PushTarget {
+fn client_at(shop: &Shop, url: &str) -> Box<dyn QuantityApi> {
     let own = format!("http://{}", shop.address());
     target(&shop.config().replace(&format!("\"{own}"), &format!("\"{url}")))
 }
@@ -45,7 +45,7 @@ fn row(shop: &Shop, sku: &str, from: i64, quantity: i64) -> QuantityRow {
 }
 
 /// Checks that no push, feed or reading counts as successful.
-async fn nothing_is_believed(kind: &str, shop: &Shop, client: &PushTarget) {
+async fn nothing_is_believed(kind: &str, shop: &Shop, client: &dyn QuantityApi) {
     let rows = [row(shop, "MUG", 5, 9)];
     let set = client.set(&rows, "a").await;
     let confirmed = |set: &Result<connectors::TimedAnswer<Vec<RowOutcome>>, PushError>| {
@@ -78,7 +78,7 @@ async fn an_answer_that_is_none_proves_nothing() {
     ];
     for (kind, shop) in shops().await {
         for fake in &fakes {
-            nothing_is_believed(kind, &shop, &client_at(&shop, &fake.url)).await;
+            nothing_is_believed(kind, &shop, &*client_at(&shop, &fake.url)).await;
             assert!(!fake.asked().is_empty(), "{kind} was not asked");
         }
         shop.shutdown().await;
@@ -112,9 +112,9 @@ async fn a_certificate_of_ones_own_making_is_not_believed() {
     for (kind, shop) in shops().await {
         let before = came.load(Ordering::Relaxed);
         let client = client_at(&shop, &url);
-        let set = set(&client, &[row(&shop, "MUG", 5, 9)], "a").await;
+        let set = set(&*client, &[row(&shop, "MUG", 5, 9)], "a").await;
         assert!(matches!(&set, Err(PushError::Refused(_))), "{kind}: {set:?}");
-        nothing_is_believed(kind, &shop, &client).await;
+        nothing_is_believed(kind, &shop, &*client).await;
         assert!(came.load(Ordering::Relaxed) > before, "{kind} was not called");
         shop.shutdown().await;
     }
@@ -139,7 +139,7 @@ async fn a_listing_that_is_unknown_is_said_to_be() {
         // Odoo has no record for an empty place, whatever the product is.
         assert!(none || kind == "odoo", "{kind}: {read:?}");
         unknown.from = if kind == "odoo" { 0 } else { 5 };
-        let outcome = set(&client, &[unknown], "a").await;
+        let outcome = set(&*client, &[unknown], "a").await;
         let said = match &outcome {
             Ok(outcomes) => matches!(outcomes.as_slice(), [RowOutcome::Failed(_)]),
             Err(error) => matches!(error, PushError::Suspect(_)),
@@ -156,7 +156,7 @@ async fn wrong_credentials_are_told_from_an_outage() {
     for (kind, shop) in shops().await {
         let (right, wrong) = (shop.secret(), "another-long-secret-of-somebody");
         let client = target(&shop.config().replace(&right, wrong));
-        let refused = set(&client, &[row(&shop, "MUG", 5, 9)], "a").await;
+        let refused = set(&*client, &[row(&shop, "MUG", 5, 9)], "a").await;
         assert!(matches!(refused, Err(PushError::Unauthorised(_))), "{kind}: {refused:?}");
         let refused = client.read(&[row(&shop, "MUG", 5, 9).place]).await;
         assert!(matches!(refused, Err(PushError::Unauthorised(_))), "{kind}: {refused:?}");
@@ -171,7 +171,7 @@ async fn a_quantity_that_is_too_high_fails_alone() {
     let shop = Shop::open(ShopKind::Shopify, &SKUS).await;
     let client = target(&shop.config());
     let rows = [row(&shop, "MUG", 5, 1_000_000_001), row(&shop, "TEE", 5, 9)];
-    let outcomes = set(&client, &rows, "a").await.unwrap();
+    let outcomes = set(&*client, &rows, "a").await.unwrap();
     assert!(
         matches!(outcomes.as_slice(), [RowOutcome::Failed(why), RowOutcome::Untouched]
             if why.contains("INVALID_QUANTITY_TOO_HIGH")),

@@ -61,7 +61,7 @@ pub struct SqsSettings {
 impl SqsSettings {
     /// Reads the settings from the config.
     #[must_use]
-    pub fn of(channel: &str, sqs: &config::Sqs) -> Self {
+    pub fn of(channel: &str, sqs: &connectors::settings::Sqs) -> Self {
         Self {
             channel: channel.into(),
             queue_url: sqs.queue_url.clone(),

@@ -129,7 +129,7 @@ fn hosts(config: &Config) -> Vec<String> {
     let local = ["localhost", "127.0.0.1", "::1"].map(String::from);
     let mut all: BTreeSet<String> = named.into_iter().chain(bound).chain(local).collect();
     all.retain(|host| {
-        config::is_host(host)
+        connectors::settings::is_host(host)
             && host.is_ascii()
             && !host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified())
     });

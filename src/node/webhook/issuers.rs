@@ -1,4 +1,4 @@
-//! The issuers of the public keys that some channels sign with: eBay's API, and the hosts of SNS. Their keys are cached
+//! The issuers of the public keys that some channels sign with: a channel's API, and the hosts of SNS. Their keys are cached
 //! in keyrings.
 //!
 //! Only URLs and ids that `channels::signature::wanted` allowed are fetched, and no redirect is followed.
@@ -8,16 +8,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use channels::signature::{EbayKey, Key, MissingKey, SnsCertificates};
+use channels::signature::{Key, MissingKey, SnsCertificates};
 
 use crate::webhook::keyring::{Fetch, KeyLookup, KeyNames, Keyring, KeyringLimits};
 use base::clock;
-use config::{ChannelConfig, ChannelKind};
+use config::ChannelConfig;
 use connectors::api::{ApiCall, ChannelApi};
-use connectors::ebay::{self, Ebay};
+use connectors::kind::KeyIssuer;
 
-/// How long eBay's keys are used before they are fetched again. eBay asks for an hour.
-const EBAY_LIFE: Duration = Duration::from_secs(3600);
 /// How long SNS's certificates are used before they are fetched again.
 const SNS_LIFE: Duration = Duration::from_secs(24 * 3600);
 /// Most bytes of a certificate, or of a chain of them.
@@ -26,7 +24,7 @@ const FILE_BYTES_MAX: usize = 64 << 10;
 /// All issuers of keys.
 pub struct Issuers {
     /// By channel, because an application requests keys under its own name.
-    ebay: BTreeMap<String, Keyring<Key, Ebay>>,
+    channels: BTreeMap<String, Keyring<Key, Box<dyn KeyIssuer>>>,
     sns: Keyring<Key, SnsHosts>,
 }
 
@@ -35,26 +33,20 @@ impl Issuers {
     #[must_use]
     pub fn new(channels: &[ChannelConfig], dir: &Path) -> Self {
         let names = |whose: &str| KeyNames::open(dir.join(format!("keys-{whose}")));
-        let ebay = channels.iter().filter(|channel| channel.kind == ChannelKind::Ebay);
         let keyring = |channel: &ChannelConfig| {
-            let ebay = Ebay::new(&ebay::EbaySettings::of(channel.api.as_ref()?)?).ok()?;
-            Some((
-                channel.name.clone(),
-                Keyring::new(
-                    ebay,
-                    KeyringLimits::living(EBAY_LIFE),
-                    names(&format!("ebay-{}", channel.name)),
-                ),
-            ))
+            let issuer = channel.kind.webhooks.issuer?(channel.api.as_ref()?)?;
+            let limits = KeyringLimits::living(issuer.key_life());
+            let names = names(&format!("{}-{}", channel.kind, channel.name));
+            Some((channel.name.clone(), Keyring::new(issuer, limits, names)))
         };
         let sns = Keyring::new(SnsHosts, KeyringLimits::living(SNS_LIFE), names("sns"));
-        Self { ebay: ebay.filter_map(keyring).collect(), sns }
+        Self { channels: channels.iter().filter_map(keyring).collect(), sns }
     }
 
     /// The key that a request to this channel names.
     pub async fn find(&self, channel: &str, wanted: &MissingKey) -> KeyLookup<Key> {
         match wanted {
-            MissingKey::Ebay(id) => match self.ebay.get(channel) {
+            MissingKey::Issued(id) => match self.channels.get(channel) {
                 Some(keyring) => keyring.get(id).await,
                 None => KeyLookup::Unavailable,
             },
@@ -71,10 +63,9 @@ impl Issuers {
     }
 }
 
-impl Fetch<Key> for Ebay {
+impl Fetch<Key> for Box<dyn KeyIssuer> {
     async fn fetch(&self, id: &str) -> Result<Option<Key>, String> {
-        let record = self.public_key(id).await.map_err(|error| error.to_string())?;
-        record.map(|record| EbayKey::parse(&record).map(Key::Ebay)).transpose()
+        self.key(id).await
     }
 }
 

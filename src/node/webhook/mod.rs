@@ -29,7 +29,7 @@ use crate::webhook::issuers::Issuers;
 use crate::webhook::keyring::KeyLookup;
 use base::clock;
 use base::http::Caller;
-use config::{ChannelConfig, ChannelKind, Config};
+use config::{ChannelConfig, Config};
 
 mod body;
 pub mod issuers;
@@ -99,9 +99,9 @@ impl WebhookServer {
         }
         let known = channel_name(request.uri()).and_then(|name| self.config.channel(name));
         let label = known.map_or("unknown", |channel| &channel.name).to_string();
-        let kind = known.map(|channel| channel.kind);
+        let is_from_sns = known.is_some_and(|channel| channel.kind.has_key("sns"));
         let answer = self.webhook(request).await.unwrap_or_else(|refusal| refusal);
-        let answer = if kind == Some(ChannelKind::Amazon) { for_sns(answer) } else { answer };
+        let answer = if is_from_sns { for_sns(answer) } else { answer };
         self.measures.answered(&label, answer.0.as_u16());
         if answer.0 == StatusCode::OK {
             self.measures.ack_seconds.observe(began.elapsed().as_secs_f64());
@@ -225,18 +225,10 @@ impl WebhookServer {
         signature::verify(scheme, request, key.as_deref()).map_err(refused)
     }
 
-    /// Answers eBay's challenge. eBay sends it before any notification, to check that the endpoint is ours.
+    /// Answers the challenge with which some senders check that the endpoint is ours.
     fn challenge(&self, name: &str, uri: &Uri) -> Option<Answer> {
-        let channel =
-            self.config.channel(name).filter(|channel| channel.kind == ChannelKind::Ebay)?;
-        let code = uri.query()?.split('&').find_map(|pair| pair.strip_prefix("challenge_code="))?;
-        let (token, endpoint) = (channel.secrets.first()?, channel.endpoint.as_deref()?);
-        let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | '~');
-        if code.is_empty() || code.len() > 256 || !code.chars().all(is_plain) {
-            return None;
-        }
-        let response = signature::ebay::challenge(code, token.expose(), endpoint);
-        Some((StatusCode::OK, json!({ "challengeResponse": response })))
+        let channel = self.config.channel(name)?;
+        Some((StatusCode::OK, channel.kind.webhooks.challenge?(channel, uri.query()?)?))
     }
 
     /// Confirms a subscription to an allowed SNS topic by a request to its URL.

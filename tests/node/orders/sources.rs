@@ -11,7 +11,6 @@ use channels::poll::PolledRecord;
 use config::Config;
 use connectors::OrderSource;
 use connectors::api::ApiError;
-use connectors::source::ChannelSource;
 use marketplace::{MoveKind, ShopItem, ShopKind, ShopOptions, SimulatedShop, amazon};
 use state::command::Fact;
 
@@ -20,14 +19,14 @@ const ORDERS: usize = 205;
 const HOUR_MS: u64 = 3_600_000;
 
 /// The API of the only channel in a config.
-fn source(channel: &str) -> ChannelSource {
+fn source(channel: &str) -> Box<dyn OrderSource> {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("node.toml");
     let node = "[node]\nid = 1\nregion = \"eu\"\ndata_dir = \"data\"\n";
     std::fs::write(&path, format!("{node}[[channel]]\nname = \"a\"\n{channel}")).unwrap();
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).unwrap();
     let config = Config::load(&path).unwrap_or_else(|faults| panic!("{:?}", faults.all()));
-    ChannelSource::new(&config.channels[0]).unwrap()
+    config.channels[0].source().unwrap()
 }
 
 /// The orders that this part of an answer is about.
@@ -41,7 +40,7 @@ fn orders(told: &PolledRecord) -> Vec<String> {
 }
 
 /// Reads all pages, and waits when the channel limits the rate. `meanwhile` is called after the first page.
-async fn all_changed(source: &ChannelSource, meanwhile: impl Fn()) -> (BTreeSet<String>, usize) {
+async fn all_changed(source: &dyn OrderSource, meanwhile: impl Fn()) -> (BTreeSet<String>, usize) {
     let (mut seen, mut page, mut pages) = (BTreeSet::new(), None, 0);
     let since = clock::now_ms() - HOUR_MS;
     loop {
@@ -67,12 +66,12 @@ async fn all_changed(source: &ChannelSource, meanwhile: impl Fn()) -> (BTreeSet<
     }
 }
 
-async fn tells_all(source: &ChannelSource, expected: BTreeSet<String>, unknown: &str) {
+async fn tells_all(source: &dyn OrderSource, expected: BTreeSet<String>, unknown: &str) {
     tells_all_while(source, expected, unknown, || ()).await;
 }
 
 async fn tells_all_while(
-    source: &ChannelSource,
+    source: &dyn OrderSource,
     expected: BTreeSet<String>,
     unknown: &str,
     meanwhile: impl Fn(),
@@ -98,7 +97,7 @@ async fn an_adapter_tells_of_every_order() {
     ));
     let first: Vec<u64> = expected.iter().take(9).map(|name| name.parse().unwrap()).collect();
     let ship = || first.iter().for_each(|order| _ = sender.ship(*order));
-    let (seen, pages) = all_changed(&source, ship).await;
+    let (seen, pages) = all_changed(&*source, ship).await;
     assert_eq!((seen, pages), (expected, 3));
     sender.shutdown().await;
 }
@@ -128,7 +127,7 @@ async fn woocommerce_tells_of_every_order() {
         of.api_id,
         of.api_secret
     ));
-    tells_all(&source, expected, "1").await;
+    tells_all(&*source, expected, "1").await;
     sender.shutdown().await;
 }
 
@@ -151,7 +150,7 @@ async fn ebay_tells_of_every_order() {
     let first = expected.iter().take(9).map(|name| name.replace('-', "").parse().unwrap());
     let first: Vec<u64> = first.collect();
     let ship = || first.iter().for_each(|order| _ = sender.ship(*order));
-    tells_all_while(&source, expected, "26-00000-00000", ship).await;
+    tells_all_while(&*source, expected, "26-00000-00000", ship).await;
     sender.shutdown().await;
 }
 
@@ -169,7 +168,7 @@ async fn walmart_tells_of_every_order() {
         of.api_id,
         of.api_secret
     ));
-    tells_all(&source, expected, "1").await;
+    tells_all(&*source, expected, "1").await;
     sender.shutdown().await;
 }
 
@@ -185,7 +184,7 @@ async fn odoo_tells_of_every_sale() {
         sender.url(),
         of.api_secret
     ));
-    tells_all(&source, expected, "999999999").await;
+    tells_all(&*source, expected, "999999999").await;
     sender.shutdown().await;
 }
 
@@ -239,7 +238,7 @@ async fn amazon_tells_of_every_order() {
         of.refresh_token,
         of.amazon.marketplace_id
     ));
-    tells_all(&source, expected, "000-0000000-0000000").await;
+    tells_all(&*source, expected, "000-0000000-0000000").await;
     account.shutdown().await;
 }
 
@@ -257,6 +256,6 @@ async fn shopify_tells_of_every_order() {
         store.address(),
         of.api_secret
     ));
-    tells_all(&source, expected, "1").await;
+    tells_all(&*source, expected, "1").await;
     store.shutdown().await;
 }

@@ -6,8 +6,9 @@
 use std::time::Duration;
 
 use axum::extract::State;
-use config::{ChannelKind, ChannelSettings};
+use connectors::ChannelKind;
 use connectors::connect::{self, ConsentReturn};
+use connectors::settings::ChannelSettings;
 use http_body_util::{BodyExt as _, Limited};
 use hyper::{Method, Request, StatusCode};
 use model::connect::{ConnectRequest, ConsentPage, ConsentState, PastedConsent};
@@ -46,7 +47,9 @@ pub(super) async fn begin(
     let mut wanted = Wanted::of(&admin, &name, request).await?;
     let (kind, state, public) =
         (wanted.kind, hex::encode(random()?), wanted.settings.get("webhook_url"));
-    if public.is_none() && connect::consent_return(kind) == Some(ConsentReturn::Posted) {
+    if public.is_none()
+        && kind.consent.map(|consent| consent.returns) == Some(ConsentReturn::Posted)
+    {
         return Err(wrong("webhook_url is missing: the shop posts its key there. Without one, give the key itself".into()));
     }
     let callback = format!("{}{CONSENTS}{name}/{state}", public.unwrap_or_default());

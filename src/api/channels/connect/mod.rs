@@ -17,10 +17,11 @@ mod settings;
 use std::time::Duration;
 
 use axum::extract::State;
-use config::{ChannelConfig, ChannelKind, ChannelSettings};
-use connectors::OrderSource as _;
+use config::ChannelConfig;
+use connectors::ChannelKind;
 use connectors::connect::{self, ConsentReturn, Examination, KeyNeed, Subscribing, Verdict};
-use connectors::source::ChannelSource;
+use connectors::kind::Role;
+use connectors::settings::ChannelSettings;
 use model::connect::{CheckResult, ConnectRequest, ConnectionDetails, KindDetails, KindKey};
 use state::Command;
 use state::allocation::policy::Policy;
@@ -64,9 +65,10 @@ async fn kind(Path(name): Path<String>) -> Result<Json<KindDetails>, Problem> {
             credential,
         }
     };
-    let consent = connect::consent_return(kind)
-        .map(|way| if way == ConsentReturn::Posted { "posted" } else { "pasted" });
-    let guide = connect::guide(kind);
+    let consent = kind
+        .consent
+        .map(|page| if page.returns == ConsentReturn::Posted { "posted" } else { "pasted" });
+    let guide = &kind.guide;
     let (steps, keys) = (
         guide.steps.iter().map(ToString::to_string).collect(),
         guide.keys.iter().map(key).collect(),
@@ -155,8 +157,8 @@ fn checks(
     });
     let places = exam.other_places.iter().take(10).map(|place| {
         let id = &place.id;
-        let cure = if kind == ChannelKind::Odoo {
-            format!("stockraft channel connect {name} --set odoo.locations.{id}=LOCATION")
+        let cure = if let Role::Erp { locations_key } = kind.role {
+            format!("stockraft channel connect {name} --set {locations_key}.{id}=LOCATION")
         } else {
             format!("stockraft channel place {name} {id} LOCATION")
         };
@@ -190,14 +192,8 @@ fn check_file(admin: &AdminApi, channel: &ChannelConfig, address: &str) -> Resul
     // The sellers of a marketplace share its address.
     let seller = |of: &ChannelConfig| {
         let api = of.api.as_ref()?;
-        let token = api
-            .refresh_token
-            .as_ref()
-            .filter(|_| of.kind == ChannelKind::Ebay)
-            .map(|token| token.expose().to_owned());
-        let own = api.client_id.clone().filter(|_| of.kind == ChannelKind::Walmart);
         Some((
-            api.seller_id.clone().or(token).or(own),
+            (of.kind.settings.seller)(api).map(String::from),
             api.marketplaces.clone(),
             api.database.clone(),
         ))
@@ -226,7 +222,7 @@ fn check_file(admin: &AdminApi, channel: &ChannelConfig, address: &str) -> Resul
 /// Deletes the subscriptions of a connected channel, as far as the channel lets it.
 pub(crate) async fn unsubscribe(channel: Option<ChannelConfig>) {
     let Some(channel) = channel.filter(|of| of.is_connected) else { return };
-    let Some(source) = ChannelSource::new(&channel) else { return };
+    let Some(source) = channel.source() else { return };
     if let Err(error) = source.subscribe(&channel, Subscribing::End).await {
         let why = channel.without_secrets(&error.to_string());
         tracing::warn!(channel = channel.name, why, "its former webhooks stay: delete them there");

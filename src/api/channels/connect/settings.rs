@@ -2,8 +2,11 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use config::{CHANNEL_NAME_RULE, ChannelConfig, ChannelKind, ChannelSettings, is_channel_name};
-use connectors::connect::{Examination, KeyNeed, guide};
+use config::ChannelConfig;
+use connectors::ChannelKind;
+use connectors::connect::{Examination, KeyNeed};
+use connectors::kind::WebhookSecret;
+use connectors::settings::{CHANNEL_NAME_RULE, ChannelSettings, is_channel_name};
 use model::connect::ConnectRequest;
 use state::channel::Definition;
 use state::channel::connections::SealedSettings;
@@ -167,7 +170,7 @@ impl Wanted {
 
     /// Names the keys that are missing, and makes a secret for the webhooks.
     pub(super) fn complete(&mut self) -> Result<(), Problem> {
-        let keys = guide(self.kind).keys;
+        let keys = self.kind.guide.keys;
         for asked in keys.iter().filter(|of| of.need == KeyNeed::ForConsent) {
             self.settings.values.remove(asked.key);
         }
@@ -184,9 +187,11 @@ impl Wanted {
             faults.push("shadow: `channel live` and `channel shadow` switch it".into());
         }
         if self.settings.get("secret").is_none() {
-            let secret = match (self.kind, random()?) {
-                (ChannelKind::Generic, bytes) => format!("whsec_{}", STANDARD.encode(bytes)),
-                (_, bytes) => hex::encode(bytes),
+            let secret = match (self.kind.webhooks.secret, random()?) {
+                (WebhookSecret::Standard, bytes) => format!("whsec_{}", STANDARD.encode(bytes)),
+                (WebhookSecret::Text | WebhookSecret::InPath | WebhookSecret::Unused, bytes) => {
+                    hex::encode(bytes)
+                }
             };
             self.settings.set("secret", secret);
         }
@@ -233,7 +238,7 @@ fn defaults(
     former: Option<&Definition>,
     location: Option<String>,
 ) -> ChannelSettings {
-    let (keys, rate) = (guide(kind).keys, guide(kind).rate);
+    let (keys, rate) = (kind.guide.keys, kind.guide.rate);
     let usual = keys.iter().filter_map(|of| {
         if let KeyNeed::Usually(value) = of.need { Some((of.key, value)) } else { None }
     });

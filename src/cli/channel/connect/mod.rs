@@ -15,7 +15,8 @@ use crate::cli::output::{Rows, cell, headings, line, lines, progress, show};
 use crate::cli::{CommandError, NodeAddress, Output, channel, one_of};
 use base::terminal::say_error;
 use client::{Answer, ApiCall, ClientError};
-use config::{ChannelKind, ChannelSettings};
+use connectors::ChannelKind;
+use connectors::settings::ChannelSettings;
 use model::OpenEnum;
 use model::catalogue::Linking;
 use model::changes::Imported;
@@ -110,7 +111,7 @@ impl ConnectArgs {
             let (key, value) = pair(flag, text)?;
             let is_own = flag == "set" || key == "secret" || key.contains('.');
             let key = if is_own { key.into() } else { format!("api.{key}") };
-            let value = if let Some(named) = config::named_text(value) {
+            let value = if let Some(named) = connectors::settings::named_text(value) {
                 let named = named.map_err(|why| CommandError::Usage(format!("{key}: {why}")))?;
                 named.trim_start_matches('\u{feff}').into()
             } else {
@@ -168,7 +169,8 @@ pub(crate) async fn run(args: ConnectArgs) -> Result<(), CommandError> {
         |stage: ConnectStage| details.steps.iter().any(|step| step.step == stage && step.done);
     let is_repeated =
         is_done(ConnectStage::Opening) && (is_done(ConnectStage::Live) || args.opening.is_none());
-    let is_opened = is_repeated || opening(&args, details.kind == ChannelKind::Odoo.name()).await?;
+    let is_erp = ChannelKind::named(&details.kind).is_some_and(ChannelKind::is_master);
+    let is_opened = is_repeated || opening(&args, is_erp).await?;
     if !is_done(ConnectStage::Live) && is_opened && (args.live || args.asking().asks()) {
         match live::make_live(&args.target, &args.channel, args.asking()).await {
             Err(CommandError::Operation(why)) if why == change::DECLINED => {}

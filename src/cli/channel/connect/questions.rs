@@ -12,7 +12,7 @@ use crate::cli::import::change::PATIENCE;
 use crate::cli::output::line;
 use base::terminal::say_error;
 use client::{Answer, ApiCall, ClientError};
-use config::ChannelKind;
+use connectors::ChannelKind;
 use model::connect::{
     ConnectRequest, ConnectionDetails, ConsentPage, ConsentState, KindDetails, KindKey,
     PastedConsent,
@@ -115,10 +115,11 @@ pub(super) async fn complete(
     let asks = args.asking().asks() && (known.is_none() || args.renew);
     let kind = match request.kind.clone().or(known.map(|of| of.kind.clone())) {
         Some(kind) => kind,
-        None if asks => choice("Kind", &ChannelKind::ALL.map(ChannelKind::name), None)?,
+        None if asks => choice("Kind", ChannelKind::names(), None)?,
         None => return Err(CommandError::Usage("a new channel needs --kind".into())),
     };
     let guide = ask::<KindDetails>(&args.target, ApiCall::get(&["v1", "kinds", &kind])).await?;
+    let spec = ChannelKind::named(&kind);
     request.kind = Some(kind);
     let has = |request: &ConnectRequest, key: &str| {
         request.settings.contains_key(key) || known.is_some_and(|of| of.settings.contains_key(key))
@@ -131,12 +132,12 @@ pub(super) async fn complete(
     if !is_complete && !args.consent && (known.is_none() || args.renew) {
         (1..).zip(&guide.steps).for_each(|(n, step)| say_error(&line(&format!("{n}. {step}"))));
     }
-    if asks && !has(request, "webhook_url") && guide.kind != ChannelKind::Amazon.name() {
+    if asks && !has(request, "webhook_url") && !spec.is_some_and(ChannelKind::has_queue) {
         let url =
             answer("Public address of the nodes, for webhooks (Enter if there is none)", false)?;
         request.settings.extend((!url.is_empty()).then(|| ("webhook_url".into(), url)));
     }
-    if asks && known.is_none() && guide.kind != ChannelKind::Odoo.name() {
+    if asks && known.is_none() && !spec.is_some_and(ChannelKind::is_master) {
         ask_locations(args, request).await?;
     }
     let can_consent =

@@ -44,7 +44,9 @@ fn at(path: &Path) -> impl Fn(io::Error) -> String {
 
 /// Makes the directories, and checks that they are free and can be written.
 pub(super) fn prepare(node: &NewNode) -> Result<(), String> {
-    if let Some(domain) = node.domains.iter().find(|domain| !config::is_domain(domain)) {
+    if let Some(domain) =
+        node.domains.iter().find(|domain| !connectors::settings::is_domain(domain))
+    {
         return Err(format!("--domain: {domain:?} is no DNS name like hooks.example.net"));
     }
     let is_packaged = fs::read_to_string(&node.config).is_ok_and(|text| text == PACKAGED);

@@ -92,7 +92,7 @@ fn host(text: &str) -> Result<String, String> {
             Err("others cannot connect to it".into())
         }
         Ok(address) => Ok(format!("[{address}]")),
-        Err(_) if config::is_host(text) && text.is_ascii() => Ok(text.to_lowercase()),
+        Err(_) if connectors::settings::is_host(text) && text.is_ascii() => Ok(text.to_lowercase()),
         Err(_) => {
             Err("write a name or an address without scheme and port, as in eu.example.net".into())
         }
@@ -160,7 +160,7 @@ pub(crate) async fn setup(SetupArgs { node, for_restore }: SetupArgs) -> Result<
 }
 
 pub(crate) async fn join(JoinArgs { token, node, ca }: JoinArgs) -> Result<(), CommandError> {
-    let token = config::named_text(&token).unwrap_or(Ok(token));
+    let token = connectors::settings::named_text(&token).unwrap_or(Ok(token));
     let invitation =
         token.and_then(|token| Invitation::parse(&token)).map_err(CommandError::Usage)?;
     let own = ca.map(|file| {

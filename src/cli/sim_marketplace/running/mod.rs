@@ -96,7 +96,7 @@ impl Running {
         let mut command =
             format!("stockraft channel connect {} --kind {}", word(name), options.kind.as_str());
         for (key, mut value) in connect::shop_settings(&self.0) {
-            if config::ChannelSettings::is_credential(&key) {
+            if connectors::settings::ChannelSettings::is_credential(&key) {
                 let variable = format!("SIM_{name}_{key}").to_ascii_uppercase();
                 let variable =
                     variable.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");

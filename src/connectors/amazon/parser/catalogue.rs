@@ -3,14 +3,13 @@
 //! The report is requested with English headings. Those of other languages are read too, since Amazon only calls that a
 //! preference. Its columns differ between marketplaces and accounts.
 
+use channels::catalogue::description;
+use channels::json;
+use channels::listings::{alone, named_by_sku};
+use channels::report::{ReportLayout, ReportRow};
 use serde::Deserialize;
 use serde_json::Value;
 use state::links::catalogue::{CatalogueItem, Product, Tracking};
-
-use crate::catalogue::description;
-use crate::json;
-use crate::listings::{alone, named_by_sku};
-use crate::report::{ReportLayout, ReportRow};
 
 /// The value of `includedData` in a request for a listing.
 pub const INCLUDED_DATA: &str = "summaries,attributes,fulfillmentAvailability";

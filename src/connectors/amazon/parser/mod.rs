@@ -11,17 +11,18 @@
 
 pub mod catalogue;
 pub mod poll;
+#[cfg(test)]
+mod tests;
 
+use channels::json::{self, Scalar, dead, shaped};
+use channels::lines::OddLines;
+use channels::signature::sns;
+use channels::{Parsed, Understood, Verified, plain_id, time};
 use serde::Deserialize;
 use serde_json::Value;
 use state::command::{AssignedUnits, Fact};
 use state::links::catalogue::CatalogueFact;
 use state::order::LineImage;
-
-use crate::json::{self, Scalar, dead, shaped};
-use crate::lines::OddLines;
-use crate::signature::sns;
-use crate::{Parsed, Understood, Verified, plain_id, time};
 
 /// Notification types that say nothing about the merchant's own stock.
 const NO_STOCK: [&str; 21] = [
@@ -246,7 +247,8 @@ fn outdated(payload: &Value) -> Result<Understood, String> {
         #[serde(rename = "Sku", alias = "sku")]
         sku: Scalar,
     }
-    let id = crate::listings::named_by_sku(&shaped::<StatusChange>(payload)?.sku.text())?.spec.id;
+    let id =
+        channels::listings::named_by_sku(&shaped::<StatusChange>(payload)?.sku.text())?.spec.id;
     Ok(Understood::Facts(vec![Fact::Catalogue(CatalogueFact::Outdated { id })]))
 }
 
@@ -269,7 +271,7 @@ fn shown(payload: &Value, version: u64) -> Result<Understood, String> {
         listing: sku.clone(),
         sku: Some(sku),
         location: place
-            .map(|code| crate::json::name("a FulfillmentChannelCode", &code))
+            .map(|code| channels::json::name("a FulfillmentChannelCode", &code))
             .transpose()?,
         quantity: read.quantity.units()?,
         version,

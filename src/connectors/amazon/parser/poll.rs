@@ -1,15 +1,15 @@
 //! Parses answers of `searchOrders` and `getOrder` of the Orders API 2026-01-01, requested with [`INCLUDED_DATA`].
 
+use channels::json::{self, Scalar, shaped};
+use channels::lines::OddLines;
+use channels::poll::{PolledRecord, RecordsPage};
+use channels::{Understood, time};
 use serde::Deserialize;
 use serde_json::Value;
 use state::command::Fact;
 use state::order::LineImage;
 
 use super::{counts, is_cancelled};
-use crate::json::{self, Scalar, shaped};
-use crate::lines::OddLines;
-use crate::poll::{PolledRecord, RecordsPage};
-use crate::{Understood, time};
 
 /// The value of `includedData` in requests. Without `FULFILLMENT`, an answer does not say who ships an order, nor
 /// that the order was cancelled. Without `CANCELLATION`, it does not say that an item was.

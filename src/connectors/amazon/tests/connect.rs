@@ -1,11 +1,11 @@
 //! The checks and the subscription, against the simulated Amazon.
 
-use config::{ChannelKind, ChannelSettings};
 use marketplace::sqs::{QueueOptions, SimulatedQueue};
 
 use super::*;
+use crate::amazon::KIND;
 use crate::connect::{Examination, Subscribing, Verdict, examine};
-use crate::source::ChannelSource;
+use crate::settings::ChannelSettings;
 
 async fn shop(change: impl FnOnce(&mut ShopOptions)) -> (SimulatedShop, ChannelSettings) {
     let mut options = ShopOptions::new("amazon", ShopKind::Amazon);
@@ -63,7 +63,7 @@ fn the_regions_are_found_without_a_call() {
 #[tokio::test]
 async fn the_checks_find_marketplaces_and_name_each_missing_role() {
     let examined = async |settings: &ChannelSettings, more: &[(&str, &str)]| {
-        examine("amazon", ChannelKind::Amazon, &with(settings, more), false).await
+        examine("amazon", KIND, &with(settings, more), false).await
     };
     let (good, settings) = shop(|_| {}).await;
     let mut result = examined(&settings, &[]).await;
@@ -71,7 +71,7 @@ async fn the_checks_find_marketplaces_and_name_each_missing_role() {
     assert!(said(&result, Verdict::Warning).contains("437568002678"));
     assert_eq!(result.account, Some(format!("A0SELLER at {}", good.url())));
     assert!(result.other_places.iter().any(|place| place.id == "outlet"));
-    let channel = result.channel("amazon", ChannelKind::Amazon, &settings).unwrap();
+    let channel = result.channel("amazon", KIND, &settings).unwrap();
     assert_eq!(channel.api.unwrap().marketplaces, ["ATVPDKIKX0DER"]);
     for (key, value, cure) in [
         ("api.client_secret", "another-secret", "LWA credentials"),
@@ -102,8 +102,8 @@ async fn the_subscription_is_made_anew_and_ended() {
             ("sqs.access_key_id", "AKIA0000EXAMPLE"),
             ("sqs.secret_access_key", "a-secret-of-a-test"),
         ];
-        let channel = with(&settings, &more).channel("amazon", ChannelKind::Amazon).unwrap();
-        ChannelSource::new(&channel).unwrap().subscriptions(&channel, how).await.unwrap()
+        let channel = with(&settings, &more).channel("amazon", KIND).unwrap();
+        channel.source().unwrap().subscribe(&channel, how).await.unwrap()
     };
     let is_notified = || {
         let orders = || shop.webhooks().iter().filter(|of| of.topic == "ORDER_CHANGE").count();

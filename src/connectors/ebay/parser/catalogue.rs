@@ -9,13 +9,13 @@
 
 use std::collections::BTreeMap;
 
+use channels::catalogue::description;
+use channels::json;
 use serde::Deserialize;
 use state::command::ListingSpec;
 use state::links::catalogue::{CatalogueItem, Product, Tracking};
 
 use super::trading::{Article, TradingListing, article_id, barcode, item_of};
-use crate::catalogue::description;
-use crate::json;
 
 /// The setting that names the API of a listing. Without it, that is the Inventory API.
 pub const API: &str = "api";

@@ -2,16 +2,18 @@
 
 pub mod catalogue;
 pub mod poll;
+pub mod signature;
+#[cfg(test)]
+mod tests;
 pub mod trading;
 pub mod xml;
 
+use channels::json::{self, Scalar, shortened};
+use channels::{Parsed, Understood, Verified, plain_id, time};
 use http::HeaderMap;
 use serde::Deserialize;
 use serde_json::Value;
 use state::command::Fact;
-
-use crate::json::{self, Scalar, shortened};
-use crate::{Parsed, Understood, Verified, plain_id, time};
 
 #[derive(Deserialize)]
 struct Envelope {

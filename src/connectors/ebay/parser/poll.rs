@@ -1,15 +1,15 @@
 //! Parses answers of `getOrders` and `getOrder` of the Fulfillment API.
 
+use channels::json::{self, Scalar};
+use channels::lines::OddLines;
+use channels::poll::{PolledRecord, RecordsPage};
+use channels::{Understood, time};
 use serde::Deserialize;
 use serde_json::Value;
 use state::command::Fact;
 use state::order::LineImage;
 
 use super::trading::{Specific, article_id};
-use crate::json::{self, Scalar};
-use crate::lines::OddLines;
-use crate::poll::{PolledRecord, RecordsPage};
-use crate::{Understood, time};
 
 /// Parses one page of `getOrders`. Pages are requested by time, so `next` is never set: the link in an answer counts
 /// orders, and their positions change while pages are read.

@@ -2,16 +2,17 @@
 //!
 //! Source: developer.ebay.com, "getPublicKey"; eBay's event-notification-nodejs-sdk.
 
+use std::sync::Arc;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use channels::signature::claim::header;
+use channels::signature::{BadSignature, Key, Scheme, SignedRequest, Verifier};
 use p256::ecdsa::signature::hazmat::PrehashVerifier;
 use p256::ecdsa::{Signature, VerifyingKey};
 use p256::pkcs8::DecodePublicKey;
 use serde::Deserialize;
 use sha2::Sha256;
-
-use super::claim::header;
-use super::{BadSignature, SignedRequest};
 
 /// The greatest length of an answer of `getPublicKey`.
 const RECORD_LEN_MAX: usize = 8192;
@@ -30,33 +31,35 @@ impl Claim {
     fn of(request: &SignedRequest<'_>) -> Result<Self, BadSignature> {
         let text = STANDARD.decode(header(request.headers, &["x-ebay-signature"])?);
         let claim: Self =
-            crate::json::read(&text.map_err(|_| BadSignature)?).map_err(|_| BadSignature)?;
+            channels::json::read(&text.map_err(|_| BadSignature)?).map_err(|_| BadSignature)?;
         let plain = |c: u8| c.is_ascii_alphanumeric() || c == b'-';
         let named = (1..=64).contains(&claim.kid.len()) && claim.kid.bytes().all(plain);
         if named && claim.alg.eq_ignore_ascii_case("ecdsa") { Ok(claim) } else { Err(BadSignature) }
     }
 }
 
-/// The id of the key that the request claims to be signed with. It contains only characters that may stand in a URL's
-/// path.
-pub(super) fn key_id(request: &SignedRequest<'_>) -> Result<String, BadSignature> {
-    Claim::of(request).map(|claim| claim.kid)
+/// eBay's scheme, which needs no secret: a request names one of eBay's public keys.
+#[must_use]
+pub fn scheme() -> Scheme {
+    Scheme::Issued(|request| Claim::of(request).map(|claim| claim.kid))
 }
 
-/// Verifies ECDSA over P-256 of the raw body. The key sets the digest. If the header names one, it must be the same.
-pub(super) fn verify(key: &EbayKey, request: &SignedRequest<'_>) -> Result<(), BadSignature> {
-    let claim = Claim::of(request)?;
-    if claim.digest.is_some_and(|digest| Digest::named(&digest) != Some(key.digest)) {
-        return Err(BadSignature);
+impl Verifier for EbayKey {
+    /// Verifies ECDSA over P-256 of the raw body. The key sets the digest. If the header names one, it must be the same.
+    fn verify(&self, request: &SignedRequest<'_>) -> Result<(), BadSignature> {
+        let claim = Claim::of(request)?;
+        if claim.digest.is_some_and(|digest| Digest::named(&digest) != Some(self.digest)) {
+            return Err(BadSignature);
+        }
+        let signature = STANDARD.decode(claim.signature).map_err(|_| BadSignature)?;
+        let signature = Signature::from_der(&signature).map_err(|_| BadSignature)?;
+        let algorithm = match self.digest {
+            Digest::Sha1 => &ring::digest::SHA1_FOR_LEGACY_USE_ONLY,
+            Digest::Sha256 => &ring::digest::SHA256,
+        };
+        let digest = ring::digest::digest(algorithm, request.body);
+        self.key.verify_prehash(digest.as_ref(), &signature).map_err(|_| BadSignature)
     }
-    let signature = STANDARD.decode(claim.signature).map_err(|_| BadSignature)?;
-    let signature = Signature::from_der(&signature).map_err(|_| BadSignature)?;
-    let algorithm = match key.digest {
-        Digest::Sha1 => &ring::digest::SHA1_FOR_LEGACY_USE_ONLY,
-        Digest::Sha256 => &ring::digest::SHA256,
-    };
-    let digest = ring::digest::digest(algorithm, request.body);
-    key.key.verify_prehash(digest.as_ref(), &signature).map_err(|_| BadSignature)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,7 +88,7 @@ pub struct EbayKey {
 impl EbayKey {
     /// Parses the answer of `getPublicKey`: JSON with `key`, `algorithm` and `digest`. The key is a PEM that may lack
     /// its line breaks. The error says what is wrong.
-    pub fn parse(record: &[u8]) -> Result<Self, String> {
+    pub fn parse(record: &[u8]) -> Result<Key, String> {
         #[derive(Deserialize)]
         struct KeyRecord {
             key: String,
@@ -95,19 +98,24 @@ impl EbayKey {
         if record.len() > RECORD_LEN_MAX {
             return Err(format!("a key record is longer than {RECORD_LEN_MAX} bytes"));
         }
-        let KeyRecord { key, algorithm, digest } = crate::json::read(record)?;
+        let KeyRecord { key, algorithm, digest } = channels::json::read(record)?;
         if !algorithm.eq_ignore_ascii_case("ecdsa") {
-            return Err(format!("no algorithm of ours: {:?}", crate::json::shortened(&algorithm)));
+            return Err(format!(
+                "no algorithm of ours: {:?}",
+                channels::json::shortened(&algorithm)
+            ));
         }
-        let digest = Digest::named(&digest)
-            .ok_or_else(|| format!("no digest of ours: {:?}", crate::json::shortened(&digest)))?;
+        let digest = Digest::named(&digest).ok_or_else(|| {
+            format!("no digest of ours: {:?}", channels::json::shortened(&digest))
+        })?;
         let body = key.trim().strip_prefix("-----BEGIN PUBLIC KEY-----");
         let body = body.and_then(|body| body.strip_suffix("-----END PUBLIC KEY-----"));
         let mut body = body.ok_or("the key is no PEM of a public key")?.to_string();
         body.retain(|c| !c.is_ascii_whitespace());
         let der = STANDARD.decode(body).map_err(|_| "the key's PEM is not base64")?;
         let key = VerifyingKey::from_public_key_der(&der);
-        Ok(Self { key: key.map_err(|_| "the key is no key of the curve P-256")?, digest })
+        let key = key.map_err(|_| "the key is no key of the curve P-256")?;
+        Ok(Key::Issued(Arc::new(Self { key, digest })))
     }
 }
 

@@ -4,12 +4,12 @@
 //!
 //! Source: eBay's reference of the Trading API, for `GetItem`, `GetSellerList` and `ReviseInventoryStatus`.
 
+use channels::json::{self, shortened};
+use channels::time;
 use sha2::{Digest as _, Sha256};
 use state::limits::NAME_LEN_MAX;
 
 use super::xml::Element;
-use crate::json::{self, shortened};
-use crate::time;
 
 /// The fields of a listing that are read. Calls select them, since a description may have 500,000 characters.
 pub const FIELDS: [&str; 15] = [

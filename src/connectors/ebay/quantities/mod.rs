@@ -9,6 +9,7 @@ mod seller_hub;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use channels::json;
 use hyper::StatusCode;
 use serde::Deserialize;
@@ -80,7 +81,7 @@ struct Fault {
 impl EbayClient {
     /// Creates a client for a seller; `None` if the config has no API for it, or no refresh token.
     #[must_use]
-    pub fn new(channel: &config::ChannelConfig) -> Option<Self> {
+    pub fn new(channel: &crate::settings::ChannelConfig) -> Option<Self> {
         let api = channel.api.as_ref()?;
         api.refresh_token.as_ref()?;
         let ebay = Ebay::new(&EbaySettings::of(api)?).ok()?;
@@ -206,6 +207,7 @@ impl ReadFirst for EbayClient {
     }
 }
 
+#[async_trait]
 impl QuantityApi for EbayClient {
     fn calls(&self) -> Calls {
         // Each listing of Seller Hub may need a reading of its own, so further rows are not free.

@@ -4,13 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use channels::ebay::catalogue::{API, LABEL, TRADING};
-use channels::ebay::trading::{Article, ListingState, TradingFault, TradingListing, item_of};
-
 use super::NO_ZERO;
 use crate::api::ApiError;
 use crate::compared::{self, NotShown, Shown, UNKNOWN};
 use crate::ebay::Ebay;
+use crate::ebay::parser::catalogue::{API, LABEL, TRADING};
+use crate::ebay::parser::trading::{Article, ListingState, TradingFault, TradingListing, item_of};
 use crate::ebay::trading::{
     LIMIT_WAIT_MS, NO_ITEM, TOO_MANY, TradingCall, element, only_listing, words,
 };
@@ -146,8 +145,8 @@ impl Revision<'_> {
         format!(
             "<Item>{item}<Variations><Variation><StartPrice currencyID=\"{}\">{}</StartPrice>{quantity}\
              <VariationSpecifics>{}</VariationSpecifics></Variation></Variations></Item>",
-            channels::ebay::xml::escape(&self.listing.currency),
-            channels::ebay::xml::escape(&self.article.price),
+            crate::ebay::parser::xml::escape(&self.listing.currency),
+            crate::ebay::parser::xml::escape(&self.article.price),
             specifics.collect::<Vec<_>>().concat(),
         )
     }

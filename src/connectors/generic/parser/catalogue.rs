@@ -1,13 +1,12 @@
 //! Parses an adapter's listings: its answers to `catalogue.list` and `catalogue.get`, and the data of `product.changed`.
 
+use channels::catalogue::{CataloguePage, LookedUp, description};
+use channels::json::{self, Scalar};
+use channels::listings::{alone, page_of, with_id};
+use channels::time;
 use serde::Deserialize;
 use serde_json::Value;
 use state::links::catalogue::{CatalogueItem, Product, Tracking};
-
-use crate::catalogue::{CataloguePage, LookedUp, description};
-use crate::json::{self, Scalar};
-use crate::listings::{alone, page_of, with_id};
-use crate::time;
 
 /// Parses one page: `{"listings": […], "next": …}`. `None` is an answer without listings, as of an adapter that does not
 /// know the request.

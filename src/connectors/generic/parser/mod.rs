@@ -2,7 +2,13 @@
 
 pub mod catalogue;
 pub mod poll;
+#[cfg(test)]
+mod tests;
 
+use channels::json::{self, Scalar, shortened};
+use channels::lines::OddLines;
+use channels::originals::{Originals, order_key};
+use channels::{Parsed, Understood, Verified, plain_id, time};
 use http::HeaderMap;
 use serde::Deserialize;
 use serde_json::Value;
@@ -11,11 +17,6 @@ use state::ledger::{self, MovementKind};
 use state::limits::TIME_MAX;
 use state::links::catalogue::CatalogueFact;
 use state::order::{LineImage, OrderTraits, Removal, RemovalLine};
-
-use crate::json::{self, Scalar, shortened};
-use crate::lines::OddLines;
-use crate::originals::{Originals, order_key};
-use crate::{Parsed, Understood, Verified, plain_id, time};
 
 /// The settings of a channel for its sender.
 #[derive(Clone, Debug, Default)]

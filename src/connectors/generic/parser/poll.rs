@@ -1,11 +1,11 @@
 //! Parses an adapter's answer to `changes.list`: the deliveries that it would send by webhook, in pages.
 
+use channels::json::{self, Scalar};
+use channels::poll::{PolledRecord, RecordsPage};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::{Envelope, SenderSettings};
-use crate::json::{self, Scalar};
-use crate::poll::{PolledRecord, RecordsPage};
 
 /// The topics of known deliveries, which are the same as for webhooks.
 const TOPICS: [&str; 10] = [

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use async_trait::async_trait;
 use channels::json::Scalar;
 use hyper::StatusCode;
 use parking_lot::Mutex;
@@ -58,7 +59,7 @@ enum RowResult {
 impl AdapterClient {
     /// The adapter that the config names; `None` if it names none.
     #[must_use]
-    pub fn new(channel: &config::ChannelConfig) -> Option<Self> {
+    pub fn new(channel: &crate::settings::ChannelConfig) -> Option<Self> {
         let rows_max = channel.api.as_ref()?.rows_max(ROWS_MAX);
         Some(Self { adapter: Adapter::new(channel)?, rows_max, unanswered: Mutex::default() })
     }
@@ -79,6 +80,7 @@ impl AdapterClient {
     }
 }
 
+#[async_trait]
 impl QuantityApi for AdapterClient {
     fn calls(&self) -> Calls {
         Calls {

@@ -5,11 +5,11 @@ use bytes::Bytes;
 use channels::Understood;
 use http_body_util::Full;
 use hyper::Response;
+use marketplace::fake::{Fake, FakeRequest, reply_with};
 
 use super::*;
 use crate::api::{ApiError, ChannelApi};
 use crate::generic::AdapterOrders;
-use marketplace::fake::{Fake, FakeRequest, reply_with};
 
 const MANUAL: &str = include_str!("../../../../docs/channels/generic.md");
 
@@ -103,7 +103,7 @@ async fn the_manual_shows_what_is_asked_and_answered() {
     let fake = answers(vec![answer.clone()]).await;
     let orders = AdapterOrders {
         adapter: adapter(&fake),
-        settings: channels::generic::SenderSettings::default(),
+        settings: crate::generic::parser::SenderSettings::default(),
     };
     let since = base::clock::parse_rfc3339(request["data"]["since"].as_str().unwrap()).unwrap();
     let page = orders.changes(since, None).await.unwrap();
@@ -222,7 +222,7 @@ async fn faults(
     answer: impl Fn() -> Response<Full<Bytes>> + Clone + Send + 'static,
 ) -> [String; 3] {
     let fake = Fake::start(move |_: FakeRequest| std::future::ready(answer())).await;
-    let settings = channels::generic::SenderSettings::default();
+    let settings = crate::generic::parser::SenderSettings::default();
     let orders = AdapterOrders { adapter: adapter(&fake), settings };
     let client = client(&fake);
     [

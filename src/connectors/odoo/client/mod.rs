@@ -38,7 +38,7 @@ pub struct OdooSettings {
 impl OdooSettings {
     /// Reads the settings from the config; `None` if some are missing.
     #[must_use]
-    pub fn of(api: &config::ApiConfig) -> Option<Self> {
+    pub fn of(api: &crate::settings::ApiConfig) -> Option<Self> {
         Some(Self {
             base_url: api.base_url.clone(),
             key: api.token.as_ref()?.into(),

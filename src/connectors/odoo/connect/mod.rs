@@ -3,7 +3,6 @@
 //! Source: answers of Odoo 18.0 and 19.0.
 
 use channels::site::site_of;
-use config::{CallLimits, ChannelConfig, ChannelKind};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -14,7 +13,9 @@ use super::{Odoo, OdooSettings};
 use crate::api::{ApiError, quoted};
 use crate::connect::pasted::{base_url, is_loopback};
 use crate::connect::{AskedKey, Examination, Examined, KeyNeed, KindGuide};
+use crate::odoo::KIND;
 use crate::places::ListedPlace;
+use crate::settings::{CallLimits, ChannelConfig};
 
 pub(crate) const GUIDE: KindGuide = KindGuide {
     steps: &[
@@ -55,7 +56,7 @@ pub(crate) async fn examine(asked: Examined<'_>) -> Examination {
     // The address is checked before the first call, and a channel is valid only with a location.
     let mut settings = asked.settings.clone();
     settings.set(format!("{LOCATIONS}0"), "unknown");
-    let channel = exam.channel(asked.name, ChannelKind::Odoo, &settings);
+    let channel = exam.channel(asked.name, KIND, &settings);
     let api = channel.as_ref().and_then(|channel| OdooSettings::of(channel.api.as_ref()?));
     let (Some(channel), Some(api)) = (channel, api) else { return exam };
     let checked = async {
@@ -239,7 +240,7 @@ impl DatabaseChecks<'_> {
             let ids: Vec<String> = all.iter().map(|location| location.id.to_string()).collect();
             self.exam.found.set("odoo.customers", ids.join(","));
         }
-        if let Some(channel) = self.exam.channel(self.asked.name, ChannelKind::Odoo, given) {
+        if let Some(channel) = self.exam.channel(self.asked.name, KIND, given) {
             self.odoo.read_locations(&channel.meaning.odoo).await?;
             if let Some(names) = self.odoo.locations() {
                 self.exam.good(names);

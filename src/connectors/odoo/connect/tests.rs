@@ -5,10 +5,11 @@ use marketplace::fake::{Fake, FakeRequest, reply_with};
 
 use super::*;
 use crate::connect::{Subscribing, Verdict};
+use crate::odoo::KIND;
 use crate::woocommerce::connect::tests::{Trial, check, missing, subscribe};
 
 async fn start(version: u16, lacks: &[&str]) -> Trial {
-    Trial::start(ChannelKind::Odoo, |options| {
+    Trial::start(KIND, |options| {
         options.odoo_version = version;
         options.missing_scopes = lacks.iter().map(ToString::to_string).collect();
         options.items.push(ShopItem { sku: "MUG@30".into(), listing: 1, units: 1 });
@@ -33,7 +34,7 @@ async fn the_database_and_its_locations_are_found() {
         found.extend((version == 19).then_some(("api.login", "")));
         assert_eq!(
             exam.found.values,
-            found.into_iter().collect::<config::ChannelSettings>().values,
+            found.into_iter().collect::<crate::settings::ChannelSettings>().values,
             "{exam:?}"
         );
         assert_eq!((exam.other_places.len(), &*exam.other_places[0].id), (1, "30"));

@@ -2,13 +2,13 @@
 //!
 //! Each variant stands alone: the ids of templates are numbers too, and would be taken for those of variants.
 
+use channels::catalogue::{CataloguePage, description};
+use channels::json;
+use channels::listings::{alone, page_of, with_id};
 use serde_json::Value;
 use state::links::catalogue::{CatalogueItem, Product, Tracking};
 
 use super::{id, is_storable, text, when};
-use crate::catalogue::{CataloguePage, description};
-use crate::json;
-use crate::listings::{alone, page_of, with_id};
 
 /// The fields of a product, beside the one that says whether it is storable. `qty_available` is left out, because Odoo
 /// computes it from all quants and open moves.

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use channels::json;
+use channels::poll::PolledRecord;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use state::erp::{ErpOrigin, OrderDelivery};
@@ -12,8 +14,6 @@ use state::order::{OrderTraits, OriginalNumber};
 
 use super::order::{OrderImage, all, is_to_leave, order_move};
 use super::{MoveSettings, Picked, id, many2one, picked, required, text, whole};
-use crate::json;
-use crate::poll::PolledRecord;
 
 /// The lists that describe some deliveries.
 #[derive(Clone, Debug, Default)]

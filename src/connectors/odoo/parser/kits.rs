@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use channels::json;
+use channels::kits::{Kit, Product};
 use serde_json::Value;
 use state::limits::{KIT_COMPONENTS_MAX, KIT_DEPTH_MAX};
 
 use super::order::{all, grouped};
 use super::{converted, id, is_storable, many2one, number, required, text};
-use crate::json;
 
 /// The field of a bill's line that limits it to some variants.
 pub const LINE_VARIANTS: &str = "bom_product_template_attribute_value_ids";
@@ -27,24 +28,6 @@ pub struct KitLists<T> {
     pub products: T,
     /// The `product.template.attribute.value`s that lines name: `attribute_id`.
     pub values: T,
-}
-
-/// A product of Odoo.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Product {
-    /// Its id.
-    pub listing: String,
-    /// Its internal reference.
-    pub sku: Option<String>,
-}
-
-/// A product that is shipped as others.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Kit {
-    /// The kit.
-    pub product: Product,
-    /// The units of each product in stock that one kit takes, or why the ledger cannot count them.
-    pub parts: Result<BTreeMap<Product, i64>, String>,
 }
 
 /// Parses all kits. Kits within kits are taken apart.

@@ -13,19 +13,20 @@ pub mod kits;
 mod order;
 pub mod poll;
 pub mod sales;
+#[cfg(test)]
+pub(crate) mod tests;
 mod tree;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use channels::json::{self, Scalar, shortened};
+use channels::{Parsed, Understood, Verified, time};
 use http::HeaderMap;
 use serde_json::Value;
 use state::command::{Fact, StockMove};
 use state::erp::OrderDelivery;
 use state::ledger::MovementKind;
 use state::links::catalogue::CatalogueFact;
-
-use crate::json::{self, Scalar, shortened};
-use crate::{Parsed, Understood, Verified, time};
 
 pub use tree::LocationTree;
 

@@ -6,6 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use channels::lines::OddLines;
+use channels::{Understood, json};
 use serde_json::Value;
 use state::command::Fact;
 use state::erp::{ErpFact, ErpImage, ErpOrigin, LineLocation, OrderMove};
@@ -17,9 +19,6 @@ use super::{
     MOVE_ID, MoveSettings, Picked, code, done_ms, id, many2one, moved_units, renamed, required,
     text, way, whole,
 };
-use crate::Understood;
-use crate::json;
-use crate::lines::OddLines;
 
 /// The field with the final destination of a move, first since Odoo 20 and then since Odoo 18.
 const ENDS: [&str; 2] = ["forecasted_location_id", "location_final_id"];

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use channels::poll::{PolledRecord, RecordsPage};
+use channels::{Understood, json, time};
 use serde_json::{Value, json};
 use state::command::{Fact, StockMove};
 use state::erp::{ErpFact, OnHand};
@@ -10,9 +12,6 @@ use super::{
     MoveSettings, Picked, code, id, is_storable, is_told_by_order, many2one, moved, picked,
     required, text, when, whole,
 };
-use crate::json;
-use crate::poll::{PolledRecord, RecordsPage};
-use crate::{Understood, time};
 
 /// Parses a page of `stock.move` with the fields `id`, `product_id`, `quantity` (`quantity_done` until Odoo 16),
 /// `product_uom_qty`, `product_qty`, `state`, `location_id`, `location_dest_id`, `sale_line_id`, `origin`,

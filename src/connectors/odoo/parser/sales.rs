@@ -5,6 +5,10 @@
 
 use std::collections::BTreeMap;
 
+use channels::Understood;
+use channels::json::shortened;
+use channels::originals::Originals;
+use channels::poll::PolledRecord;
 use serde_json::{Value, json};
 use state::erp::ErpOrigin;
 use state::order::{LineImage, OrderTraits, OriginalNumber};
@@ -15,10 +19,6 @@ use super::{
     MoveSettings, Picked, code, done_ms, id, is_told_by_order, many2one, picked, present, required,
     text, when, whole,
 };
-use crate::Understood;
-use crate::json::shortened;
-use crate::originals::Originals;
-use crate::poll::PolledRecord;
 
 /// The fields in which a connector writes the number of the original, besides those that the config names.
 pub const REFERENCES: [&str; 2] = ["client_order_ref", "origin"];

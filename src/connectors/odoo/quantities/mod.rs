@@ -14,6 +14,7 @@
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
 
+use async_trait::async_trait;
 use hyper::StatusCode;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -22,10 +23,10 @@ use super::quants::{At, FIELDS, Hindrance, Quant, QuantCount, QuantShelf, Shelve
 use super::{NO_API, Odoo, OdooSettings, id, is_missing, named};
 use crate::api::{ApiAnswer, quoted};
 use crate::compared::{self, Compared, Shown, put};
+use crate::odoo::parser::{MoveSettings as Known, OWN_ADJUSTMENT};
 use crate::outcome::{
     Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
 };
-use channels::odoo::{MoveSettings as Known, OWN_ADJUSTMENT};
 
 /// Counts in one call. Odoo has no limit, but carries a call out as a whole, which takes some seconds.
 const ROWS_MAX: usize = 100;
@@ -71,7 +72,7 @@ impl CountRow {
 impl OdooStockClient {
     /// Creates a client for a database; `None` if the config has no API for it.
     #[must_use]
-    pub fn new(channel: &config::ChannelConfig) -> Option<Self> {
+    pub fn new(channel: &crate::settings::ChannelConfig) -> Option<Self> {
         let odoo = Odoo::new(OdooSettings::of(channel.api.as_ref()?)?).ok()?;
         Some(Self::of(odoo, channel.meaning.odoo.clone()))
     }
@@ -382,6 +383,7 @@ impl OdooStockClient {
     }
 }
 
+#[async_trait]
 impl QuantityApi for OdooStockClient {
     fn calls(&self) -> Calls {
         Calls {

@@ -9,7 +9,6 @@ use std::future::ready;
 use std::sync::{Arc, Mutex};
 
 use channels::Understood;
-use channels::odoo::MoveSettings;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 use serde_json::{Value, json};
 use state::channel::Definition;
@@ -19,7 +18,9 @@ use state::erp::{DeliveryReport, ErpFact};
 use state::order::LineImage;
 use state::{Command, Stamp, State};
 
-use super::{DeliveryPlan, Erp, Odoo, OdooSettings, id};
+use super::{Odoo, OdooErp, OdooSettings, id};
+use crate::erp::DeliveryPlan;
+use crate::odoo::parser::MoveSettings;
 
 /// Answers the recorded requests, in their order.
 async fn replay(recorded: &str) -> Fake {
@@ -37,7 +38,7 @@ async fn replay(recorded: &str) -> Fake {
 
 /// An Odoo, and a ledger that hears of it and of a shop.
 struct Week {
-    erp: Erp,
+    erp: OdooErp,
     state: State,
     stamp: Stamp,
     segments: u64,
@@ -231,7 +232,7 @@ async fn week(recorded: &str, stock: u64, customers: u64) {
         polled: true,
         ..MoveSettings::default()
     };
-    let erp = Erp::new(Odoo::new(settings).unwrap(), known);
+    let erp = OdooErp::new(Odoo::new(settings).unwrap(), known);
     let mut week =
         Week { erp, state: State::default(), stamp: Stamp { index: 0, now: 0 }, segments: 0 };
     let [cup, set] = week.open().await;

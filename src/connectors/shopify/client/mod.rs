@@ -12,6 +12,8 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use async_trait::async_trait;
+use base::http::millis;
 use hyper::StatusCode;
 use parking_lot::Mutex;
 use serde::Deserialize;
@@ -23,7 +25,6 @@ use crate::api::ApiAnswer;
 use crate::outcome::{
     Calls, OfferAddress, PushError, QuantityApi, QuantityRow, RowOutcome, TimedAnswer,
 };
-use base::http::millis;
 
 /// Most entries of an array in one call: <https://shopify.dev/docs/api/usage/limits>.
 const ARRAY_MAX: usize = 250;
@@ -121,7 +122,7 @@ struct UserError {
 impl ShopifyClient {
     /// Creates a client for a store; `None` if the config has no API for it.
     #[must_use]
-    pub fn new(channel: &config::ChannelConfig) -> Option<Self> {
+    pub fn new(channel: &crate::settings::ChannelConfig) -> Option<Self> {
         let store = ShopifyStore::new(ShopifySettings::of(channel.api.as_ref()?)?).ok()?;
         Some(Self { store, reads_max: AtomicUsize::new(ARRAY_MAX), aside: Mutex::default() })
     }
@@ -140,6 +141,7 @@ impl ShopifyClient {
     }
 }
 
+#[async_trait]
 impl QuantityApi for ShopifyClient {
     fn calls(&self) -> Calls {
         Calls {

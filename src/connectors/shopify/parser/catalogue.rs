@@ -5,6 +5,8 @@
 //!
 //! Source: the schema of the GraphQL Admin API, version 2026-04.
 
+use channels::catalogue::{CataloguePage, LookedUp, description};
+use channels::{json, time};
 use serde::Deserialize;
 use serde_json::Value;
 use state::command::ListingSpec;
@@ -12,8 +14,6 @@ use state::links::catalogue::{CatalogueItem, Product, Tracking};
 
 use super::poll::data;
 use super::{gid, id_of};
-use crate::catalogue::{CataloguePage, LookedUp, description};
-use crate::{json, time};
 
 /// Most listings on one page.
 const PAGE_LISTINGS_MAX: usize = 1_000;

@@ -1,13 +1,12 @@
 //! The fields of an order that say where it comes from and whether it has ended. None of them is needed to book it, so a
 //! field of an unexpected type counts as missing.
 
+use channels::originals::Originals;
+use channels::time;
 use serde::Deserialize;
 use serde_json::Value;
 use state::limits::{DAY_MS, MINUTE_MS};
 use state::order::{History, OriginalNumber};
-
-use crate::originals::Originals;
-use crate::time;
 
 /// An import creates an order and its shipments within this time.
 const IMPORT_MS: u64 = 10 * MINUTE_MS;

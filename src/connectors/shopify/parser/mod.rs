@@ -32,10 +32,12 @@ mod order;
 mod parse;
 pub mod poll;
 mod product;
+pub mod signature;
+#[cfg(test)]
+mod tests;
 
+use channels::{Parsed, Verified, plain_id};
 use http::HeaderMap;
-
-use crate::{Parsed, Verified, plain_id};
 
 /// Parses a verified webhook. The topic is not signed, so it is checked against the shape of the body.
 ///
@@ -58,7 +60,7 @@ fn gid(kind: &str, id: u64) -> String {
 /// The number in a global id, if the object is of this kind. The global id of an inventory level also has a query at
 /// its end.
 fn id_of(kind: &str, gid: &str) -> Result<u64, String> {
-    let shortened = crate::json::shortened;
+    let shortened = channels::json::shortened;
     let tail = gid
         .strip_prefix("gid://shopify/")
         .and_then(|rest| rest.strip_prefix(kind))

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use channels::json;
+use channels::lines::OddLines;
 use state::command::{AssignedUnits, Fact};
 use state::order::{History, LineImage, OrderTraits, RemainingUnits, Removal, RemovalLine};
 
 use super::gid;
 use super::marks::Marks;
-use crate::json;
-use crate::lines::OddLines;
 
 /// An order.
 #[derive(Debug)]
@@ -128,7 +128,7 @@ impl Order {
         let whole = lines.len() == self.lines.len();
         let order = self.id.to_string();
         let (placed, originals) = (self.marks.placed(), self.marks.originals());
-        let name = crate::originals::order_name(&self.marks.name, &order);
+        let name = channels::originals::order_name(&self.marks.name, &order);
         let traits =
             OrderTraits { placed, history, originals, name, ..OrderTraits::default() }.boxed();
         let is_tracked = |id: &u64| lines.iter().any(|line| line.id == id.to_string());

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use channels::json::{self, dead, shortened};
+use channels::{Understood, Verified, time};
 use serde::Deserialize;
 use serde_json::Value;
 use state::command::Fact;
@@ -13,8 +15,6 @@ use state::order::Removal;
 use super::marks::Marks;
 use super::order::{self, Fulfillment, Item, Line, Order, Refund};
 use super::{gid, id_of, product};
-use crate::json::{self, dead, shortened};
-use crate::{Understood, Verified, time};
 
 /// Parses a delivery of this topic.
 #[must_use]

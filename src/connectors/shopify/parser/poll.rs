@@ -15,6 +15,8 @@
 
 use std::collections::BTreeMap;
 
+use channels::poll::{PolledRecord, RecordsPage};
+use channels::{Understood, json, time};
 use serde::Deserialize;
 use serde_json::Value;
 use state::command::Fact;
@@ -23,9 +25,6 @@ use state::order::Removal;
 use super::id_of;
 use super::marks::Marks;
 use super::order::{self, Assigned, Fulfillment, Item, Line, Order, Refund};
-use crate::json;
-use crate::poll::{PolledRecord, RecordsPage};
-use crate::{Understood, time};
 
 /// The fields of each kind of object in an order, without its lists.
 macro_rules! fields {

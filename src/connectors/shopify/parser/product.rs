@@ -1,5 +1,7 @@
 //! Parses the webhooks of products and inventory items. A subscription may leave out any field.
 
+use channels::catalogue::description;
+use channels::{Understood, json, time};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
@@ -9,8 +11,6 @@ use state::links::catalogue::{CatalogueFact, CatalogueItem, Product};
 use super::catalogue::{name, spec, tracking};
 use super::gid;
 use super::parse::{check, when_said};
-use crate::catalogue::description;
-use crate::{Understood, json, time};
 
 /// The most variants that a product may have. This is Shopify's own limit (shopify.dev, "Shopify API limits").
 const PRODUCT_VARIANTS_MAX: usize = 2_048;

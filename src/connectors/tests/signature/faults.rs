@@ -1,6 +1,7 @@
 //! Promise: no bytes from a stranger are accepted or cause a panic, and no changed bit is accepted.
 
-use crate::support::{Case, Sent, TOLERANCE_MS, hex, own_cases};
+use std::sync::LazyLock;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use channels::signature::described::{Encoding, KeyForm, Timestamp, Unit};
@@ -9,7 +10,8 @@ use channels::signature::{Description, Scheme, SignatureVerdict};
 use http::HeaderValue;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
-use std::sync::LazyLock;
+
+use crate::tests::support::{Case, Sent, TOLERANCE_MS, hex, own_cases};
 
 /// A valid request for each scheme.
 static GOOD: LazyLock<Vec<Case>> = LazyLock::new(|| {

@@ -1,11 +1,16 @@
 //! Promise: a signature is accepted exactly if it was made with a known secret or key over the raw bytes.
 //!
-//! `SIGNATURE_VECTORS` may name another file with the shape of `tests/vectors/vectors.json`. Unknown schemes in it
+//! `SIGNATURE_VECTORS` may name another file with the shape of `vectors.json`. Unknown schemes in it
 //! are counted and printed.
 
-use crate::support::{Sent, VECTORS, cases, file};
-use channels::signature::{MissingKey, Scheme, ebay};
+mod faults;
+mod rules;
+mod sns;
+
+use channels::signature::{MissingKey, Scheme};
 use serde_json::{Value, json};
+
+use crate::tests::support::{Sent, VECTORS, cases, file};
 
 fn vectors() -> (String, Value) {
     let path = std::env::var("SIGNATURE_VECTORS").unwrap_or_else(|_| VECTORS.into());
@@ -73,8 +78,11 @@ fn challenges_are_answered_as_published() {
     let challenges = file["schemes"]["ebay"]["challenge_vectors"].as_array();
     for challenge in challenges.unwrap_or(&Vec::new()) {
         let text = |field: &str| challenge[field].as_str().unwrap();
-        let answer =
-            ebay::challenge(text("challenge_code"), text("verification_token"), text("endpoint"));
+        let answer = crate::ebay::parser::signature::challenge(
+            text("challenge_code"),
+            text("verification_token"),
+            text("endpoint"),
+        );
         let published = challenge["response_body"]["challengeResponse"].as_str().unwrap();
         let expected = match text("expect") {
             "match" => true,

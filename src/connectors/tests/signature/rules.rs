@@ -1,14 +1,15 @@
 //! Promise: rules for signatures that no published vector covers.
 
-use crate::support::{Case, Sent, TOLERANCE_MS, hex, own_cases};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use channels::BadSignature;
 use channels::signature::described::{Encoding, KeyForm, Timestamp, Unit};
-use channels::signature::{Description, Scheme, SignatureVerdict, ebay};
+use channels::signature::{Description, Scheme, SignatureVerdict};
 use hmac::{Hmac, KeyInit, Mac};
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use sha2::Sha256;
+
+use crate::tests::support::{Case, Sent, TOLERANCE_MS, hex, own_cases};
 
 const NOW_MS: u64 = 1_763_650_000_000;
 
@@ -79,7 +80,7 @@ fn claims_are_one_claim_bounded_and_text() {
 // Shopify's header has two names. Each must be enough alone, and if both are sent they must agree.
 #[test]
 fn either_spelling_of_shopify_counts_and_contradicting_ones_do_not() {
-    let scheme = Scheme::shopify(&["a secret of some length"]).unwrap();
+    let scheme = crate::shopify::parser::signature::scheme(&["a secret of some length"]).unwrap();
     let good = STANDARD.encode(mac(b"a secret of some length", b"{}"));
     let bad = STANDARD.encode(mac(b"another secret", b"{}"));
     let judge = |claims: &[(&str, &String)]| {
@@ -97,7 +98,7 @@ fn either_spelling_of_shopify_counts_and_contradicting_ones_do_not() {
 // must be refused.
 #[test]
 fn the_ping_of_a_store_is_let_through_and_nothing_else_without_a_signature() {
-    let scheme = Scheme::woocommerce(&["secret"]).unwrap();
+    let scheme = crate::woocommerce::parser::signature::scheme(&["secret"]).unwrap();
     let form = b"application/x-www-form-urlencoded";
     let ping = |body: &[u8], kind: &[u8]| Sent::new(body).with("content-type", kind);
     let is_ping = |sent: &Sent| match sent.judge(&scheme, None) {
@@ -124,7 +125,9 @@ fn the_ping_of_a_store_is_let_through_and_nothing_else_without_a_signature() {
     assert!(!is_ping(&good.clone().with("x-wc-webhook-topic", b"order.updated")));
     assert!(!is_ping(&good.clone().with("x-wc-webhook-signature", b"")));
     // Other schemes refuse the ping.
-    assert!(good.judge(&Scheme::shopify(&["secret"]).unwrap(), None).is_err());
+    assert!(
+        good.judge(&crate::shopify::parser::signature::scheme(&["secret"]).unwrap(), None).is_err()
+    );
 }
 
 // Ed25519 signatures are for receivers that have only a public key. Everyone knows that key, so an HMAC with it must
@@ -349,8 +352,8 @@ fn what_cannot_be_used_is_refused_in_words() {
     };
     let none: [&str; 0] = [];
     for (scheme, words) in [
-        (Scheme::shopify(&none), "missing"),
-        (Scheme::shopify(&["a", ""]), "empty"),
+        (crate::shopify::parser::signature::scheme(&none), "missing"),
+        (crate::shopify::parser::signature::scheme(&["a", ""]), "empty"),
         (Scheme::github(&["a"; 17]), "more than 16"),
         (Scheme::standard_webhooks(&["whsec_!"]), "not base64"),
         (Scheme::standard_webhooks(&["whsec_"]), "empty"),
@@ -385,12 +388,12 @@ fn secrets_are_never_shown() {
     let secret = "c2VjcmV0LXRoYXQtbm9ib2R5LXNlZXM=";
     let description = described_like("github_style").unwrap();
     for scheme in [
-        Scheme::shopify(&[secret]),
-        Scheme::woocommerce(&[secret]),
+        crate::shopify::parser::signature::scheme(&[secret]),
+        crate::woocommerce::parser::signature::scheme(&[secret]),
         Scheme::path_secret(&[secret.trim_end_matches('=')]),
         Scheme::basic(None, "user", &[secret]),
         Scheme::token("authorization", "Bearer ", &[secret]),
-        Scheme::walmart_performance(&[secret], 1),
+        crate::walmart::parser::signature::scheme(&[secret], 1),
         Scheme::standard_webhooks(&[secret]),
         Scheme::stripe(&[secret]),
         Scheme::github(&[secret]),
@@ -449,10 +452,12 @@ fn ebay_takes_the_digest_from_the_key() {
 // The answer of `getPublicKey` is untrusted text as well.
 #[test]
 fn records_of_ebay_keys_are_read_with_care() {
-    let file = crate::support::file(crate::support::VECTORS);
+    let file = crate::tests::support::file(crate::tests::support::VECTORS);
     let keys = &file["schemes"]["ebay"]["public_keys_as_returned_by_getPublicKey"];
     let record = keys["9936261a-7d7b-4621-a0f1-96ccb428af49"].to_string();
-    let parse = |record: &str| ebay::EbayKey::parse(record.as_bytes()).map(|_| ());
+    let parse = |record: &str| {
+        crate::ebay::parser::signature::EbayKey::parse(record.as_bytes()).map(|_| ())
+    };
     let wrapped =
         record.replace("KEY-----MFkw", r"KEY-----\nMFkw").replace("==-----", r"==\n-----");
     assert_eq!((parse(&record), parse(&wrapped)), (Ok(()), Ok(())));

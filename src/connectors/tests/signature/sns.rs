@@ -1,7 +1,6 @@
 //! Promise: an SNS message is accepted only if it is recent, comes from one of the merchant's topics, and is signed
 //! with a key that a root certificate vouches for. No stranger can choose what this node fetches.
 
-use crate::support::{Case, own_cases};
 use channels::signature::sns::{envelope, subscribe_url};
 use channels::signature::{MissingKey, Scheme, SnsCertificates};
 use rcgen::{
@@ -10,6 +9,8 @@ use rcgen::{
 };
 use serde_json::Value;
 use webpki::anchor_from_trusted_cert;
+
+use crate::tests::support::{Case, own_cases};
 
 const TOPIC: &str = "arn:aws:sns:us-east-1:123456789012:spapi-bridge";
 const HOUR_MS: u64 = 3_600_000;

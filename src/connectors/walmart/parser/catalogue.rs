@@ -3,14 +3,13 @@
 //!
 //! Source: Walmart's OAS document of items, and its page "Request an item report".
 
+use channels::catalogue::{CataloguePage, LookedUp, description};
+use channels::json::{self, Scalar};
+use channels::listings::{alone, named_by_sku, page_of};
+use channels::report::{ReportLayout, ReportRow};
 use serde::Deserialize;
 use serde_json::Value;
 use state::links::catalogue::{CatalogueItem, Product, Tracking};
-
-use crate::catalogue::{CataloguePage, LookedUp, description};
-use crate::json::{self, Scalar};
-use crate::listings::{alone, named_by_sku, page_of};
-use crate::report::{ReportLayout, ReportRow};
 
 /// The report of all items.
 pub const REPORT: ReportLayout = ReportLayout { separator: b',', sku: &["sku"], complete };

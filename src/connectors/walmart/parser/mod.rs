@@ -3,16 +3,18 @@
 pub mod catalogue;
 mod order;
 pub mod poll;
+pub mod signature;
+#[cfg(test)]
+mod tests;
 mod webhook;
 
+use channels::json::{self, Scalar, shortened};
+use channels::{Parsed, Understood, Verified, plain_id};
 use http::HeaderMap;
 use serde::Deserialize;
 use serde_json::Value;
 use state::command::Fact;
 use state::links::catalogue::CatalogueFact;
-
-use crate::json::{self, Scalar, shortened};
-use crate::{Parsed, Understood, Verified, plain_id};
 
 #[derive(Deserialize)]
 struct Envelope {
@@ -92,7 +94,7 @@ fn understand(
 fn outdated(event: &str, payload: &Value) -> Option<Understood> {
     let is_status = matches!(event, "OFFER_PUBLISHED" | "OFFER_UNPUBLISHED");
     let sku = payload.get("sku").filter(|_| is_status)?.as_str()?;
-    let id = crate::listings::named_by_sku(sku).ok()?.spec.id;
+    let id = channels::listings::named_by_sku(sku).ok()?.spec.id;
     Some(Understood::Facts(vec![Fact::Catalogue(CatalogueFact::Outdated { id })]))
 }
 

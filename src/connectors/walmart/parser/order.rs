@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use channels::json::{self, Scalar};
+use channels::{Understood, time};
 use state::command::Fact;
 use state::order::LineImage;
-
-use crate::json::{self, Scalar};
-use crate::{Understood, time};
 
 /// One line. A webhook gives one status for the line, and the API one for each part of its units.
 pub(super) struct Line {

@@ -1,14 +1,14 @@
 //! Parses answers of `GET /v3/orders` and `/v3/orders/{purchaseOrderId}`.
 
+use channels::Understood;
+use channels::json::{self, Scalar};
+use channels::lines::OddLines;
+use channels::poll::{PolledRecord, RecordsPage};
 use serde::Deserialize;
 use serde_json::Value;
 use state::command::{AssignedUnits, Fact};
 
 use super::order::{Line, images, is_sellers, time_ms};
-use crate::Understood;
-use crate::json::{self, Scalar};
-use crate::lines::OddLines;
-use crate::poll::{PolledRecord, RecordsPage};
 
 /// Parses one page of orders. `next` is the query string of the next page as Walmart gives it, including the question
 /// mark. The newest change is taken from the lines. An order does not give its own time of change, which is never

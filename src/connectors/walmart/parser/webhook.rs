@@ -1,14 +1,14 @@
 //! Parses orders in webhooks.
 
+use channels::Understood;
+use channels::json::{self, Scalar};
+use channels::lines::OddLines;
 use serde::Deserialize;
 use serde_json::Value;
 use state::command::Fact;
 
 use super::Source;
 use super::order::{Line, images, is_sellers, time_ms};
-use crate::Understood;
-use crate::json::{self, Scalar};
-use crate::lines::OddLines;
 
 #[derive(Deserialize)]
 struct Order {

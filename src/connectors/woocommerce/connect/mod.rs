@@ -3,7 +3,6 @@
 //! Source: answers of `WooCommerce` 10.5, and its `class-wc-auth.php`.
 
 use channels::site::site_of;
-use config::{CallLimits, ChannelConfig, ChannelKind, ChannelSettings};
 use hyper::{StatusCode, Uri};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
@@ -15,6 +14,8 @@ use super::{SCRIPT, WoocommerceOrders, WoocommerceSettings, orders};
 use crate::api::{ApiAnswer, ApiCall, ApiError, quoted};
 use crate::connect::pasted::{base_url, is_loopback};
 use crate::connect::{AskedKey, Examination, Examined, KeyNeed, KindGuide};
+use crate::settings::{CallLimits, ChannelConfig, ChannelSettings};
+use crate::woocommerce::KIND;
 
 pub(crate) const GUIDE: KindGuide = KindGuide {
     steps: &[
@@ -47,7 +48,7 @@ pub(crate) fn consent_page(
     callback: &str,
 ) -> Result<String, String> {
     let site = base_url(settings.get("api.base_url").unwrap_or_default(), &PAGES);
-    config::check_base_url(&site).map_err(|why| format!("api.base_url: {why}"))?;
+    crate::settings::check_base_url(&site).map_err(|why| format!("api.base_url: {why}"))?;
     if !(callback.starts_with("https://") || is_loopback(&site)) {
         return Err(format!("WooCommerce posts a key only to a public https address. {NEW_KEY}"));
     }
@@ -83,7 +84,7 @@ pub(crate) async fn examine(asked: Examined<'_>) -> Examination {
     let site = base_url(asked.settings.get("api.base_url").unwrap_or_default(), &PAGES);
     exam.found.set("api.base_url", &site);
     exam.account = Some(site_of(&site));
-    let Some(channel) = exam.channel(asked.name, ChannelKind::Woocommerce, asked.settings) else {
+    let Some(channel) = exam.channel(asked.name, KIND, asked.settings) else {
         return exam;
     };
     let settings = channel.api.as_ref().and_then(WoocommerceSettings::of);

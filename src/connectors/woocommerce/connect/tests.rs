@@ -6,11 +6,12 @@ use marketplace::woocommerce::WoocommerceOptions;
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop};
 
 use super::*;
+use crate::ChannelKind;
 use crate::api::ChannelApi;
 use crate::connect::{self, Subscribing, Verdict};
-use crate::source::listing_tests::read_all;
-use crate::source::{ChannelSource, OrderSource as _};
-use crate::{OfferAddress, PushTarget, QuantityApi as _, QuantityRow};
+use crate::tests::catalogues::read_all;
+use crate::woocommerce::KIND;
+use crate::{OfferAddress, QuantityRow};
 
 const SECRET: &str = "a-secret-that-the-node-has-chosen";
 
@@ -23,7 +24,7 @@ pub(crate) struct Trial {
 
 impl Trial {
     pub(crate) async fn start(kind: ChannelKind, change: impl FnOnce(&mut ShopOptions)) -> Self {
-        let is_odoo = kind == ChannelKind::Odoo;
+        let is_odoo = kind == crate::odoo::KIND;
         let mut options =
             ShopOptions::new("shop", if is_odoo { ShopKind::Odoo } else { ShopKind::WooCommerce });
         options.items = vec![ShopItem { sku: "MUG".into(), listing: 1, units: 9 }];
@@ -43,7 +44,7 @@ impl Trial {
             ("secret", SECRET),
             ("webhook_url", &self.node.url),
         ];
-        if self.kind == ChannelKind::Odoo {
+        if self.kind == crate::odoo::KIND {
             all.extend([("api.login", &*of.api_id), ("api.token", &of.api_secret)]);
         } else {
             all.extend([
@@ -73,13 +74,13 @@ impl Trial {
 
 /// The numbers of subscriptions that were found and made.
 pub(crate) async fn subscribe(channel: &ChannelConfig, how: Subscribing) -> [usize; 2] {
-    let all = ChannelSource::new(channel).unwrap().subscribe(channel, how).await.unwrap();
+    let all = channel.source().unwrap().subscribe(channel, how).await.unwrap();
     assert_eq!(all.missing, None);
     [all.found.len(), all.made.len()]
 }
 
 pub(crate) async fn missing(channel: &ChannelConfig) -> String {
-    let all = ChannelSource::new(channel).unwrap().subscribe(channel, Subscribing::Repair).await;
+    let all = channel.source().unwrap().subscribe(channel, Subscribing::Repair).await;
     all.unwrap().missing.unwrap()
 }
 
@@ -96,7 +97,7 @@ pub(crate) fn check(exam: &Examination, verdict: Verdict, parts: &[&str]) {
 // A webhook that stays off, or has another secret, leaves sales to the polls. A second one doubles the shop's work.
 #[tokio::test]
 async fn webhooks_are_made_repaired_and_ended() {
-    let trial = Trial::start(ChannelKind::Woocommerce, |_| {}).await;
+    let trial = Trial::start(KIND, |_| {}).await;
     let exam = trial.examine(&[]).await;
     assert!(exam.findings.iter().all(|finding| finding.verdict == Verdict::Good), "{exam:?}");
     assert_eq!((trial.shop.stats().pushes, trial.sell().await.len()), (0, 0));
@@ -114,10 +115,11 @@ async fn webhooks_are_made_repaired_and_ended() {
     assert_eq!(signed(&channel).await, [true]);
 
     trial.shop.switch_off_subscriptions();
-    let source = ChannelSource::new(&channel).unwrap();
+    let source = channel.source().unwrap();
     assert_eq!(source.silenced("/webhooks/woo").await.unwrap().len(), 8);
     assert_eq!(subscribe(&channel, Subscribing::Repair).await, [0, 8]);
-    let ChannelSource::WooCommerce(store, _) = &source else { panic!() };
+    let settings = WoocommerceSettings::of(channel.api.as_ref().unwrap()).unwrap();
+    let store = WoocommerceOrders::new(settings).unwrap();
     let hook =
         |url: String| json!({ "topic": "order.created", "delivery_url": url, "secret": "other" });
     let hooks =
@@ -137,7 +139,7 @@ async fn webhooks_are_made_repaired_and_ended() {
 // Many shops keep the plain permalinks of a new site, where `/wp-json/` is a redirect.
 #[tokio::test]
 async fn plain_permalinks_work() {
-    let trial = Trial::start(ChannelKind::Woocommerce, |options| {
+    let trial = Trial::start(KIND, |options| {
         options.woocommerce.has_plain_permalinks = true;
         options.woocommerce.hold_minutes = 15;
     })
@@ -149,9 +151,9 @@ async fn plain_permalinks_work() {
     assert_eq!(channel.meaning.woocommerce.hold_ms, Some(900_000));
     assert_eq!(subscribe(&channel, Subscribing::Repair).await, [0, 8]);
     assert_eq!(channel.meaning.sites.stranger(&trial.sell().await[0].headers), None);
-    let source = ChannelSource::new(&channel).unwrap();
+    let source = channel.source().unwrap();
     assert_eq!(source.changes(0, None).await.unwrap().records.len(), 1);
-    let listing = read_all(&source).await.remove(0).spec;
+    let listing = read_all(&*source).await.remove(0).spec;
     let place = OfferAddress {
         sku: "MUG".into(),
         listing: listing.id,
@@ -159,14 +161,14 @@ async fn plain_permalinks_work() {
         settings: listing.settings,
     };
     let row = QuantityRow { place, quantity: 3, from: 8 };
-    PushTarget::new(&channel).unwrap().set(&[row], "key").await.unwrap();
+    channel.target().unwrap().set(&[row], "key").await.unwrap();
     assert_eq!(trial.shop.available("MUG"), Some(3));
 }
 
 // A merchant who learns of one fault at a time needs a round for each.
 #[tokio::test]
 async fn each_missing_right_and_setting_is_named() {
-    let trial = Trial::start(ChannelKind::Woocommerce, |options| {
+    let trial = Trial::start(KIND, |options| {
         options.missing_scopes.insert("write".into());
         options.woocommerce = WoocommerceOptions {
             version: "5.7.2".into(),
@@ -191,7 +193,7 @@ async fn each_missing_right_and_setting_is_named() {
 
     let rights =
         |options: &mut ShopOptions| options.missing_scopes = ["manage_woocommerce".into()].into();
-    let trial = Trial::start(ChannelKind::Woocommerce, rights).await;
+    let trial = Trial::start(KIND, rights).await;
     check(
         &trial.examine(&[]).await,
         Verdict::Warning,
@@ -203,7 +205,7 @@ async fn each_missing_right_and_setting_is_named() {
 // "Refused" alone would send the merchant looking for a fault in the key.
 #[tokio::test]
 async fn what_answers_in_place_of_the_api_is_named() {
-    let trial = Trial::start(ChannelKind::Woocommerce, |_| {}).await;
+    let trial = Trial::start(KIND, |_| {}).await;
     let moved = format!("{}/shop/wp-json/wc/v3/orders?a=b", trial.node.url);
     for (status, target, body, part) in [
         (301, moved.as_str(), "", format!("api.base_url to {}/shop", trial.node.url).as_str()),
@@ -224,7 +226,7 @@ async fn what_answers_in_place_of_the_api_is_named() {
 // Anybody can post to the callback. Only the state shows that a key answers this consent.
 #[tokio::test]
 async fn consent_gives_the_key() {
-    let trial = Trial::start(ChannelKind::Woocommerce, |_| {}).await;
+    let trial = Trial::start(KIND, |_| {}).await;
     let (settings, callback) = (trial.settings(&[]), format!("{}/keys?a=b&c", trial.node.url));
     let page = consent_page(&settings, "state", &callback).unwrap();
     let path = page.strip_prefix(&trial.shop.url()).unwrap();

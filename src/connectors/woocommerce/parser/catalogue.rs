@@ -5,15 +5,16 @@
 //!
 //! Source: answers of `WooCommerce` 10.5.
 
+use channels::catalogue::description;
+use channels::json::{self, Scalar};
+use channels::time;
 use serde::Deserialize;
 use serde_json::Value;
 use state::command::ListingSpec;
 use state::links::catalogue::{CatalogueFact, CatalogueItem, Description, Product, Tracking};
 
-use super::{is_bundle_type, product::shown_units, refuse_error};
-use crate::catalogue::description;
-use crate::json::{self, Scalar};
-use crate::time;
+use super::product::shown_units;
+use super::{is_bundle_type, refuse_error};
 
 /// The fields of [`ProductRow`], for `_fields`.
 pub const FIELDS: &str = "id,parent_id,type,status,name,sku,global_unique_id,manage_stock,stock_quantity,\

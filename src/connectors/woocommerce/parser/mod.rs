@@ -6,15 +6,17 @@ mod order;
 pub mod poll;
 mod product;
 mod settings;
+pub mod signature;
+#[cfg(test)]
+mod tests;
 
+use channels::json::{self, shortened};
+use channels::{Parsed, Understood, Verified};
 use http::HeaderMap;
 use serde::Deserialize;
 use serde_json::Value;
 use state::command::Fact;
 use state::links::catalogue::CatalogueFact;
-
-use crate::json::{self, shortened};
-use crate::{Parsed, Understood, Verified};
 
 pub use bundle::is_bundle_type;
 pub use settings::OrderSettings;
@@ -49,7 +51,7 @@ pub fn parse(headers: &HeaderMap, body: Verified<'_>, settings: &OrderSettings) 
 /// An id for the webhook about an order or a product in the trash: its number and the header's hash.
 fn delivery_id(headers: &HeaderMap, number: &str) -> Option<String> {
     let sent = headers.get("x-wc-webhook-delivery-id")?.to_str().ok()?;
-    crate::plain_id(&format!("{number}/{sent}"))
+    channels::plain_id(&format!("{number}/{sent}"))
 }
 
 fn understand(topic: &str, body: &[u8], settings: &OrderSettings) -> Result<Understood, String> {

@@ -2,6 +2,11 @@
 
 use std::iter;
 
+use channels::json::{self, Measure, Scalar};
+use channels::lines::OddLines;
+use channels::originals::{Originals, order_key, order_name};
+use channels::stage::Stage;
+use channels::{Understood, time};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
@@ -15,11 +20,6 @@ use state::sync::held::{UnpaidLine, UnpaidOrder};
 
 use super::OrderSettings;
 use super::bundle::is_bundle_line;
-use crate::json::{self, Measure, Scalar};
-use crate::lines::OddLines;
-use crate::originals::{Originals, order_key, order_name};
-use crate::stage::Stage;
-use crate::{Understood, time};
 
 /// Words in the keys under which plugins note the number of an order that they copied: `_wpla_amazon_order_id`,
 /// `_ebay_order_id`. Payment plugins note numbers of orders too, so the word "order" is not enough.
@@ -91,7 +91,7 @@ struct Line {
 pub(super) fn understand(value: &Value, settings: &OrderSettings) -> Result<Understood, String> {
     let order: Order = json::shaped(value)?;
     let status = settings.meaning(&order.status);
-    let version = Stage::of(status).within_second(modified_ms(&order.date_modified_gmt)?);
+    let version = stage_of(status).within_second(modified_ms(&order.date_modified_gmt)?);
     json::check_lines(order.line_items.len())?;
     let ReadLines { lines, ended, is_whole, is_reduced, odd } = order.lines(value, status);
     let traits = OrderTraits {
@@ -100,7 +100,7 @@ pub(super) fn understand(value: &Value, settings: &OrderSettings) -> Result<Unde
         status: match status {
             "trash" if is_reduced => OrderStatus::Discarded,
             "refunded" => OrderStatus::Plain,
-            _ if Stage::of(status) == Stage::Holds => OrderStatus::Awaited,
+            _ if stage_of(status) == Stage::Holds => OrderStatus::Awaited,
             _ => OrderStatus::Plain,
         },
         history: order.history(version).filter(|_| status == "completed" && !is_reduced),
@@ -179,7 +179,7 @@ impl Order {
     fn lines(&self, order: &Value, status: &str) -> ReadLines {
         let mut read = ReadLines { is_whole: true, ..ReadLines::default() };
         let has_ended =
-            matches!(status, "completed" | "refunded") || Stage::of(status) == Stage::After;
+            matches!(status, "completed" | "refunded") || stage_of(status) == Stage::After;
         for value in order.get("line_items").and_then(Value::as_array).into_iter().flatten() {
             let line = json::shaped::<Line>(value);
             // An order lists a bundle and also its parts. Only the parts have stock.
@@ -264,16 +264,14 @@ impl Order {
     }
 }
 
-impl Stage {
-    /// `WooCommerce` itself holds units of orders that are on hold, processing or completed. A refund alone puts
-    /// nothing back. Plugins may add statuses that the settings do not name. They count as holding: units that are held for
-    /// nothing can be freed later, but units that are sold twice cannot.
-    fn of(status: &str) -> Self {
-        match status {
-            "pending" | "checkout-draft" | "auto-draft" => Self::Before,
-            "failed" | "cancelled" | "trash" => Self::After,
-            _ => Self::Holds,
-        }
+/// `WooCommerce` itself holds units of orders that are on hold, processing or completed. A refund alone puts
+/// nothing back. Plugins may add statuses that the settings do not name. They count as holding: units that are held for
+/// nothing can be freed later, but units that are sold twice cannot.
+fn stage_of(status: &str) -> Stage {
+    match status {
+        "pending" | "checkout-draft" | "auto-draft" => Stage::Before,
+        "failed" | "cancelled" | "trash" => Stage::After,
+        _ => Stage::Holds,
     }
 }
 
@@ -310,7 +308,7 @@ impl Line {
         if status == "refunded" && reduced == 0 && returned < ordered {
             return Ok(None);
         }
-        let quantity = if left || Stage::of(status) == Stage::Holds { ordered } else { 0 };
+        let quantity = if left || stage_of(status) == Stage::Holds { ordered } else { 0 };
         let fulfilled = if left { quantity } else { returned };
         let listing = [self.variation_id, self.product_id].into_iter().find(|id| *id != 0);
         Ok(Some(LineImage {

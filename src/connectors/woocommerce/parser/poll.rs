@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use channels::json;
+use channels::poll::{PolledRecord, RecordsPage};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::{OrderSettings, order, refuse_error};
-use crate::json;
-use crate::poll::{PolledRecord, RecordsPage};
 
 /// Parses one page of orders, requested with `dates_are_gmt=true&orderby=modified&order=asc&status=any`.
 ///

@@ -1,5 +1,7 @@
 //! Parses a product or a variation of version 3 of the REST API.
 
+use channels::Understood;
+use channels::json::{self, Measure, Scalar};
 use serde::Deserialize;
 use serde_json::Value;
 use state::command::Fact;
@@ -7,8 +9,6 @@ use state::command::Fact;
 use super::bundle::is_bundle_type;
 use super::catalogue::ProductRow;
 use super::order::modified_ms;
-use crate::Understood;
-use crate::json::{self, Measure, Scalar};
 
 #[derive(Deserialize)]
 struct Product {

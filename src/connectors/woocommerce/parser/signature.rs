@@ -2,35 +2,43 @@
 //!
 //! Source: `WooCommerce`'s `class-wc-webhook.php`; `WordPress`'s `formatting.php`.
 
-use super::claim::{base64_mac, header};
-use super::keys::{self, MacKeys};
-use super::{BadSignature, SignedRequest};
+use std::sync::Arc;
 
-/// Creates keys from secrets as the store shows them. `WooCommerce` uses `wp_specialchars_decode(secret, ENT_QUOTES)`
+use channels::signature::claim::{base64_mac, header};
+use channels::signature::keys::{self, MacKeys};
+use channels::signature::{BadSignature, Scheme, SignedRequest, Verifier};
+
+/// Takes secrets as the store shows them. `WooCommerce` uses `wp_specialchars_decode(secret, ENT_QUOTES)`
 /// as the key. So only the decoded form is accepted. The form with entities never signs anything, and would only be
 /// one more way in.
-pub(super) fn keys<S: AsRef<str>>(secrets: &[S]) -> Result<MacKeys, String> {
-    MacKeys::of_bytes(keys::texts(secrets)?.into_iter().map(specialchars_decoded).collect())
+pub fn scheme<S: AsRef<str>>(secrets: &[S]) -> Result<Scheme, String> {
+    let keys = keys::texts(secrets)?.into_iter().map(specialchars_decoded).collect();
+    Ok(Scheme::Own(Arc::new(StoreKeys(MacKeys::of_bytes(keys)?))))
 }
 
-/// Verifies the padded base64 of HMAC-SHA256 over the raw body.
-pub(super) fn verify(keys: &MacKeys, request: &SignedRequest<'_>) -> Result<(), BadSignature> {
-    let claim = header(request.headers, &[SIGNATURE])?;
-    keys.verify(&[request.body], &[base64_mac(claim)?])
-}
+#[derive(Debug)]
+struct StoreKeys(MacKeys);
 
-/// Returns true for the ping that a store sends when a webhook is created or switched on. It is a form with one
-/// number, without a topic and without a signature. It proves nothing and changes nothing, but the store expects
-/// status 200.
-pub(super) fn is_ping(request: &SignedRequest<'_>) -> bool {
-    let absent = |name: &str| !request.headers.contains_key(name);
-    let form = header(request.headers, &["content-type"]).is_ok_and(|value| {
-        let kind = value.split(|c| *c == b';').next().unwrap_or_default();
-        kind.trim_ascii().eq_ignore_ascii_case(b"application/x-www-form-urlencoded")
-    });
-    let number = request.body.strip_prefix(b"webhook_id=").unwrap_or_default();
-    let numbered = (1..=20).contains(&number.len()) && number.iter().all(u8::is_ascii_digit);
-    form && numbered && absent("x-wc-webhook-topic") && absent(SIGNATURE)
+impl Verifier for StoreKeys {
+    /// Verifies the padded base64 of HMAC-SHA256 over the raw body.
+    fn verify(&self, request: &SignedRequest<'_>) -> Result<(), BadSignature> {
+        let claim = header(request.headers, &[SIGNATURE])?;
+        self.0.verify(&[request.body], &[base64_mac(claim)?])
+    }
+
+    /// Returns true for the ping that a store sends when a webhook is created or switched on. It is a form with one
+    /// number, without a topic and without a signature. It proves nothing and changes nothing, but the store expects
+    /// status 200.
+    fn is_ping(&self, request: &SignedRequest<'_>) -> bool {
+        let absent = |name: &str| !request.headers.contains_key(name);
+        let form = header(request.headers, &["content-type"]).is_ok_and(|value| {
+            let kind = value.split(|c| *c == b';').next().unwrap_or_default();
+            kind.trim_ascii().eq_ignore_ascii_case(b"application/x-www-form-urlencoded")
+        });
+        let number = request.body.strip_prefix(b"webhook_id=").unwrap_or_default();
+        let numbered = (1..=20).contains(&number.len()) && number.iter().all(u8::is_ascii_digit);
+        form && numbered && absent("x-wc-webhook-topic") && absent(SIGNATURE)
+    }
 }
 
 const SIGNATURE: &str = "x-wc-webhook-signature";

@@ -9,7 +9,7 @@ mod sizes;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use channels::woocommerce::is_bundle_type;
+use async_trait::async_trait;
 use hyper::StatusCode;
 use parking_lot::Mutex;
 use serde::Deserialize;
@@ -22,6 +22,7 @@ use crate::outcome::{
     Calls, ListingReading, NOT_KNOWN, OfferAddress, PushError, QuantityApi, QuantityRow,
     RowOutcome, TimedAnswer,
 };
+use crate::woocommerce::parser::is_bundle_type;
 use sizes::{CallSort, Sizes};
 
 /// Most products in one batch, or on one page.
@@ -77,7 +78,7 @@ type Groups = BTreeMap<Option<u64>, Vec<(usize, u64)>>;
 impl WoocommerceClient {
     /// Creates a client for a store; `None` if the config has no API for it.
     #[must_use]
-    pub fn new(channel: &config::ChannelConfig) -> Option<Self> {
+    pub fn new(channel: &crate::settings::ChannelConfig) -> Option<Self> {
         let api = channel.api.as_ref()?;
         let (settings, rows_max) = (WoocommerceSettings::of(api)?, api.rows_max(BATCH_MAX));
         let api = ChannelApi::of_json(&settings.base_url).ok()?;
@@ -169,6 +170,7 @@ impl ReadFirst for WoocommerceClient {
     }
 }
 
+#[async_trait]
 impl QuantityApi for WoocommerceClient {
     fn calls(&self) -> Calls {
         let sizes = self.sizes.lock();

@@ -5,7 +5,7 @@
 use askama::Template;
 use serde::Deserialize;
 
-use super::{KINDS, kind_name, page_of};
+use super::{kind_name, page_of};
 use crate::filters;
 use crate::reply::{self, Done, Outcome, Refusal};
 use crate::views::{changes, files};

@@ -6,6 +6,7 @@ mod link;
 mod live;
 
 use askama::Template;
+use connectors::kind::{ChannelKind, IdOf};
 use serde::Deserialize;
 
 use super::Route;
@@ -33,22 +34,24 @@ pub(super) const ROUTES: &[Route] = routes![
     action "channels/live" => live::live,
 ];
 
-/// The kinds of channel, with their names.
-const KINDS: [(&str, &str); 7] = [
-    ("shopify", "Shopify"),
-    ("woocommerce", "WooCommerce"),
-    ("amazon", "Amazon"),
-    ("ebay", "eBay"),
-    ("walmart", "Walmart"),
-    ("odoo", "Odoo"),
-    ("generic", "Another shop"),
-];
 const FAILURES: usize = 50;
 /// The choices of a location that a form has at least, if there are as many.
 const CHOICES: usize = 4;
 
 fn kind_name(kind: &str) -> &str {
-    KINDS.iter().find(|(known, _)| *known == kind).map_or(kind, |(_, name)| name)
+    ChannelKind::named(kind).map_or(kind, |kind| kind.label)
+}
+
+/// Returns true if a kind sends its webhooks to `webhook_url`.
+fn has_webhook_url(kind: &str) -> bool {
+    !ChannelKind::named(kind).is_some_and(ChannelKind::has_queue)
+}
+
+/// The id of a listing without its kind's prefix.
+pub(super) fn bare_id(id: &str) -> &str {
+    connectors::KINDS
+        .iter()
+        .fold(id, |id, kind| id.trim_start_matches(kind.id_prefix(IdOf::Listing)))
 }
 
 /// All channels.

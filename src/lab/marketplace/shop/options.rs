@@ -51,6 +51,17 @@ pub enum SettingManner {
 }
 
 impl ShopKind {
+    /// All of them.
+    pub const ALL: [Self; 7] = [
+        Self::Shopify,
+        Self::Amazon,
+        Self::WooCommerce,
+        Self::Ebay,
+        Self::Walmart,
+        Self::Odoo,
+        Self::Generic,
+    ];
+
     /// How its API sets a quantity.
     #[must_use]
     pub const fn setting_manner(self) -> SettingManner {

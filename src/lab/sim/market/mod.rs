@@ -7,6 +7,7 @@ pub(crate) mod shop;
 
 use std::time::Duration;
 
+use async_trait::async_trait;
 use channels::poll::{PolledRecord, RecordsPage};
 use marketplace::ComparedRow;
 
@@ -68,6 +69,7 @@ impl SimShopApi {
     }
 }
 
+#[async_trait]
 impl QuantityApi for SimShopApi {
     fn calls(&self) -> Calls {
         let all = Calls {
@@ -129,6 +131,7 @@ impl QuantityApi for SimShopApi {
     }
 }
 
+#[async_trait]
 impl OrderSource for SimShopApi {
     async fn order(&self, id: &str) -> Result<Option<PolledRecord>, ApiError> {
         let (m, id) = (self.market, id.to_string());

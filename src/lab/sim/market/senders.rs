@@ -50,7 +50,7 @@ pub(crate) fn scheme(channel: &str) -> Result<Scheme, String> {
     if is_till(channel) {
         Scheme::standard_webhooks(&[format!("whsec_{TILL_SECRET}")])
     } else {
-        Scheme::shopify(&[SHOP_SECRET])
+        connectors::shopify::parser::signature::scheme(&[SHOP_SECRET])
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use channels::poll::{PolledRecord, RecordsPage};
-use channels::shopify::poll::{self, ORDER_QUERY, ORDERS_MAX, ORDERS_QUERY};
+use connectors::shopify::parser::poll::{self, ORDER_QUERY, ORDERS_MAX, ORDERS_QUERY};
 use hyper::Request;
 use marketplace::shopify::payload::gid;
 use marketplace::shopify::sign::WebhookTopic;

@@ -221,7 +221,7 @@ impl SimProcess<'_> {
     ) -> [AbortHandle; 2] {
         let poller = Poller {
             channel: channel.clone(),
-            source: client.clone(),
+            source: Box::new(client.clone()),
             node: self.id,
             cluster: SimPeer::new(self.sim, self.n),
             intake: self.intake.clone(),
@@ -230,7 +230,7 @@ impl SimProcess<'_> {
         };
         let asking = task::spawn(poll::run(poller, self.stop.clone())).abort_handle();
         let (peer, measures) = (SimPeer::new(self.sim, self.n), Arc::clone(&self.measures));
-        let pusher = Pusher::new(channel.clone(), client, self.id, peer, measures);
+        let pusher = Pusher::new(channel.clone(), Box::new(client), self.id, peer, measures);
         let pushing = task::spawn(push::run(pusher, self.stop.clone())).abort_handle();
         [asking, pushing]
     }

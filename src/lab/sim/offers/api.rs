@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use channels::Understood;
 use channels::poll::{PolledRecord, RecordsPage};
 use marketplace::{SettingManner, ShopKind};
@@ -213,6 +214,7 @@ impl ReadFirst for StorefrontApi {
     }
 }
 
+#[async_trait]
 impl QuantityApi for StorefrontApi {
     fn calls(&self) -> Calls {
         let compares = self.manner() == SettingManner::Compares;
@@ -255,6 +257,7 @@ impl QuantityApi for StorefrontApi {
     }
 }
 
+#[async_trait]
 impl OrderSource for StorefrontApi {
     async fn order(&self, id: &str) -> Result<Option<PolledRecord>, ApiError> {
         let (shop, id) = (self.shop, id.parse().unwrap_or(0));

@@ -12,8 +12,9 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use super::element;
-use config::{Credential, S3, aws_variable};
+use config::{S3, aws_variable};
 use connectors::api::{ApiCall, ApiError, ChannelApi, quoted};
+use connectors::settings::Credential;
 
 /// How long a role's credentials are used. Each source renews them at least five minutes before their end.
 const KEPT: Duration = Duration::from_secs(2 * 60);
@@ -98,7 +99,7 @@ pub(super) async fn of_role(
             ("RoleSessionName", "stockraft"),
             ("WebIdentityToken", token.expose()),
         ]);
-        config::check_base_url(&sts)?;
+        connectors::settings::check_base_url(&sts)?;
         let body = fetch(&sts, call).await?;
         let part = |name| element(&body, name).ok_or(format!("{sts} names no {name}"));
         return Ok(AccessKey {

@@ -62,7 +62,7 @@ struct S3Request<'a> {
 impl S3Bucket {
     /// The bucket at a URL. Its name is the first part of the host or of the path.
     pub fn new(url: &str, s3: &S3) -> Result<Self, String> {
-        config::check_base_url(url)?;
+        connectors::settings::check_base_url(url)?;
         let url = url.trim_end_matches('/');
         let (origin, path) =
             url.split_at(url.match_indices('/').nth(2).map_or(url.len(), |(at, _)| at));

@@ -8,7 +8,7 @@ use hyper::{Request, Response};
 use marketplace::sqs::{Credentials, is_signed};
 
 use super::*;
-use config::named_secret;
+use connectors::settings::named_secret;
 use marketplace::fake::{Fake, FakeRequest, reply_with};
 
 const REGION: &str = "eu-central-1";

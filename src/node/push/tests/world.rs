@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use cluster::{NodeStatus, ProposeError, Role, codec};
 use parking_lot::{Mutex, MutexGuard};
 use state::allocation::Policy;
@@ -251,6 +252,7 @@ impl Caller {
 
 pub(super) type Answer = Result<TimedAnswer<Vec<RowOutcome>>, PushError>;
 
+#[async_trait]
 impl QuantityApi for Caller {
     fn calls(&self) -> Calls {
         self.shop.0.calls.lock().unwrap()
@@ -332,7 +334,7 @@ pub(super) fn start(node: &Node, id: u64, shop: &Shop) -> Arc<NodeMetrics> {
     let measures = Arc::new(NodeMetrics::new());
     let caller = Caller { node: id, shop: shop.clone() };
     let node = Node { id, ..node.clone() };
-    let pusher = Pusher::new(channel, caller, id, node, Arc::clone(&measures));
+    let pusher = Pusher::new(channel, Box::new(caller), id, node, Arc::clone(&measures));
     tokio::spawn(run(pusher, CancellationToken::new()));
     measures
 }

@@ -14,8 +14,8 @@ use crate::inbox::delivery::{WebhookAction, deliver};
 const NOW: u64 = 1_772_000_000_000;
 
 fn sample(path: &str) -> Vec<u8> {
-    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../channels/tests/samples");
-    fs::read(samples.join(path)).unwrap()
+    let kinds = Path::new(env!("CARGO_MANIFEST_DIR")).join("../connectors");
+    fs::read(kinds.join(path.replacen('/', "/samples/", 1))).unwrap()
 }
 
 /// A config with these lines after the node's.
@@ -48,7 +48,7 @@ fn parsed(kind: &str, topic: &str, raw: &[u8]) -> Parsed {
     headers.insert("x-wc-webhook-topic", topic.parse().unwrap());
     headers.insert("x-secret", "a-secret-of-tests".parse().unwrap());
     if kind == "amazon" {
-        return channels::amazon::notification(raw);
+        return connectors::amazon::parser::notification(raw);
     }
     let scheme = Scheme::token("x-secret", "", &["a-secret-of-tests"]).unwrap();
     let (method, headers) = (&Method::POST, &headers);

@@ -1,19 +1,19 @@
 //! The records that an Odoo database has for an order at one moment.
 
-use channels::odoo;
 use channels::poll::PolledRecord;
+use connectors::odoo;
 use serde_json::{Value, json};
 
 use super::kinds::{Webhook, bare, each, naive, variant};
 use super::life::{Fate, Line, Order, Parcel, START_MS};
 
-pub(crate) fn settings() -> odoo::MoveSettings {
+pub(crate) fn settings() -> odoo::parser::MoveSettings {
     let locations = [(8, "main".into())].into();
-    odoo::MoveSettings {
+    odoo::parser::MoveSettings {
         locations,
         customers: [5].into(),
         fetches: true,
-        ..odoo::MoveSettings::default()
+        ..odoo::parser::MoveSettings::default()
     }
 }
 
@@ -72,14 +72,17 @@ pub(crate) fn polled(order: &Order, since: u64) -> Vec<PolledRecord> {
     });
     let done = moves(order, |line| json!([variant(line.item), format!("[{0}] {0}", line.sku())]));
     let all: Vec<Value> = done.iter().cloned().chain(open_moves(order)).collect();
-    let lists = odoo::sales::SaleLists {
+    let lists = odoo::parser::sales::SaleLists {
         orders: sale.to_string(),
         lines: json!(lines).to_string(),
         moves: json!(all).to_string(),
         picked: "[]".into(),
     };
-    let sales =
-        odoo::sales::read(&lists, &settings(), since.saturating_sub(state::limits::LATE_MS));
+    let sales = odoo::parser::sales::read(
+        &lists,
+        &settings(),
+        since.saturating_sub(state::limits::LATE_MS),
+    );
     let sale = sales.unwrap().pop().unwrap().unwrap();
     [sale.order].into_iter().chain(sale.moves).collect()
 }

@@ -3,7 +3,7 @@
 use base::clock::rfc3339;
 use channels::poll::{PolledRecord, RecordsPage};
 use channels::{Parsed, Verified};
-use channels::{amazon, ebay, generic, odoo, shopify, walmart, woocommerce};
+use connectors::{amazon, ebay, generic, odoo, shopify, walmart, woocommerce};
 use hyper::HeaderMap;
 use serde_json::{Value, json};
 
@@ -58,7 +58,7 @@ pub(crate) const KINDS: [Kind; 7] = [
         webhooks: shopify_webhooks,
         tells: |_| true,
         polled: Some(|order, _| shopify_polled(order)),
-        parse: shopify::parse,
+        parse: shopify::parser::parse,
     },
     Kind {
         name: "woocommerce",
@@ -80,13 +80,17 @@ pub(crate) const KINDS: [Kind; 7] = [
         },
         tells: |order| order.done != Done::Trashed,
         polled: Some(|order, _| {
-            records(woocommerce::poll::orders(
+            records(woocommerce::parser::poll::orders(
                 json!([woocommerce_order(order)]).to_string().as_bytes(),
-                &woocommerce::OrderSettings::default(),
+                &woocommerce::parser::OrderSettings::default(),
             ))
         }),
         parse: |headers, body| {
-            woocommerce::parse(headers, body, &woocommerce::OrderSettings::default())
+            woocommerce::parser::parse(
+                headers,
+                body,
+                &woocommerce::parser::OrderSettings::default(),
+            )
         },
     },
     Kind {
@@ -96,7 +100,7 @@ pub(crate) const KINDS: [Kind; 7] = [
         webhooks: |order| vec![bare(amazon_notification(order))],
         tells: |_| true,
         polled: Some(|order, _| amazon_polled(order)),
-        parse: |_, body| amazon::notification(body.bytes()),
+        parse: |_, body| amazon::parser::notification(body.bytes()),
     },
     Kind {
         name: "ebay",
@@ -111,7 +115,7 @@ pub(crate) const KINDS: [Kind; 7] = [
         webhooks: ebay_webhooks,
         tells: |_| false,
         polled: Some(|order, _| ebay_polled(order)),
-        parse: ebay::parse,
+        parse: ebay::parser::parse,
     },
     Kind {
         name: "walmart",
@@ -120,7 +124,7 @@ pub(crate) const KINDS: [Kind; 7] = [
         webhooks: walmart_webhooks,
         tells: |order| order.done != Done::Shipped,
         polled: Some(|order, _| walmart_polled(order)),
-        parse: walmart::parse,
+        parse: walmart::parser::parse,
     },
     Kind {
         name: "odoo",
@@ -129,7 +133,7 @@ pub(crate) const KINDS: [Kind; 7] = [
         webhooks: database::webhooks,
         tells: |_| false,
         polled: Some(database::polled),
-        parse: |headers, body| odoo::parse(headers, body, &database::settings()),
+        parse: |headers, body| odoo::parser::parse(headers, body, &database::settings()),
     },
     Kind {
         name: "generic",
@@ -138,7 +142,9 @@ pub(crate) const KINDS: [Kind; 7] = [
         webhooks: generic_webhooks,
         tells: |_| true,
         polled: None,
-        parse: |headers, body| generic::parse(headers, body, &generic::SenderSettings::default()),
+        parse: |headers, body| {
+            generic::parser::parse(headers, body, &generic::parser::SenderSettings::default())
+        },
     },
 ];
 
@@ -276,7 +282,7 @@ fn shopify_polled(order: &Order) -> Vec<PolledRecord> {
         "lineItems": list(lines),
         "refunds": refunds.collect::<Vec<_>>(), "fulfillments": shipments.collect::<Vec<_>>(),
     } } });
-    shopify::poll::order(order.to_string().as_bytes()).unwrap().into_iter().collect()
+    shopify::parser::poll::order(order.to_string().as_bytes()).unwrap().into_iter().collect()
 }
 
 fn woocommerce_order(order: &Order) -> Value {
@@ -339,7 +345,7 @@ fn amazon_polled(order: &Order) -> Vec<PolledRecord> {
         "fulfillment": { "fulfillmentStatus": status, "fulfilledBy": "MERCHANT" },
         "orderItems": items,
     }] });
-    records(amazon::poll::orders(order.to_string().as_bytes()))
+    records(amazon::parser::poll::orders(order.to_string().as_bytes()))
 }
 
 fn ebay_webhooks(order: &Order) -> Vec<Webhook> {
@@ -366,7 +372,7 @@ fn ebay_polled(order: &Order) -> Vec<PolledRecord> {
     let cancel = if order.void { "CANCELED" } else { "NONE_REQUESTED" };
     let order = json!({ "orderId": order.id.to_string(), "lastModifiedDate": at(order.at_ms),
         "orderPaymentStatus": "PAID", "cancelStatus": { "cancelState": cancel }, "lineItems": lines });
-    vec![ebay::poll::order(order.to_string().as_bytes()).unwrap()]
+    vec![ebay::parser::poll::order(order.to_string().as_bytes()).unwrap()]
 }
 
 fn walmart_webhooks(order: &Order) -> Vec<Webhook> {
@@ -410,7 +416,7 @@ fn walmart_polled(order: &Order) -> Vec<PolledRecord> {
     });
     let order = json!({ "order": { "purchaseOrderId": order.id.to_string(),
         "shipNode": { "type": "SellerFulfilled" }, "orderLines": { "orderLine": lines } } });
-    vec![walmart::poll::order(order.to_string().as_bytes()).unwrap()]
+    vec![walmart::parser::poll::order(order.to_string().as_bytes()).unwrap()]
 }
 
 fn generic_webhooks(order: &Order) -> Vec<Webhook> {

@@ -1,13 +1,14 @@
 //! Promise: notifications of Amazon are understood in every envelope, and mean the same as API answers.
 
-use crate::common::{golden, parsed};
-use crate::payloads::{assert_dead, assert_sound, facts, sample, sample_json};
-use channels::amazon::{self, poll};
 use channels::{Parsed, Understood};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use state::command::{AssignedUnits, Fact};
 use state::order::LineImage;
+
+use crate::amazon::parser::{self, poll};
+use crate::tests::common::{golden, parsed};
+use crate::tests::payloads::{assert_dead, assert_sound, facts, sample, sample_json};
 
 const NOTIFICATIONS: [&str; 6] = [
     "FBA_INVENTORY_AVAILABILITY_CHANGES.json",
@@ -30,11 +31,11 @@ const NOT_PARSED: [(&str, &str); 4] = [
 const ARN: &str = "arn:aws:sns:us-east-1:123456789012:orders";
 
 fn of_queue(message: &Value) -> Parsed {
-    amazon::notification(message.to_string().as_bytes())
+    parser::notification(message.to_string().as_bytes())
 }
 
 fn of_topic(envelope: &Value) -> Parsed {
-    parsed(|_, body| amazon::parse(body), &[], envelope.to_string().as_bytes())
+    parsed(|_, body| parser::parse(body), &[], envelope.to_string().as_bytes())
 }
 
 /// An SNS envelope around this text.
@@ -92,13 +93,13 @@ fn by_api(order: &Value) -> Understood {
 #[test]
 fn samples_mean_what_they_meant() {
     for file in NOTIFICATIONS {
-        golden("amazon", file, &shown(amazon::notification(&sample("amazon", file))));
+        golden("amazon", file, &shown(parser::notification(&sample("amazon", file))));
     }
     let answer = sample_json("amazon", RECEIVED);
     let message = answer["Messages"][0]["Body"].as_str().unwrap();
-    golden("amazon", RECEIVED, &shown(amazon::notification(message.as_bytes())));
+    golden("amazon", RECEIVED, &shown(parser::notification(message.as_bytes())));
     let parsed: Vec<&str> = NOTIFICATIONS.into_iter().chain([RECEIVED]).collect();
-    crate::payloads::assert_all_named("amazon", &parsed, &NOT_PARSED);
+    crate::tests::payloads::assert_all_named("amazon", &parsed, &NOT_PARSED);
 }
 
 // A notification may arrive through a queue or a topic, alone or in an event. With two ids it would count twice, and
@@ -285,7 +286,7 @@ fn what_cannot_be_understood_is_kept() {
         change_with(|summary| summary["OrderItems"][0]["SellerSKU"] = "x".repeat(257).into());
     assert_dead(&of_queue(&long).understood, "a SKU is longer");
     for body in [&b""[..], b"[]", b"null", b"{}", b"{\"detail\": 5}", b"\xff"] {
-        let understood = amazon::notification(body).understood;
+        let understood = parser::notification(body).understood;
         assert!(matches!(understood, Understood::Dead(_)), "{understood:?}");
     }
     for body in [&sample("amazon", "error_429.json")[..], b"[]", b"{}", b""] {
@@ -327,11 +328,11 @@ fn any_body() -> impl Strategy<Value = Value> {
         "cancellation": {"cancellationExecution": {}}});
     let page = json!({"orders": [api_order("SHIPPED", &[item])], "pagination": {"nextToken": "t"}});
     let bodies: Vec<Value> = bodies.chain(wrapped).chain([page]).collect();
-    prop::sample::select(bodies).prop_flat_map(crate::payloads::spoilt)
+    prop::sample::select(bodies).prop_flat_map(crate::tests::payloads::spoilt)
 }
 
 proptest! {
-    #![proptest_config(crate::payloads::cases())]
+    #![proptest_config(crate::tests::payloads::cases())]
 
     // A poll makes up for a lost notification. If the two differed about the same moment, the second would move stock
     // again.
@@ -379,7 +380,7 @@ proptest! {
         if let Ok(record) = poll::order(text.as_bytes()) {
             assert_sound(&record.understood);
         }
-        assert_sound(&amazon::notification(&bytes).understood);
+        assert_sound(&parser::notification(&bytes).understood);
         let _ = (poll::orders(&bytes), poll::order(&bytes));
     }
 }

@@ -1,14 +1,15 @@
 //! Promise: eBay's notifications are understood, and details that they lack are requested from its API.
 
-use crate::common::{golden, parsed};
-use crate::payloads::{assert_dead, assert_sound, facts, sample, sample_json};
-use channels::ebay::trading::TradingAnswer;
-use channels::ebay::{catalogue, parse, poll};
 use channels::{Parsed, Understood};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use state::command::Fact;
 use state::order::LineImage;
+
+use crate::ebay::parser::trading::TradingAnswer;
+use crate::ebay::parser::{catalogue, parse, poll};
+use crate::tests::common::{golden, parsed};
+use crate::tests::payloads::{assert_dead, assert_sound, facts, sample, sample_json};
 
 const WEBHOOKS: [&str; 3] =
     ["ITEM_AVAILABILITY.json", "MARKETPLACE_ACCOUNT_DELETION.json", "ORDER_CONFIRMATION.json"];
@@ -52,9 +53,13 @@ fn samples_mean_what_they_meant() {
         let rest = Parsed { essence: None, ..parsed };
         golden("ebay", file, &format!("{rest:#?}\nessence: {essence}"));
     }
-    golden("ebay", PAGE, &crate::payloads::shown(&poll::orders(&sample("ebay", PAGE)).unwrap()));
+    golden(
+        "ebay",
+        PAGE,
+        &crate::tests::payloads::shown(&poll::orders(&sample("ebay", PAGE)).unwrap()),
+    );
     let all = [WEBHOOKS.as_slice(), &[PAGE]].concat();
-    crate::payloads::assert_all_named("ebay", &all, &NOT_PARSED);
+    crate::tests::payloads::assert_all_named("ebay", &all, &NOT_PARSED);
 }
 
 // eBay counts its attempts in the body. If a retry were taken for another delivery or for a conflict, every retry
@@ -288,7 +293,7 @@ fn rendered(state: &([usize; 3], usize, usize), second: usize, alone: bool) -> V
 }
 
 proptest! {
-    #![proptest_config(crate::payloads::cases())]
+    #![proptest_config(crate::tests::payloads::cases())]
 
     // An order that was fetched after a notification and the same order found by a poll must give the same facts, or
     // stock would move twice.
@@ -332,8 +337,8 @@ proptest! {
     #[test]
     fn nothing_panics_over_json(
         message in (0..WEBHOOKS.len())
-            .prop_flat_map(|n| crate::payloads::spoilt(sample_json("ebay", WEBHOOKS[n]))),
-        page in crate::payloads::spoilt(sample_json("ebay", PAGE)),
+            .prop_flat_map(|n| crate::tests::payloads::spoilt(sample_json("ebay", WEBHOOKS[n]))),
+        page in crate::tests::payloads::spoilt(sample_json("ebay", PAGE)),
     ) {
         assert_sound(&of(&message).understood);
         if let Ok(page) = poll::orders(page.to_string().as_bytes()) {

@@ -1,13 +1,14 @@
 //! Promise: each type of the generic format gives the right fact, and nothing else gives one.
 
-use crate::support::Sent;
-use channels::generic::{self, SenderSettings};
 use channels::signature::{Scheme, SignatureVerdict};
 use channels::{Parsed, Understood};
 use serde_json::{Value, json};
 use state::command::{Fact, StockMove};
 use state::ledger::MovementKind;
 use state::order::{LineImage, Removal, RemovalLine};
+
+use crate::generic::parser::{self, SenderSettings};
+use crate::tests::support::Sent;
 
 /// 2026-11-20 15:00:00 UTC.
 const THREE: u64 = 1_795_186_800_000;
@@ -24,7 +25,7 @@ fn parse_with(body: &str, headers: &[(&str, &str)], settings: &SenderSettings) -
     let SignatureVerdict::Genuine(verified) = sent.judge(&scheme, None).unwrap() else {
         panic!("a ping")
     };
-    generic::parse(&sent.headers, verified, settings)
+    parser::parse(&sent.headers, verified, settings)
 }
 
 fn parse(body: &Value) -> Parsed {
@@ -227,7 +228,7 @@ fn an_adapter_lists_deliveries_in_pages() {
         json!({ "type": "order.updatd", "timestamp": "2026-11-20T16:00:00+01:00", "data": {} });
     let page = |answer: &Value| {
         let settings = SenderSettings { ignore: vec!["ping".into()], ..SenderSettings::default() };
-        generic::poll::deliveries(answer.to_string().as_bytes(), &settings)
+        parser::poll::deliveries(answer.to_string().as_bytes(), &settings)
     };
     let answer = json!({ "deliveries": [order("7"), null, late, { "type": "ping" }], "next": 5 });
     let read = page(&answer).unwrap();

@@ -1,7 +1,8 @@
 //! Promise: a kit takes the stock that its bill of materials names.
 
-use channels::odoo::kits::{KitLists, LINE_VARIANTS, VARIANT, read};
 use serde_json::{Value, json};
+
+use crate::odoo::parser::kits::{KitLists, LINE_VARIANTS, VARIANT, read};
 
 /// A product whose template has the id of its tens. It is a variant with these values.
 fn product(id: u64, values: &[u64]) -> Value {

@@ -1,10 +1,9 @@
 //! Settings of an Odoo database for the tests.
-#![allow(dead_code, unreachable_pub, reason = "each test file uses some of it")]
 
-use channels::odoo::{LocationTree, MoveSettings};
+use crate::odoo::parser::{LocationTree, MoveSettings};
 
 /// Two shelves that form one location of the ledger, and a second location. Customers are at location 5.
-pub fn settings() -> MoveSettings {
+pub(crate) fn settings() -> MoveSettings {
     let locations = [(8, "main"), (9, "main"), (20, "berlin")];
     MoveSettings {
         locations: locations.map(|(id, name)| (id, name.to_string())).into(),
@@ -16,7 +15,7 @@ pub fn settings() -> MoveSettings {
 }
 
 /// A database whose locations were read. Some of them lie in another.
-pub fn tree(within: &[(u64, u64)]) -> LocationTree {
+pub(crate) fn tree(within: &[(u64, u64)]) -> LocationTree {
     let tree = LocationTree::default();
     let outer = |id: u64| within.iter().filter(move |(inner, _)| *inner == id).map(|(_, id)| *id);
     tree.set(Some((1..100).map(|id| (id, outer(id).chain([id]).collect())).collect()));
@@ -24,7 +23,7 @@ pub fn tree(within: &[(u64, u64)]) -> LocationTree {
 }
 
 /// Of a database to which a connector copies the orders of two shops.
-pub fn shared() -> MoveSettings {
+pub(crate) fn shared() -> MoveSettings {
     let marks = [("client_order_ref", "SHOP-"), ("amazon_order_ref", "")];
     let mirrored = marks.map(|(field, start)| (field.to_string(), start.to_string())).into();
     MoveSettings { mirrored, fetches: true, ..settings() }

@@ -1,8 +1,10 @@
 //! Promise: Odoo's orders, moves and quants give the right facts, once each.
 
-use crate::database::{settings, shared};
-use crate::support::Sent;
-use channels::odoo::{self, MoveSettings, poll};
+mod bills;
+pub(crate) mod database;
+mod sold;
+mod versions;
+
 use channels::signature::{Scheme, SignatureVerdict};
 use channels::{Parsed, Understood};
 use serde_json::{Value, json};
@@ -10,12 +12,16 @@ use state::command::{Fact, StockMove};
 use state::erp::ErpFact;
 use state::ledger::MovementKind;
 
+use crate::odoo::parser::tests::database::{settings, shared};
+use crate::odoo::parser::{self, MoveSettings, poll};
+use crate::tests::support::Sent;
+
 /// 2026-11-20 15:00:00 UTC.
 const THREE: u64 = 1_795_186_800_000;
 
 macro_rules! sample {
     ($name:literal) => {
-        include_str!(concat!("samples/odoo/", $name, ".json"))
+        include_str!(concat!("../../samples/", $name, ".json"))
     };
 }
 
@@ -31,7 +37,7 @@ fn parse_with(body: &str, settings: &MoveSettings) -> Parsed {
     let SignatureVerdict::Genuine(verified) = sent.judge(&scheme, None).unwrap() else {
         panic!("a ping")
     };
-    odoo::parse(&sent.headers, verified, settings)
+    parser::parse(&sent.headers, verified, settings)
 }
 
 fn moved(understood: &Understood) -> StockMove {
@@ -322,7 +328,10 @@ fn quants_of_one_place_are_added_up() {
 // and be missing from what it has.
 #[test]
 fn what_lies_within_a_location_belongs_to_it() {
-    let shelves = MoveSettings { tree: crate::database::tree(&[(18, 8), (21, 8)]), ..settings() };
+    let shelves = MoveSettings {
+        tree: crate::odoo::parser::tests::database::tree(&[(18, 8), (21, 8)]),
+        ..settings()
+    };
     let moved_between = |from: u64, to: u64, settings: &MoveSettings| {
         let body = changed(sample!("webhook_stock.move"), "location_id", json!(from));
         parse_with(&changed(&body, "location_dest_id", json!(to)), settings).understood
@@ -347,7 +356,7 @@ fn what_lies_within_a_location_belongs_to_it() {
 #[test]
 fn a_pushed_quantity_moves_nothing() {
     let sample = sample!("webhook_stock.move");
-    let pushed = changed(sample, "reference", json!(odoo::OWN_ADJUSTMENT));
+    let pushed = changed(sample, "reference", json!(parser::OWN_ADJUSTMENT));
     assert!(matches!(parse(&pushed).understood, Understood::Ignored(_)));
     let by_hand = changed(sample, "reference", json!("Product Quantity Updated (Administrator)"));
     assert!(matches!(parse(&by_hand).understood, Understood::Facts(_)));

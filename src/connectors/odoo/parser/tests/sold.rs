@@ -1,15 +1,16 @@
 //! Promise: a sale in Odoo holds the units that still have to leave the ledger's locations for it, whatever happened
 //! to it before.
 
-use crate::database::{settings, shared};
-use crate::payloads::facts;
 use channels::Understood;
-use channels::odoo::MoveSettings;
-use channels::odoo::sales::{Sale, SaleLists, read};
 use serde_json::{Value, json};
 use state::command::Fact;
 use state::erp::{ErpFact, ErpImage, ErpOrigin};
 use state::order::{LineImage, OrderTraits};
+
+use crate::odoo::parser::MoveSettings;
+use crate::odoo::parser::sales::{Sale, SaleLists, read};
+use crate::odoo::parser::tests::database::{settings, shared};
+use crate::tests::payloads::facts;
 
 /// 2026-11-20 15:00:00 UTC.
 const THREE: u64 = 1_795_186_800_000;

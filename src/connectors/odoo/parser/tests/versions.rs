@@ -3,13 +3,14 @@
 //! The records have the shape in which Odoo 16.0, 18.0 and 19.0 answered `search_read`. The shape of Odoo 20 follows
 //! the list of changed fields in `OpenUpgrade` (stock 20.0.1.1).
 
-use crate::database::settings;
-use channels::odoo::sales::{SaleLists, read};
-use channels::odoo::{MoveSettings, parse};
 use channels::{Understood, Verified};
 use http::HeaderMap;
 use serde_json::{Value, json};
 use state::command::Fact;
+
+use crate::odoo::parser::sales::{SaleLists, read};
+use crate::odoo::parser::tests::database::settings;
+use crate::odoo::parser::{MoveSettings, parse};
 
 /// The names of fields in a version.
 struct Names {
@@ -55,7 +56,7 @@ fn held(settings: &MoveSettings, moves: &[Value]) -> (i64, i64) {
         picked: "[]".into(),
     };
     let sale = read(&lists, settings, 0).unwrap().pop().unwrap().unwrap();
-    let facts = crate::payloads::facts(sale.order.understood);
+    let facts = crate::tests::payloads::facts(sale.order.understood);
     let [Fact::Image { lines, traits: Some(traits), .. }] = &facts[..] else { panic!("{facts:?}") };
     (lines[0].quantity, traits.erp.as_ref().unwrap().moves.iter().map(|one| one.quantity).sum())
 }
@@ -97,7 +98,7 @@ fn a_move_that_is_not_final_is_left_to_polls() {
         webhook[field] = webhook[field][0].take();
     }
     let said = |early, polled| {
-        let settings = MoveSettings { early, polled, ..settings() };
+        let settings = MoveSettings { polled, early, ..settings() };
         let body = webhook.to_string();
         parse(&HeaderMap::new(), Verified::before(body.as_bytes()), &settings).understood
     };

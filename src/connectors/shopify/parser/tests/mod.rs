@@ -1,14 +1,17 @@
 //! Promise: Shopify's webhooks are understood, and nothing is read into them.
 
-use crate::common::{golden, parsed};
-use crate::payloads::{assert_dead, assert_sound, facts, sample, sample_json};
-use channels::shopify::parse;
+mod polled;
+
 use channels::{Parsed, Understood};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use state::command::Fact;
 use state::links::catalogue::CatalogueFact;
 use state::order::{LineImage, Removal};
+
+use crate::shopify::parser::parse;
+use crate::tests::common::{golden, parsed};
+use crate::tests::payloads::{assert_dead, assert_sound, facts, sample, sample_json};
 
 const SAMPLES: [(&str, &str); 17] = [
     ("app_uninstalled.json", "app/uninstalled"),
@@ -109,7 +112,7 @@ fn samples_mean_what_they_meant() {
     for (file, topic) in SAMPLES {
         golden("shopify", file, &format!("{:#?}", delivered(topic, &sample("shopify", file))));
     }
-    crate::payloads::assert_all_named("shopify", &SAMPLES.map(|(file, _)| file), &[]);
+    crate::tests::payloads::assert_all_named("shopify", &SAMPLES.map(|(file, _)| file), &[]);
 }
 
 // `quantity` counts the ordered units, and `current_quantity` those that remain after refunds and edits. A mistake
@@ -144,7 +147,7 @@ fn an_order_says_where_it_was_sold_and_shipped() {
     let facts = facts(said("orders/updated", &order));
     assert_eq!(facts[0], Fact::Places(vec![place("11001", 2), left.clone()]));
     assert!(matches!(facts[1], Fact::Image { .. }), "the places stand before what they are about");
-    let facts = crate::payloads::facts(said("fulfillments/create", &shipped));
+    let facts = crate::tests::payloads::facts(said("fulfillments/create", &shipped));
     assert_eq!(facts[0], Fact::Places(vec![left]));
     assert!(matches!(facts[1], Fact::Removals { .. }));
 }
@@ -477,11 +480,11 @@ fn a_delivery_is_known_by_its_webhook_id() {
 fn any_sample() -> impl Strategy<Value = Value> {
     let bodies = SAMPLES.iter().map(|(file, _)| sample_json("shopify", file));
     let bodies: Vec<Value> = bodies.chain([shipment("success")]).collect();
-    prop::sample::select(bodies).prop_flat_map(crate::payloads::spoilt)
+    prop::sample::select(bodies).prop_flat_map(crate::tests::payloads::spoilt)
 }
 
 proptest! {
-    #![proptest_config(crate::payloads::cases())]
+    #![proptest_config(crate::tests::payloads::cases())]
 
     // Bytes from a stranger must neither stop the node nor give facts that the state refuses.
     #[test]

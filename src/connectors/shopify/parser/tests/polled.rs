@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use crate::common::parsed;
-use crate::payloads::{assert_dead, assert_sound, facts};
 use channels::Understood;
 use channels::poll::RecordsPage;
-use channels::shopify::{parse, poll};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use state::command::Fact;
 use state::order::Removal;
+
+use crate::shopify::parser::{parse, poll};
+use crate::tests::common::parsed;
+use crate::tests::payloads::{assert_dead, assert_sound, facts};
 
 const KINDS: [(&str, Removal); 4] = [
     ("cancel", Removal::Cancelled),
@@ -207,7 +208,7 @@ fn two_lines() -> Order {
 }
 
 proptest! {
-    #![proptest_config(crate::payloads::cases())]
+    #![proptest_config(crate::tests::payloads::cases())]
 
     // A poll makes up for a lost webhook. If the two differed about the same moment, the second would move stock
     // again.
@@ -266,7 +267,7 @@ proptest! {
     // The API is trusted, but still no answer may stop the node.
     #[test]
     fn any_answer_is_survived(
-        body in any_order().prop_flat_map(|order| crate::payloads::spoilt(page(&[order.answer()], Some("c")))),
+        body in any_order().prop_flat_map(|order| crate::tests::payloads::spoilt(page(&[order.answer()], Some("c")))),
         bytes: Vec<u8>,
     ) {
         if let Ok(page) = poll::orders(body.to_string().as_bytes()) {

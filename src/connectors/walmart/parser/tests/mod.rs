@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use crate::common::{golden, parsed};
-use crate::payloads::{assert_dead, assert_sound, facts, sample, sample_json};
-use channels::walmart::{parse, poll};
 use channels::{Parsed, Understood};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use state::command::{AssignedUnits, Fact};
 use state::order::LineImage;
+
+use crate::tests::common::{golden, parsed};
+use crate::tests::payloads::{assert_dead, assert_sound, facts, sample, sample_json};
+use crate::walmart::parser::{parse, poll};
 
 const WEBHOOKS: [&str; 5] = [
     "INTENT_TO_CANCEL.json",
@@ -101,7 +102,7 @@ fn samples_mean_what_they_meant() {
         let parsed = parsed(parse, &[], &sample("walmart", file));
         golden("walmart", file, &format!("{parsed:#?}"));
     }
-    crate::payloads::assert_all_named("walmart", &WEBHOOKS, &NOT_PARSED);
+    crate::tests::payloads::assert_all_named("walmart", &WEBHOOKS, &NOT_PARSED);
 }
 
 // The kind of an update may stand in one of two places, and so may the order. If only one place were read, half of
@@ -411,7 +412,7 @@ fn message(state: &Lines) -> Value {
 }
 
 proptest! {
-    #![proptest_config(crate::payloads::cases())]
+    #![proptest_config(crate::tests::payloads::cases())]
 
     // A change that is reported by a webhook and by a poll must give the same facts, or stock would move twice. The
     // facts must match the remaining units of each line.
@@ -459,8 +460,8 @@ proptest! {
     #[test]
     fn nothing_panics_over_json(
         message in (0..WEBHOOKS.len())
-            .prop_flat_map(|n| crate::payloads::spoilt(sample_json("walmart", WEBHOOKS[n]))),
-        order in crate::payloads::spoilt(api_order(&[
+            .prop_flat_map(|n| crate::tests::payloads::spoilt(sample_json("walmart", WEBHOOKS[n]))),
+        order in crate::tests::payloads::spoilt(api_order(&[
             ("1", 5, &[("Created", 1), ("Cancelled", 2)]),
             ("2", 7, &[("Shipped", 1)]),
         ])),

@@ -1,12 +1,13 @@
 //! Promise: an order of `WooCommerce` counts even if an extension or an older version of the API writes its lines
 //! differently.
 
-use crate::common::{parsed, woo as parse};
-use crate::payloads::{assert_dead, facts, sample_json};
 use channels::Understood;
 use serde_json::{Value, json};
 use state::command::Fact;
 use state::order::LineImage;
+
+use crate::tests::common::{parsed, woo as parse};
+use crate::tests::payloads::{assert_dead, facts, sample_json};
 
 fn said(topic: &str, body: &Value) -> Understood {
     parsed(parse, &[("x-wc-webhook-topic", topic)], body.to_string().as_bytes()).understood

@@ -1,16 +1,19 @@
 //! Promise: orders and products of `WooCommerce` are understood, and webhooks and API answers give the same facts.
 
+mod lines;
+
 use std::collections::BTreeMap;
 
-use crate::common::{golden, parsed, woo as parse};
-use crate::payloads::{assert_dead, assert_sound, facts, sample, sample_json};
 use channels::Understood;
-use channels::woocommerce::{OrderSettings, poll};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use state::command::Fact;
 use state::links::catalogue::{CatalogueFact, Tracking};
 use state::order::{LineImage, OrderLine, Removal};
+
+use crate::tests::common::{golden, parsed, woo as parse};
+use crate::tests::payloads::{assert_dead, assert_sound, facts, sample, sample_json};
+use crate::woocommerce::parser::{OrderSettings, poll};
 
 const TOPICS: [(&str, &str); 11] = [
     ("order.created.json", "order.created"),
@@ -95,7 +98,11 @@ fn samples_mean_what_they_meant() {
         let parsed = parsed(parse, &[("x-wc-webhook-topic", topic)], &body);
         golden("woocommerce", file, &format!("{parsed:#?}"));
     }
-    crate::payloads::assert_all_named("woocommerce", &TOPICS.map(|(file, _)| file), &NOT_PARSED);
+    crate::tests::payloads::assert_all_named(
+        "woocommerce",
+        &TOPICS.map(|(file, _)| file),
+        &NOT_PARSED,
+    );
 }
 
 // The topic is not signed, so someone who has a signed body could send it under another topic.
@@ -481,7 +488,7 @@ impl Shop {
 }
 
 proptest! {
-    #![proptest_config(crate::payloads::cases())]
+    #![proptest_config(crate::tests::payloads::cases())]
 
     // A change that is reported by a webhook and by a poll must give the same fact, or stock would move twice. Its
     // units must be those that the shop took from its own stock, whatever happened to the order before.
@@ -523,7 +530,7 @@ proptest! {
     #[test]
     fn nothing_panics_over_json(
         (topic, body) in (0..TOPICS.len()).prop_flat_map(|n| {
-            (Just(TOPICS[n].1), crate::payloads::spoilt(sample_json("woocommerce", TOPICS[n].0)))
+            (Just(TOPICS[n].1), crate::tests::payloads::spoilt(sample_json("woocommerce", TOPICS[n].0)))
         })
     ) {
         assert_sound(&said(topic, &body));

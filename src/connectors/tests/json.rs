@@ -1,9 +1,11 @@
 //! Promise: JSON is found between other text, `null` is an empty list, and no document takes more memory than its bound.
 
+use channels::Understood;
 use channels::json::{self, VALUES_MAX};
-use channels::{Understood, ebay, woocommerce};
 use serde::Deserialize;
 use serde_json::{Value, json};
+
+use crate::{ebay, woocommerce};
 
 fn found(body: &str) -> Option<&str> {
     json::find(body.as_bytes()).map(|found| body[found].trim_end())
@@ -94,18 +96,20 @@ fn null_is_an_empty_list() {
     let tree = Tree { name: Some("a".into()), parts: vec![Tree { name: None, parts: Vec::new() }] };
     assert_eq!(json::read::<Tree>(body.to_string().as_bytes()).as_ref(), Ok(&tree));
     assert_eq!(json::shaped::<Tree>(&body), Ok(tree));
-    assert_eq!(ebay::poll::orders(br#"{"orders":null}"#).unwrap().records, []);
+    assert_eq!(ebay::parser::poll::orders(br#"{"orders":null}"#).unwrap().records, []);
 }
 
 // All orders would count as deleted, or an order would give its units back.
 #[test]
 fn null_is_no_answer_and_no_lines_of_an_order() {
-    assert!(woocommerce::poll::ids(b"null").is_err());
+    assert!(woocommerce::parser::poll::ids(b"null").is_err());
     let order = br#"{"orderId":"1","lastModifiedDate":"2026-11-20T15:00:00Z","lineItems":null}"#;
-    assert!(matches!(ebay::poll::order(order).unwrap().understood, Understood::Dead(_)));
+    assert!(matches!(ebay::parser::poll::order(order).unwrap().understood, Understood::Dead(_)));
     let order = br#"{"id":1,"status":"processing","date_modified_gmt":"2026-11-20T15:00:00","line_items":null}"#;
     assert!(matches!(
-        woocommerce::poll::order(order, &woocommerce::OrderSettings::default()).unwrap().understood,
+        woocommerce::parser::poll::order(order, &woocommerce::parser::OrderSettings::default())
+            .unwrap()
+            .understood,
         Understood::Dead(_)
     ));
 }

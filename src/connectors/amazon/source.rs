@@ -1,0 +1,47 @@
+//! An Amazon seller as an [`OrderSource`].
+
+use async_trait::async_trait;
+use channels::catalogue::{CataloguePage, LookedUp};
+use channels::poll::{PolledRecord, RecordsPage};
+
+use super::orders::{AmazonOrders, PAGE};
+use super::parser::poll;
+use crate::OrderSource;
+use crate::api::ApiError;
+use crate::connect::{Subscribing, Subscriptions};
+use crate::places::ListedPlace;
+use crate::settings::ChannelConfig;
+use crate::source::{parsed_order, within};
+
+pub(super) struct AmazonSource(pub(super) AmazonOrders);
+
+#[async_trait]
+impl OrderSource for AmazonSource {
+    async fn order(&self, id: &str) -> Result<Option<PolledRecord>, ApiError> {
+        parsed_order(self.0.order(id).await?, poll::order)
+    }
+
+    async fn changes(&self, since_ms: u64, page: Option<&str>) -> Result<RecordsPage, ApiError> {
+        within(poll::orders(&self.0.changes(since_ms, page).await?), PAGE)
+    }
+
+    async fn subscribe(
+        &self,
+        channel: &ChannelConfig,
+        how: Subscribing,
+    ) -> Result<Subscriptions, ApiError> {
+        self.0.subscribe(channel, how).await
+    }
+
+    async fn catalogue(&self, page: Option<&str>) -> Result<Option<CataloguePage>, ApiError> {
+        self.0.catalogue(page).await.map(Some)
+    }
+
+    async fn look_up(&self, id: &str) -> Result<LookedUp, ApiError> {
+        self.0.listing(id).await
+    }
+
+    async fn places(&self) -> Result<Vec<ListedPlace>, ApiError> {
+        self.0.places().await
+    }
+}

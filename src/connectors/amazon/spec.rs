@@ -1,0 +1,83 @@
+//! The keys, checks and capabilities of the kind `amazon`.
+
+use channels::signature::Scheme;
+use state::limits::DAY_MS;
+
+use super::orders::AmazonOrders;
+use super::quantities::AmazonClient;
+use super::source::AmazonSource;
+use super::{AmazonSettings, connect, parser};
+use crate::kind::{
+    ChannelKind, KindSpec, PollSpec, QuickPolling, Role, SettingsSpec, WebhookDelay, WebhookSecret,
+    WebhookSpec,
+};
+use crate::lagging::LAG;
+use crate::settings::{ChannelConfig, Millis};
+
+/// An Amazon seller.
+pub const KIND: ChannelKind = ChannelKind(&SPEC);
+
+static SPEC: KindSpec = KindSpec {
+    name: "amazon",
+    label: "Amazon",
+    role: Role::Shop,
+    settings: SettingsSpec {
+        keys: &["sns", "sqs"],
+        api_needed: &["client_id", "client_secret", "refresh_token", "marketplaces", "seller_id"],
+        api_optional: &["token_url", "applied_within"],
+        api_version: None,
+        needs_location_id: false,
+        is_granted: |_| true,
+        seller: |api| api.seller_id.as_deref(),
+        check_keys,
+        prepare: |_| Vec::new(),
+    },
+    webhooks: WebhookSpec {
+        secret: WebhookSecret::Unused,
+        schemes: &[],
+        scheme: |channel, _| {
+            let sns = channel.sns.as_ref();
+            sns.map(|sns| Scheme::sns(&sns.topics, sns.max_age.0, sns.sha1)).transpose()
+        },
+        issuer: None,
+        challenge: None,
+        topic_header: None,
+        parse: |_, _, body| parser::parse(body),
+        parse_queued: Some(parser::notification),
+        // SQS keeps a message for up to 14 days.
+        repeats_for_ms: 15 * DAY_MS,
+        delay: WebhookDelay::UsuallyPrompt,
+    },
+    polls: PollSpec {
+        // Full polls take most of the searches that Amazon allows.
+        quick: QuickPolling::Never,
+        lists_at_once: false,
+        rests_after_look_up: false,
+        advice: |_| None,
+    },
+    compares: false,
+    resells_shipped: false,
+    id_prefix: None,
+    guide: connect::GUIDE,
+    consent: None,
+    examine: |asked| Box::pin(connect::examine(asked)),
+    source: |channel, _| {
+        let settings = AmazonSettings::of(channel.api.as_ref()?)?;
+        Some(Box::new(AmazonSource(AmazonOrders::new(&settings).ok()?)))
+    },
+    target: |channel| {
+        let api = channel.api.as_ref()?;
+        let client = AmazonClient::new(&AmazonSettings::of(api)?).ok()?;
+        Some(Box::new(client.lagging(api.applied_within.map_or(LAG, Millis::duration))))
+    },
+};
+
+fn check_keys(channel: &ChannelConfig) -> Vec<String> {
+    if channel.sns.is_none() && channel.sqs.is_none() && !channel.is_connected {
+        vec!["needs sns or sqs: where its notifications come from".into()]
+    } else if channel.secrets.is_empty() {
+        Vec::new()
+    } else {
+        vec!["secrets: Amazon signs with its own certificates".into()]
+    }
+}

@@ -1,0 +1,74 @@
+//! An Odoo database as an [`OrderSource`].
+
+use async_trait::async_trait;
+use channels::catalogue::{CataloguePage, LookedUp};
+use channels::kits::Kit;
+use channels::poll::{PolledRecord, RecordsPage};
+
+use super::OdooErp;
+use crate::OrderSource;
+use crate::api::ApiError;
+use crate::connect::{Subscribing, Subscriptions};
+use crate::erp::{Delivered, DeliveryPlan, Erp};
+use crate::places::ListedPlace;
+use crate::settings::ChannelConfig;
+
+pub(crate) struct OdooSource(pub(crate) OdooErp);
+
+#[async_trait]
+impl OrderSource for OdooSource {
+    async fn order(&self, id: &str) -> Result<Option<PolledRecord>, ApiError> {
+        self.0.order(id).await
+    }
+
+    async fn changes(&self, since_ms: u64, page: Option<&str>) -> Result<RecordsPage, ApiError> {
+        self.0.changes(since_ms, page).await
+    }
+
+    async fn subscribe(
+        &self,
+        channel: &ChannelConfig,
+        how: Subscribing,
+    ) -> Result<Subscriptions, ApiError> {
+        self.0.subscribe(channel, how).await
+    }
+
+    async fn catalogue(&self, page: Option<&str>) -> Result<Option<CataloguePage>, ApiError> {
+        self.0.odoo.catalogue(page).await.map(Some)
+    }
+
+    async fn look_up(&self, id: &str) -> Result<LookedUp, ApiError> {
+        self.0.odoo.listing(id).await
+    }
+
+    async fn places(&self) -> Result<Vec<ListedPlace>, ApiError> {
+        self.0.odoo.places().await
+    }
+
+    async fn prepare(&self) -> Result<(), ApiError> {
+        self.0.prepare().await
+    }
+
+    fn locations(&self) -> Option<String> {
+        self.0.odoo.locations()
+    }
+
+    fn erp(&self) -> Option<&dyn Erp> {
+        Some(self)
+    }
+}
+
+#[async_trait]
+impl Erp for OdooSource {
+    async fn kits(&self) -> Result<Vec<Kit>, ApiError> {
+        self.0.kits().await
+    }
+
+    async fn deliver(&self, plan: &DeliveryPlan) -> Result<Delivered, ApiError> {
+        self.0.deliver(plan).await
+    }
+
+    async fn missing_deliveries(&self, names: &[String]) -> Result<Vec<String>, ApiError> {
+        self.0.missing_deliveries(names).await
+    }
+}

@@ -1,0 +1,122 @@
+//! The keys, checks and capabilities of the kind `shopify`.
+
+use std::time::Duration;
+
+use channels::site::Sites;
+
+use super::client::ShopifyClient;
+use super::orders::ShopifyOrders;
+use super::source::ShopifySource;
+use super::{ShopifySettings, connect, parser};
+use crate::kind::{
+    ChannelKind, IdOf, KindSpec, PollSpec, QuickPolling, Role, SettingsSpec, WebhookDelay,
+    WebhookSecret, WebhookSpec,
+};
+use crate::settings::ChannelConfig;
+
+/// A Shopify store.
+pub const KIND: ChannelKind = ChannelKind(&SPEC);
+
+static SPEC: KindSpec = KindSpec {
+    name: "shopify",
+    label: "Shopify",
+    role: Role::Shop,
+    settings: SettingsSpec {
+        keys: &["sites"],
+        // Either `token`, or the application's id and secret.
+        api_needed: &[],
+        api_optional: &[
+            "token",
+            "client_id",
+            "client_secret",
+            "refresh_token",
+            "token_url",
+            "version",
+            "location_id",
+        ],
+        api_version: Some(VERSION_MIN),
+        needs_location_id: true,
+        is_granted: |_| true,
+        seller: |_| None,
+        check_keys: |_| Vec::new(),
+        prepare,
+    },
+    webhooks: WebhookSpec {
+        secret: WebhookSecret::Text,
+        schemes: &[],
+        scheme: |_, secrets| parser::signature::scheme(secrets).map(Some),
+        issuer: None,
+        challenge: None,
+        topic_header: Some("x-shopify-topic"),
+        parse: |_, headers, body| parser::parse(headers, body),
+        parse_queued: None,
+        repeats_for_ms: 0,
+        delay: WebhookDelay::UsuallyPrompt,
+    },
+    polls: PollSpec {
+        // Polls and pushes spend the same points.
+        quick: QuickPolling::Every(Duration::from_secs(10)),
+        lists_at_once: false,
+        rests_after_look_up: false,
+        advice: |_| None,
+    },
+    compares: true,
+    resells_shipped: false,
+    id_prefix: Some(|what| match what {
+        IdOf::Listing => "gid://shopify/InventoryItem/",
+        IdOf::Variant => "gid://shopify/ProductVariant/",
+        IdOf::Place => "gid://shopify/Location/",
+    }),
+    guide: connect::GUIDE,
+    consent: None,
+    examine: |asked| Box::pin(connect::examine(asked)),
+    source: |channel, ledger| {
+        let settings = ShopifySettings::of(channel.api.as_ref()?)?;
+        Some(Box::new(ShopifySource(ShopifyOrders::new(settings).ok()?.placed(ledger.has_places))))
+    },
+    target: |channel| Some(Box::new(ShopifyClient::new(channel)?)),
+};
+
+fn prepare(channel: &mut ChannelConfig) -> Vec<String> {
+    // A store names itself by its `myshopify.com` domain, so another address of its API says nothing.
+    let own =
+        channel.api.iter().map(|api| &api.base_url).filter(|url| url.contains(".myshopify.com"));
+    let sites = channel.sites.iter().chain(own).map(String::as_str);
+    channel.meaning.sites = Sites::new(&["x-shopify-shop-domain", "shopify-shop-domain"], sites);
+    let mut faults = Vec::new();
+    let Some(api) = &channel.api else { return faults };
+    if api.refresh_token.is_some() && !channel.is_connected {
+        faults.push("api.refresh_token: Shopify's changes at each use, so only `channel connect` can keep it".into());
+    }
+    let has_app = api.client_id.is_some() && api.client_secret.is_some();
+    if api.token.is_none() && !has_app {
+        faults.push("api.token: kind \"shopify\" needs it, or client_id and client_secret".into());
+    }
+    if api.refresh_token.is_some() && !has_app {
+        faults.push("api.refresh_token: it needs client_id and client_secret".into());
+    }
+    faults.extend(api.version.as_deref().and_then(check_version));
+    faults
+}
+
+/// The oldest supported version of Shopify's API. Earlier ones set quantities in another way.
+pub(super) const VERSION_MIN: &str = "2026-04";
+
+fn check_version(version: &str) -> Option<String> {
+    // Versions that are dates in one format sort as text.
+    if !is_year_month(version) {
+        Some(format!("api.version: a year and month like {VERSION_MIN:?}"))
+    } else if version < VERSION_MIN {
+        Some(format!("api.version: {VERSION_MIN:?} or later"))
+    } else {
+        None
+    }
+}
+
+fn is_year_month(text: &str) -> bool {
+    let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
+    text.split_once('-').is_some_and(|(year, month)| {
+        let is_month = matches!(month.parse(), Ok(1..=12_u8));
+        year.len() == 4 && digits(year) && month.len() == 2 && digits(month) && is_month
+    })
+}

@@ -1,0 +1,66 @@
+//! A `WooCommerce` store as an [`OrderSource`].
+
+use async_trait::async_trait;
+use channels::catalogue::{CataloguePage, LookedUp};
+use channels::poll::{PolledRecord, RecordsPage};
+
+use super::orders::{WoocommerceOrders, is_in_trash};
+use super::parser::{OrderSettings, poll};
+use crate::OrderSource;
+use crate::api::ApiError;
+use crate::connect::{Subscribing, Subscriptions};
+use crate::settings::ChannelConfig;
+use crate::source::parsed_order;
+
+pub(super) struct WoocommerceSource(pub(super) WoocommerceOrders, pub(super) OrderSettings);
+
+#[async_trait]
+impl OrderSource for WoocommerceSource {
+    async fn order(&self, id: &str) -> Result<Option<PolledRecord>, ApiError> {
+        parsed_order(self.0.order(id).await?, |body| poll::order(body, &self.1))
+    }
+
+    async fn changes(&self, since_ms: u64, page: Option<&str>) -> Result<RecordsPage, ApiError> {
+        let listed = self.0.changes(since_ms, page).await?;
+        let page = poll::orders(&listed.body, &self.1).map_err(ApiError::Unreadable)?;
+        Ok(RecordsPage { next: listed.next, ..page })
+    }
+
+    async fn recent_changes(
+        &self,
+        since_ms: u64,
+        page: Option<&str>,
+    ) -> Result<RecordsPage, ApiError> {
+        let mut page = self.changes(since_ms, page).await?;
+        page.next.take_if(|next| is_in_trash(next));
+        Ok(page)
+    }
+
+    fn deletes(&self) -> bool {
+        true
+    }
+
+    async fn unlisted(&self, ids: &[String]) -> Result<Vec<String>, ApiError> {
+        self.0.unlisted(ids).await
+    }
+
+    async fn silenced(&self, address_end: &str) -> Result<Vec<String>, ApiError> {
+        self.0.silenced(address_end).await
+    }
+
+    async fn subscribe(
+        &self,
+        channel: &ChannelConfig,
+        how: Subscribing,
+    ) -> Result<Subscriptions, ApiError> {
+        self.0.subscribe(channel, how).await
+    }
+
+    async fn catalogue(&self, page: Option<&str>) -> Result<Option<CataloguePage>, ApiError> {
+        self.0.catalogue_page(page).await.map(Some)
+    }
+
+    async fn look_up(&self, id: &str) -> Result<LookedUp, ApiError> {
+        self.0.catalogue_item(id).await
+    }
+}
