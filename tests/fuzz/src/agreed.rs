@@ -1,8 +1,8 @@
 //! The replicated state: applying commands is deterministic and never fails, whatever the log contains.
 
 use state::command::{Command, InPlace};
+use state::machine::invariant;
 use state::{Millis, Stamp, State};
-use state::machine::{invariant};
 
 use crate::codec;
 

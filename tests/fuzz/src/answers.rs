@@ -2,13 +2,12 @@
 //! successful answers, and send its credentials to no other address.
 
 use base::http::{Answer, BASE, answer as set_answers};
-use config::{ChannelConfig, ChannelKind, ChannelSettings};
+use config::ChannelConfig;
+use connectors::ChannelKind;
 use connectors::connect::{self, KeyNeed, Subscribing};
-use connectors::source::ChannelSource;
-use connectors::{
-    OfferAddress, OrderSource as _, PushError, PushTarget, QuantityApi as _, QuantityRow,
-    RowOutcome, TimedAnswer,
-};
+use connectors::kind::Role;
+use connectors::settings::ChannelSettings;
+use connectors::{OfferAddress, OrderSource, PushError, QuantityRow, RowOutcome, TimedAnswer};
 use http::{HeaderMap, HeaderValue, StatusCode};
 use serde_json::Value;
 use tokio::runtime::Builder;
@@ -45,8 +44,7 @@ fn believed(kind: &str, asked: &str, headers: &HeaderMap, body: &[u8]) -> bool {
          token_url = \"http://{BASE}/token\"{API}"
     );
     let Ok(channel) = toml::from_str::<ChannelConfig>(&config) else { return false };
-    let (Some(target), Some(source)) = (PushTarget::new(&channel), ChannelSource::new(&channel))
-    else {
+    let (Some(target), Some(source)) = (channel.target(), channel.source()) else {
         return false;
     };
     let answers: Vec<Answer> = match serde_json::from_slice::<Vec<Value>>(body) {
@@ -67,7 +65,7 @@ fn believed(kind: &str, asked: &str, headers: &HeaderMap, body: &[u8]) -> bool {
             "read" => any_of(target.read(&places).await, Option::is_some),
             "feed" => any_of(target.feed(&rows, "a").await, is_confirmed),
             "order" => source.order("101").await.is_ok_and(|told| told.is_some()),
-            "changes" => changes(&source).await,
+            "changes" => changes(&*source).await,
             "examine" => !connect::examine("shop", channel.kind, &settings(channel.kind), true)
                 .await
                 .has_faults(),
@@ -91,25 +89,24 @@ fn believed(kind: &str, asked: &str, headers: &HeaderMap, body: &[u8]) -> bool {
 
 /// The settings of a connected channel.
 fn settings(kind: ChannelKind) -> ChannelSettings {
-    let needed = connect::guide(kind).keys.iter().filter(|of| of.need != KeyNeed::ForConsent);
+    let needed = kind.guide.keys.iter().filter(|of| of.need != KeyNeed::ForConsent);
     let keys = needed.map(|of| of.key).filter(|key| key.starts_with("api."));
     let mut settings: ChannelSettings = keys.map(|key| (key, "who@example")).collect();
     settings.set("api.base_url", format!("http://{BASE}"));
     settings.set("webhook_url", "https://hooks.example");
     settings.set("secret", "whsec_YSBzZWNyZXQgb2YgYSB0ZXN0IDAxMjM0");
     settings.set("location", "main");
-    match kind {
-        ChannelKind::Amazon => {
-            settings.set("api.token_url", format!("http://{BASE}/token"));
-            settings.set("api.marketplaces", "ATVPDKIKX0DER");
-        }
-        ChannelKind::Odoo => settings.set("odoo.locations.8", "main"),
-        _ => {}
+    if kind == connectors::amazon::KIND {
+        settings.set("api.token_url", format!("http://{BASE}/token"));
+        settings.set("api.marketplaces", "ATVPDKIKX0DER");
+    }
+    if let Role::Erp { locations_key } = kind.role {
+        settings.set(format!("{locations_key}.8"), "main");
     }
     settings
 }
 
-async fn changes(source: &ChannelSource) -> bool {
+async fn changes(source: &dyn OrderSource) -> bool {
     let (mut page, mut told) = (None::<String>, false);
     for _ in 0..PAGES {
         let Ok(changes) = source.changes(1_795_186_800_000, page.as_deref()).await else { break };

@@ -3,12 +3,11 @@
 
 use std::path::Path;
 
-use config::{ChannelKind, ChannelSettings, Config};
-use connectors::PushTarget;
+use config::Config;
 use connectors::connect::consent_page;
-use connectors::source::ChannelSource;
+use connectors::settings::ChannelSettings;
 use state::command::Command;
-use state::command::reply::{Reply};
+use state::command::reply::Reply;
 use state::{Stamp, State};
 
 pub(crate) fn any(input: &[u8]) {
@@ -25,7 +24,7 @@ pub(crate) fn any(input: &[u8]) {
         }
     };
     for channel in &config.channels {
-        let _ = (PushTarget::new(channel), ChannelSource::new(channel));
+        let _ = (channel.target(), channel.source());
     }
     let _ = config.notes();
     let seed = Command::Seed {
@@ -40,9 +39,9 @@ pub(crate) fn any(input: &[u8]) {
 /// Takes each line as a setting of a connected channel.
 fn connected(text: &str) {
     let settings: ChannelSettings = text.lines().filter_map(|line| line.split_once('=')).collect();
-    for kind in ChannelKind::ALL {
+    for &kind in connectors::KINDS {
         match settings.channel("shop", kind) {
-            Ok(channel) => drop((PushTarget::new(&channel), ChannelSource::new(&channel))),
+            Ok(channel) => drop((channel.target(), channel.source())),
             Err(faults) => {
                 assert!(!faults.concat().trim().is_empty(), "nothing is said to be wrong");
             }

@@ -2,7 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use channels::signature::{EbayKey, SnsCertificates};
+use channels::signature::SnsCertificates;
+use connectors::ebay::parser::signature::EbayKey;
 use rustls_pki_types::CertificateDer;
 
 /// A root certificate whose private key was destroyed.

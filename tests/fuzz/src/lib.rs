@@ -3,7 +3,7 @@
 //! A target takes any input and panics if a guarantee does not hold. libFuzzer makes the inputs. It sees which code
 //! an input reached and which values it was compared with. It keeps inputs that reached new code, and changes them
 //! further, byte by byte or by whole JSON values ([`mutate`]). The first inputs are in `corpus/<target>/`.
-//! `src/bin/seeds.rs` makes `seed-*` from the samples and vectors of `src/channels/tests` (`make fuzz-corpus`), and the
+//! `src/bin/seeds.rs` makes `seed-*` from the samples and vectors in `src/connectors` (`make fuzz-corpus`), and the
 //! others were written by hand. New inputs are stored in the build directory.
 //!
 //! `make fuzz SECONDS=5` runs all targets. A failing target writes its input to a file and prints the file's name.
@@ -16,7 +16,7 @@ mod files;
 mod json;
 mod keys;
 pub mod mutate;
-mod parse;
+pub mod parse;
 mod poll;
 mod records;
 pub mod sent;
@@ -30,7 +30,8 @@ mod time;
 pub use cluster::{codec, fuzzing};
 
 /// Takes any input, and panics if a guarantee does not hold for it.
-pub type Target = fn(&[u8]);
+pub type Target = Box<dyn Fn(&[u8])>;
+type Check = fn(&[u8]);
 
 /// The most bytes of memory that a target may use for an input of this length. This applies to targets that must not
 /// allocate memory just because a length in the input claims it.
@@ -42,8 +43,23 @@ pub fn memory_max(target: &str, input: usize) -> Option<usize> {
     reads.then(|| codec::LIMIT + SMALL + 1024 * input)
 }
 
-/// All targets by name.
-pub const TARGETS: [(&str, Target); 30] = [
+/// All targets by name. Each kind in the registry has `parse_<kind>` and `poll_<kind>`.
+#[must_use]
+pub fn targets() -> Vec<(String, Target)> {
+    let mut all: Vec<(String, Target)> = Vec::new();
+    for (name, check) in SHARED {
+        all.push((name.into(), Box::new(check)));
+    }
+    for &kind in connectors::KINDS {
+        let channel = parse::channel(kind);
+        all.push((format!("parse_{kind}"), Box::new(move |input| parse::any(&channel, input))));
+        all.push((format!("poll_{kind}"), Box::new(poll::target(kind))));
+    }
+    all
+}
+
+/// The targets that belong to no kind.
+const SHARED: [(&str, Check); 16] = [
     ("answers", answers::any),
     ("command", agreed::command),
     ("config", config::any),
@@ -54,20 +70,6 @@ pub const TARGETS: [(&str, Target); 30] = [
     ("inbox", records::inbox),
     ("json", json::any),
     ("keys", keys::any),
-    ("parse_amazon", parse::amazon),
-    ("parse_ebay", parse::ebay),
-    ("parse_generic", parse::generic),
-    ("parse_odoo", parse::odoo),
-    ("parse_shopify", parse::shopify),
-    ("parse_walmart", parse::walmart),
-    ("parse_woocommerce", parse::woocommerce),
-    ("poll_amazon", poll::amazon),
-    ("poll_ebay", poll::ebay),
-    ("poll_generic", poll::generic),
-    ("poll_odoo", poll::odoo),
-    ("poll_shopify", poll::shopify),
-    ("poll_walmart", poll::walmart),
-    ("poll_woocommerce", poll::woocommerce),
     ("signature", signature::known),
     ("snapshot", records::snapshot),
     ("sns", sns::message),

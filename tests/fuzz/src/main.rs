@@ -15,7 +15,7 @@ use libfuzzer_sys::{fuzz_mutator, fuzz_target, fuzzer_mutate};
 static MEMORY: Cap<System> = Cap::new(System, usize::MAX);
 
 thread_local! {
-    static TARGET: OnceCell<(&'static str, Target)> = const { OnceCell::new() };
+    static TARGET: OnceCell<(String, Target)> = const { OnceCell::new() };
 }
 
 fuzz_target!(|input: &[u8]| TARGET.with(|target| {
@@ -38,9 +38,10 @@ fuzz_mutator!(|input: &mut [u8], size: usize, len_max: usize, seed: u32| {
     }
 });
 
-fn named() -> (&'static str, Target) {
+fn named() -> (String, Target) {
     let name = std::env::var("TARGET").unwrap_or_default();
-    let known = fuzz::TARGETS.into_iter().find(|(known, _)| *known == name);
-    let names = fuzz::TARGETS.map(|(name, _)| name).join(" ");
+    let targets = fuzz::targets();
+    let names = targets.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(" ");
+    let known = targets.into_iter().find(|(known, _)| *known == name);
     known.unwrap_or_else(|| panic!("TARGET={name:?} is none of: {names}"))
 }

@@ -1,14 +1,29 @@
 //! Parsers of API answers: any bytes, parsed twice. An order on a page and the same order alone must give the same
 //! facts.
 
+use channels::Understood;
 use channels::catalogue::{CataloguePage, LookedUp};
 use channels::poll::{PolledRecord, RecordsPage};
 use channels::report::{ListingReport, ReportLayout};
-use channels::{Understood, amazon, ebay, generic, odoo, shopify, walmart, woocommerce};
+use connectors::{amazon, ebay, generic, odoo, shopify, walmart, woocommerce};
 
 use crate::parse::odoo_settings;
 use crate::sent::stretched;
 use crate::sound;
+
+/// The target of a kind. Each API has other responses, so each kind needs a function here.
+pub(crate) fn target(kind: connectors::ChannelKind) -> crate::Check {
+    match kind.name() {
+        "amazon" => amazon,
+        "ebay" => ebay,
+        "generic" => generic,
+        "odoo" => odoo,
+        "shopify" => shopify,
+        "walmart" => walmart,
+        "woocommerce" => woocommerce,
+        other => panic!("the responses of kind {other} have no fuzz target"),
+    }
+}
 
 /// Parses a page and a single order of one API. `alone` is the text around an order in the answer to a request for
 /// one order.
@@ -73,55 +88,66 @@ fn found(answer: LookedUp) -> CataloguePage {
     CataloguePage { products, ..CataloguePage::default() }
 }
 
-pub(crate) fn amazon(input: &[u8]) {
-    orders(input, amazon::poll::orders, amazon::poll::order, ("{\"order\":", "}"));
-    report(input, &amazon::catalogue::REPORT);
-    listings(input, |body| amazon::catalogue::listing(body).map(|one| found(LookedUp::Found(one))));
+fn amazon(input: &[u8]) {
+    orders(input, amazon::parser::poll::orders, amazon::parser::poll::order, ("{\"order\":", "}"));
+    report(input, &amazon::parser::catalogue::REPORT);
+    listings(input, |body| {
+        amazon::parser::catalogue::listing(body).map(|one| found(LookedUp::Found(one)))
+    });
 }
 
-pub(crate) fn generic(input: &[u8]) {
-    let settings = generic::SenderSettings::default();
-    let read = |body: &[u8]| generic::poll::deliveries(body, &settings);
+fn generic(input: &[u8]) {
+    let settings = generic::parser::SenderSettings::default();
+    let read = |body: &[u8]| generic::parser::poll::deliveries(body, &settings);
     twice(&stretched(input), read, sound::page);
-    listings(input, |body| generic::catalogue::listings(body).map(Option::unwrap_or_default));
-    listings(input, |body| generic::catalogue::listing(body, "A").map(found));
+    listings(input, |body| {
+        generic::parser::catalogue::listings(body).map(Option::unwrap_or_default)
+    });
+    listings(input, |body| generic::parser::catalogue::listing(body, "A").map(found));
 }
 
-pub(crate) fn ebay(input: &[u8]) {
-    orders(input, ebay::poll::orders, ebay::poll::order, ("", ""));
+fn ebay(input: &[u8]) {
+    orders(input, ebay::parser::poll::orders, ebay::parser::poll::order, ("", ""));
     let body = stretched(input);
     let listings = |body: &[u8]| {
         let mut page = channels::catalogue::CataloguePage::default();
-        for listing in ebay::trading::TradingAnswer::parse(body)?.listings() {
+        for listing in ebay::parser::trading::TradingAnswer::parse(body)?.listings() {
             match listing {
-                Ok(listing) => page.products.push(ebay::catalogue::product(&listing, None)),
+                Ok(listing) => page.products.push(ebay::parser::catalogue::product(&listing, None)),
                 Err(why) => page.unreadable.push(why),
             }
         }
         Ok(page)
     };
     twice(&body, listings, |page, _| sound::catalogue(page));
-    twice(&body, ebay::catalogue::total, |_, _| ());
-    twice(&body, ebay::catalogue::barcodes, |_, _| ());
-    twice(&body, ebay::catalogue::offers, |_, _| ());
+    twice(&body, ebay::parser::catalogue::total, |_, _| ());
+    twice(&body, ebay::parser::catalogue::barcodes, |_, _| ());
+    twice(&body, ebay::parser::catalogue::offers, |_, _| ());
 }
 
-pub(crate) fn walmart(input: &[u8]) {
-    orders(input, walmart::poll::orders, walmart::poll::order, ("{\"order\":", "}"));
-    report(input, &walmart::catalogue::REPORT);
-    listings(input, |body| walmart::catalogue::items(body).map(|items| items.page));
-    listings(input, |body| walmart::catalogue::item(body, "A").map(found));
+fn walmart(input: &[u8]) {
+    orders(
+        input,
+        walmart::parser::poll::orders,
+        walmart::parser::poll::order,
+        ("{\"order\":", "}"),
+    );
+    report(input, &walmart::parser::catalogue::REPORT);
+    listings(input, |body| walmart::parser::catalogue::items(body).map(|items| items.page));
+    listings(input, |body| walmart::parser::catalogue::item(body, "A").map(found));
 }
 
-pub(crate) fn woocommerce(input: &[u8]) {
-    let page =
-        |body: &[u8]| woocommerce::poll::orders(body, &woocommerce::OrderSettings::default());
-    let order =
-        |body: &[u8]| woocommerce::poll::order(body, &woocommerce::OrderSettings::default());
+fn woocommerce(input: &[u8]) {
+    let page = |body: &[u8]| {
+        woocommerce::parser::poll::orders(body, &woocommerce::parser::OrderSettings::default())
+    };
+    let order = |body: &[u8]| {
+        woocommerce::parser::poll::order(body, &woocommerce::parser::OrderSettings::default())
+    };
     orders(input, page, order, ("", ""));
     let catalogue = |body: &[u8]| {
-        let list = woocommerce::catalogue::rows(body).unwrap_or_default();
-        let one = woocommerce::catalogue::row(body).ok();
+        let list = woocommerce::parser::catalogue::rows(body).unwrap_or_default();
+        let one = woocommerce::parser::catalogue::row(body).ok();
         let products =
             list.rows.iter().take(4).chain(&one).map(|row| row.with(&list.rows)).collect();
         Ok(channels::catalogue::CataloguePage {
@@ -134,13 +160,13 @@ pub(crate) fn woocommerce(input: &[u8]) {
 }
 
 /// A single order may be larger than one on a page, so the two are not compared.
-pub(crate) fn shopify(input: &[u8]) {
+fn shopify(input: &[u8]) {
     let body = stretched(input);
-    twice(&body, shopify::poll::orders, sound::page);
-    twice(&body, shopify::poll::order, sound::order);
-    twice(&body, shopify::catalogue::found, |_, _| {});
+    twice(&body, shopify::parser::poll::orders, sound::page);
+    twice(&body, shopify::parser::poll::order, sound::order);
+    twice(&body, shopify::parser::catalogue::found, |_, _| {});
     for is_end in [false, true] {
-        let (page, taken) = shopify::catalogue::lines(&body, is_end);
+        let (page, taken) = shopify::parser::catalogue::lines(&body, is_end);
         assert!(taken <= body.len());
         sound::catalogue(&page);
     }
@@ -148,8 +174,8 @@ pub(crate) fn shopify(input: &[u8]) {
 
 /// Parses the input as four lists, separated by empty lines: as those of moves, of stock, of sales, of deliveries and of
 /// kits.
-pub(crate) fn odoo(input: &[u8]) {
-    listings(input, |body| odoo::catalogue::products(body, |_| None));
+fn odoo(input: &[u8]) {
+    listings(input, |body| odoo::parser::catalogue::products(body, |_| None));
     let settings = odoo_settings();
     let body = stretched(input);
     let mut rest = &body[..];
@@ -160,24 +186,33 @@ pub(crate) fn odoo(input: &[u8]) {
         if list.is_empty() { &b"[]"[..] } else { list }
     });
     let page = |records| Ok(RecordsPage { records, ..RecordsPage::default() });
-    twice(&body, |_| odoo::poll::moves(first, second, &settings), sound::page);
-    twice(&body, |_| odoo::poll::stock(second, first, &settings), sound::page);
-    let lists =
-        odoo::sales::SaleLists { orders: first, lines: second, moves: third, picked: fourth };
+    twice(&body, |_| odoo::parser::poll::moves(first, second, &settings), sound::page);
+    twice(&body, |_| odoo::parser::poll::stock(second, first, &settings), sound::page);
+    let lists = odoo::parser::sales::SaleLists {
+        orders: first,
+        lines: second,
+        moves: third,
+        picked: fourth,
+    };
     let sales = |_: &[u8]| {
-        let sales = odoo::sales::read(&lists, &settings, 0)?.into_iter().flatten();
+        let sales = odoo::parser::sales::read(&lists, &settings, 0)?.into_iter().flatten();
         page(sales.flat_map(|sale| sale.moves.into_iter().chain([sale.order])).collect())
     };
     twice(&body, sales, sound::page);
-    let lists = odoo::deliveries::DeliveryLists { moves: first, transfers: second, picked: third };
+    let lists =
+        odoo::parser::deliveries::DeliveryLists { moves: first, transfers: second, picked: third };
     let deliveries = |_: &[u8]| {
-        let read = odoo::deliveries::read(&["stockraft/shop/1".into()], &lists, &settings)?;
+        let read = odoo::parser::deliveries::read(&["stockraft/shop/1".into()], &lists, &settings)?;
         page(read.into_iter().map(|delivery| delivery.record).collect())
     };
     twice(&body, deliveries, sound::page);
-    let lists =
-        odoo::kits::KitLists { bills: first, lines: second, products: third, values: fourth };
-    for parts in odoo::kits::read(&lists).into_iter().flatten().flat_map(|kit| kit.parts) {
+    let lists = odoo::parser::kits::KitLists {
+        bills: first,
+        lines: second,
+        products: third,
+        values: fourth,
+    };
+    for parts in odoo::parser::kits::read(&lists).into_iter().flatten().flat_map(|kit| kit.parts) {
         assert!(parts.len() <= state::limits::KIT_COMPONENTS_MAX, "{parts:?}");
         assert!(parts.values().all(|units| *units > 0), "{parts:?}");
     }

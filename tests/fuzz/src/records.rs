@@ -1,7 +1,7 @@
 //! Data on disk and from peers. Any bytes give an error, or a value that is written as it was read.
 
 use cluster::fuzzing::read;
-use state::command::reply::{StoredContent};
+use state::command::reply::StoredContent;
 use state::{Data, State};
 
 use product::history;

@@ -6,9 +6,8 @@ use std::sync::LazyLock;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use channels::signature::described::{Encoding, KeyForm, Timestamp, Unit};
-use channels::signature::{
-    Description, EbayKey, Key, MissingKey, Scheme, SignatureVerdict, wanted,
-};
+use channels::signature::{Description, Key, MissingKey, Scheme, SignatureVerdict, wanted};
+use connectors::ebay::parser::signature::EbayKey;
 use p256::ecdsa::signature::hazmat::PrehashSigner;
 use p256::ecdsa::{Signature, SigningKey};
 use p256::pkcs8::EncodePublicKey;
@@ -157,15 +156,15 @@ fn ebay_key(digest: &str) -> Key {
     let pem = EBAY.verifying_key().to_public_key_pem(p256::pkcs8::LineEnding::LF);
     let pem = pem.expect("a key can be written");
     let record = serde_json::json!({ "key": pem, "algorithm": "ECDSA", "digest": digest });
-    Key::Ebay(EbayKey::parse(record.to_string().as_bytes()).expect("it is a record"))
+    EbayKey::parse(record.to_string().as_bytes()).expect("it is a record")
 }
 
 fn ebay(mut sent: Sent<'_>) {
     static KEYS: LazyLock<[Key; 2]> = LazyLock::new(|| ["SHA1", "SHA256"].map(ebay_key));
     let [sha1, sha256] = &*KEYS;
-    let scheme = Scheme::ebay();
+    let scheme = connectors::ebay::parser::signature::scheme();
     match wanted(&scheme, &sent.request()) {
-        Ok(Some(MissingKey::Ebay(id))) => {
+        Ok(Some(MissingKey::Issued(id))) => {
             let plain = |c: u8| c.is_ascii_alphanumeric() || c == b'-';
             assert!((1..=64).contains(&id.len()) && id.bytes().all(plain), "{id:?} in a URL");
         }

@@ -37,9 +37,9 @@ impl Way {
 
     pub(crate) fn scheme(self, secrets: &[&str]) -> Result<Scheme, String> {
         match self {
-            Self::Shopify => Scheme::shopify(secrets),
-            Self::WooCommerce => Scheme::woocommerce(secrets),
-            Self::Walmart => Scheme::walmart_performance(secrets, TOLERANCE_MS),
+            Self::Shopify => connectors::shopify::parser::signature::scheme(secrets),
+            Self::WooCommerce => connectors::woocommerce::parser::signature::scheme(secrets),
+            Self::Walmart => connectors::walmart::parser::signature::scheme(secrets, TOLERANCE_MS),
             Self::StandardWebhooks => Scheme::standard_webhooks(secrets),
             Self::Stripe => Scheme::stripe(secrets),
             Self::GitHub => Scheme::github(secrets),

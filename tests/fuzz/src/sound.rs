@@ -5,14 +5,14 @@ use std::cell::RefCell;
 use channels::catalogue::CataloguePage;
 use channels::poll::{PolledRecord, RecordsPage};
 use channels::{Parsed, Understood};
-use state::links::catalogue::{CatalogueFact, Description, Product};
 use state::channel::Definition;
+use state::command::origin::{Lane, Origin};
 use state::command::{Command, Delivery, Fact, Segment, StockMove};
 use state::erp::ErpFact;
 use state::ledger;
 use state::limits::{NAME_LEN_MAX, ORDER_LINES_MAX, QUANTITY_MAX};
+use state::links::catalogue::{CatalogueFact, Description, Product};
 use state::order::{LineImage, RemovalLine};
-use state::command::origin::{Lane, Origin};
 use state::{Data, Reply, Stamp, State};
 
 /// The result may need at most this many times the bytes of the input, plus [`BYTES_MORE`]. A line may repeat its

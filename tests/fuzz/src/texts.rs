@@ -1,6 +1,7 @@
 //! The token of a new node, and foreign text that repeats a secret.
 
-use config::{Credential, Invitation, without_secrets};
+use config::Invitation;
+use connectors::settings::{Credential, without_secrets};
 
 const SECRET: &str = "ck_4f/9a+77=e1";
 

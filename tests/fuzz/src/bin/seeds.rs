@@ -1,4 +1,4 @@
-//! Writes `corpus/<target>/seed-*` anew from the samples and vectors in `src/channels/tests`.
+//! Writes `corpus/<target>/seed-*` anew from the samples and vectors in `src/connectors`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -7,11 +7,12 @@ use std::path::{Path, PathBuf};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use channels::Understood;
+use connectors::ChannelKind;
 use fuzz::codec;
 use fuzz::sent::Sent;
 use serde_json::{Value, json};
-use state::command::{Command, Delivery, Fact, Segment};
 use state::command::origin::{Lane, Origin};
+use state::command::{Command, Delivery, Fact, Segment};
 use state::queue::ask::Publish;
 use state::{Millis, Stamp, State};
 
@@ -52,23 +53,16 @@ fn main() {
 
 /// Seeds, by target and name.
 #[derive(Default)]
-struct Seeds(BTreeMap<(&'static str, String), Vec<u8>>);
+struct Seeds(BTreeMap<(String, String), Vec<u8>>);
 
 impl Seeds {
-    fn put(&mut self, target: &'static str, name: &str, input: impl Into<Vec<u8>>) {
-        self.0.insert((target, name.to_string()), input.into());
+    fn put(&mut self, target: &str, name: &str, input: impl Into<Vec<u8>>) {
+        self.0.insert((target.into(), name.to_string()), input.into());
     }
 
     fn webhooks(&mut self) {
-        for (target, channel) in [
-            ("parse_amazon", "amazon"),
-            ("parse_ebay", "ebay"),
-            ("parse_generic", "generic"),
-            ("parse_odoo", "odoo"),
-            ("parse_shopify", "shopify"),
-            ("parse_walmart", "walmart"),
-            ("parse_woocommerce", "woocommerce"),
-        ] {
+        for &channel in ChannelKind::names() {
+            let (target, polled) = (&format!("parse_{channel}"), &format!("poll_{channel}"));
             for (name, body) in samples(channel) {
                 let header = match channel {
                     "shopify" => shopify_topic(&name),
@@ -78,15 +72,9 @@ impl Seeds {
                 };
                 self.put(target, &name, [header.as_bytes(), b"\n", &body].concat());
                 if channel == "woocommerce" {
-                    self.put("poll_woocommerce", &name, body.clone());
-                    self.put(
-                        "poll_woocommerce",
-                        &format!("page-{name}"),
-                        [b"[", &body[..], b"]"].concat(),
-                    );
-                } else if let Some(target) = polled(channel) {
-                    self.put(target, &name, body);
+                    self.put(polled, &format!("page-{name}"), [b"[", &body[..], b"]"].concat());
                 }
+                self.put(polled, &name, body);
             }
             let topic = match channel {
                 "shopify" => "x-shopify-topic: orders/create\n",
@@ -97,12 +85,10 @@ impl Seeds {
                 let body = format!("{topic}\n{{\"{member}\":{DEEP}");
                 self.put(target, &format!("deep-{member}"), body);
             }
-            if let Some(target) = polled(channel) {
-                for member in ["orders", "data", "list", "order"] {
-                    self.put(target, &format!("deep-{member}"), format!("{{\"{member}\":{DEEP}"));
-                }
-                self.put(target, "deep", DEEP);
+            for member in ["orders", "data", "list", "order"] {
+                self.put(polled, &format!("deep-{member}"), format!("{{\"{member}\":{DEEP}"));
             }
+            self.put(polled, "deep", DEEP);
         }
     }
 
@@ -244,7 +230,7 @@ impl Seeds {
 
     fn write(self) {
         let corpus = Path::new(HERE).join("corpus");
-        for (target, _) in fuzz::TARGETS {
+        for (target, _) in fuzz::targets() {
             let folder = corpus.join(target);
             fs::create_dir_all(&folder).expect("it can be made");
             for old in entries(&folder) {
@@ -269,17 +255,12 @@ fn entries(folder: &Path) -> Vec<PathBuf> {
 
 /// The samples of a channel, by file name without extension.
 fn samples(channel: &str) -> Vec<(String, Vec<u8>)> {
-    let folder = format!("{HERE}/../../src/channels/tests/samples/{channel}");
+    let folder = format!("{HERE}/../../src/connectors/{channel}/samples");
     let named = entries(Path::new(&folder)).into_iter().filter_map(|path| {
         let name = path.file_stem()?.to_str()?.to_string();
         Some((name, fs::read(path).ok()?))
     });
     named.collect()
-}
-
-fn polled(channel: &str) -> Option<&'static str> {
-    let known = fuzz::TARGETS.map(|(name, _)| name);
-    known.into_iter().find(|name| name.strip_prefix("poll_") == Some(channel))
 }
 
 fn shopify_topic(name: &str) -> String {
@@ -302,7 +283,7 @@ fn woocommerce_topic(name: &str) -> String {
 }
 
 fn vectors() -> Value {
-    let path = format!("{HERE}/../../src/channels/tests/vectors/vectors.json");
+    let path = format!("{HERE}/../../src/connectors/tests/signature/vectors.json");
     serde_json::from_slice(&fs::read(path).expect("the vectors are here")).expect("they are JSON")
 }
 
@@ -332,19 +313,10 @@ fn request(family: &str, vector: &Value) -> Vec<u8> {
 /// The facts in a seed of a parser.
 fn facts(target: &str, input: &[u8]) -> Option<Vec<Fact>> {
     let sent = Sent::read(input);
-    let parsed = match target {
-        "parse_amazon" => channels::amazon::notification(&sent.body),
-        "parse_ebay" => sent.parsed(channels::ebay::parse),
-        "parse_shopify" => sent.parsed(channels::shopify::parse),
-        "parse_walmart" => sent.parsed(channels::walmart::parse),
-        "parse_woocommerce" => sent.parsed(|headers, body| {
-            channels::woocommerce::parse(
-                headers,
-                body,
-                &channels::woocommerce::OrderSettings::default(),
-            )
-        }),
-        _ => return None,
+    let channel = fuzz::parse::channel(ChannelKind::named(target.strip_prefix("parse_")?)?);
+    let parsed = match channel.kind.webhooks.parse_queued {
+        Some(parse) => parse(&sent.body),
+        None => sent.parsed(|headers, body| connectors::parse(&channel, headers, body)),
     };
     match parsed.understood {
         Understood::Facts(facts) => Some(facts),
