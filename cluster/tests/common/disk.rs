@@ -69,7 +69,7 @@ impl OnBadDisk {
             timing.election_ms_max
         );
         let child = Command::new(std::env::current_exe().unwrap())
-            .args(["--exact", "node_on_a_bad_disk", "--ignored", "--nocapture"])
+            .args(["--exact", "disks::node_on_a_bad_disk", "--ignored", "--nocapture"])
             .env(SEAT, words)
             .env("LD_PRELOAD", library)
             .env("BAD_DISK", path)

@@ -1,5 +1,5 @@
 //! Promise: a node reports damage in its inbox or its history, and never reads damaged data as less data or as
-//! something else. `cluster` tests that checksums are checked (`cluster/tests/durable.rs`, `nodes/stored.rs`). Here,
+//! something else. `cluster` tests that checksums are checked (`cluster/tests/nodes/durable.rs`, `nodes/stored.rs`). Here,
 //! records are wrong although their checksum is right.
 
 use std::path::Path;

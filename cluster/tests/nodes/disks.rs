@@ -3,21 +3,18 @@
 //!
 //! Two nodes run in this process and one in a process of its own, where `common/disk.rs` makes system calls fail. A
 //! seed decides which call fails and how, but not how threads interleave.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
-
-mod common;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use cluster::Timing;
-use cluster::durable::HALT_EXIT_CODE;
-use common::client::{Dice, Told, client, collect};
-use common::disk::{
+use crate::common::client::{Dice, Told, client, collect};
+use crate::common::disk::{
     FAIL, GOOD, LOSE, OnBadDisk, Plan, SOON, SYNC, TEAR, WRITE, be_the_node, last_words,
 };
-use common::{Node, PATIENCE, Root, Seat, assert_equal, found, heavy, seats};
+use crate::common::{Node, PATIENCE, Root, Seat, assert_equal, found, heavy, seats};
+use cluster::Timing;
+use cluster::durable::HALT_EXIT_CODE;
 
 // This is not a test. It runs the node of the other process.
 #[tokio::test(flavor = "multi_thread")]

@@ -1,7 +1,5 @@
 //! Promise: once `make_durable` has returned, the data is there and complete, or the database reports that it is not.
 
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
-
 use cluster::durable::{Db, DbError, RecordSize, WriteBatch};
 
 const KEY: &[u8] = b"k0000001";
