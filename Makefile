@@ -1,5 +1,6 @@
 # Every verb of the repository. `make check` never writes to the tree; `make fix` is the only one that does.
 CARGO ?= cargo
+BENCH = $(CARGO) bench --locked --profile dist
 # How long each fuzz target runs.
 SECONDS ?= 60
 # The fuzz targets are a workspace of their own; see tests/fuzz/src/lib.rs.
@@ -18,8 +19,8 @@ cluster: ## the same cluster without customers and without a killed node, to try
 	$(CARGO) run --locked -- demo --rate 0 --calm --dir stockraft-demo
 
 package: ## a Debian package and a tarball in target/package, and the optimised binary with its symbols beside it
-	$(CARGO) build --release --locked --bin stockraft
-	deploy/package/build $(or $(CARGO_TARGET_DIR),target)/release/stockraft target/package
+	$(CARGO) build --profile dist --locked --bin stockraft
+	deploy/package/build $(or $(CARGO_TARGET_DIR),target)/dist/stockraft target/package
 
 test: ## everything that is promised; root, mount and ip are needed where disks and networks fail
 	CARGO="$(CARGO)" tests/run
@@ -56,43 +57,43 @@ fix: ## formats, and applies what clippy can mend
 	$(CARGO) fmt $(FUZZ)
 
 bench: ## webhooks and topics, beside a bare server, and beside redis-server, nats-server and etcd where they are installed
-	$(CARGO) bench --locked --bench speed
+	$(BENCH) --bench speed
 
 bench-paths: ## reservations, parsing, deep topics, and the time until a sale is on another channel
-	$(CARGO) bench --locked --bench road
-	$(CARGO) bench --locked --bench queue
-	$(CARGO) bench --locked --bench window
+	$(BENCH) --bench road
+	$(BENCH) --bench queue
+	$(BENCH) --bench window
 
 bench-raft: ## commits a second of Raft alone, on loopback and with 200 ms between the nodes
-	$(CARGO) test --release --locked -p stockraft-cluster --test nodes rate:: -- --ignored --nocapture
+	$(CARGO) test --profile dist --locked -p stockraft-cluster --test nodes rate:: -- --ignored --nocapture
 
 bench-offers: ## how full the shops are on real nodes: `make bench-offers MINUTES=10`, without call limits, with late webhooks, and with call limits; ROWS=late runs one of these
-	$(CARGO) bench --locked --bench offers -- $(MINUTES) $(SALES) $(ROWS)
+	$(BENCH) --bench offers -- $(MINUTES) $(SALES) $(ROWS)
 
 WEBHOOKS ?= 100000
 bench-regions: ## what 200 ms between regions cost; needs root, ip and TUN devices: `make bench-regions WEBHOOKS=10000` is a look
-	$(CARGO) bench --locked --bench regions -- $(WEBHOOKS)
+	$(BENCH) --bench regions -- $(WEBHOOKS)
 
 SIZE ?= 1000000
 bench-scale: ## what fits, and who waits for it; SIZE=20000 is a look of some seconds
-	$(CARGO) bench --locked -p stockraft-state --bench scale -- $(SIZE)
-	[ $(SIZE) -lt 1000000 ] || $(CARGO) bench --locked -p stockraft-state --bench scale -- days
-	$(CARGO) bench --locked -p stockraft-state --bench allocation
-	$(CARGO) bench --locked -p stockraft-state --bench queue -- $$((5 * $(SIZE)))
-	$(CARGO) bench --locked --bench node -- $(SIZE)
-	$(CARGO) bench --locked --bench queue -- $(SIZE)
+	$(BENCH) -p stockraft-state --bench scale -- $(SIZE)
+	[ $(SIZE) -lt 1000000 ] || $(BENCH) -p stockraft-state --bench scale -- days
+	$(BENCH) -p stockraft-state --bench allocation
+	$(BENCH) -p stockraft-state --bench queue -- $$((5 * $(SIZE)))
+	$(BENCH) --bench node -- $(SIZE)
+	$(BENCH) --bench queue -- $(SIZE)
 
 bench-catalogue: ## the intake of two catalogues, searches and sorted pages
-	$(CARGO) bench --locked -p stockraft-state --bench catalogue -- 100000
-	$(CARGO) bench --locked -p stockraft-state --bench catalogue -- $(SIZE)
+	$(BENCH) -p stockraft-state --bench catalogue -- 100000
+	$(BENCH) -p stockraft-state --bench catalogue -- $(SIZE)
 
 bench-console: SIZE = 100000
 bench-console: ## the time and the size of each page of the console, with SIZE SKUs and as many orders
-	$(CARGO) bench --locked --bench console -- $(SIZE)
+	$(BENCH) --bench console -- $(SIZE)
 
 bench-import: ## a file of new SKUs: its preview, import and undo, and the memory of `stock list`
-	$(CARGO) bench --locked --bench import -- 100000
-	$(CARGO) bench --locked --bench import -- $(SIZE)
+	$(BENCH) --bench import -- 100000
+	$(BENCH) --bench import -- $(SIZE)
 
 fuzz: ## any bytes for every parser, every signature, the agreed state, frames and what is stored: `make fuzz SECONDS=5`; needs a C++ compiler
 	SEED=$(SEED) tests/fuzz/run $(SECONDS)
