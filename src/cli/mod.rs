@@ -287,7 +287,7 @@ async fn run(command: CliCommand) -> Result<(), CommandError> {
         CliCommand::Change { command } => import::change::run(command).await,
         CliCommand::Feed { command } => Box::pin(import::feed::run(command)).await,
         CliCommand::Policy { command } => Box::pin(channel::policy::run(command)).await,
-        CliCommand::Workbook => import::workbook::run().map_err(CommandError::Usage),
+        CliCommand::Workbook => api::imports::workbook::run().map_err(CommandError::Usage),
         CliCommand::Order { command } => order::run(command).await,
         CliCommand::Reservation { command } => stock::reservation::run(command).await,
         CliCommand::Queue { command } => queue::run(command).await,

@@ -1,6 +1,7 @@
 //! One node: it opens its stores, listens, and connects the parts with each other.
 #![forbid(unsafe_code)]
 
+mod allocator;
 mod data_dir;
 mod first_start;
 mod parts;

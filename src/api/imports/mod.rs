@@ -2,7 +2,7 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `upload` | the bytes of a file, and the cells of a workbook |
+//! | `upload`, `workbook` | the bytes of a file; the child process that reads the cells of a workbook |
 //! | `list` | lists that were typed or scanned |
 //! | `names` | the ledger's SKUs and locations for the names in a file |
 //! | `stock`, `receipt`, `listings`, `skus` | the plan for each kind of file: its checked rows |
@@ -20,6 +20,7 @@ pub(crate) mod run;
 mod skus;
 pub(crate) mod stock;
 pub(crate) mod upload;
+pub mod workbook;
 
 use axum::body::Body;
 use axum::extract::State;

@@ -4,7 +4,6 @@
 mod before_0_3;
 pub(crate) mod change;
 pub(crate) mod feed;
-pub(crate) mod workbook;
 
 use std::io::{Cursor, Read as _};
 use std::path::{Path, PathBuf};

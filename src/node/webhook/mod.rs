@@ -65,12 +65,15 @@ pub const FEEDS: &str = "/feeds/";
 pub const CONSENTS: &str = "/webhooks/~consent/";
 
 /// Serves webhooks until `stop`, then finishes what is in progress. Each is answered by the newest `server`.
-pub async fn serve(
+///
+/// The future is boxed so that it is compiled in this crate, which is fully optimised, and not in the caller's.
+#[must_use]
+pub fn serve(
     listener: listen::Listener,
     server: watch::Receiver<Arc<WebhookServer>>,
     feeds: FeedUploads,
     stop: CancellationToken,
-) {
+) -> BoxFuture<'static, ()> {
     let wanted = server.borrow().config.ingest.max_connections;
     let connections_max = listen::room("webhooks", wanted, 2);
     let service = service_fn(move |request: Request<ClientBody>| {
@@ -85,7 +88,7 @@ pub async fn serve(
             })
         }
     });
-    listen::serve("webhooks", listener, connections_max, service, stop).await;
+    Box::pin(listen::serve("webhooks", listener, connections_max, service, stop))
 }
 
 /// An answer to a webhook's sender.

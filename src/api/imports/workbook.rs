@@ -1,12 +1,12 @@
 //! Turns a workbook into text, for a node that has got one. It runs as a process of its own, with limits on its memory and
-//! its time: see [`WORKBOOK_COMMAND`](api::imports::WORKBOOK_COMMAND).
+//! its time: see [`WORKBOOK_COMMAND`](super::WORKBOOK_COMMAND).
 
 use std::io::{self, Cursor, Read as _, Write as _};
 
 use calamine::{Data, Range, Reader as _, SheetType, SheetVisible, Sheets};
 use rustix::process::{Resource, Rlimit, setrlimit};
 
-use api::imports::FILE_BYTES_MAX;
+use super::FILE_BYTES_MAX;
 
 /// Bytes that a workbook may unpack to: a million rows of an export of movements.
 const UNPACKED_MAX: u128 = 1 << 30;
@@ -16,7 +16,7 @@ const SECONDS_MAX: u64 = 120;
 type Workbook<'a> = Sheets<Cursor<&'a [u8]>>;
 
 /// Converts standard input to standard output.
-pub(crate) fn run() -> Result<(), String> {
+pub fn run() -> Result<(), String> {
     for (resource, most) in
         [(Resource::Data, MEMORY_MAX), (Resource::Cpu, SECONDS_MAX), (Resource::Core, 0)]
     {
