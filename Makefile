@@ -8,9 +8,9 @@ FUZZ = --manifest-path tests/fuzz/Cargo.toml
 FUZZ_DIR = $(or $(CARGO_TARGET_DIR),target)/fuzz
 
 # Most tests wait for sockets and clocks: more of them at once than there are processors.
-test: export RUST_TEST_THREADS ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
+test test-fresh: export RUST_TEST_THREADS ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 
-.PHONY: run package test test-planted test-upgrade chaos check lint conventions fix bench bench-catalogue bench-paths bench-console bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package test test-long test-fresh test-planted test-upgrade chaos check doc lint conventions fix bench bench-catalogue bench-paths bench-console bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
 
 run: ## a whole cluster on loopback with simulated stores; Ctrl-C ends it with a verdict
 	$(CARGO) run --locked -- demo
@@ -25,19 +25,33 @@ package: ## a Debian package and a tarball in target/package, and the optimised 
 test: ## everything that is promised; root, mount and ip are needed where disks and networks fail
 	CARGO="$(CARGO)" tests/run
 
+test-long: ## planted bugs, upgrades from real releases, fresh seeds and optimised fuzzing; SEED=7 repeats the seeds
+	$(MAKE) test-fresh
+	$(MAKE) test-planted
+	$(MAKE) test-upgrade FROM=0.3
+	$(MAKE) test-upgrade FROM=0.2
+	$(MAKE) fuzz
+
+test-fresh: FRESH := $(or $(SEED),$(shell date +%s))
+test-fresh: ## properties and simulations on a new seed
+	@echo "To repeat this run: make test-fresh SEED=$(FRESH)"
+	PROPTEST_RNG_SEED=$(FRESH) SIM_SEED=$(FRESH) CARGO="$(CARGO)" tests/run --computing
+
 test-planted: ## puts mistakes into the simulated nodes and into a copy of the state's source, and sees that tests catch each
-	$(CARGO) test --locked --workspace --test sim planted:: -- --ignored
+	$(CARGO) test --locked --workspace --test node sim::planted:: -- --ignored
 	$(CARGO) test --locked --workspace --test planted_bugs
 
-test-upgrade: ## builds release 0.2 from the history, and replaces its nodes under traffic; RELEASED=FILE names a built one
+test-upgrade: ## builds the last release from the history, and replaces its nodes under traffic; FROM=0.2 starts from that one
 	CARGO="$(CARGO)" tests/upgrade/run
 
 MINUTES ?= 5
 chaos: ## three regions, everything that fails, all promises: `make chaos MINUTES=60`; SEED=7 repeats a plan
 	MINUTES=$(MINUTES) SEED=$(SEED) $(CARGO) test --locked --test chaos -- --nocapture
 
-check: lint ## `make lint`, the lints of the fuzz targets, and the links in the documentation of the code
+check: lint doc ## `make lint`, `make doc`, and the lints of the fuzz targets
 	$(CARGO) clippy $(FUZZ) --target-dir $(or $(CARGO_TARGET_DIR),target) --lib --bins --no-default-features --locked -- -D warnings
+
+doc: ## the documentation of the code; a broken link fails
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --locked
 
 lint: conventions ## format, lints, licences
@@ -51,7 +65,7 @@ conventions: ## format and licences
 	$(CARGO) deny --locked --manifest-path tests/fuzz/Cargo.toml check bans licenses sources; \
 	else echo "skipped: cargo deny is not installed, so licences and sources were not checked"; fi
 
-fix: ## formats, and applies what clippy can mend
+fix: ## formats, and applies what clippy can fix
 	$(CARGO) clippy --workspace --all-targets --fix --allow-dirty --allow-staged
 	$(CARGO) fmt --all
 	$(CARGO) fmt $(FUZZ)

@@ -111,6 +111,8 @@ fn cargo(workspace: &Path, args: &[&str]) -> Output {
     let target = Path::new(env!("CARGO_TARGET_TMPDIR")).parent().unwrap();
     let mut command = Command::new(env!("CARGO"));
     command.args(args).current_dir(workspace).env("CARGO_TARGET_DIR", target);
+    // CI lints through this wrapper, and the planted code has warnings.
+    command.env_remove("RUSTC_WORKSPACE_WRAPPER");
     // Otherwise build scripts that read cargo's variables about this package would run again, here and outside.
     for (name, _) in std::env::vars_os() {
         let of_package = ["CARGO_PKG_", "CARGO_MANIFEST_", "CARGO_CRATE_", "CARGO_BIN_"];
