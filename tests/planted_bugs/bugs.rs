@@ -28,7 +28,8 @@ const RULES: Test = state("rules::");
 const EXPOSURE: Test = state("exposure::");
 const OVERSELLS: Test = state("oversells::");
 const RESTART: Test = Test("cluster", "nodes", "counter::a_restart_of_all_nodes_forgets_nothing");
-const SIGNATURES: Test = Test("src/channels", "verifying", "signatures::");
+const SIGNATURES: Test =
+    Test("src/connectors", "signature", "published_vectors_are_judged_as_they_say");
 
 pub(crate) static BUGS: &[Bug] = &[
     Bug {

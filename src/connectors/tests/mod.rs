@@ -11,8 +11,8 @@ pub(crate) mod payloads;
 mod recorded;
 mod repository;
 mod shop_catalogues;
-mod signature;
 mod sources;
+#[allow(dead_code, reason = "the tests in `signature/` use the rest")]
 pub(crate) mod support;
 
 use std::path::Path;

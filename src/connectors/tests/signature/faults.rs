@@ -11,7 +11,7 @@ use http::HeaderValue;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 
-use crate::tests::support::{Case, Sent, TOLERANCE_MS, hex, own_cases};
+use crate::support::{Case, Sent, TOLERANCE_MS, hex, own_cases};
 
 /// A valid request for each scheme.
 static GOOD: LazyLock<Vec<Case>> = LazyLock::new(|| {

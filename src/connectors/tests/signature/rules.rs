@@ -9,7 +9,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use sha2::Sha256;
 
-use crate::tests::support::{Case, Sent, TOLERANCE_MS, hex, own_cases};
+use crate::support::{Case, Sent, TOLERANCE_MS, hex, own_cases};
 
 const NOW_MS: u64 = 1_763_650_000_000;
 
@@ -452,7 +452,7 @@ fn ebay_takes_the_digest_from_the_key() {
 // The answer of `getPublicKey` is untrusted text as well.
 #[test]
 fn records_of_ebay_keys_are_read_with_care() {
-    let file = crate::tests::support::file(crate::tests::support::VECTORS);
+    let file = crate::support::file(crate::support::VECTORS);
     let keys = &file["schemes"]["ebay"]["public_keys_as_returned_by_getPublicKey"];
     let record = keys["9936261a-7d7b-4621-a0f1-96ccb428af49"].to_string();
     let parse = |record: &str| {

@@ -10,7 +10,7 @@ use rcgen::{
 use serde_json::Value;
 use webpki::anchor_from_trusted_cert;
 
-use crate::tests::support::{Case, own_cases};
+use crate::support::{Case, own_cases};
 
 const TOPIC: &str = "arn:aws:sns:us-east-1:123456789012:spapi-bridge";
 const HOUR_MS: u64 = 3_600_000;

@@ -2,15 +2,21 @@
 //!
 //! `SIGNATURE_VECTORS` may name another file with the shape of `vectors.json`. Unknown schemes in it
 //! are counted and printed.
+//!
+//! This is a separate program, so that `make test-planted` can build it without the unit tests of all crates.
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
 mod faults;
 mod rules;
 mod sns;
+#[path = "../support.rs"]
+mod support;
 
 use channels::signature::{MissingKey, Scheme};
 use serde_json::{Value, json};
+use stockraft_connectors::{ebay, shopify, walmart, woocommerce};
 
-use crate::tests::support::{Sent, VECTORS, cases, file};
+use crate::support::{Sent, VECTORS, cases, file};
 
 fn vectors() -> (String, Value) {
     let path = std::env::var("SIGNATURE_VECTORS").unwrap_or_else(|_| VECTORS.into());
