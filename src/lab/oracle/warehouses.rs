@@ -96,6 +96,8 @@ impl Warehouses {
     pub(crate) fn shares(&self, channels: &[&SellingChannel]) -> Vec<Units> {
         let (mut shares, mut divided) = (BTreeMap::new(), WarehouseSet::new());
         loop {
+            // This is more than the divided warehouses have left if they are oversold. The others then cover that.
+            let given: Units = shares.values().sum();
             let groups =
                 self.sets().into_iter().filter(|set| set.is_superset(&divided)).filter_map(|set| {
                     let is_within = |of: &&&SellingChannel| {
@@ -108,9 +110,7 @@ impl Warehouses {
                         .collect();
                     let weight: Units =
                         group.iter().map(|channel| Units::from(channel.weight)).sum();
-                    (weight > 0).then(|| {
-                        ((self.left(&set) - self.left(&divided)).max(0), weight, group, set)
-                    })
+                    (weight > 0).then(|| ((self.left(&set) - given).max(0), weight, group, set))
                 });
             let Some((units, _, group, set)) = groups.min_by(|a, b| (a.0 * b.1).cmp(&(b.0 * a.1)))
             else {

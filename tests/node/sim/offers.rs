@@ -100,3 +100,12 @@ fn shops_show_their_warehouses_and_the_goods_on_their_way() {
         assert_reached(1, &format!("--sales 1 --faults none --warehouses {rows}"));
     }
 }
+
+// Pre-ordered goods arrive at another warehouse, so the announced one stays below zero. Shares that ignore this deficit
+// add up to more than the stock.
+#[test]
+fn shares_cover_the_deficit_of_a_warehouse() {
+    let row = "--sales 1 --faults none --warehouses --modes split --preorders";
+    let (is_reached, said) = sell(1_798_576_669, row);
+    assert!(is_reached, "{said}");
+}
