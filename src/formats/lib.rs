@@ -25,7 +25,7 @@ pub use writer::Writer;
 /// The format of release 0.2, and of every value that uses nothing marked.
 pub const BASE: u8 = 2;
 /// The newest format that this release reads and writes.
-pub const NEWEST: u8 = 3;
+pub const NEWEST: u8 = 4;
 
 /// The format that added the field or variant with this name, if the name is a mark.
 #[must_use]
@@ -40,31 +40,39 @@ pub fn since(name: &str) -> Option<u8> {
 
 const _: () = assert!(NEWEST < 10, "a mark has one digit");
 
-/// For a field that format 3 added: `#[serde(with = "formats::since_3")]`.
-pub mod since_3 {
-    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+/// Defines the module that `#[serde(with = …)]` names for the fields of one format.
+macro_rules! field_mark {
+    ($module:ident, $format:literal) => {
+        #[doc = concat!("For a field that format ", $format, " added.")]
+        pub mod $module {
+            use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-    const SET: &str = "since 3: set";
-    const UNSET: &str = "since 3: unset";
+            const SET: &str = concat!("since ", $format, ": set");
+            const UNSET: &str = concat!("since ", $format, ": unset");
 
-    /// Writes the field under a mark that says whether it has its default.
-    pub fn serialize<T, S>(value: &T, to: S) -> Result<S::Ok, S::Error>
-    where
-        T: Serialize + Default + PartialEq,
-        S: Serializer,
-    {
-        to.serialize_newtype_struct(if *value == T::default() { UNSET } else { SET }, value)
-    }
+            /// Writes the field under a mark that says whether it has its default.
+            pub fn serialize<T, S>(value: &T, to: S) -> Result<S::Ok, S::Error>
+            where
+                T: Serialize + Default + PartialEq,
+                S: Serializer,
+            {
+                to.serialize_newtype_struct(if *value == T::default() { UNSET } else { SET }, value)
+            }
 
-    /// Reads the field, or gives its default if the format lacks it.
-    pub fn deserialize<'de, T, D>(from: D) -> Result<T, D::Error>
-    where
-        T: Deserialize<'de> + Default,
-        D: Deserializer<'de>,
-    {
-        from.deserialize_newtype_struct(SET, super::LaterField(super::PhantomData))
-    }
+            /// Reads the field, or gives its default if the format lacks it.
+            pub fn deserialize<'de, T, D>(from: D) -> Result<T, D::Error>
+            where
+                T: Deserialize<'de> + Default,
+                D: Deserializer<'de>,
+            {
+                from.deserialize_newtype_struct(SET, super::LaterField(super::PhantomData))
+            }
+        }
+    };
 }
+
+field_mark!(since_3, 3);
+field_mark!(since_4, 4);
 
 /// Reads a marked field. A decoder visits a unit in its place if the format lacks it.
 struct LaterField<T>(PhantomData<T>);

@@ -24,15 +24,16 @@ struct Release {
 }
 
 /// The releases that can be members of one cluster, oldest first.
-const RELEASES: [Release; 2] = [
+const RELEASES: [Release; 3] = [
     Release { name: "0.2", version: FIRST, format: formats::BASE },
-    Release { name: "0.3", version: KNOWN, format: formats::NEWEST },
+    Release { name: "0.3", version: 2, format: 3 },
+    Release { name: "0.4", version: KNOWN, format: formats::NEWEST },
 ];
 
 /// The first version. Every node that can talk to a node of this release knows it.
 pub const FIRST: u32 = 1;
 /// The latest version that this release knows.
-pub const KNOWN: u32 = 2;
+pub const KNOWN: u32 = 3;
 
 /// A rule that a release changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +58,14 @@ pub enum Feature {
     Attention,
     /// A full table keeps what is still needed, and summaries of its other entries.
     Summaries,
+    /// Nodes report typed conditions, and people can snooze or dismiss them.
+    Conditions,
+    /// The cluster keeps the results of audits.
+    Audits,
+    /// A catalogue says which listings keep selling at 0, and a person says whether that is intended.
+    Backorders,
+    /// Late and reordered events cause neither a drift nor a second writer.
+    LateEvents,
 }
 
 impl Feature {
@@ -73,6 +82,7 @@ impl Feature {
             | Self::Attention
             | Self::Summaries
             | Self::Catalogue => 2,
+            Self::Conditions | Self::Audits | Self::Backorders | Self::LateEvents => 3,
         }
     }
 }
