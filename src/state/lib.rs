@@ -36,6 +36,7 @@
 //! | [`allocation`] | the quantity that it may show |
 //! | [`sync`] | pushes, the nodes that send them, and drift |
 //! | [`erp`] | the stock, orders and delivery orders of an ERP |
+//! | [`audit`] | checks of channels against the ledger, and their findings |
 //! | [`notices`] | events and errors that a person should see |
 //!
 //! These rules rest on lower layers. Each layer imports only those below it, and the plain types of this file:
@@ -53,6 +54,7 @@
 extern crate alloc;
 
 pub mod allocation;
+pub mod audit;
 pub mod changes;
 pub mod channel;
 pub mod collections;

@@ -90,6 +90,10 @@ pub const CHECKPOINTS_MAX: usize = 4;
 pub const REPORTS_MAX: usize = 64;
 /// How long notices are kept.
 pub const NOTICE_KEEP_MS: Millis = 7 * DAY_MS;
+/// Findings of one audit that are kept. Beyond it, the audit is incomplete.
+pub const FINDINGS_MAX: usize = 20_000;
+/// Findings or repairs in one command.
+pub const AUDIT_BATCH_MAX: usize = 500;
 /// Notices that are kept. Beyond it, the oldest are dropped.
 pub const NOTICES_MAX: usize = 100_000;
 /// Faults that one node reports.

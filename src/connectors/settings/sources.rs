@@ -66,13 +66,23 @@ pub struct PollConfig {
     /// Time between two readings of the catalogue, if the file sets it; see [`catalogue`](Self::catalogue()).
     #[serde(deserialize_with = "set_or_zero")]
     pub catalogue: Option<Millis>,
+    /// Least time between two audits, if the file sets it; see [`audit`](Self::audit()).
+    #[serde(deserialize_with = "set_or_zero")]
+    pub audit: Option<Millis>,
 }
 
 impl Default for PollConfig {
     fn default() -> Self {
         // Without a right that Shopify grants on request, an app can only read 60 days.
         let reach = Millis(60 * 24 * 3_600_000);
-        Self { every: None, quick: None, overlap: Millis(10 * 60_000), reach, catalogue: None }
+        Self {
+            every: None,
+            quick: None,
+            overlap: Millis(10 * 60_000),
+            reach,
+            catalogue: None,
+            audit: None,
+        }
     }
 }
 
@@ -87,6 +97,12 @@ impl PollConfig {
     #[must_use]
     pub fn catalogue(&self) -> Millis {
         self.catalogue.unwrap_or(Millis(if self.every().0 == 0 { 0 } else { 24 * 3_600_000 }))
+    }
+
+    /// Least time between two audits; 0 if they run only on request.
+    #[must_use]
+    pub fn audit(&self) -> Millis {
+        self.audit.unwrap_or(Millis(if self.every().0 == 0 { 0 } else { 3_600_000 }))
     }
 }
 

@@ -148,7 +148,7 @@ impl Data {
     }
 
     /// The same, less some units of each stocked SKU at each location.
-    fn saleable_less(
+    pub(crate) fn saleable_less(
         &self,
         sku: &str,
         channel: &str,

@@ -176,6 +176,7 @@ impl State {
                 self.keep_catalogue(name, &gone.definition);
             }
             self.data.connections.forget(name);
+            self.data.audits.channels.remove(name);
             if self.data.former.len() < CHANNELS_MAX {
                 self.data.former.insert(name.to_string());
             }

@@ -22,6 +22,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::allocation::Policy;
 use crate::allocation::velocity::Measured;
+use crate::audit::AuditEvent;
 use crate::changes::ChangeStep;
 use crate::channel::Definition;
 use crate::channel::connections::ConnectionEvent;
@@ -306,6 +307,14 @@ pub enum Command {
     /// Notes that a node has or had this id.
     #[serde(rename = "since 3: NodeIdUsed")]
     NodeIdUsed(NodeId),
+    /// An event of an [audit](crate::audit).
+    #[serde(rename = "since 4: Audit")]
+    Audit {
+        /// The channel; `None` for the ledger.
+        channel: Option<String>,
+        /// The event.
+        event: AuditEvent,
+    },
 }
 
 /// A dead letter by its log index and number, and the facts to apply now; `None` forgets the letter.

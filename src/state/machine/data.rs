@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::allocation::Policy;
 use crate::allocation::shares::SkuWalk;
+use crate::audit::Audits;
 use crate::changes::Changes;
 use crate::channel::Channel;
 use crate::channel::connections::Connections;
@@ -126,6 +127,9 @@ pub struct Data {
     /// Summaries of the orders and movements for which their tables had no room.
     #[serde(with = "formats::since_3")]
     pub summaries: Summaries,
+    /// The results of audits.
+    #[serde(with = "formats::since_4")]
+    pub audits: Audits,
 }
 
 /// An order that must be fetched.
@@ -269,6 +273,9 @@ impl Data {
         }
         if !self.names.spaced().is_empty() {
             visitor.part("spaced", self.names.spaced());
+        }
+        if self.audits != Audits::default() {
+            visitor.part("audits", &self.audits);
         }
     }
 }

@@ -418,6 +418,7 @@ impl State {
             Command::Connection { channel, event } => self.connection_event(work, &channel, event),
             Command::Attention(event) => self.data.attention.apply(now, event),
             Command::NodeIdUsed(node) => self.note_node_id(node),
+            Command::Audit { channel, event } => self.audit_event(work, channel.as_deref(), event),
         }
     }
 

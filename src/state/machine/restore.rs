@@ -9,6 +9,7 @@ use alloc::string::String;
 use serde::{Deserialize, Serialize};
 
 use crate::allocation::shares::SkuWalk;
+use crate::audit::Audits;
 use crate::channel::Reading;
 use crate::listing::Listing;
 use crate::machine::data::Data;
@@ -54,6 +55,10 @@ impl Data {
             }
             channel.reading = definition.pushes.then(Reading::default);
             channel.reconciled = self.now;
+        }
+        // An audit from the backup verifies nothing today.
+        if self.audits != Audits::default() {
+            self.audits = Audits { since: self.now, ..Audits::default() };
         }
         self.walk = Some(SkuWalk { bucket: 0, began: self.now });
         self.restored = Some(Restored { at: self.now, awaited });

@@ -167,8 +167,11 @@ impl State {
     }
 
     pub(crate) fn use_version(&mut self, work: &mut Work, version: u32) -> Reply {
-        let trims = self.uses(Feature::Changes);
+        let (trims, audits) = (self.uses(Feature::Changes), self.uses(Feature::Audits));
         self.data.versions.switch(version);
+        if !audits && self.uses(Feature::Audits) {
+            self.data.audits.since = work.stamp.now;
+        }
         if !trims && self.uses(Feature::Changes) {
             self.find_spaced_skus(work);
         }

@@ -255,7 +255,7 @@ impl State {
     }
 
     /// Has a listing read, and pushed to if it shows a wrong quantity. Returns false if there is no such listing.
-    fn push_anew(&mut self, work: &mut Work, place: &Place, class: Class) -> bool {
+    pub(crate) fn push_anew(&mut self, work: &mut Work, place: &Place, class: Class) -> bool {
         let listed = self.change_listing(place, |listing| {
             listing.shadow = None;
             listing.retry();

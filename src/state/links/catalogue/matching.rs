@@ -11,7 +11,7 @@ use crate::{Data, Id, limits};
 impl Data {
     /// Returns true if a SKU is more than a text in an order. A link to a SKU that an order made up would hide that the
     /// listing's goods have another name in the ledger.
-    pub(super) fn is_established(&self, sku: &str) -> bool {
+    pub(crate) fn is_established(&self, sku: &str) -> bool {
         let Some(stock) = self.stock.get(sku).filter(|_| !self.is_archived(sku)) else {
             return false;
         };
