@@ -8,7 +8,9 @@ use super::ask::{ask, ask_patiently};
 use super::output::{Rows, line, show, table};
 use super::{CommandError, NodeAddress};
 use client::ApiCall;
-use model::attention::{AttentionItem, AttentionList, AttentionQuery, TestMessage};
+use model::attention::{
+    AttentionItem, AttentionList, AttentionQuery, HideRequest, TestMessage, UnhideRequest,
+};
 
 /// How long a node waits for a mail server or a chat.
 const SEND_TIMEOUT: Duration = Duration::from_secs(15);
@@ -20,6 +22,9 @@ pub(super) struct AttentionArgs {
     /// Items of each kind: 20 if not given, at most 500.
     #[arg(long)]
     limit: Option<usize>,
+    /// Lists the items that are snoozed or dismissed.
+    #[arg(long)]
+    hidden: bool,
     #[command(flatten)]
     target: NodeAddress,
 }
@@ -29,15 +34,58 @@ enum AttentionCommand {
     /// Sends a test message to the mail addresses and the chats in the node's config.
     #[command(after_help = "Example:\n  stockraft attention test")]
     Test,
+    /// Hides an item for a time.
+    #[command(after_help = "Example:\n  stockraft attention snooze unlinked/shopify --for 3d")]
+    Snooze {
+        /// The item's id, which the list shows in brackets.
+        id: String,
+        /// How long, at most 90 days.
+        #[arg(long = "for", default_value = "1d", value_parser = humantime::parse_duration)]
+        duration: Duration,
+    },
+    /// Hides an item until it changes.
+    #[command(after_help = "Example:\n  stockraft attention dismiss unlinked/shopify")]
+    Dismiss {
+        /// The item's id, which the list shows in brackets.
+        id: String,
+    },
+    /// Lists a snoozed or dismissed item again.
+    #[command(after_help = "Example:\n  stockraft attention unhide unlinked/shopify")]
+    Unhide {
+        /// The item's id, which `attention --hidden` shows in brackets.
+        id: String,
+    },
 }
 
 pub(super) async fn run(args: AttentionArgs) -> Result<(), CommandError> {
-    let AttentionArgs { command, limit, target } = args;
-    if command.is_some() {
-        return test(&target).await;
-    }
+    let AttentionArgs { command, limit, hidden, target } = args;
+    let hide = |id, for_ms| {
+        ApiCall::post(&["v1", "attention", "hide"]).body(&HideRequest { id, for_ms, version: None })
+    };
+    let call = match command {
+        None => return list(&target, limit, hidden).await,
+        Some(AttentionCommand::Test) => return test(&target).await,
+        Some(AttentionCommand::Snooze { id, duration }) => {
+            hide(id, Some(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)))
+        }
+        Some(AttentionCommand::Dismiss { id }) => hide(id, None),
+        Some(AttentionCommand::Unhide { id }) => {
+            ApiCall::post(&["v1", "attention", "unhide"]).body(&UnhideRequest { id })
+        }
+    };
+    show(&target, &ask::<AttentionItem>(&target, call).await?, |item| as_rows(&item_lines(item)));
+    Ok(())
+}
+
+async fn list(
+    target: &NodeAddress,
+    limit: Option<usize>,
+    hidden: bool,
+) -> Result<(), CommandError> {
     let call = ApiCall::get(&["v1", "attention"]).query(&AttentionQuery { limit, recent: false });
-    show(&target, &ask::<AttentionList>(&target, call).await?, |list| rows(list));
+    show(target, &ask::<AttentionList>(target, call).await?, |list| {
+        if hidden { hidden_rows(list) } else { rows(list) }
+    });
     Ok(())
 }
 
@@ -63,11 +111,33 @@ fn rows(list: &AttentionList) -> Rows {
         lines.extend((more > 0).then(|| format!("  And {more} more.")));
         parts.push(lines);
     }
+    if !list.hidden.is_empty() {
+        parts.push(vec![format!(
+            "Snoozed or dismissed ({}): stockraft attention --hidden",
+            list.hidden.len()
+        )]);
+    }
     if !list.covered.is_empty() {
-        let lines = list.covered.iter().map(|item| format!("  {}{}", item.text, since(item)));
+        let lines = list
+            .covered
+            .iter()
+            .map(|item| format!("  {}{}", item.sentence(str::to_owned), since(item)));
         parts.push(["Sold twice, and covered by now".into()].into_iter().chain(lines).collect());
     }
-    parts.join(&String::new()).iter().map(|text| vec![line(text)]).collect()
+    as_rows(&parts.join(&String::new()))
+}
+
+fn hidden_rows(list: &AttentionList) -> Rows {
+    let mut lines = vec![format!(
+        "Snoozed or dismissed ({}): stockraft attention unhide ID",
+        list.hidden.len()
+    )];
+    lines.extend(list.hidden.iter().flat_map(item_lines));
+    as_rows(&lines)
+}
+
+fn as_rows(lines: &[String]) -> Rows {
+    lines.iter().map(|text| vec![line(text)]).collect()
 }
 
 fn since(item: &AttentionItem) -> String {
@@ -75,8 +145,9 @@ fn since(item: &AttentionItem) -> String {
 }
 
 fn item_lines(item: &AttentionItem) -> Vec<String> {
-    let mut lines = vec![format!("  {}{}", item.text, since(item))];
+    let mut lines = vec![format!("  {}{}", item.sentence(str::to_owned), since(item))];
     lines.extend(item.reason.iter().map(|reason| format!("    Reason: {reason}")));
-    lines.push(format!("    {} [{}]", item.cure, item.id));
+    lines.push(format!("    {} [{}]", item.advice(), item.id));
+    lines.extend(item.hidden.iter().map(|hiding| format!("    {hiding}.")));
     lines
 }

@@ -15,6 +15,7 @@ use askama::filters::{Html, Safe, escape};
 use crate::wording::sentence;
 use base::clock::parse_rfc3339;
 use base::text::url_encoded;
+use model::attention::AttentionItem;
 
 /// Characters of a name in a row.
 const SHORT_LEN: usize = 90;
@@ -119,7 +120,17 @@ pub(crate) fn product(
 /// `{{ note|told }}`: a sentence of the API in a merchant's words, with its times in the browser's zone.
 #[askama::filter_fn]
 pub(crate) fn told(text: impl Display, _: &dyn Values) -> askama::Result<Safe<String>> {
-    let text = escape(undirected(&sentence(&text.to_string())), Html)?.to_string();
+    with_times(&sentence(&text.to_string()))
+}
+
+/// `{{ item|fact }}`: the sentence of a condition, made from its code and its parameters.
+#[askama::filter_fn]
+pub(crate) fn fact(item: &AttentionItem, _: &dyn Values) -> askama::Result<Safe<String>> {
+    with_times(&item.sentence(|number| grouped(number)))
+}
+
+fn with_times(text: &str) -> askama::Result<Safe<String>> {
+    let text = escape(undirected(text), Html)?.to_string();
     let word = |word: &str| {
         let time = word.trim_end_matches([' ', '.', ',', ':', ';', ')']);
         if time.ends_with('Z') && parse_rfc3339(time).is_ok() {

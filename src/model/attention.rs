@@ -1,8 +1,12 @@
 //! The things that wait for a person, and the recipients of messages about them.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use crate::conditions::template::fill;
+use crate::conditions::{Action, Code, Severity};
 use crate::{OpenEnum, named_enum};
 
 /// How much of the list to return.
@@ -17,9 +21,9 @@ pub struct AttentionQuery {
 }
 
 /// Everything that waits for a person.
-#[derive(Clone, Deserialize, Serialize, ToSchema)]
+#[derive(Clone, Default, Deserialize, Serialize, ToSchema)]
 pub struct AttentionList {
-    /// The number of items of all kinds. Only 0 means that all is well.
+    /// The number of items of all kinds, without hidden ones.
     pub total: usize,
     /// Set if this node can book nothing, and its numbers may be old.
     pub alarm: Option<String>,
@@ -31,6 +35,28 @@ pub struct AttentionList {
     pub recipients: Vec<RecipientDetails>,
     /// True while no message is sent, because a member may still run release 0.2.
     pub awaits_upgrade: bool,
+    /// All items that are snoozed or dismissed.
+    #[serde(default)]
+    pub hidden: Vec<AttentionItem>,
+    /// Progress and explanations, which need nobody.
+    #[serde(default)]
+    pub notes: Vec<AttentionItem>,
+    /// The number of conditions of each code that has any.
+    #[serde(default)]
+    pub counts: Vec<ConditionCount>,
+}
+
+/// The number of conditions of one code.
+#[derive(Clone, Deserialize, Serialize, ToSchema)]
+pub struct ConditionCount {
+    #[schema(value_type = String, example = "oversold")]
+    pub code: OpenEnum<Code>,
+    /// `critical`, `error`, `warning` or `info`.
+    #[schema(value_type = String)]
+    pub severity: OpenEnum<Severity>,
+    /// Those that are not hidden.
+    pub total: usize,
+    pub hidden: usize,
 }
 
 /// The items of one kind.
@@ -38,7 +64,8 @@ pub struct AttentionList {
 pub struct AttentionGroup {
     /// `no_majority`, `oversold`, `shop_down`, `credentials`, `not_updated`, `not_booked`, `refused`, `difference`,
     /// `feed_held`, `feed_failing`, `unfinished_change`, `open_order`, `erp_delivery`, `unlinked`, `uncounted`,
-    /// `second_writer`, `watching`, `unsold_location`, `shop_warning`, `server`, `setup`, `table`, `backup` or `notification`.
+    /// `second_writer`, `watching`, `unsold_location`, `shop_warning`, `server`, `setup`, `table`, `backup`,
+    /// `notification` or `topic`.
     #[schema(value_type = String)]
     pub kind: OpenEnum<AttentionKind>,
     pub title: String,
@@ -52,11 +79,31 @@ pub struct AttentionGroup {
     pub items: Vec<AttentionItem>,
 }
 
-/// One thing that waits for a person.
+/// One condition.
 #[derive(Clone, Default, Deserialize, Serialize, ToSchema)]
 pub struct AttentionItem {
     /// The same on each node, for as long as the item waits.
     pub id: String,
+    /// The exact cause. Branch on this, and never on `text`.
+    #[serde(default)]
+    #[schema(value_type = String, example = "oversold")]
+    pub code: OpenEnum<Code>,
+    /// `critical`, `error`, `warning` or `info`.
+    #[serde(default)]
+    #[schema(value_type = String)]
+    pub severity: OpenEnum<Severity>,
+    /// The values in `text` and `cure`, by name.
+    #[serde(default)]
+    pub parameters: BTreeMap<String, String>,
+    /// The step that fixes it, or looks into it.
+    #[serde(default)]
+    #[schema(value_type = String, example = "open_sku")]
+    pub action: OpenEnum<Action>,
+    /// Changes with the parameters.
+    #[serde(default)]
+    pub version: String,
+    /// Set while it is snoozed or dismissed.
+    pub hidden: Option<Hiding>,
     /// The fault, in a sentence.
     pub text: String,
     /// The reason, as a shop, a file or the node gave it.
@@ -76,6 +123,126 @@ pub struct AttentionItem {
     pub drift: Option<String>,
     /// The units that are missing, or by which a drift would change the stock.
     pub units: Option<i64>,
+}
+
+impl AttentionItem {
+    fn filled(&self, template: &str, number: fn(&str) -> String) -> Option<String> {
+        fill(template, &|name| self.parameters.get(name).cloned(), number)
+    }
+
+    /// The fact in this release's words, or in the node's if the code is unknown. `number` formats counts.
+    #[must_use]
+    pub fn sentence(&self, number: fn(&str) -> String) -> String {
+        let own = self.code.known().and_then(|code| self.filled(code.spec().text, number));
+        own.unwrap_or_else(|| self.text.clone())
+    }
+
+    /// The cure, in the same way.
+    #[must_use]
+    pub fn next_step(&self) -> String {
+        let own = self.code.known().and_then(|code| self.filled(code.spec().cure, str::to_owned));
+        own.unwrap_or_else(|| self.cure.clone())
+    }
+
+    /// The command of its action, with its arguments quoted for a shell.
+    #[must_use]
+    pub fn command(&self) -> Option<String> {
+        let argument = |name: &str| {
+            let value = match name {
+                "channel" => self.channel.clone(),
+                "sku" => self.sku.clone(),
+                "order" => self.order.clone(),
+                "drift" => self.drift.clone(),
+                "change" => self.change.map(|id| id.to_string()),
+                _ => self.parameters.get(name).cloned(),
+            }?;
+            let is_plain = value.chars().all(|c| c.is_alphanumeric() || "-_./:".contains(c));
+            Some(if is_plain { value } else { format!("'{}'", value.replace('\'', r"'\''")) })
+        };
+        Some(format!(
+            "stockraft {}",
+            fill(self.action.known()?.command()?, &argument, str::to_owned)?
+        ))
+    }
+
+    /// The fact with its reason.
+    #[must_use]
+    pub fn statement(&self) -> String {
+        self.reason
+            .iter()
+            .fold(self.sentence(str::to_owned), |text, reason| format!("{text} Reason: {reason}"))
+    }
+
+    /// The cure with its command.
+    #[must_use]
+    pub fn advice(&self) -> String {
+        let advice = self
+            .command()
+            .iter()
+            .fold(self.next_step(), |cure, command| format!("{cure} See `{command}`."));
+        advice.trim_start().into()
+    }
+
+    /// The whole item as a line in the status of its channel.
+    #[must_use]
+    pub fn note(&self) -> String {
+        let advice =
+            if self.action == Action::OpenChannel { self.next_step() } else { self.advice() };
+        let mut parts = vec![self.sentence(str::to_owned), advice];
+        parts.extend(self.hidden.iter().map(|hiding| format!("{hiding}.")));
+        parts.extend(self.reason.iter().map(|reason| format!("Reason: {reason}")));
+        parts.retain(|part| !part.is_empty());
+        parts.join(" ")
+    }
+
+    /// Returns true if it can be snoozed or dismissed. That needs a majority.
+    #[must_use]
+    pub fn may_hide(&self) -> bool {
+        self.severity != Severity::Info && !self.is_of(AttentionKind::NoMajority)
+    }
+
+    /// Returns true if its code is known, and of this kind.
+    #[must_use]
+    pub fn is_of(&self, kind: AttentionKind) -> bool {
+        self.code.known().is_some_and(|code| code.spec().kind == kind)
+    }
+}
+
+/// How long an item is hidden.
+#[derive(Clone, Deserialize, Serialize, ToSchema)]
+pub struct Hiding {
+    /// The end of a snooze. Null if the item is dismissed until it changes.
+    pub until: Option<String>,
+}
+
+impl std::fmt::Display for Hiding {
+    fn fmt(&self, to: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match &self.until {
+            Some(time) => write!(to, "Snoozed until {time}"),
+            None => to.write_str("Dismissed until it changes"),
+        }
+    }
+}
+
+/// The item to snooze or to dismiss.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct HideRequest {
+    #[schema(example = "unlinked/shopify")]
+    pub id: String,
+    /// Snoozes it for this time, at most 90 days. Without it, the item is dismissed until its parameters change.
+    #[schema(example = 86_400_000)]
+    pub for_ms: Option<u64>,
+    /// The `version` that you saw. An item with another one is not hidden.
+    pub version: Option<String>,
+}
+
+/// The item to list again.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UnhideRequest {
+    #[schema(example = "unlinked/shopify")]
+    pub id: String,
 }
 
 /// The mail addresses of the config, or one of its chats.
@@ -107,6 +274,6 @@ named_enum! {
         ErpDelivery = "erp_delivery", Unlinked = "unlinked", Uncounted = "uncounted",
         SecondWriter = "second_writer", Watching = "watching", UnsoldLocation = "unsold_location",
         ShopWarning = "shop_warning", Server = "server", Setup = "setup", Table = "table",
-        Backup = "backup", Notification = "notification",
+        Backup = "backup", Notification = "notification", Topic = "topic",
     }
 }

@@ -69,8 +69,11 @@ pub struct ChannelDetails {
     /// Its catalogue.
     #[serde(default)]
     pub catalogue: Option<crate::catalogue::CatalogueDetails>,
-    /// Hints for operators: what a push does in this channel, and why it does not work, as far as this node knows.
+    /// Hints for operators: what a push does in this channel, and why it does not work.
     pub notes: Vec<String>,
+    /// The conditions of the channel and of its listings, as `/v1/attention` has them. `notes` has a line for each.
+    #[serde(default)]
+    pub conditions: Vec<crate::attention::AttentionItem>,
 }
 
 /// The work of an ERP.

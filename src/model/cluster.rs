@@ -160,7 +160,13 @@ pub struct NodeHealth {
 pub struct HealthFinding {
     /// The same on each node that finds it.
     pub id: String,
-    /// False for a warning.
+    /// The code of its condition, if it is about one.
+    #[schema(value_type = Option<String>, example = "oversold")]
+    pub code: Option<OpenEnum<crate::conditions::Code>>,
+    /// True if it needs nobody: advice, or a warning that is snoozed or dismissed.
+    #[serde(default)]
+    pub is_note: bool,
+    /// False for a warning or a note.
     pub is_fault: bool,
     pub text: String,
     /// The next step.

@@ -63,6 +63,9 @@ pub struct ConnectionDetails {
     pub steps: Vec<ConnectionStep>,
     /// Causes that keep it from working, with their cures.
     pub notes: Vec<String>,
+    /// The channel's conditions, except those that `steps` covers. `notes` has a line for each.
+    #[serde(default)]
+    pub conditions: Vec<crate::attention::AttentionItem>,
     /// After a `PUT`: the results of the checks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub checks: Vec<CheckResult>,

@@ -5,7 +5,7 @@
 //! | `stock`, `movements`, `orders`, `reservations`, `reorder`, `export` | the ledger |
 //! | `changes`, `feeds` | files, their previews and their undo |
 //! | `channels`, `catalogue`, `mapping`, `explain` | channels and what they show |
-//! | `attention` | everything that waits for a person |
+//! | `conditions`, `attention` | the codes of everything that can be wrong; the list of it |
 //! | `queue` | topics, messages and dead letters |
 //! | `cluster`, `joining`, `access` | members, their health and their check; invitations; tokens |
 //! | `page`, `open_enum` | shared: lists; kinds and statuses |
@@ -30,6 +30,7 @@ pub mod catalogue;
 pub mod changes;
 pub mod channels;
 pub mod cluster;
+pub mod conditions;
 pub mod connect;
 pub mod explain;
 pub mod export;

@@ -368,7 +368,7 @@ fn admin_routes(admin: AdminApi, sessions: &console::Sessions) -> api::Api {
 fn webhooks(admin: &AdminApi, issuers: Arc<Issuers>) -> WebhookServer {
     // The new config may name a site that was unknown.
     for channel in &admin.config.channels {
-        admin.measures.notes.sender(&channel.name, None);
+        admin.measures.notes.set(&channel.name, node::metrics::notes::ChannelWork::Sender, None);
     }
     let AdminParts { config, raft, replica, inbox, measures, .. } = &**admin;
     let intake = Intake::new(inbox.clone(), &config.ingest, raft.removed());

@@ -104,6 +104,10 @@ pub const FAULT_LEN_MAX: usize = 1_000;
 pub const RECIPIENTS_MAX: usize = 20;
 /// Items that are remembered as sent to one recipient. Beyond it, some are sent again.
 pub const SENT_ITEMS_MAX: usize = 20_000;
+/// Items that are snoozed or dismissed at one time.
+pub const HIDDEN_ITEMS_MAX: usize = 500;
+/// Bytes of the id of a hidden item, and of the code and the parameters of a node's fault.
+pub const CONDITION_BYTES_MAX: usize = 8 << 10;
 /// Units of one listing that are unlikely to be a single purchase. Up to release 0.2, a smaller difference was no drift.
 pub const DRIFT_MIN: i64 = 3;
 /// How far the clocks of a channel and of the cluster may be apart. Units that were sold or put back on sale within

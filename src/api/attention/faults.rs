@@ -6,19 +6,17 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use cluster::{Member, NodeStatus, Role};
-use state::channel::connections::Stage;
+use cluster::{NodeStatus, Role};
 use state::limits::{MINUTE_MS, NODE_FAULTS_MAX};
 use state::machine::versions::Feature;
-use state::notices::attention::{AttentionEvent, FaultSubject, NodeFault, shortened};
+use state::notices::attention::{AttentionEvent, FaultSubject, NodeFault};
 use state::{Command, Data, Millis};
 
-use super::findings::{Findings, item};
-use super::servers::{LAG_MAX, server};
+use super::servers::server;
+use super::{local, reports};
 use crate::AdminApi;
-use crate::channels::connect;
 use base::clock::now_ms;
-use model::attention::{AttentionItem, AttentionKind};
+use model::conditions::{Code, Condition};
 
 /// The time between two looks.
 const LOOK: Duration = Duration::from_secs(1);
@@ -28,113 +26,84 @@ const SETTLE_MS: Millis = 3_000;
 const START_MS: Millis = 20_000;
 /// The shortest time between two commits that only change the reasons.
 const REWORD_MS: Millis = MINUTE_MS;
-/// Notes of one channel that are listed.
-const NOTES_MAX: usize = 5;
-/// The beginnings of notes that name no fault.
-const HARMLESS: [&str; 2] = ["locations: ", "catalogue: the channel offers none"];
-/// Webhooks that may wait for their commit.
-const BACKLOG_MAX: i64 = 100;
 /// The sales that a channel may confirm late within this time.
 const LATE_SALES_MAX: usize = 10;
 const LATE_WITHIN_MS: Millis = 10 * MINUTE_MS;
 
-/// A fault's subject, and the first words of its reason if the subject can have several faults.
-type FaultKey = (FaultSubject, String);
-
-fn key(subject: &FaultSubject, why: &str) -> FaultKey {
-    let has_several =
-        matches!(subject, FaultSubject::Channel(_) | FaultSubject::Node | FaultSubject::Setup);
-    let head = why.split(':').next().filter(|_| has_several).unwrap_or_default();
-    (subject.clone(), head.split(' ').take(3).collect::<Vec<_>>().join("-"))
+/// The conditions that only members see, about a channel or about none. `standing` has this node's standing ones.
+pub(super) fn reported(
+    admin: &AdminApi,
+    status: &NodeStatus,
+    data: &Data,
+    channel: Option<&str>,
+    standing: Vec<Condition>,
+) -> Vec<Condition> {
+    let mut by_node =
+        BTreeMap::from([(status.id, admin.attention.0.own_faults.lock().about(channel, standing))]);
+    for known in status.members.iter().filter(|of| of.reachable && of.member.id != status.id) {
+        let (node, server) = (known.member.id, server(known.member.id, &known.member.region));
+        let faults = data.attention.faults.get(&node).into_iter().flatten();
+        let faults = faults.filter(|fault| channel_of(fault) == channel);
+        by_node
+            .insert(node, faults.map(|fault| reports::condition(fault, node, &server)).collect());
+    }
+    by_node.into_values().flatten().collect()
 }
 
-/// Lists the faults of this node, and those that the members in reach have committed.
-pub(super) fn list(found: &mut Findings, status: &NodeStatus, data: &Data, own: &[NodeFault]) {
-    for known in status.members.iter().filter(|known| known.reachable) {
-        let committed = data.attention.faults.get(&known.member.id).map_or(&[][..], Vec::as_slice);
-        for fault in if known.member.id == status.id { own } else { committed } {
-            add(found, data, &known.member, fault);
-        }
+fn channel_of(fault: &NodeFault) -> Option<&str> {
+    match &fault.subject {
+        FaultSubject::Calls(name)
+        | FaultSubject::Channel(name)
+        | FaultSubject::LatePushes(name) => Some(name),
+        FaultSubject::Backup | FaultSubject::Node | FaultSubject::Setup => None,
     }
 }
 
-fn add(found: &mut Findings, data: &Data, member: &Member, fault: &NodeFault) {
-    let (node, aspect) = (member.id, key(&fault.subject, &fault.why).1);
-    let (kind, id, channel, text, cure) = match &fault.subject {
-        FaultSubject::Calls(shop) => {
-            // Refused credentials have an item of their own.
-            let paused = data.channels.get(shop).and_then(|known| known.paused.as_ref());
-            if paused.and_then(|paused| paused.until).is_some_and(|until| found.now < until) {
-                return;
-            }
-            let (fails, cure) = match fault.why.as_str() {
-                why if why.starts_with("its queue") => {
-                    ("sends notifications that cannot be read", "Check the keys of its queue.")
-                }
-                why if why.contains("limits the rate") => (
-                    "refuses calls because of its limit",
-                    "Lower its rate, or stop other apps that use its calls.",
-                ),
-                _ => {
-                    ("cannot be reached", "Check that the shop is up. It is tried again by itself.")
-                }
-            };
-            let text = format!("{shop} {fails}, and may sell units that are gone.");
-            (AttentionKind::ShopDown, shop.clone(), Some(shop), text, cure)
-        }
-        FaultSubject::Channel(shop) => {
-            let text = format!("A part of the connection to {shop} does not work.");
-            (
-                AttentionKind::ShopWarning,
-                format!("{shop}/{aspect}"),
-                Some(shop),
-                text,
-                "Open the shop to see its state.",
-            )
-        }
-        FaultSubject::LatePushes(shop) => {
-            let text = format!("{shop} heard late of several sales in the last 10 minutes.");
-            let cure = "If the shop allows more calls, raise its rate.";
-            (AttentionKind::ShopWarning, format!("{shop}/late"), Some(shop), text, cure)
-        }
-        FaultSubject::Backup => {
-            let text = format!("{} could not make its backup.", server(member));
-            let cure = "Check the room on its disk, and the section [backup] of its config file. It tries again every 10 minutes.";
-            (AttentionKind::Backup, node.to_string(), None, text, cure)
-        }
-        FaultSubject::Setup => {
-            let text =
-                format!("{} has a fault in a certificate or in its config file.", server(member));
-            (
-                AttentionKind::Setup,
-                format!("{node}/{aspect}"),
-                None,
-                text,
-                "Tell the person who runs the servers.",
-            )
-        }
-        FaultSubject::Node => {
-            let text = format!("{} does not keep up with its work.", server(member));
-            (
-                AttentionKind::Server,
-                format!("{node}/{aspect}"),
-                None,
-                text,
-                "Check its disk and its network.",
-            )
-        }
-    };
-    if channel.is_none_or(|name| data.channels.contains_key(name)) {
-        let reason = Some(fault.why.clone()).filter(|why| !why.is_empty());
-        let item = item(&id, Some(fault.since), text, cure);
-        found.add(kind, AttentionItem { reason, channel: channel.cloned(), ..item });
-    }
-}
-
-/// A fault, and the time until which it counts as present.
+/// A condition, and the time until which it counts as present.
 struct WatchedFault {
-    fault: NodeFault,
+    condition: Condition,
     until: Millis,
+    is_standing: bool,
+}
+
+/// The conditions that this node has seen lately, by code and key.
+#[derive(Default)]
+pub(super) struct OwnFaults(BTreeMap<(Code, String), WatchedFault>);
+
+impl OwnFaults {
+    fn since(&self, condition: &Condition) -> Option<Millis> {
+        self.0.get(&(condition.code, condition.key()))?.condition.since
+    }
+
+    fn see(&mut self, condition: Condition, now: Millis, is_standing: bool) {
+        let (key, since) =
+            ((condition.code, condition.key()), self.since(&condition).unwrap_or(now));
+        self.0.insert(
+            key,
+            WatchedFault { condition: condition.since(since), until: now + SETTLE_MS, is_standing },
+        );
+    }
+
+    /// Those that have lasted, as many as a node may commit. Listings come last.
+    fn lasting(&self) -> Vec<&WatchedFault> {
+        // The time of the last sight is `SETTLE_MS` before `until`.
+        let has_lasted =
+            |of: &&WatchedFault| of.condition.since <= of.until.checked_sub(2 * SETTLE_MS);
+        let mut lasting: Vec<_> = self.0.values().filter(has_lasted).collect();
+        lasting.sort_by_key(|watched| watched.condition.rank());
+        lasting.truncate(NODE_FAULTS_MAX);
+        lasting
+    }
+
+    fn about(&self, channel: Option<&str>, mut standing: Vec<Condition>) -> Vec<Condition> {
+        for condition in &mut standing {
+            condition.since = self.since(condition);
+        }
+        let others =
+            self.lasting().into_iter().filter(|of| !of.is_standing).map(|of| &of.condition);
+        standing.extend(others.filter(|of| of.subject.channel.as_deref() == channel).cloned());
+        standing
+    }
 }
 
 /// The sales that a channel has confirmed late.
@@ -149,7 +118,6 @@ struct LateSales {
 struct FaultWatch<'a> {
     admin: &'a AdminApi,
     now: Millis,
-    watched: BTreeMap<FaultKey, WatchedFault>,
     late: BTreeMap<String, LateSales>,
     committed_at: Millis,
 }
@@ -159,20 +127,18 @@ pub(super) async fn report(admin: &AdminApi) {
     let committed =
         admin.read().state().data().attention.faults.get(&admin.config.node.id).cloned();
     let now = now_ms();
-    let watched = committed.into_iter().flatten().map(|fault| {
-        (key(&fault.subject, &fault.why), WatchedFault { fault, until: now + START_MS })
-    });
-    let mut watch = FaultWatch {
-        admin,
-        now,
-        watched: watched.collect(),
-        late: BTreeMap::new(),
-        committed_at: 0,
-    };
+    for condition in committed.iter().flatten().filter_map(reports::typed) {
+        let until = if condition.subject.channel.is_some() { now + START_MS } else { 0 };
+        let (key, watched) = (
+            (condition.code, condition.key()),
+            WatchedFault { condition, until, is_standing: false },
+        );
+        admin.attention.0.own_faults.lock().0.entry(key).or_insert(watched);
+    }
+    let mut watch = FaultWatch { admin, now, late: BTreeMap::new(), committed_at: 0 };
     loop {
-        let (status, faults) = (admin.raft.status(), watch.look());
-        admin.attention.0.own_faults.lock().clone_from(&faults);
-        if let Some(event) = watch.news(&status, faults).filter(|_| status.reaches_leader()) {
+        let (status, lasting) = (admin.raft.status(), watch.look());
+        if let Some(event) = watch.news(&status, &lasting).filter(|_| status.reaches_leader()) {
             watch.committed_at = watch.now;
             if let Err(problem) = admin.change(&Command::Attention(event)).await {
                 tracing::debug!(?problem, "this node's faults could not be reported");
@@ -184,90 +150,33 @@ pub(super) async fn report(admin: &AdminApi) {
 
 impl FaultWatch<'_> {
     /// Returns the faults that have lasted.
-    fn look(&mut self) -> Vec<NodeFault> {
+    fn look(&mut self) -> Vec<Condition> {
         self.now = now_ms();
-        self.look_at_node();
-        let channels: Vec<_> = self.admin.read().state().data().channels.keys().cloned().collect();
+        let admin = self.admin;
+        let (mut standing, mut intermittent) =
+            (local::standing_of_node(admin), local::intermittent_of_node(admin));
+        let channels: Vec<_> = admin.read().state().data().channels.keys().cloned().collect();
         for name in &channels {
-            self.look_at_channel(name);
-        }
-        self.watched.retain(|_, watched| self.now <= watched.until);
-        // The time of the last sight is `SETTLE_MS` before `until`.
-        let lasting = self.watched.values().filter(|of| of.until >= of.fault.since + 2 * SETTLE_MS);
-        lasting.take(NODE_FAULTS_MAX).map(|watched| watched.fault.clone()).collect()
-    }
-
-    fn see(&mut self, subject: FaultSubject, why: &str) {
-        let key = key(&subject, why);
-        let since = self.watched.get(&key).map_or(self.now, |known| known.fault.since);
-        let fault = NodeFault {
-            subject,
-            why: shortened(&connectors::settings::without_secrets(why)),
-            since,
-        };
-        self.watched.insert(key, WatchedFault { fault, until: self.now + SETTLE_MS });
-    }
-
-    fn look_at_node(&mut self) {
-        let crate::AdminParts { config, measures, inbox, raft, tls, .. } = &**self.admin;
-        let reload = measures
-            .fitness
-            .reload_failure()
-            .map(|why| format!("its config file was refused: {why}"));
-        for why in tls.faults().into_iter().map(|fault| fault.text).chain(reload) {
-            self.see(FaultSubject::Setup, &why);
-        }
-        if let Some(why) = measures.backup.fault().filter(|_| config.backup.is_some()) {
-            self.see(FaultSubject::Backup, &why);
-        }
-        if let Err(why) = inbox.ready() {
-            self.see(FaultSubject::Node, &format!("it refuses webhooks: {why}"));
-        }
-        let (status, backlog) = (raft.status(), measures.backlog.get());
-        if backlog > BACKLOG_MAX {
-            self.see(FaultSubject::Node, &format!("webhooks wait to be booked: {backlog}"));
-        }
-        let behind = status.behind();
-        if behind > LAG_MAX {
-            self.see(FaultSubject::Node, &format!("log entries wait to be applied: {behind}"));
-        }
-    }
-
-    fn look_at_channel(&mut self, name: &str) {
-        let (admin, measures) = (self.admin, &self.admin.measures);
-        let mut notes = {
+            if self.is_late(name) && admin.measures.breaker_of(name).is_some() {
+                intermittent.push(Condition::pushes_late(name).keyed(format!("{name}/late")));
+            }
             let replica = admin.read();
-            let data = replica.state().data();
-            let is_connected = data.connections.stage(name) == Stage::Done;
-            if is_connected { connect::notes(admin, data, name) } else { Vec::new() }
-        };
-        let is_pushed_here = measures.breaker_of(name).is_some();
-        // A node keeps its notes when another one takes the channel over.
-        if is_pushed_here || measures.poll_pace_of(name).is_some() {
-            // No listing has this name, so the second is the note about all pushes.
-            let of_api = [
-                measures.notes.of_api(name),
-                measures.notes.of_calls(name, " "),
-                measures.notes.of_queue(name),
-            ];
-            let is_of_api = |note: &String| of_api.iter().flatten().any(|why| why == note);
-            notes.extend(measures.notes.of(name).into_iter().filter(|note| !is_of_api(note)));
-            if let Some(why) = of_api.iter().flatten().next() {
-                self.see(FaultSubject::Calls(name.into()), why);
-            }
-        } else {
-            notes.extend(measures.notes.of_sender(name));
-            if let Some(why) = measures.notes.of_queue(name) {
-                self.see(FaultSubject::Calls(name.into()), &why);
-            }
+            standing.extend(local::standing_of_channel(admin, replica.state().data(), name));
+            intermittent.extend(local::intermittent_of_channel(
+                admin,
+                replica.state().data(),
+                name,
+            ));
         }
-        notes.retain(|note| !HARMLESS.iter().any(|harmless| note.starts_with(harmless)));
-        for note in notes.iter().take(NOTES_MAX) {
-            self.see(FaultSubject::Channel(name.into()), note);
+        let mut own = admin.attention.0.own_faults.lock();
+        for condition in standing.into_iter().filter(|condition| !local::is_info(condition)) {
+            own.see(condition, self.now, true);
         }
-        if self.is_late(name) && is_pushed_here {
-            self.see(FaultSubject::LatePushes(name.into()), "");
+        for condition in intermittent {
+            own.see(condition, self.now, false);
         }
+        own.0.retain(|_, watched| self.now <= watched.until);
+        own.lasting().into_iter().map(|watched| watched.condition.clone()).collect()
     }
 
     /// Returns true if a channel has confirmed too many sales late.
@@ -284,12 +193,17 @@ impl FaultWatch<'_> {
     }
 
     /// The event that brings the committed faults up to date. The leader also drops those of former members.
-    fn news(&self, status: &NodeStatus, faults: Vec<NodeFault>) -> Option<AttentionEvent> {
+    fn news(&self, status: &NodeStatus, lasting: &[Condition]) -> Option<AttentionEvent> {
         let replica = self.admin.read();
         let state = Some(replica.state()).filter(|state| state.uses(Feature::Attention))?;
         let all = &state.data().attention.faults;
         let committed = all.get(&status.id).map_or(&[][..], Vec::as_slice);
-        let key = |fault: &NodeFault| key(&fault.subject, &fault.why);
+        let has_codes = state.uses(Feature::Conditions);
+        let faults: Vec<_> = lasting.iter().map(|of| reports::stored(of, has_codes)).collect();
+        let key = |fault: &NodeFault| {
+            let condition = reports::condition(fault, status.id, "");
+            (condition.code, condition.key())
+        };
         let is_reworded = committed != faults && self.now >= self.committed_at + REWORD_MS;
         if is_reworded || !committed.iter().map(key).eq(faults.iter().map(key)) {
             return Some(AttentionEvent::Faults { node: status.id, faults });
@@ -297,5 +211,29 @@ impl FaultWatch<'_> {
         let former = all.keys().find(|node| status.members.iter().all(|of| of.member.id != **node));
         let node = *former.filter(|_| status.role == Role::Leader)?;
         Some(AttentionEvent::Faults { node, faults: Vec::new() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // The other nodes, and so mail, know only the faults that fit into a report.
+    #[test]
+    fn a_full_report_drops_listings_and_a_short_fault_is_not_in_it() {
+        let mut own = OwnFaults::default();
+        for now in [0, SETTLE_MS] {
+            assert!(own.lasting().is_empty());
+            for number in 0..2 * NODE_FAULTS_MAX {
+                own.see(
+                    Condition::lowering_deferred("a", number).sku(&number.to_string()),
+                    now,
+                    false,
+                );
+            }
+            own.see(Condition::catalogue_failing("z", ""), now, false);
+        }
+        assert_eq!(own.lasting().len(), NODE_FAULTS_MAX);
+        assert_eq!(own.about(Some("z"), Vec::new()).len(), 1);
     }
 }

@@ -1,126 +1,181 @@
-//! The groups of items, and the list while it is made.
+//! The list of conditions while it is made.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use state::notices::attention::{HiddenUntil, ItemKey};
 use state::{Data, Millis};
 
-use base::clock::rfc3339;
-use model::attention::{AttentionGroup, AttentionItem, AttentionKind};
+use super::items::{self, group};
+use base::clock::{now_ms, rfc3339};
+use model::attention::{AttentionItem, AttentionKind, AttentionList, ConditionCount, Hiding};
+use model::conditions::{Code, Condition, Severity};
+use model::{Named as _, OpenEnum};
 
-/// Characters of a foreign name, and of a foreign reason, that an item repeats.
-const NAME_LEN_MAX: usize = 80;
-const REASON_LEN_MAX: usize = 500;
-
-/// The kind's group, without items.
-#[rustfmt::skip]
-fn group(kind: AttentionKind) -> AttentionGroup {
-    let (title, command) = match kind {
-        AttentionKind::NoMajority => ("Nothing can be booked", "cluster status"),
-        AttentionKind::Oversold => ("Sold twice", "stock shortfalls"),
-        AttentionKind::ShopDown => ("Shops that cannot be reached", "channel status CHANNEL"),
-        AttentionKind::Credentials => ("Shops that refuse the credentials", "channel connect CHANNEL"),
-        AttentionKind::NotUpdated => ("Shops that are not updated", "channel resume CHANNEL"),
-        AttentionKind::NotBooked => ("Could not be booked", "queue dlq|redrive deliveries"),
-        AttentionKind::Refused => ("Quantities that a shop refuses", "channel push CHANNEL SKU"),
-        AttentionKind::Difference => ("Differences to decide", "drift accept|reject ID"),
-        AttentionKind::FeedHeld => ("Files that are held", "feed accept|reject FEED"),
-        AttentionKind::FeedFailing => ("Feeds that fail", "feed list"),
-        AttentionKind::UnfinishedChange => ("Changes that broke off", "change undo ID"),
-        AttentionKind::OpenOrder => ("Orders that stay open", "order close CHANNEL ORDER"),
-        AttentionKind::ErpDelivery => ("Deliveries that wait in the ERP", "order list --waiting"),
-        AttentionKind::Unlinked => ("Listings without a link", "channel listings CHANNEL --unlinked"),
-        AttentionKind::Uncounted => ("Stock that was never counted", "stock import FILE"),
-        AttentionKind::SecondWriter => ("Another program sets quantities", "drift list"),
-        AttentionKind::Watching => ("Shops that are only watched", "channel live CHANNEL"),
-        AttentionKind::UnsoldLocation => ("Stock that no shop sells", "stock get SKU"),
-        AttentionKind::ShopWarning => ("Other news of shops", "channel status CHANNEL"),
-        AttentionKind::Server => ("Servers", "cluster status"),
-        AttentionKind::Setup => ("Certificates and settings", "doctor"),
-        AttentionKind::Table => ("Tables that are nearly full", "doctor"),
-        AttentionKind::Backup => ("Backups", "check --config FILE"),
-        AttentionKind::Notification => ("Messages that cannot be sent", "attention test"),
-    };
-    AttentionGroup {
-        kind: kind.into(),
-        title: title.into(),
-        urgent: kind <= AttentionKind::Refused,
-        command: format!("stockraft {command}"),
-        total: 0,
-        items: Vec::new(),
-    }
+/// The conditions of one code.
+#[derive(Default)]
+struct Tally {
+    /// The keys of those that were made.
+    keys: BTreeSet<String>,
+    /// The number of those that are not hidden.
+    total: usize,
+    /// The number of these that were kept.
+    kept: usize,
+    /// The number of those that are hidden.
+    hidden: usize,
+    /// The snoozes and dismissals of this code, by id.
+    hidings: BTreeMap<String, HiddenUntil>,
 }
 
-/// The list while it is made.
-pub(super) struct Findings {
-    pub(super) limit: usize,
-    pub(super) now: Millis,
-    groups: BTreeMap<AttentionKind, AttentionGroup>,
+/// The list while it is made. Each code has its own bound, so many conditions of one code displace no other.
+pub(crate) struct Findings {
+    pub(crate) now: Millis,
+    limit: usize,
+    codes: BTreeMap<Code, Tally>,
+    kept: Vec<(Condition, Option<HiddenUntil>)>,
 }
 
 impl Findings {
-    pub(super) const fn new(limit: usize, now: Millis) -> Self {
-        Self { limit, now, groups: BTreeMap::new() }
+    pub(super) fn new(limit: usize, data: &Data) -> Self {
+        let mut codes = BTreeMap::<Code, Tally>::new();
+        for (ItemKey { code, id }, until) in &data.attention.hidden {
+            if let OpenEnum::Known(code) = code.as_str().into() {
+                codes.entry(code).or_default().hidings.insert(id.clone(), *until);
+            }
+        }
+        Self { now: now_ms(), limit, codes, kept: Vec::new() }
     }
 
-    /// Adds an item, unless one with its id is listed. The name of the kind is put before the id.
-    pub(super) fn add(&mut self, kind: AttentionKind, item: AttentionItem) {
-        let group = self.groups.entry(kind).or_insert_with(|| group(kind));
-        let id = format!("{}/{}", group.kind, item.id);
-        if group.items.iter().any(|known| known.id == id) {
+    /// Adds a condition, unless one with its code and key was added.
+    pub(crate) fn add(&mut self, condition: Condition) {
+        let (tally, key) = (self.codes.entry(condition.code).or_default(), condition.key());
+        let hiding = tally.hidings.get(&items::id(condition.code, &key)).copied();
+        let hiding = hiding.filter(|until| match *until {
+            HiddenUntil::Time(time) => self.now < time,
+            HiddenUntil::Changed(version) => version == items::version(&condition),
+        });
+        if !tally.keys.insert(key) {
             return;
+        } else if hiding.is_some() {
+            tally.hidden += 1;
+        } else {
+            tally.total += 1;
+            if tally.kept == self.limit {
+                return;
+            }
+            tally.kept += 1;
         }
-        group.total += 1;
-        if group.items.len() < self.limit {
-            let reason = item.reason.map(|reason| foreign(&reason, REASON_LEN_MAX));
-            group.items.push(AttentionItem { id, reason, ..item });
-        }
+        self.kept.push((condition, hiding));
     }
 
-    /// Adds the first of `total` items, and counts the others without making them.
-    pub(super) fn add_first(
+    /// Counts `total` conditions of one code, and makes only those that are listed or may be hidden. `key` gives the key of
+    /// each. `sources` may have fewer than `total`.
+    pub(crate) fn add_many<T>(
         &mut self,
-        kind: AttentionKind,
+        code: Code,
         total: usize,
-        items: impl Iterator<Item = AttentionItem>,
+        sources: impl IntoIterator<Item = T>,
+        key: impl Fn(&T) -> String,
+        mut make: impl FnMut(T) -> Option<Condition>,
     ) {
-        for item in items.take(self.limit) {
-            self.add(kind, item);
+        let mut unmade = total;
+        for source in sources {
+            let (tally, key) = (self.codes.entry(code).or_default(), key(&source));
+            if tally.kept < self.limit || tally.hidings.contains_key(&items::id(code, &key)) {
+                unmade = unmade.saturating_sub(1);
+                if let Some(condition) = make(source) {
+                    debug_assert!(condition.code == code, "it is counted under another code");
+                    self.add(condition.keyed(key));
+                }
+            } else if tally.hidden == tally.hidings.len() {
+                break;
+            }
         }
-        if let Some(group) = self.groups.get_mut(&kind) {
-            group.total += total.saturating_sub(self.limit);
-        }
+        self.codes.entry(code).or_default().total += unmade;
     }
 
-    pub(super) fn into_groups(self) -> Vec<AttentionGroup> {
-        self.groups.into_values().collect()
+    /// The items, hidden ones too. Those about listings come last.
+    pub(super) fn take_items(&mut self) -> Vec<(Code, AttentionItem)> {
+        self.kept.sort_by_key(|(condition, _)| (condition.rank(), condition.code));
+        let mut ids = BTreeSet::new();
+        let item = |(condition, hiding): (Condition, Option<HiddenUntil>)| {
+            let (code, mut item) = (condition.code, items::item(condition));
+            if !ids.insert(item.id.clone()) {
+                item.id = format!("{}{}", item.id, items::suffix(code.name()));
+            }
+            item.hidden = hiding.map(|until| match until {
+                HiddenUntil::Time(time) => Hiding { until: Some(rfc3339(time)) },
+                HiddenUntil::Changed(_) => Hiding { until: None },
+            });
+            (code, item)
+        };
+        self.kept.drain(..).map(item).collect()
+    }
+
+    /// The list, with up to `limit` items of each kind.
+    pub(super) fn into_list(mut self) -> AttentionList {
+        let (mut list, mut groups) = (AttentionList::default(), BTreeMap::new());
+        for (code, &Tally { total, hidden, .. }) in &self.codes {
+            let (kind, severity) = (code.spec().kind, code.spec().severity);
+            if total > 0 && severity != Severity::Info {
+                let group = groups.entry(kind).or_insert_with(|| group(kind));
+                group.total += total;
+                group.urgent |= severity == Severity::Critical;
+                list.total += total;
+            }
+            if total + hidden > 0 {
+                let (code, severity) = ((*code).into(), severity.into());
+                list.counts.push(ConditionCount { code, severity, total, hidden });
+            }
+        }
+        for (code, item) in self.take_items() {
+            if code.spec().kind == AttentionKind::NoMajority {
+                list.alarm = Some(item.text.clone());
+            }
+            if item.hidden.is_some() {
+                list.hidden.push(item);
+            } else if item.severity == Severity::Info {
+                list.notes.push(item);
+            } else if let Some(group) = groups.get_mut(&code.spec().kind) {
+                group.items.extend((group.items.len() < self.limit).then_some(item));
+            }
+        }
+        list.groups = groups.into_values().collect();
+        list.groups.sort_by_key(|group| !group.urgent);
+        list
     }
 }
 
-/// An item that is about nothing yet. `id` tells it from the others of its kind.
-pub(super) fn item(id: &str, since: Option<Millis>, text: String, cure: &str) -> AttentionItem {
-    let (id, cure, since) = (id.into(), cure.into(), since.map(rfc3339));
-    AttentionItem { id, text, cure, since, ..AttentionItem::default() }
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-/// A foreign name for a sentence.
-pub(super) fn named(name: &str) -> String {
-    foreign(name, NAME_LEN_MAX)
-}
+    fn deferred(number: usize) -> Condition {
+        Condition::push_deferred("shop", number).sku(&number.to_string()).keyed(number)
+    }
 
-/// A SKU for a sentence, with its name if it has one.
-pub(super) fn product(data: &Data, sku: &str) -> String {
-    let name = data.description(sku).name.filter(|name| name != sku);
-    name.map_or_else(|| named(sku), |name| format!("{} ({})", named(&name), named(sku)))
-}
-
-/// A foreign text as one bounded line, whose direction of writing does not reach the words around it.
-fn foreign(text: &str, len_max: usize) -> String {
-    let turns = |c: &char| matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    let breaks = |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}');
-    let mut chars = text.chars().filter(|c| !turns(c)).map(|c| if breaks(c) { ' ' } else { c });
-    let mut line: String = chars.by_ref().take(len_max).collect();
-    line.extend(chars.next().map(|_| '…'));
-    let is_right_to_left =
-        |c: char| matches!(c, '\u{590}'..='\u{8ff}' | '\u{200f}' | '\u{fb1d}'..='\u{fefc}');
-    if line.contains(is_right_to_left) { format!("\u{200e}{line}\u{200e}") } else { line }
+    // Making every item would take a processor. Counting them blindly would count hidden ones, and fill the group.
+    #[test]
+    fn many_listings_are_counted_and_displace_no_channel() {
+        let mut data = Data::default();
+        for (number, until) in [
+            (0, HiddenUntil::Time(Millis::MAX)),
+            (5_000, HiddenUntil::Changed(items::version(&deferred(5_000)))),
+            (6_000, HiddenUntil::Changed(items::version(&deferred(6_000).with("product", "x")))),
+            (7_000, HiddenUntil::Time(1)),
+        ] {
+            data.attention.hidden.insert(items::key(&items::item(deferred(number))), until);
+        }
+        let (mut found, mut made) = (Findings::new(3, &data), Vec::new());
+        found.add_many(Code::PushDeferred, 10_000, 0..10_000, usize::to_string, |number| {
+            made.push(number);
+            Some(deferred(number))
+        });
+        found.add(Condition::catalogue_failing("shop", ""));
+        found.add(Condition::catalogue_reading("other", 5));
+        let list = found.into_list();
+        assert_eq!(made, [0, 1, 2, 3, 5_000, 6_000, 7_000]);
+        assert_eq!((list.total, list.hidden.len(), list.notes.len()), (9_999, 2, 1));
+        let codes: Vec<_> = list.groups[0].items.iter().map(|item| item.code.name()).collect();
+        assert_eq!(codes, ["catalogue_failing", "push_deferred", "push_deferred"]);
+    }
 }

@@ -1,22 +1,30 @@
 //! `/v1/attention`: everything that waits for a person.
 //!
-//! This module alone decides what is wrong. The console, the command line, mail and chat only show its list. The list is
-//! derived from this node's replica and asks no other node, so it is there without a majority.
+//! This module alone decides what is wrong. The console, the command line, the notes of a channel, `doctor`, mail, chat
+//! and the gauges only show its list of [conditions](model::conditions). The list is derived from this node's replica and
+//! asks no other node, so it is there without a majority.
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `findings` | the groups of items, and the list while it is made |
-//! | `oversold`, `orders`, `goods`, `shops`, `servers` | the items |
-//! | `faults` | faults that only one node sees, and their way to the others |
+//! | `findings`, `items` | the list while it is made; its items and groups |
+//! | `oversold`, `orders`, `goods`, `letters`, `shops`, `pushes`, `servers` | the conditions that follow from the state |
+//! | `local`, `faults`, `reports` | those that only one node sees; their way to the others; their stored form |
+//! | `hiding` | snoozing and dismissing |
 //! | `notify` | mail and chat |
 
 mod faults;
-mod findings;
+pub(crate) mod findings;
 mod goods;
+mod hiding;
+pub(crate) mod items;
+mod letters;
+mod local;
 pub(crate) mod notices;
 mod notify;
 mod orders;
 mod oversold;
+mod pushes;
+mod reports;
 mod servers;
 mod shops;
 
@@ -26,19 +34,17 @@ use std::time::{Duration, Instant};
 use axum::extract::State;
 use parking_lot::Mutex;
 use state::machine::versions::Feature;
-use state::notices::attention::NodeFault;
 use tokio_util::sync::CancellationToken;
 
 use crate::http::extract::{Json, Query};
 use crate::http::route::{Route, routes};
 use crate::{AdminApi, Problem};
-use base::clock::now_ms;
 use findings::Findings;
-use model::attention::{AttentionList, AttentionQuery, TestMessage};
+use model::attention::{AttentionItem, AttentionList, AttentionQuery, TestMessage};
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: notices::list, list;
-    Write: test;
+    Write: test, hiding::hide, hiding::unhide;
 };
 
 /// Items of each kind, if a request names no number, and at most.
@@ -59,7 +65,7 @@ struct Cached {
     open_orders: Mutex<orders::OpenOrders>,
     oversold: Mutex<oversold::TracedSkus>,
     /// The faults of this node. They are listed here also while they cannot be committed.
-    own_faults: Mutex<Vec<NodeFault>>,
+    own_faults: Mutex<faults::OwnFaults>,
 }
 
 struct SharedList {
@@ -70,28 +76,38 @@ struct SharedList {
 
 /// Reports this node's faults, and sends messages while it leads, until `stop`.
 pub async fn run(admin: AdminApi, stop: CancellationToken) {
-    tokio::join!(stop.run_until_cancelled(faults::report(&admin)), notify::run(&admin, &stop));
+    tokio::join!(
+        stop.run_until_cancelled(faults::report(&admin)),
+        stop.run_until_cancelled(hiding::prune(&admin)),
+        notify::run(&admin, &stop)
+    );
 }
 
 /// Makes the list, with up to `limit` items of each kind.
 pub(crate) async fn make(admin: &AdminApi, limit: usize) -> Result<AttentionList, Problem> {
     let (status, cache) = (admin.raft.status(), Arc::clone(&admin.attention.0));
-    let mut found = Findings::new(limit, now_ms());
+    let standing = local::standing_of_node(admin);
     // The derived lists are no part of a frozen state, so they are read under the lock.
-    let (short, open, alarm, recipients, awaits_upgrade) = {
+    let (mut found, short, open, recipients, awaits_upgrade) = {
         let replica = admin.read();
         let (state, data) = (replica.state(), replica.state().data());
         let recipients = notify::details(&admin.config.notify, &data.attention);
-        let alarm = servers::alarm(&mut found, &status, data);
-        servers::members(&mut found, &status);
+        let mut found = Findings::new(limit, data);
+        servers::alarm(&mut found, &status, data);
+        servers::members(&mut found, &status, data);
+        servers::topics(&mut found, state);
         servers::tables(&mut found, &state.tables());
         servers::recipients(&mut found, &recipients, data);
-        faults::list(&mut found, &status, data, &cache.own_faults.lock());
-        shops::list(&mut found, &status, state);
+        for condition in faults::reported(admin, &status, data, None, standing) {
+            found.add(condition);
+        }
+        for name in data.channels.keys() {
+            shops::list(&mut found, admin, &status, state, name);
+        }
         orders::deliveries(&mut found, state);
         let short: Vec<_> = state.short().iter().cloned().collect();
         let awaits_upgrade = data.seeded && !state.uses(Feature::Attention);
-        (short, orders::open_ranks(state), alarm, recipients, awaits_upgrade)
+        (found, short, orders::open_ranks(state), recipients, awaits_upgrade)
     };
     let made = admin.look(move |frozen, history| {
         let data = &frozen.data;
@@ -100,16 +116,23 @@ pub(crate) async fn make(admin: &AdminApi, limit: usize) -> Result<AttentionList
         let covered = covered.map_err(|error| Problem::internal(error.to_string()))?;
         cache.open_orders.lock().list(&mut found, data, &open);
         goods::list(&mut found, data);
-        let groups = found.into_groups();
-        let total = groups.iter().map(|group| group.total).sum();
-        Ok(AttentionList { total, alarm, groups, covered, recipients, awaits_upgrade })
+        Ok((found, covered, letters::sort(data)))
     });
-    made.await
+    let (mut found, covered, letters) = made.await?;
+    letters::list(&mut found, admin.read().state(), &letters);
+    Ok(AttentionList { covered, recipients, awaits_upgrade, ..found.into_list() })
+}
+
+/// The part of the list that is about a channel and its listings.
+pub(crate) fn of_channel(admin: &AdminApi, state: &state::State, name: &str) -> Vec<AttentionItem> {
+    let mut found = Findings::new(ITEMS_USUAL, state.data());
+    shops::list(&mut found, admin, &admin.raft.status(), state, name);
+    found.take_items().into_iter().map(|(_, item)| item).collect()
 }
 
 /// Everything that waits for a person, the most urgent first.
 ///
-/// Each item has a sentence and a cure. The node answers from its own replica, also without a majority.
+/// Each item has a code, a sentence and a cure. The node answers from its own replica, also without a majority.
 #[utoipa::path(get, path = "/v1/attention", operation_id = "list_attention", tag = "stock",
     params(AttentionQuery), responses((status = 200, body = AttentionList)))]
 pub(super) async fn list(

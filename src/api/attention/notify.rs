@@ -10,18 +10,18 @@ use std::time::Duration;
 
 use cluster::{NodeStatus, Role};
 use futures::future::join_all;
-use sha2::{Digest as _, Sha256};
 use state::machine::versions::Feature;
 use state::notices::attention::{Attention, AttentionEvent, Recipient, RecipientEvent, shortened};
 use state::{Command, Millis};
 use tokio_util::sync::CancellationToken;
 
 use super::ITEMS_MAX;
+use super::items::hash;
 use crate::{AdminApi, Problem};
 use base::Backoff;
 use base::clock::{now_ms, rfc3339};
 use config::{ChatConfig, MailConfig, NotifyConfig};
-use model::attention::{AttentionItem, AttentionList, RecipientDetails};
+use model::attention::{AttentionItem, AttentionKind, AttentionList, RecipientDetails};
 use outbound::message::Message;
 use outbound::{chat, mail};
 
@@ -116,12 +116,7 @@ pub(super) async fn test(admin: &AdminApi) -> Vec<RecipientDetails> {
 
 /// The key under which an item counts as sent. Another order of an oversold SKU is news too.
 fn key(item: &AttentionItem) -> u64 {
-    hash(&item.id, item.order.as_deref().unwrap_or_default())
-}
-
-fn hash(id: &str, order: &str) -> u64 {
-    let hash = Sha256::digest([id, order].join("\0"));
-    hash.first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
+    hash(&[&item.id, item.order.as_deref().unwrap_or_default()])
 }
 
 /// Sends messages until `stop`. A message that is on its way is finished and committed first.
@@ -161,7 +156,7 @@ async fn tell_outage(
     let first = status.members.iter().find(|known| known.reachable).map(|known| known.member.id);
     if is_lasting && first == Some(status.id) && senders.iter().any(|of| !of.has_told_outage) {
         let list = super::make(admin, 1).await?;
-        let is_alarm = |item: &AttentionItem| Some(&item.text) == list.alarm.as_ref();
+        let is_alarm = |item: &AttentionItem| item.is_of(AttentionKind::NoMajority);
         if list.alarm.is_some() {
             let message = Message::of(&admin.config.notify, &list, is_alarm);
             for sender in senders.iter_mut().filter(|sender| !sender.has_told_outage) {
@@ -268,7 +263,8 @@ impl<'a> Sender<'a> {
         let new: BTreeSet<u64> =
             listed.iter().filter(|key| !known.sent.contains_key(key)).copied().collect();
         // A further order does not begin the wait anew, or a SKU that keeps selling would never be sent.
-        let waiting = items.filter(|item| new.contains(&key(item))).map(|item| hash(&item.id, ""));
+        let waiting =
+            items.filter(|item| new.contains(&key(item))).map(|item| hash(&[&item.id, ""]));
         let waiting: BTreeSet<u64> = waiting.collect();
         let gone = known.sent.iter().filter(|(key, sent)| !sent.has_ended && !listed.contains(key));
         let mut gone: Vec<u64> = gone.map(|(key, _)| *key).collect();

@@ -7,10 +7,10 @@ use state::limits::DAY_MS;
 use state::order::{Order, OrderPlace, OrderSet};
 use state::{Data, Millis, State};
 
-use super::findings::{Findings, item, named};
+use super::findings::Findings;
+use super::items::{examples, named, product};
 use crate::stock::preorders::open_orders;
-use base::text::counted;
-use model::attention::{AttentionItem, AttentionKind};
+use model::conditions::{Code, Condition};
 
 /// The days after which an open order waits for a person.
 const OPEN_DAYS_MAX: u64 = 14;
@@ -33,23 +33,23 @@ pub(super) fn order_name(data: &Data, channel: &str, id: &str) -> String {
     format!("{} of {}", named(number.as_deref().unwrap_or(id)), named(channel))
 }
 
-/// An order whose shop has given its number to another one never ends, so it waits at once.
+/// An order whose shop has given its number to another one never ends, so it waits from 0.
 fn waits_from(order: &Order) -> Millis {
-    let days = if order.former_number.is_some() { 0 } else { OPEN_DAYS_MAX };
-    order.placed_at().saturating_add(days * DAY_MS)
+    if order.former_number.is_some() {
+        0
+    } else {
+        order.placed_at().saturating_add(OPEN_DAYS_MAX * DAY_MS)
+    }
 }
 
-fn order_item(
-    (channel, id): &OrderPlace,
-    order: &Order,
-    text: String,
-    cure: &str,
-) -> AttentionItem {
-    AttentionItem {
-        channel: Some(channel.to_string()),
-        order: Some(id.to_string()),
-        ..item(&format!("{channel}/{id}"), Some(order.placed_at()), text, cure)
-    }
+fn key((channel, id): &OrderPlace) -> String {
+    format!("{channel}/{id}")
+}
+
+fn products(data: &Data, order: &Order) -> String {
+    let skus = order.lines.values().filter_map(|line| line.sku.as_deref());
+    let skus: BTreeSet<_> = skus.map(|sku| data.names.renames.since(sku, order.renamed)).collect();
+    examples(skus.into_iter().map(|sku| product(data, sku)))
 }
 
 impl OpenOrders {
@@ -65,38 +65,59 @@ impl OpenOrders {
         let now = found.now;
         let mut waiting: Vec<_> = self.0.iter_mut().filter(|(_, from)| *from <= now).collect();
         waiting.sort_unstable_by_key(|(rank, from)| Reverse((*from, *rank)));
-        let total = waiting.len();
-        let items = waiting.into_iter().filter_map(|(rank, from)| {
-            let (place, order) = at_rank(*rank)?;
-            // A later order with the same number has the same rank.
-            *from = waits_from(&order);
-            (*from <= now).then(|| open_item(data, place, &order))
-        });
-        found.add_first(AttentionKind::OpenOrder, total, items);
+        let lost = waiting.split_off(waiting.partition_point(|(_, from)| *from > 0));
+        for (code, waiting) in [(Code::OrderOpen, waiting), (Code::OrderLost, lost)] {
+            let total = waiting.len();
+            let orders = waiting
+                .into_iter()
+                .filter_map(|(rank, from)| Some((data.orders.entries().at_rank(*rank)?, from)));
+            found.add_many(
+                code,
+                total,
+                orders,
+                |((place, _), _)| key(place),
+                |((place, order), from)| {
+                    let order = order.get();
+                    // A later order with the same number has the same rank.
+                    *from = waits_from(&order);
+                    Some(open_order(data, place, &order))
+                        .filter(|of| *from <= now && of.code == code)
+                },
+            );
+        }
     }
 }
 
-fn open_item(data: &Data, place: &OrderPlace, order: &Order) -> AttentionItem {
-    let why = if order.former_number.is_some() {
-        "is no longer known to its shop".into()
+fn open_order(data: &Data, (channel, id): &OrderPlace, order: &Order) -> Condition {
+    let (name, products) = (order_name(data, channel, id), products(data, order));
+    let condition = if order.former_number.is_some() {
+        Condition::order_lost(name, order.open(), products)
     } else {
-        format!("has been open for more than {OPEN_DAYS_MAX} days")
+        Condition::order_open(name, OPEN_DAYS_MAX, order.open(), products)
     };
-    let (name, units) = (order_name(data, &place.0, &place.1), counted(order.open(), "unit"));
-    let text = format!("Order {name} {why}, and keeps {units} off sale.");
-    order_item(place, order, text, "Finish it in the shop, or say here how it ended.")
+    condition.order(channel, id).since(order.placed_at())
 }
 
 /// Lists the orders whose delivery in an ERP waits for a person.
 pub(super) fn deliveries(found: &mut Findings, state: &State) {
     let total = state.order_index().ranks(OrderSet::DeliveryWaits, None).count();
-    let items = state.orders_in(OrderSet::DeliveryWaits).filter_map(|(place, order)| {
-        let order = order.get();
-        let delivery = order.delivery.as_ref()?;
-        let name = order_name(state.data(), &place.0, &place.1);
-        let text = format!("The delivery {} for order {name} waits.", named(&delivery.name));
-        let item = order_item(place, &order, text, "Finish the delivery in the ERP.");
-        Some(AttentionItem { reason: delivery.waits.clone(), ..item })
-    });
-    found.add_first(AttentionKind::ErpDelivery, total, items);
+    let (data, orders) = (state.data(), state.orders_in(OrderSet::DeliveryWaits));
+    found.add_many(
+        Code::DeliveryWaits,
+        total,
+        orders,
+        |(place, _)| key(place),
+        |((channel, id), order)| {
+            let order = order.get();
+            let (delivery, name) = (order.delivery.as_ref()?, order_name(data, channel, id));
+            let condition =
+                Condition::delivery_waits(named(&delivery.name), name, products(data, &order));
+            Some(
+                condition
+                    .order(channel, id)
+                    .since(order.placed_at())
+                    .reason(delivery.waits.clone()),
+            )
+        },
+    );
 }

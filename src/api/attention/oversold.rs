@@ -9,15 +9,15 @@ use state::notices::NoticeEvent;
 use state::stock::Stock;
 use state::{Data, Id, Millis};
 
-use super::findings::{Findings, item, named, product};
+use super::findings::Findings;
+use super::items::{self, examples, named, product};
 use super::orders::order_name;
 use crate::stock::shortfalls::{order_line, traced};
-use base::text::counted;
-use model::attention::{AttentionItem, AttentionKind};
+use base::clock::parse_rfc3339;
+use model::attention::AttentionItem;
+use model::conditions::{Code, Condition};
 use node::replica::history::{History, HistoryError};
 
-/// Orders that one sentence names.
-const ORDERS_MAX: usize = 3;
 /// Covered oversells that are listed, and the movements that are read for each.
 const COVERED_MAX: usize = 20;
 const COVERED_LINES_MAX: usize = 100;
@@ -25,7 +25,7 @@ const COVERED_LINES_MAX: usize = 100;
 /// The items of oversold SKUs, each with the log index of the SKU's newest movement or of newer policies. The search
 /// for the orders reads the history, so it is repeated only after one of these.
 #[derive(Default)]
-pub(super) struct TracedSkus(BTreeMap<Id, (u64, AttentionItem)>);
+pub(super) struct TracedSkus(BTreeMap<Id, (u64, Condition)>);
 
 /// The channel and the id of an order.
 type OrderKey = (String, String);
@@ -45,15 +45,17 @@ impl TracedSkus {
         let oversold = stocks.filter(|(sku, stock)| is_oversold(data, sku, stock, is_connecting));
         let mut oversold: Vec<_> = oversold.map(|(sku, stock)| (stock.newest, sku)).collect();
         oversold.sort_unstable_by_key(|(newest, sku)| (Reverse(*newest), *sku));
-        for (newest, sku) in oversold.iter().take(found.limit) {
-            let changed = data.policies_version.max(*newest);
-            if self.0.get(*sku).is_none_or(|(known, _)| *known != changed) {
-                self.0.insert(Id::clone(sku), (changed, oversold_item(data, history, sku)?));
+        let mut outcome = Ok(());
+        let make = |(newest, sku): (u64, &Id)| {
+            let changed = data.policies_version.max(newest);
+            if self.0.get(sku).is_none_or(|(known, _)| *known != changed) {
+                let traced = condition(data, history, sku).map_err(|error| outcome = Err(error));
+                self.0.insert(sku.clone(), (changed, traced.ok()?));
             }
-        }
-        let items = oversold.iter().filter_map(|(_, sku)| Some(self.0.get(*sku)?.1.clone()));
-        found.add_first(AttentionKind::Oversold, oversold.len(), items);
-        Ok(())
+            Some(self.0.get(sku)?.1.clone())
+        };
+        found.add_many(Code::Oversold, oversold.len(), oversold, |(_, sku)| sku.to_string(), make);
+        outcome
     }
 }
 
@@ -64,41 +66,27 @@ fn is_oversold(data: &Data, sku: &str, stock: &Stock, is_connecting: bool) -> bo
         && data.shortfalls(sku, stock).values().any(|units| *units > stock.margins.get().backorder)
 }
 
-fn oversold_item(data: &Data, history: &History, sku: &str) -> Result<AttentionItem, HistoryError> {
+fn condition(data: &Data, history: &History, sku: &str) -> Result<Condition, HistoryError> {
     let short = traced(data, history, sku)?;
     let units: i64 = short.iter().map(|at| at.units).sum();
     let owed = || short.iter().flat_map(|at| &at.orders);
     let orders = owed().filter_map(|owed| owed.channel.clone().zip(owed.order.clone())).collect();
     let has_locations = data.stock.get(sku).is_some_and(|stock| stock.levels.len() > 1);
     let locations: Vec<_> = short.iter().map(|at| named(&at.location)).collect();
-    let at = if has_locations { format!(" at {}", locations.join(" and ")) } else { String::new() };
-    let text = format!("{} is short by {}{at}", product(data, sku), counted(units, "unit"));
-    let cure = if data.preorders(sku).is_some() {
-        "No goods are expected for these units. Order more, or cancel an order in its shop."
-    } else {
-        "Receive more, or cancel an order in its shop. If the units are on the shelf, correct the quantity."
-    };
-    Ok(AttentionItem {
-        since: owed().map(|owed| owed.time.clone()).min(),
-        sku: Some(sku.into()),
-        units: Some(units),
-        ..with_orders(data, item(sku, None, text, cure), orders)
-    })
+    let at = if has_locations { locations.join(" and ") } else { String::new() };
+    let preorders = data.preorders(sku).map(|_| units.to_string()).unwrap_or_default();
+    let since = owed().filter_map(|owed| parse_rfc3339(&owed.time).ok()).min();
+    let condition = Condition::oversold(product(data, sku), units, at, "", preorders);
+    Ok(with_orders(data, condition.sku(sku).since(since), orders))
 }
 
-/// Ends an item's sentence with its orders, of which the first is the newest.
-fn with_orders(data: &Data, item: AttentionItem, mut orders: Vec<OrderKey>) -> AttentionItem {
+/// Names the orders of a shortfall, of which the first is the newest.
+fn with_orders(data: &Data, condition: Condition, mut orders: Vec<OrderKey>) -> Condition {
     orders.dedup();
-    let name = |(channel, order): &OrderKey| order_name(data, channel, order);
-    let mut names: Vec<_> = orders.iter().take(ORDERS_MAX).map(name).collect();
-    names.extend((orders.len() > ORDERS_MAX).then(|| "and more".into()));
-    let text = match names.len() {
-        0 => format!("{}.", item.text),
-        1 => format!("{}, for order {}.", item.text, names.concat()),
-        _ => format!("{}, for orders {}.", item.text, names.join(", ")),
-    };
-    let (channel, order) = orders.into_iter().next().unzip();
-    AttentionItem { text, channel, order, ..item }
+    let Some((channel, newest)) = orders.first() else { return condition };
+    let names = examples(orders.iter().map(|(channel, order)| order_name(data, channel, order)));
+    let noun = if orders.len() == 1 { "order" } else { "orders" };
+    condition.order(channel, newest).with("orders", format!("{noun} {names}"))
 }
 
 /// A shortfall that has ended, by the log indices of its two notices.
@@ -166,8 +154,8 @@ impl Episode<'_> {
             return Ok(None);
         }
         let id = format!("covered/{}/{}/{sku}", self.began, self.location);
-        let text = format!("{} was short by {}", product(data, sku), counted(units, "unit"));
-        let item = with_orders(data, item(&id, Some(self.since), text, "It is covered."), orders);
-        Ok(Some(AttentionItem { sku: Some(sku.into()), units: Some(units), ..item }))
+        let covered =
+            Condition::oversell_covered(product(data, sku), units, "").sku(sku).since(self.since);
+        Ok(Some(AttentionItem { id, ..items::item(with_orders(data, covered, orders)) }))
     }
 }

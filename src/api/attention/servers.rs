@@ -1,68 +1,68 @@
-//! Faults of the cluster, and of mail and chat.
+//! Conditions of the cluster, of its topics, and of mail and chat.
 
-use cluster::{Member, NodeStatus, Role};
-use state::Data;
+use cluster::{NodeStatus, Role};
+use state::limits::MINUTE_MS;
 use state::machine::tables::{TableUse, WhenFull};
+use state::queue::backlog::GroupBacklog;
+use state::{Data, State};
 
-use super::findings::{Findings, item, named};
-use model::attention::{AttentionItem, AttentionKind, RecipientDetails};
+use super::findings::Findings;
+use super::items::named;
+use model::attention::RecipientDetails;
+use model::conditions::Condition;
 
 /// Log entries that a member may lack.
 pub(super) const LAG_MAX: u64 = 1_000;
+/// The age of an unfinished message that gives a warning. `deploy/monitoring/alerts.yml` has the same.
+const STUCK_MS: u64 = 15 * MINUTE_MS;
 
 /// A member for a sentence.
-pub(super) fn server(member: &Member) -> String {
-    format!("The server {} (node {})", named(&member.region), member.id)
+pub(super) fn server(id: u64, region: &str) -> String {
+    format!("The server {} (node {id})", named(region))
 }
 
-/// Lists the reason why this node can book nothing, and returns it.
-pub(super) fn alarm(found: &mut Findings, status: &NodeStatus, data: &Data) -> Option<String> {
+/// Lists the reason why this node can book nothing.
+pub(super) fn alarm(found: &mut Findings, status: &NodeStatus, data: &Data) {
     let (reached, voters) = status.voters_reached();
-    let (cause, cure) = if status.removed {
-        ("was removed from its cluster".into(), "Use another server.")
+    let condition = if status.removed {
+        Condition::node_removed()
     } else if status.role == Role::Uninitialised || !data.seeded {
-        let cure = "Run `stockraft cluster init`, or add it to a cluster.";
-        ("is in no cluster yet".into(), cure)
+        Condition::no_cluster()
     } else if !status.has_majority() {
-        let cause = format!("reaches only {reached} of {voters} servers, counting itself");
-        (cause, "Start the other servers, or mend the network between them.")
+        Condition::no_majority(reached, voters)
     } else if !status.reaches_leader() {
-        let cure = "The servers choose a new one within seconds. If this lasts, check the network between them.";
-        ("does not reach the server that leads".into(), cure)
+        Condition::no_leader()
     } else {
-        return None;
+        return;
     };
-    let text = format!("This server {cause}. Its numbers may be old, and it can book nothing.");
-    found.add(AttentionKind::NoMajority, item(&status.id.to_string(), None, text.clone(), cure));
-    Some(text)
+    found.add(condition.keyed(status.id));
 }
 
-/// Lists the members that are gone or far behind.
-pub(super) fn members(found: &mut Findings, status: &NodeStatus) {
+/// Lists the members that are gone, far behind, or not upgraded.
+pub(super) fn members(found: &mut Findings, status: &NodeStatus, data: &Data) {
     let (reached, voters) = status.voters_reached();
     for known in &status.members {
-        let (id, server) = (known.member.id, server(&known.member));
+        let (id, server) = (known.member.id, server(known.member.id, &known.member.region));
         if !known.reachable {
-            let rest = match reached.checked_sub(voters / 2 + 1) {
-                Some(0) if known.voter => " If one more fails, nothing can be booked.",
-                _ => "",
-            };
-            let text = format!("{server} does not answer.{rest}");
-            let cure = match &known.failure {
+            let is_last = known.voter && reached == voters / 2 + 1;
+            let needed = if is_last { reached.to_string() } else { String::new() };
+            let condition = match &known.failure {
                 Some(failure) if failure.is_certificate => {
-                    "Run `stockraft check` on both servers, and replace the certificate that it names."
+                    Condition::member_certificate(server, needed)
                 }
-                _ => "Start it again, or remove it from the cluster.",
+                _ => Condition::member_down(server, needed),
             };
-            let reason = known.failure.as_ref().map(|failure| failure.why.clone());
             found.add(
-                AttentionKind::Server,
-                AttentionItem { reason, ..item(&id.to_string(), None, text, cure) },
+                condition
+                    .keyed(id)
+                    .reason(known.failure.as_ref().map(|failure| failure.why.clone())),
             );
         } else if known.lag.is_some_and(|lag| lag > LAG_MAX) {
-            let text = format!("{server} is far behind the others.");
-            let cure = "If this lasts, check its disk and its network.";
-            found.add(AttentionKind::Server, item(&format!("{id}/behind"), None, text, cure));
+            found.add(Condition::member_behind(server).keyed(format!("{id}/behind")));
+        }
+        let newest = data.versions.of(status.id);
+        if data.versions.of(id).max(data.versions.in_use()) < newest {
+            found.add(Condition::upgrade_pending());
         }
     }
 }
@@ -70,17 +70,28 @@ pub(super) fn members(found: &mut Findings, status: &NodeStatus) {
 /// Lists the tables that are full, or soon will be.
 pub(super) fn tables(found: &mut Findings, tables: &[TableUse]) {
     for table in tables.iter().filter(|table| table.is_nearly_full()) {
-        let (name, most) = (table.name, table.entries_max);
-        let state = match table.when_full {
-            WhenFull::Forgets => format!("is nearly full. At {most} entries it forgets the oldest"),
-            WhenFull::Refuses => format!("is nearly full. At {most} entries it refuses new ones"),
-            WhenFull::Summarises => format!("has more than {most} entries that are still needed"),
+        let make = match table.when_full {
+            WhenFull::Forgets => Condition::table_forgets,
+            WhenFull::Refuses => Condition::table_refuses,
+            WhenFull::Summarises => Condition::table_grows,
         };
-        let text = format!("The table {name} {state}. {}", table.effect);
-        found.add(
-            AttentionKind::Table,
-            item(name, None, text, "The runbook \"A table is full\" says what fills it."),
-        );
+        found.add(make(table.name, table.entries_max, table.effect).keyed(table.name));
+    }
+}
+
+/// Lists the groups of workers that stand still, or have given messages up.
+pub(super) fn topics(found: &mut Findings, state: &State) {
+    for (name, topic) in &state.data().queue.topics {
+        for (group, known) in &topic.groups {
+            let GroupBacklog { dead, since, .. } = GroupBacklog::of(state.queue(), topic, known);
+            let key = format!("{name}/{group}");
+            if since.is_some_and(|since| since + STUCK_MS < found.now) {
+                found.add(Condition::workers_stuck(name, group).keyed(&key).since(since));
+            }
+            if dead > 0 {
+                found.add(Condition::dead_messages(name, group, dead).keyed(&key));
+            }
+        }
     }
 }
 
@@ -90,13 +101,8 @@ pub(super) fn recipients(found: &mut Findings, recipients: &[RecipientDetails], 
         if let Some(failure) =
             data.attention.recipients.get(name).and_then(|of| of.failure.as_ref())
         {
-            let text = format!("A message to {description} could not be sent.");
-            let cure = "Check the section [notify] of the config file. Then send a test message.";
-            let item = item(name, Some(failure.since), text, cure);
-            found.add(
-                AttentionKind::Notification,
-                AttentionItem { reason: Some(failure.why.clone()), ..item },
-            );
+            let condition = Condition::message_not_sent(description).keyed(name);
+            found.add(condition.since(failure.since).reason(failure.why.clone()));
         }
     }
 }

@@ -1,179 +1,172 @@
-//! Shops that show wrong quantities, as far as the committed state tells.
+//! The conditions of one channel and of its listings. They are also the notes in its status.
+
+use std::collections::BTreeSet;
 
 use cluster::NodeStatus;
+use connectors::ChannelKind;
+use state::State;
 use state::channel::Channel;
 use state::channel::connections::Stage;
 use state::limits::{DAY_MS, MINUTE_MS};
-use state::listing::{Class, sku_of};
-use state::{Millis, State};
+use state::links::catalogue::EntrySet;
+use state::order::OrderSet;
 
-use super::findings::{Findings, item, named, product};
-use base::text::counted;
-use model::attention::{AttentionItem, AttentionKind};
+use super::findings::Findings;
+use super::items::{self, examples, named};
+use super::{faults, local, pushes};
+use crate::AdminApi;
+use crate::channels::erp;
+use base::clock::rfc3339;
+use model::attention::AttentionKind;
+use model::conditions::Condition;
 
-/// How long a push may be overdue, and a shop may confirm nothing, before the shop counts as stuck.
-const STUCK_MS: Millis = 10_000;
-/// How long a push may be overdue while the shop confirms others.
-const BEHIND_MS: Millis = 30_000;
-
-/// One channel, and the list that its items go to.
-struct ShopCheck<'a> {
-    found: &'a mut Findings,
-    state: &'a State,
-    name: &'a str,
-    channel: &'a Channel,
+/// One channel, and the list that its conditions go to.
+pub(super) struct ShopCheck<'a> {
+    pub(super) found: &'a mut Findings,
+    pub(super) state: &'a State,
+    pub(super) name: &'a str,
+    pub(super) channel: &'a Channel,
 }
 
-pub(super) fn list(found: &mut Findings, status: &NodeStatus, state: &State) {
-    for (name, channel) in &state.data().channels {
-        let mut check = ShopCheck { found, state, name, channel };
-        if !check.is_paused() && channel.definition.is_told() {
-            check.overdue(status);
-        }
-        check.refused();
-        check.listings();
-        check.settings();
+/// Lists the conditions of a channel. The replica is locked meanwhile, so this must not read all listings.
+pub(super) fn list(
+    found: &mut Findings,
+    admin: &AdminApi,
+    status: &NodeStatus,
+    state: &State,
+    name: &str,
+) {
+    let data = state.data();
+    let Some(channel) = data.channels.get(name) else { return };
+    let standing = local::standing_of_channel(admin, data, name);
+    let reported = faults::reported(admin, status, data, Some(name), standing);
+    let mut check = ShopCheck { found, state, name, channel };
+    if !check.is_paused() && channel.definition.is_told() {
+        check.overdue(status, &reported);
     }
-    if let Some(restored) = state.data().awaits_orders() {
+    check.reported(reported);
+    check.refused();
+    check.listings();
+    check.settings();
+    check.locations();
+    check.erp();
+    if let Some(restored) = data.awaits_orders() {
         let shops: Vec<&str> = restored.awaited.iter().map(String::as_str).collect();
-        let text = format!(
-            "A backup was restored. No quantity is raised until the orders of {} are read again.",
-            shops.join(", ")
-        );
-        let cure = "Check that these shops can be reached.";
-        found.add(AttentionKind::ShopWarning, item("/restored", Some(restored.at), text, cure));
+        let condition = Condition::restored(shops.join(", "), rfc3339(restored.waits_until()));
+        found.add(condition.keyed("/restored").since(restored.at));
     }
 }
 
 impl ShopCheck<'_> {
-    /// An item about this channel. `fault` follows the channel's name, and `aspect` ends the id.
-    fn item(&self, aspect: &str, since: Option<Millis>, fault: &str, cure: &str) -> AttentionItem {
-        let (id, text) = (format!("{}{aspect}", self.name), format!("{} {fault}.", self.name));
-        AttentionItem { channel: Some(self.name.into()), ..item(&id, since, text, cure) }
-    }
-
     /// Lists a pause, and returns true if there is one.
     fn is_paused(&mut self) -> bool {
         // The pause for refused credentials ends for each new try. The item stays meanwhile.
         let recently = self.found.now.saturating_sub(MINUTE_MS);
         let paused = self.channel.paused.as_ref().filter(|_| self.channel.is_paused(recently));
         let Some(paused) = paused else { return false };
-        let (kind, fault, cure) = if paused.until.is_some() {
-            let fault = "refuses the credentials. It is not updated, and keeps selling";
-            (AttentionKind::Credentials, fault, "Enter new credentials.")
-        } else {
-            let cure = "Update it again. For a holiday, stop selling there as well.";
-            (AttentionKind::NotUpdated, "is not updated, and keeps selling", cure)
-        };
-        let item = self.item("", Some(paused.since), fault, cure);
-        self.found.add(kind, AttentionItem { reason: Some(paused.why.clone()), ..item });
+        let cause =
+            if paused.until.is_some() { Condition::credentials_refused } else { Condition::paused };
+        self.found
+            .add(cause(self.name).keyed(self.name).since(paused.since).reason(paused.why.clone()));
         true
     }
 
-    /// Lists pushes that are overdue. Each node sees that, also if the owner cannot report its faults.
-    fn overdue(&mut self, status: &NodeStatus) {
-        let lists = [self.state.due(), self.state.flights()];
-        let first = lists.iter().filter_map(|list| list.of(self.name).next()).min();
-        let now = self.found.now;
-        let Some((deadline, _)) = first.filter(|(deadline, _)| deadline + STUCK_MS < now) else {
-            return;
-        };
-        let waiting: usize = lists.iter().map(|list| list.count(self.name)).sum();
-        let listings = counted(u64::try_from(waiting).unwrap_or(u64::MAX), "listing");
-        let owner = self.channel.owner.map(|owner| owner.node);
-        let is_served = status.members.iter().any(|of| of.reachable && Some(of.member.id) == owner);
-        if self.channel.pushed.is_none_or(|pushed| pushed + STUCK_MS < now) {
-            let (fault, cure) = if !self.channel.has_calls_for(Class::Return, now) {
-                (
-                    "has used up its calls of today",
-                    "Raise its calls a day if the shop allows more, or wait for midnight UTC.",
-                )
-            } else if is_served {
-                ("takes no quantities", "Check that the shop is up. It is tried again by itself.")
-            } else {
-                (
-                    "is updated by no server",
-                    "Start the server that updates it, or give another one its settings.",
-                )
-            };
-            let fault = format!("{fault}, and keeps selling. It is out of date in {listings}");
-            self.found.add(AttentionKind::ShopDown, self.item("", Some(deadline), &fault, cure));
-        } else if deadline + BEHIND_MS < now {
-            let fault = format!("does not keep up, and is out of date in {listings}");
-            let cure = "If the shop allows more calls, raise its rate.";
-            self.found.add(
-                AttentionKind::ShopWarning,
-                self.item("/behind", Some(deadline), &fault, cure),
-            );
+    fn reported(&mut self, mut reported: Vec<Condition>) {
+        // Refused credentials have a condition of their own.
+        if self.channel.paused.as_ref().and_then(|paused| paused.until) > Some(self.found.now) {
+            reported.retain(|condition| condition.code.spec().kind != AttentionKind::ShopDown);
         }
-    }
-
-    fn refused(&mut self) {
-        let (data, name, failures) = (self.state.data(), self.name, self.state.failures());
-        let items = failures.of(name).filter_map(|(since, known_as)| {
-            let (listing, sku) = (data.listing(name, known_as)?, sku_of(known_as));
-            let text = format!("{name} refuses the quantity of {}.", product(data, sku));
-            let cure = if listing.leaves {
-                "End the listing in the shop. Then remove its link."
-            } else {
-                "Mend the listing in the shop, or its link. Then try again."
-            };
-            let item = item(&format!("{name}/{known_as}"), Some(since), text, cure);
-            let (channel, sku) = (Some(name.into()), Some(sku.into()));
-            Some(AttentionItem { reason: listing.fault, channel, sku, ..item })
-        });
-        self.found.add_first(AttentionKind::Refused, failures.count(name), items);
+        for mut condition in reported {
+            if pushes::explains_backlog(&condition) {
+                condition = condition.with("products", self.products(self.overdue_listings()));
+            }
+            self.found.add(condition);
+        }
     }
 
     fn listings(&mut self) {
-        let stage = self.state.data().connections.stage(self.name);
-        let unlinked = self.state.catalogue_counts(self.name).unlinked;
+        let (name, stage) = (self.name, self.state.data().connections.stage(self.name));
+        let unlinked = self.state.catalogue_counts(name).unlinked;
         if unlinked > 0 && stage > Stage::Catalogue {
-            let fault = format!("has {} without a link to a SKU", counted(unlinked, "listing"));
-            let cure = "Until a listing is linked, it is not updated and its sales are not booked.";
-            self.found.add(AttentionKind::Unlinked, self.item("", None, &fault, cure));
+            let entries = self.state.entries_in(EntrySet::Unlinked(name), None);
+            let products = examples(entries.map(|(_, entry)| items::listing(&entry.get())));
+            self.found.add(Condition::listings_unlinked(name, unlinked, products).keyed(name));
         }
-        let uncounted = self.state.counts(self.name).uncounted;
+        let uncounted = self.state.counts(name).uncounted;
         if uncounted > 0 && stage == Stage::Done {
-            let fault =
-                format!("has {} whose stock was never counted", counted(uncounted, "listing"));
-            let cure =
-                "Count the stock, or import it. Until then, the shop keeps its own quantity.";
-            self.found.add(AttentionKind::Uncounted, self.item("", None, &fault, cure));
+            self.found.add(Condition::listings_uncounted(name, uncounted).keyed(name));
         }
-        let seen_at = self.channel.second_writer.seen_at;
-        if seen_at.is_some_and(|at| self.found.now < at + DAY_MS) {
-            let fault = "gets quantities from another program, which are set back each time";
-            let cure = "Switch off the stock sync of other apps there. This item goes a day after the last write.";
-            self.found.add(AttentionKind::SecondWriter, self.item("", seen_at, fault, cure));
+        if let Some(at) =
+            self.channel.second_writer.seen_at.filter(|at| self.found.now < at + DAY_MS)
+        {
+            self.found.add(Condition::second_writer(name, rfc3339(at)).keyed(name).since(at));
         }
     }
 
     fn settings(&mut self) {
-        let Channel { definition, closed, places, .. } = self.channel;
-        if definition.pushes && definition.shadow {
-            let is_ready = self.state.data().connections.stage(self.name) == Stage::Done;
-            let cure = if is_ready {
-                "See what would change, and go live."
-            } else {
-                "Finish connecting it."
-            };
-            let fault = "is only watched. It is not updated, and keeps selling";
-            self.found.add(AttentionKind::Watching, self.item("", None, fault, cure));
+        let (name, Channel { definition, closed, .. }) = (self.name, self.channel);
+        let is_connected = self.state.data().connections.stage(name) == Stage::Done;
+        match (definition.shadow, definition.pushes, is_connected) {
+            (true, true, true) => self.found.add(Condition::watching(name).keyed(name)),
+            (true, true, false) => self.found.add(Condition::connecting(name).keyed(name)),
+            (true, false, false) => self.found.add(Condition::connection_unfinished(name)),
+            _ => {}
         }
-        if let Some(closure) = closed.filter(|_| !definition.pushes) {
-            let fault = "should have stopped selling, but gets no quantities";
-            let item =
-                self.item("/closed", Some(closure.since), fault, "Stop the sales in the shop.");
-            self.found.add(AttentionKind::ShopWarning, item);
+        let Some(closure) = closed else { return };
+        let selling = [
+            self.state.catalogue_counts(name).unlinked,
+            crate::http::view::count(self.state.failures().count(name)),
+        ];
+        let [unlinked, refused] =
+            selling.map(|count| if count > 0 { count.to_string() } else { String::new() });
+        let until = closure.until.map(rfc3339).unwrap_or_default();
+        self.found
+            .add(Condition::channel_closed(name, until, unlinked, refused).since(closure.since));
+        if !definition.pushes {
+            let condition = Condition::closed_without_pushes(name).since(closure.since);
+            self.found.add(condition.keyed(format!("{name}/closed")));
         }
+    }
+
+    fn locations(&mut self) {
+        let (channel, places) = (self.name, &self.channel.places);
         for place in &places.unknown {
-            let fault =
-                format!("has orders at its place {}, which has no location here", named(place));
-            let cure = "Give the place a location. Until then, they are booked at the shop's own.";
             self.found.add(
-                AttentionKind::ShopWarning,
-                self.item(&format!("/place/{place}"), None, &fault, cure),
+                Condition::place_unknown(channel, named(place))
+                    .keyed(format!("{channel}/place/{place}")),
+            );
+        }
+        let sold: BTreeSet<&String> = self.channel.locations().collect();
+        for location in places.former.iter().filter(|location| !sold.contains(location)) {
+            let orders = self
+                .state
+                .order_index()
+                .ranks(OrderSet::DrawnFrom { channel, location }, None)
+                .count();
+            if orders > 0 {
+                self.found.add(
+                    Condition::location_left(channel, named(location), orders).location(location),
+                );
+            }
+        }
+    }
+
+    fn erp(&mut self) {
+        let (name, Channel { definition, erp, .. }) = (self.name, self.channel);
+        if ChannelKind::named(&definition.kind).is_some_and(ChannelKind::is_master) {
+            self.found.add(match (definition.pushes, erp.delivers) {
+                (true, _) => Condition::erp_pushed(name),
+                (false, true) => Condition::erp_delivers(name),
+                (false, false) => Condition::erp_compared(name),
+            });
+        }
+        let waiting =
+            erp::details(self.state, self.channel).map_or(0, |erp| erp.deliveries_waiting);
+        let first = self.state.orders_in(OrderSet::DeliveryWaits).next().filter(|_| waiting > 0);
+        if let Some(first) = first.and_then(|(_, order)| order.get().delivery) {
+            self.found.add(
+                Condition::deliveries_waiting(name, waiting, named(&first.name))
+                    .reason(first.waits),
             );
         }
     }

@@ -36,17 +36,6 @@ pub(crate) fn details(state: &state::State, channel: &Channel) -> Option<ErpDeta
     })
 }
 
-/// The hint while deliveries wait for a person.
-pub(crate) fn waiting(state: &state::State, channel: &Channel) -> Option<String> {
-    let count = details(state, channel)?.deliveries_waiting;
-    let (_, first) = state.orders_in(OrderSet::DeliveryWaits).next().filter(|_| count > 0)?;
-    let first = first.get().delivery?;
-    Some(format!(
-        "deliveries that wait for a person: {count}. `stockraft order list --waiting` has all. {}: {}",
-        first.name, first.waits?
-    ))
-}
-
 /// The likely cause of the difference between a level and an ERP, with its cure.
 pub(crate) fn cause(level: &Level, compared: &Comparison) -> String {
     let channel = &compared.channel;

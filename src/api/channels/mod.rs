@@ -15,9 +15,9 @@ use std::collections::BTreeMap;
 
 use axum::extract::State;
 use connectors::kind::Role;
+use state::channel::Definition;
 use state::channel::closing::Closure;
-use state::channel::{Channel, Definition};
-use state::limits::{DAY_MS, DEDUP_WINDOW_MAX_MS, MINUTE_MS, NAME_LEN_MAX};
+use state::limits::{DEDUP_WINDOW_MAX_MS, MINUTE_MS, NAME_LEN_MAX};
 use state::{Command, Data};
 
 use super::{AdminApi, Problem};
@@ -27,6 +27,7 @@ use crate::stock::locations;
 use base::clock::rfc3339;
 use connectors::ChannelKind;
 use connectors::settings::{CHANNEL_NAME_RULE, is_channel_name};
+use model::attention::AttentionItem;
 use model::channels::{CallRate, ChannelDetails, Defined, PauseReason, Polls, Windows};
 use model::manage::ClosureDetails;
 use model::page::{ListPage, Paging};
@@ -46,22 +47,9 @@ pub(crate) const ROUTES: &[Route] = routes! {
 /// Most settings of one channel.
 const SETTINGS_MAX: usize = 16;
 
-/// The hint for an ERP that gets pushes.
-const PUSHED_MASTER: &str = "pushing changes the books of an ERP: what the ledger has on hand is booked there as inventory \
-    adjustments, such as shipments and receipts that the ERP does not know of";
-/// The hint for an ERP that gets no pushes.
-const UNPUSHED_MASTER: &str = "an ERP is the master of its stock: it is only listened to, and its stock is compared \
-    with the ledger's, until `stockraft channel pushes` switches pushes on";
-/// The hint for an ERP that gets deliveries.
-const DELIVERING_MASTER: &str = "the orders of the other channels become deliveries there, and its stock is compared with \
-    the ledger's";
-
 /// The hint for a `generic` channel without an adapter.
 const NO_ADAPTER: &str = "a generic channel has no API without an adapter: name its URL as api.base_url in the config file of each \
     node, and have the nodes reload it (SIGHUP)";
-/// The hint for an adapter that was added later and is not used yet.
-const UNUSED_ADAPTER: &str = "the config file names an adapter, and it is not asked: run `stockraft channel set CHANNEL \
-    --fetches on` and `stockraft channel pushes CHANNEL on`";
 
 /// The fields that a definition must have.
 const NEEDED: [&str; 6] = ["kind", "location", "pushes", "dedup_window_ms", "rate_milli", "burst"];
@@ -195,6 +183,7 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
     let now = state.data().now;
     let paused = channel.paused.as_ref().filter(|_| channel.is_paused(now));
     let next = state.due().of(name).next().map(|(deadline, _)| deadline);
+    let conditions = crate::attention::of_channel(admin, state, name);
     Some(ChannelDetails {
         name: name.into(),
         definition: to_api(channel.definition.clone()),
@@ -234,60 +223,15 @@ pub(super) fn view(admin: &AdminApi, replica: &Replica, name: &str) -> Option<Ch
         }),
         erp: erp::details(state, channel),
         catalogue: Some(crate::channels::catalogue::details(state, name)),
-        notes: meaning(channel)
-            .or_else(|| {
-                admin.config.channel(name).and_then(|known| unused(known, &channel.definition))
-            })
-            .into_iter()
-            .chain(channel.places.unknown.iter().map(|place| unplaced(name, place)))
-            .chain(warnings(state.data(), name, channel))
-            .chain(locations::left_orders(state, name, channel))
-            .chain(closure_notes(state, name, channel))
-            .chain(erp::waiting(state, channel))
-            .chain(crate::channels::connect::notes(admin, state.data(), name))
-            .chain(admin.measures.notes.of(name))
-            .collect(),
+        notes: conditions.iter().map(AttentionItem::note).collect(),
+        conditions,
     })
-}
-
-/// Reasons in the state why the channel may show wrong quantities, each with its cure.
-fn warnings(data: &Data, name: &str, channel: &Channel) -> impl Iterator<Item = String> {
-    let writer = channel.second_writer.seen_at.filter(|at| data.now < at + DAY_MS).map(|at| {
-        format!(
-            "another program writes quantities there, last at {}: no order explains them. Other channels are not lowered \
-             for that, and the ledger's quantities are set again. Switch off the stock sync of other apps and imports \
-             there; `stockraft drift list` has their numbers",
-            rfc3339(at)
-        )
-    });
-    let shadow = (channel.definition.pushes && channel.definition.shadow).then(|| {
-        format!("it is in shadow mode, and nothing is sent to it: `stockraft channel live {name}` ends that")
-    });
-    [writer, shadow, awaited(data)].into_iter().flatten()
 }
 
 /// A closure in words, with its end.
 pub(super) fn closed_until(name: &str, closure: Closure) -> String {
     let end = closure.until.map_or_else(|| format!("`stockraft channel open {name}`"), rfc3339);
     format!("closed until {end}")
-}
-
-/// The hints for a closed channel: its end, and why it may still sell.
-fn closure_notes(state: &state::State, name: &str, channel: &Channel) -> Vec<String> {
-    let Some(closure) = channel.closed else { return Vec::new() };
-    let (unlinked, failing) = (state.catalogue_counts(name).unlinked, state.failures().count(name));
-    let notes = [
-        Some(format!("it is {}: its listings go to 0, and its orders still count", closed_until(name, closure))),
-        channel.is_paused(state.data().now).then(|| {
-            format!("it is paused, so it goes on selling what it shows: `stockraft channel resume {name}` ends that")
-        }),
-        (!channel.definition.is_told()).then(|| "nothing is sent to it, so it goes on selling what it shows".into()),
-        (unlinked > 0).then(|| {
-            format!("listings without a link go on selling: see the {unlinked} in `stockraft channel listings {name} --unlinked`")
-        }),
-        (failing > 0).then(|| format!("listings whose pushes it refuses go on selling: see the {failing} in `stockraft channel status {name}`")),
-    ];
-    notes.into_iter().flatten().collect()
 }
 
 /// The hint while a restore waits for orders.
@@ -299,30 +243,6 @@ pub(super) fn awaited(data: &Data) -> Option<String> {
         channels.join(", "),
         rfc3339(restored.waits_until())
     ))
-}
-
-/// The hint for orders at a place that has no location.
-fn unplaced(channel: &str, place: &str) -> String {
-    format!(
-        "orders name the place {place:?}, which has no location or is closed: they are booked at the channel's own. Say \
-         where it is: stockraft channel place {channel} {place} LOCATION"
-    )
-}
-
-/// The hint about a definition whose effect is not obvious.
-fn meaning(Channel { definition, erp, .. }: &Channel) -> Option<String> {
-    let unpushed = if erp.delivers { DELIVERING_MASTER } else { UNPUSHED_MASTER };
-    let advice = if definition.pushes { PUSHED_MASTER } else { unpushed };
-    ChannelKind::named(&definition.kind)?.is_master().then(|| advice.into())
-}
-
-/// The hint for an adapter that was named after the cluster learned of the channel.
-fn unused(known: &config::ChannelConfig, definition: &Definition) -> Option<String> {
-    let is_unused = known.kind.role == Role::Adapter
-        && known.api.is_some()
-        && !definition.fetches
-        && !definition.pushes;
-    is_unused.then(|| UNUSED_ADAPTER.into())
 }
 
 /// Fractions of available calls are rounded down to thousandths.

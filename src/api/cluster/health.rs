@@ -13,11 +13,9 @@ use utoipa::ToSchema;
 
 use crate::{AdminApi, Problem, attention};
 use config::Ack;
-use node::metrics::Scrape;
+use model::attention::AttentionList;
+use node::metrics::{ConditionCounts, ConditionLabels, Scrape};
 
-/// The cure for a config file that was refused at a reload.
-pub(crate) const RELOAD_CURE: &str =
-    "Correct the file, and have the node reload it. It would not start with this one.";
 /// How long a scrape waits for the list of things that wait for a person.
 const LIST_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -66,10 +64,21 @@ pub(crate) async fn readyz(State(admin): State<AdminApi>, RawQuery(query): RawQu
 /// A reason why this node is not ready.
 pub(crate) struct Obstacle {
     pub(crate) why: String,
-    pub(crate) cure: &'static str,
+    pub(crate) cause: ObstacleCause,
 }
 
-/// The reasons why this node is not ready, without their cures.
+/// The part of a node that keeps it from being ready.
+pub(crate) enum ObstacleCause {
+    Inbox,
+    /// It is no member, or reaches no majority or no leader.
+    Cluster,
+    Behind,
+    Certificate,
+    Disk,
+    Stopping,
+}
+
+/// The reasons why this node is not ready, in words.
 pub(crate) fn not_ready(admin: &AdminApi, needs_leader: bool) -> Vec<String> {
     obstacles(admin, needs_leader).into_iter().map(|obstacle| obstacle.why).collect()
 }
@@ -77,66 +86,71 @@ pub(crate) fn not_ready(admin: &AdminApi, needs_leader: bool) -> Vec<String> {
 /// The reasons why this node is not ready.
 pub(crate) fn obstacles(admin: &AdminApi, needs_leader: bool) -> Vec<Obstacle> {
     let mut all = Vec::new();
-    let mut add = |why: String, cure| all.push(Obstacle { why, cure });
+    let mut add = |cause, why: String| all.push(Obstacle { why, cause });
     if let Err(busy) = admin.inbox.ready() {
-        add(busy.to_string(), "Make room on its disk, and see that it reaches the leader.");
+        add(ObstacleCause::Inbox, busy.to_string());
     }
     let status = admin.raft.status();
-    if status.role == Role::Uninitialised {
-        let cure = "Run `stockraft cluster init`, or see that the members reach its peer port.";
-        add("this node is not part of a cluster yet".into(), cure);
-    } else if !admin.read().state().data().seeded {
-        add(
-            "this node is not part of a cluster yet".into(),
-            "It waits for the leader's log. See that it reaches the other members.",
-        );
+    if status.role == Role::Uninitialised || !admin.read().state().data().seeded {
+        add(ObstacleCause::Cluster, "this node is not part of a cluster yet".into());
     }
     if status.removed {
-        add(
-            "this node was removed from the cluster".into(),
-            "Empty its disk, and let it join as a new node.",
-        );
+        add(ObstacleCause::Cluster, "this node was removed from the cluster".into());
     }
     if status.behind() > admin.config.ready.max_lag {
         add(
+            ObstacleCause::Behind,
             format!("the replica is {} log entries behind", status.behind()),
-            "If this lasts, check its disk and its network.",
         );
     }
     // Under "quorum" a webhook is answered only once it is committed.
     if needs_leader || admin.config.ingest.ack == Ack::Quorum {
-        let waits = "Wait for the election. If this lasts, check the network between the nodes.";
         if !status.has_majority() {
             let (reached, voters) = status.voters_reached();
-            let cure = "Start the other nodes, or mend the network. If their disks are lost, see `stockraft cluster recover --help`.";
-            add(format!("no majority: {reached} of {voters} voters can be reached"), cure);
+            add(
+                ObstacleCause::Cluster,
+                format!("no majority: {reached} of {voters} voters can be reached"),
+            );
         }
         match status.leader {
-            None => add("no leader is known".into(), waits),
+            None => add(ObstacleCause::Cluster, "no leader is known".into()),
             Some(leader) if !status.reaches_leader() => {
-                add(format!("the leader, node {leader}, does not answer"), waits);
+                add(ObstacleCause::Cluster, format!("the leader, node {leader}, does not answer"));
             }
             Some(leader) if status.leader_committed.is_none() => {
-                add(format!("node {leader} has not said yet how far the log is committed"), waits);
+                add(
+                    ObstacleCause::Behind,
+                    format!("node {leader} has not said yet how far the log is committed"),
+                );
             }
             Some(_) => {}
         }
     }
     if let Some(status) = admin.tls.public_status().filter(|status| status.is_refused) {
-        let cure = status.cure();
-        add(status.fault.unwrap_or_default(), cure);
+        add(ObstacleCause::Certificate, status.fault.unwrap_or_default());
     }
     let unfinished = admin.measures.fitness.unfinished_sync();
     if unfinished >= SYNC_HANGS {
         add(
+            ObstacleCause::Disk,
             format!("its disk has not finished a sync for {} s", unfinished.as_secs()),
-            "Check its disk.",
         );
     }
     if admin.is_stopping.load(Relaxed) {
-        add("this node is about to stop".into(), "Start it again when it has stopped.");
+        add(ObstacleCause::Stopping, "this node is about to stop".into());
     }
     all
+}
+
+fn condition_counts(list: &AttentionList) -> ConditionCounts {
+    let codes = list.counts.iter().flat_map(|count| {
+        [(false, count.total), (true, count.hidden)].map(|(hidden, number)| {
+            let (code, severity) = (count.code.to_string(), count.severity.to_string());
+            (ConditionLabels { code, severity, hidden }, number)
+        })
+    });
+    let kinds = list.groups.iter().map(|group| (group.kind.to_string(), group.total));
+    ConditionCounts { kinds: kinds.collect(), codes: codes.collect() }
 }
 
 /// Metrics in Prometheus' text format, or as `OpenMetrics` if `Accept` names that.
@@ -151,15 +165,12 @@ pub(crate) async fn metrics(
     let listed =
         tokio::time::timeout(LIST_TIMEOUT, attention::shared(&admin, attention::ITEMS_USUAL, true))
             .await;
-    let groups = listed.ok().and_then(Result::ok).map(|list| list.groups);
     let scrape = Scrape {
         status: admin.raft.status(),
         tls: &admin.tls,
         is_ready: obstacles(&admin, false).is_empty(),
         inbox: admin.inbox.limit(),
-        attention: groups.map(|groups| {
-            groups.into_iter().map(|group| (group.kind.to_string(), group.total)).collect()
-        }),
+        attention: listed.ok().and_then(Result::ok).as_ref().map(condition_counts),
     };
     let text = admin.measures.render(&scrape, |count| count(admin.read().state()));
     let text = text.map_err(|error| Problem::internal(error.to_string()))?;

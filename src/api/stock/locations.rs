@@ -3,15 +3,11 @@
 use std::collections::BTreeSet;
 
 use axum::extract::State;
-use state::channel::Channel;
 use state::limits::{LOCATIONS_MAX, NAME_LEN_MAX};
-use state::order::OrderSet;
 use state::{Command, Data};
 
 use crate::http::extract::Json;
-use crate::http::view::count;
 use crate::{AdminApi, Problem};
-use base::text::counted;
 use model::stock::Locations;
 
 /// Known locations that an error names.
@@ -85,21 +81,4 @@ pub(crate) async fn check_sum(admin: &AdminApi, sum: &[String]) -> Result<(), Pr
         )))
     });
     checked.await
-}
-
-/// The hints for open orders at locations that their channel no longer sells from.
-pub(crate) fn left_orders(state: &state::State, name: &str, channel: &Channel) -> Vec<String> {
-    let sold: BTreeSet<&String> = channel.locations().collect();
-    let left = channel.places.former.iter().filter(|location| !sold.contains(location));
-    let hint = |location: &String| {
-        let orders = state
-            .order_index()
-            .ranks(OrderSet::DrawnFrom { channel: name, location }, None)
-            .count();
-        let (orders, is_any) = (counted(count(orders), "open order"), orders > 0);
-        is_any.then(|| {
-            format!("it no longer sells from {location:?}, which still has to ship {orders} of it")
-        })
-    };
-    left.filter_map(hint).collect()
 }

@@ -15,6 +15,7 @@ use model::catalogue::{
     Unlinks,
 };
 use model::channels::ChannelDetails;
+use model::conditions::Code;
 
 /// The pause between two looks at a reading.
 const LOOK: Duration = Duration::from_millis(300);
@@ -120,8 +121,15 @@ async fn read(target: &NodeAddress, channel: &str) -> Result<(), CommandError> {
         tokio::time::sleep(LOOK).await;
         let known =
             ask::<ChannelDetails>(target, ApiCall::get(&["v1", "channels", channel])).await?;
-        let note = known.notes.iter().find(|note| note.starts_with("catalogue: "));
-        let is_failed = note.is_some_and(|note| !note.contains("is being read"));
+        let of = |code| known.conditions.iter().find(|item| item.code == code);
+        let reading = of(Code::CatalogueReading);
+        let failure = of(Code::CatalogueFailing).or(of(Code::CatalogueUnsupported));
+        let (note, is_failed) = (
+            reading.or(failure).map(model::attention::AttentionItem::note),
+            reading.is_none() && failure.is_some(),
+        );
+        // A node of release 0.3 has no codes, so any of its notes may be progress.
+        let note = note.as_ref().or(known.notes.last().filter(|_| known.conditions.is_empty()));
         // The note may be that of an earlier reading.
         failed = if is_failed { failed + 1 } else { 0 };
         silent = if note.is_some() { 0 } else { silent + 1 };

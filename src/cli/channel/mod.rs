@@ -24,6 +24,7 @@ use model::channels::{
     ChannelDetails, ChannelPlaces, PauseRequestBody, PlacesQuery, Polls, PushRequest, PushSwitch,
     RefusedListing,
 };
+use model::conditions::Code;
 use model::mapping::{ListedName, ListingsQuery};
 
 #[derive(Subcommand)]
@@ -410,7 +411,15 @@ fn status_rows(ChannelStatus { channel, failures }: &ChannelStatus) -> Rows {
     if let Some(paused) = &channel.paused {
         rows.push(vec![format!("paused: {}", cell(&paused.why))]);
     }
-    rows.extend(channel.notes.iter().map(|note| vec![cell(note)]));
+    // All refused listings follow below. A node of release 0.3 sends only notes.
+    let conditions = channel.conditions.iter().filter(|item| item.code != Code::PushRefused);
+    let notes = channel.notes.iter().skip(channel.conditions.len()).cloned();
+    rows.extend(
+        conditions
+            .map(model::attention::AttentionItem::note)
+            .chain(notes)
+            .map(|note| vec![crate::cli::output::line(&note)]),
+    );
     for failure in failures {
         let [sku, reason, cure] = [&failure.sku, &failure.reason, &failure.cure].map(cell);
         rows.push(vec![format!("{sku}: {reason} ({cure})")]);

@@ -38,7 +38,7 @@ async fn ask(client: &ApiClient) -> Result<NodeHealth, String> {
 }
 
 fn finding(id: String, is_fault: bool, text: String, cure: &str) -> HealthFinding {
-    HealthFinding { id, is_fault, text, cure: cure.into() }
+    HealthFinding { id, code: None, is_note: false, is_fault, text, cure: cure.into() }
 }
 
 pub(crate) async fn run(target: &NodeAddress) -> Result<(), CommandError> {
@@ -103,15 +103,12 @@ fn diagnose(answers: &[Result<NodeHealth, String>]) -> Diagnosis {
             ));
         }
         if answers.len() == nodes.len() && !nodes.iter().any(|health| health.makes_backups) {
-            findings.push(finding(
-                "no_backups".into(),
-                false,
-                "No node makes backups.".into(),
-                "Add [backup] to the config of one node or two.",
-            ));
+            let cure = "Add [backup] to the config of one node or two.";
+            let advice = finding("no_backups".into(), false, "No node makes backups.".into(), cure);
+            findings.push(HealthFinding { is_note: true, ..advice });
         }
     }
-    findings.sort_by_key(|finding| !finding.is_fault);
+    findings.sort_by_key(|finding| (!finding.is_fault, finding.is_note));
     let mut ids: Vec<u64> = nodes.iter().map(|health| health.id).collect();
     ids.sort_unstable();
     ids.dedup();
@@ -122,14 +119,20 @@ fn rows(diagnosis: &Diagnosis) -> Rows {
     let faults = diagnosis.findings.iter().filter(|finding| finding.is_fault).count();
     let (verdict, warnings) = (
         if diagnosis.healthy { "healthy" } else { "not healthy" },
-        diagnosis.findings.len() - faults,
+        diagnosis.findings.iter().filter(|finding| !finding.is_note).count().saturating_sub(faults),
     );
     let mut rows = vec![vec![format!(
         "{verdict}. Nodes that answered: {}, faults: {faults}, warnings: {warnings}",
         diagnosis.nodes.len()
     )]];
     for finding in &diagnosis.findings {
-        let label = if finding.is_fault { "fault  " } else { "warning" };
+        let label = if finding.is_fault {
+            "fault  "
+        } else if finding.is_note {
+            "note"
+        } else {
+            "warning"
+        };
         rows.extend([
             vec![],
             vec![label.into(), line(&finding.text)],

@@ -10,9 +10,11 @@ use crate::visit::{Visit, header};
 use client::ApiCall;
 use model::OpenEnum;
 use model::attention::{
-    AttentionGroup, AttentionItem, AttentionKind, AttentionList, AttentionQuery, TestMessage,
+    AttentionGroup, AttentionItem, AttentionKind, AttentionList, AttentionQuery, HideRequest,
+    TestMessage, UnhideRequest,
 };
 use model::channels::PushRequest;
+use model::conditions::Action;
 use model::feeds::FeedResult;
 use model::orders::{ClosingOutcome, OrderClosing};
 use model::queue::{Concerned, DELIVERIES_TOPIC, Redrive};
@@ -27,6 +29,8 @@ pub(super) const ROUTES: &[Route] = routes![
     action "attention/push" => push,
     action "attention/retry" => retry,
     action "attention/location" => keep_location,
+    action "attention/hide" => hide,
+    action "attention/unhide" => unhide,
     action "attention/test" => test,
 ];
 
@@ -41,6 +45,8 @@ struct AttentionPage {
     list: AttentionList,
     /// The only kind that is shown.
     kind: Option<OpenEnum<AttentionKind>>,
+    /// True if the page shows the hidden items.
+    hidden: bool,
     may_write: bool,
 }
 
@@ -51,9 +57,9 @@ struct Summary {
 }
 
 /// A button of an item: an action, or a link to the page that has the cure.
-struct Button {
-    label: String,
-    address: String,
+pub(super) struct Button {
+    pub(super) label: String,
+    pub(super) address: String,
     is_action: bool,
 }
 
@@ -67,7 +73,7 @@ fn action(label: &str, path: &str, fields: &[(&str, &str)]) -> Button {
 
 impl AttentionPage {
     fn shows(&self, group: &AttentionGroup) -> bool {
-        self.kind.as_ref().is_none_or(|kind| *kind == group.kind)
+        !self.hidden && self.kind.as_ref().is_none_or(|kind| *kind == group.kind)
     }
 
     /// An id for an element. That of an item may hold any text.
@@ -77,15 +83,29 @@ impl AttentionPage {
         format!("item-{id}")
     }
 
-    fn buttons(&self, kind: Option<AttentionKind>, item: &AttentionItem) -> Vec<Button> {
-        let mut buttons = buttons(kind, item);
+    fn buttons(&self, item: &AttentionItem) -> Vec<Button> {
+        let mut buttons = buttons(item);
         buttons.retain(|button| self.may_write || !button.is_action);
         buttons
     }
 }
 
+/// The link beside a condition on the page of its shop.
+pub(super) fn shop_link(item: &AttentionItem) -> Option<Button> {
+    let is_on_page = matches!(
+        item.action.known(),
+        Some(Action::OpenChannel | Action::Resume | Action::Reopen | Action::GoLive)
+    );
+    buttons(item).into_iter().find(|button| !is_on_page && !button.is_action)
+}
+
+/// Returns true for an action that only the command line has.
+pub(super) fn needs_command(item: &AttentionItem) -> bool {
+    matches!(item.action.known(), Some(Action::UseAdapter | Action::StopPushes | Action::SetPlace))
+}
+
 #[rustfmt::skip]
-fn buttons(kind: Option<AttentionKind>, item: &AttentionItem) -> Vec<Button> {
+fn buttons(item: &AttentionItem) -> Vec<Button> {
     let [channel, sku, order, feed, drift, location] =
         [("channel", &item.channel), ("sku", &item.sku), ("order", &item.order), ("feed", &item.feed),
             ("drift", &item.drift), ("location", &item.location)]
@@ -94,45 +114,48 @@ fn buttons(kind: Option<AttentionKind>, item: &AttentionItem) -> Vec<Button> {
     let shop = link("Open the shop", "channels/channel", &[channel]);
     let goods = link("Open the SKU", "stock/sku", &[sku]);
     let sale = item.order.as_ref().map(|_| link("Open the order", "orders/order", &[channel, order]));
-    match kind {
-        Some(AttentionKind::Oversold) => sale.into_iter().chain([goods]).collect(),
-        Some(AttentionKind::Credentials) => vec![link("Enter credentials", "channels/connect", &[channel, ("renew", "true")]), shop],
-        Some(AttentionKind::NotUpdated) => {
+    match item.action.known().unwrap_or(Action::None) {
+        Action::OpenSku | Action::Explain => sale.into_iter().chain([goods]).collect(),
+        Action::RenewCredentials => vec![link("Enter credentials", "channels/connect", &[channel, ("renew", "true")]), shop],
+        Action::Resume => {
             vec![Button { is_action: true, ..link("Update again", "channels/switch", &[channel, ("to", "resume")]) }, shop]
         }
-        Some(AttentionKind::NotBooked) => {
-            vec![action("Try again", "retry", &[channel]), link("See them", "system/topic", &[("topic", DELIVERIES_TOPIC)])]
+        Action::Redrive => {
+            vec![action("Try again", "retry", &[channel]), link("Technical details", "system/topic", &[("topic", DELIVERIES_TOPIC)])]
         }
-        Some(AttentionKind::Refused) => vec![action("Try again", "push", &[channel, sku]), goods],
-        Some(AttentionKind::Difference) => {
+        Action::Push => vec![action("Try again", "push", &[channel, sku]), goods],
+        Action::DecideDrift => {
             let units = item.units.unwrap_or_default();
             let side = if item.location.is_some() { "ERP" } else { "shop" };
             let accept = format!("The {side} is right: book {}{}", if units > 0 { "+" } else { "" }, grouped(units));
             vec![action(&accept, "difference", &[drift, yes]), action("The stock is right", "difference", &[drift, no]), goods]
         }
-        Some(AttentionKind::FeedHeld) => {
+        Action::DecideFeed => {
             let since = ("since", item.since.as_deref().unwrap_or_default());
             vec![action("Book the file", "feed", &[feed, since, yes]), action("Drop it", "feed", &[feed, since, no])]
         }
-        Some(AttentionKind::FeedFailing) => vec![link("See the changes", "changes", &[])],
-        Some(AttentionKind::UnfinishedChange) => {
+        Action::OpenFeed => vec![link("See the changes", "changes", &[])],
+        Action::OpenChange => {
             vec![link("Open the change", "changes/change", &[("id", &item.change.unwrap_or_default().to_string())])]
         }
-        Some(AttentionKind::OpenOrder) => {
+        Action::CloseOrder => {
             let close = |label, outcome| action(label, "order", &[channel, order, ("outcome", outcome)]);
             [close("It was shipped", "shipped"), close("It was cancelled", "cancelled")].into_iter().chain(sale).collect()
         }
-        Some(AttentionKind::ErpDelivery) => sale.into_iter().collect(),
-        Some(AttentionKind::Unlinked) => vec![link("Link listings", "channels/link", &[channel])],
-        Some(AttentionKind::Uncounted) => vec![link("Count stock", "count", &[]), shop],
-        Some(AttentionKind::Watching) => vec![link("Go live", "channels/live", &[channel]), shop],
-        Some(AttentionKind::UnsoldLocation) => vec![action("It is meant so", "location", &[location, yes]), goods],
-        Some(AttentionKind::Notification) => vec![action("Try again", "test", &[])],
-        Some(
-            AttentionKind::NoMajority | AttentionKind::ShopDown | AttentionKind::SecondWriter | AttentionKind::ShopWarning
-            | AttentionKind::Server | AttentionKind::Setup | AttentionKind::Table | AttentionKind::Backup,
-        )
-        | None => vec![if item.channel.is_some() { shop } else { link("Open System", "system", &[]) }],
+        Action::OpenOrder => sale.into_iter().collect(),
+        Action::LinkListings => vec![link("Link listings", "channels/link", &[channel])],
+        Action::Count => vec![link("Count stock", "count", &[]), shop],
+        Action::GoLive => vec![link("Go live", "channels/live", &[channel]), shop],
+        Action::KeepLocation => vec![action("It is meant so", "location", &[location, yes]), goods],
+        Action::TestMessage => vec![action("Try again", "test", &[])],
+        Action::OpenChannel | Action::Reopen => vec![shop],
+        Action::Connect => vec![link("Open the connection", "channels/connect", &[channel]), shop],
+        Action::ListDeliveries => vec![link("See them", "attention", &[("kind", "erp_delivery")])],
+        Action::OpenTopic => {
+            vec![link("Open the topic", "system/topic", &[("topic", item.parameters.get("topic").map_or("", String::as_str))])]
+        }
+        Action::OpenSystem => vec![link("Open System", "system", &[])],
+        Action::None | Action::UseAdapter | Action::StopPushes | Action::SetPlace => Vec::new(),
     }
 }
 
@@ -141,29 +164,55 @@ async fn fetch(visit: &Visit, limit: usize, recent: bool) -> Result<AttentionLis
     visit.fetch(ApiCall::get(&["v1", "attention"]).query(&query)).await
 }
 
-/// The groups of the list, for other pages. Each has the API's usual number of items.
-pub(super) async fn groups(visit: &Visit) -> Result<Vec<AttentionGroup>, Refusal> {
+/// The locations that items name, for other pages.
+pub(super) async fn locations(visit: &Visit) -> Result<Vec<String>, Refusal> {
     let query = AttentionQuery { limit: None, recent: true };
-    let call = ApiCall::get(&["v1", "attention"]).query(&query);
-    Ok(visit.fetch::<AttentionList>(call).await?.groups)
+    let list: AttentionList = visit.fetch(ApiCall::get(&["v1", "attention"]).query(&query)).await?;
+    let items = list.groups.into_iter().flat_map(|group| group.items).chain(list.hidden);
+    Ok(items.filter_map(|item| item.location).collect())
 }
 
 async fn list(visit: &Visit) -> Outcome {
     #[derive(Deserialize)]
     struct Input {
         kind: Option<OpenEnum<AttentionKind>>,
+        #[serde(default)]
+        hidden: bool,
     }
-    let Input { kind } = visit.input()?;
+    let Input { kind, hidden } = visit.input()?;
     // The page after an action must show its effect, so only a refresh takes a shared list.
     let is_refresh = header(&visit.parts.headers, "console-refresh").is_some();
     let list =
         fetch(visit, if kind.is_some() { KIND_ITEMS_MAX } else { ITEMS_MAX }, is_refresh).await?;
     let kind = kind.filter(|kind| list.groups.iter().any(|group| group.kind == *kind));
-    page("Needs you", &AttentionPage { list, kind, may_write: visit.may_write() })
+    let hidden = hidden && !list.hidden.is_empty();
+    page("Needs you", &AttentionPage { list, kind, hidden, may_write: visit.may_write() })
 }
 
 async fn summary(visit: &Visit) -> Outcome {
     parts(&Summary { list: fetch(visit, ITEMS_MAX, true).await? })
+}
+
+async fn hide(visit: &Visit) -> Outcome {
+    #[derive(Deserialize)]
+    struct Input {
+        id: String,
+        version: Option<String>,
+        days: Option<u64>,
+    }
+    let Input { id, version, days } = visit.input()?;
+    let undo = address("attention/unhide", &[("id", &id)]);
+    let for_ms = days.map(|days| days.saturating_mul(state::limits::DAY_MS));
+    let request = HideRequest { id, for_ms, version: version.filter(|_| days.is_none()) };
+    visit.call(ApiCall::post(&["v1", "attention", "hide"]).body(&request)).await?;
+    let snoozed = days.map(|days| format!("Snoozed for {}.", counted(days, "day")));
+    Ok(Done::new(snoozed.as_deref().unwrap_or("Dismissed until it changes.")).undo(undo).into())
+}
+
+async fn unhide(visit: &Visit) -> Outcome {
+    let request = UnhideRequest { id: visit.values("id").pop().unwrap_or_default() };
+    visit.call(ApiCall::post(&["v1", "attention", "unhide"]).body(&request)).await?;
+    Ok(Done::new("The item is listed again.").into())
 }
 
 async fn decide(visit: &Visit) -> Outcome {
@@ -192,7 +241,7 @@ async fn feed(visit: &Visit) -> Outcome {
     }
     let Input { feed, since, accept } = visit.input()?;
     let list = fetch(visit, KIND_ITEMS_MAX, false).await?;
-    let mut items = list.groups.iter().flat_map(|group| &group.items);
+    let mut items = list.groups.iter().flat_map(|group| &group.items).chain(&list.hidden);
     if !items.any(|item| item.feed.as_ref() == Some(&feed) && item.since == since) {
         return Err(Refusal::new(
             "This file is no longer held. If a newer one is, decide on that.",

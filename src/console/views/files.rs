@@ -113,8 +113,7 @@ fn label(field: &str) -> String {
 /// The locations that a form offers: the listed ones, those that shops sell from, and others that have stock.
 pub(super) async fn locations(visit: &Visit) -> Result<Vec<String>, Refusal> {
     let mut all = visit.fetch::<Locations>(ApiCall::get(&["v1", "locations"])).await?.locations;
-    let waiting = super::attention::groups(visit).await?.into_iter();
-    let unsold = waiting.flat_map(|group| group.items).filter_map(|item| item.location);
+    let unsold = super::attention::locations(visit).await?;
     let shops = super::channels::all(visit).await?.into_iter();
     let sold = shops.flat_map(|shop| {
         let own = shop.definition.sources().to_vec();

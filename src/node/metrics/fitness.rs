@@ -24,6 +24,25 @@ struct OfKind {
     kind: String,
 }
 
+/// The labels of the gauge of conditions.
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+pub struct ConditionLabels {
+    /// The name of the code.
+    pub code: String,
+    /// The name of its severity.
+    pub severity: String,
+    /// True for those that are snoozed or dismissed.
+    pub hidden: bool,
+}
+
+/// The numbers of conditions.
+pub struct ConditionCounts {
+    /// Those that wait for a person, by kind.
+    pub kinds: Vec<(String, usize)>,
+    /// All of them.
+    pub codes: Vec<(ConditionLabels, usize)>,
+}
+
 type Count = Gauge<u64, AtomicU64>;
 
 /// How long a slow sync, and a webhook with a wrong signature, count as recent.
@@ -65,6 +84,7 @@ pub struct Fitness {
     certificate_start: Family<OfCertificate, Count>,
     certificate_end: Family<OfCertificate, Count>,
     attention: Family<OfKind, Count>,
+    conditions: Family<ConditionLabels, Count>,
     sync_unfinished: Count,
     stores: Mutex<Vec<Arc<StoreSyncs>>>,
     /// When each channel's last webhook with a wrong signature came.
@@ -133,7 +153,13 @@ impl Fitness {
             self.certificate_start.get_or_create(&label).set(validity.begins / SECOND_MS);
             self.certificate_end.get_or_create(&label).set(validity.ends / SECOND_MS);
         }
-        if let Some(kinds) = &scrape.attention {
+        if let Some(ConditionCounts { kinds, codes }) = &scrape.attention {
+            self.conditions.clear();
+            for (labels, count) in codes {
+                self.conditions
+                    .get_or_create(labels)
+                    .set(u64::try_from(*count).unwrap_or(u64::MAX));
+            }
             self.attention.clear();
             for (kind, items) in kinds {
                 let items = u64::try_from(*items).unwrap_or(u64::MAX);
@@ -164,6 +190,7 @@ impl Fitness {
         to.register("certificate_start_timestamp_seconds", help, self.certificate_start.clone());
         let help = "When a certificate of this node ends";
         to.register("certificate_end_timestamp_seconds", help, self.certificate_end.clone());
+        to.register("conditions", "Conditions, by code and severity", self.conditions.clone());
         to.register(
             "attention_items",
             "Things that wait for a person, by kind",

@@ -32,15 +32,17 @@ mod backup;
 mod fitness;
 mod held;
 mod members;
-mod notes;
+pub mod notes;
 mod process;
 mod topics;
 mod webhook_delays;
 
 use backup::Backups;
 use fitness::Fitness;
+pub use fitness::{ConditionCounts, ConditionLabels};
 use held::LedgerMetrics;
 use members::MemberMetrics;
+use notes::{ChannelWork, Note, NoteKind};
 use process::ProcessMetrics;
 pub use webhook_delays::{Punctuality, WebhookReport};
 
@@ -87,8 +89,8 @@ pub struct Scrape<'a> {
     pub is_ready: bool,
     /// How full its inbox is.
     pub inbox: state::machine::tables::LimitUse,
-    /// The number of things that wait for a person, by kind; `None` keeps the former numbers.
-    pub attention: Option<BTreeMap<String, usize>>,
+    /// The numbers of conditions; `None` keeps the former numbers.
+    pub attention: Option<ConditionCounts>,
 }
 
 /// Counters and histograms of one node since it started.
@@ -408,14 +410,28 @@ impl NodeMetrics {
                 Some(BreakerState::HalfOpen) => 1,
                 Some(BreakerState::Open) => 2,
             };
-            // A node keeps its notes when another one takes the channel over.
-            let polls_fail = self.poll_pace_of(name).is_some() && self.notes.polls_fail(name);
+            let notes = self.current_notes(name);
+            let polls_fail = [ChannelWork::Polls, ChannelWork::Pages]
+                .iter()
+                .any(|work| notes.contains_key(work));
             self.breakers.get_or_create(&of(name)).set(breaker);
             self.polls_failing.get_or_create(&of(name)).set(polls_fail.into());
             self.queue_failing
                 .get_or_create(&of(name))
-                .set(self.notes.of_queue(name).is_some().into());
+                .set(notes.contains_key(&ChannelWork::Queue).into());
         }
+    }
+
+    /// The notes about a channel, without those of polls that another node has taken over.
+    #[must_use]
+    pub fn current_notes(&self, channel: &str) -> BTreeMap<ChannelWork, Note> {
+        let mut notes = self.notes.of(channel);
+        if self.poll_pace_of(channel).is_none() && self.breaker_of(channel).is_none() {
+            notes.retain(|work, _| {
+                matches!(work, ChannelWork::Queue | ChannelWork::Sender | ChannelWork::Catalogue)
+            });
+        }
+        notes
     }
 
     /// Counts the effects of a command.
@@ -530,7 +546,13 @@ impl NodeMetrics {
             extended: of(&self.queues.extended),
             undeleted: of(&self.queues.undeleted),
             failures: of(&self.queues.failures),
-            note: Some(Arc::new(move |why| metrics.notes.queue(&name, why))),
+            note: Some(Arc::new(move |why| {
+                metrics.notes.set(
+                    &name,
+                    ChannelWork::Queue,
+                    why.map(|why| NoteKind::QueueFailing.with(why)),
+                );
+            })),
         }
     }
 

@@ -1,116 +1,168 @@
-//! Reasons why a channel does not work, in words for an operator.
+//! Facts about a channel that only this node knows. The API turns them into conditions.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 
+use connectors::settings::without_secrets;
 use parking_lot::Mutex;
-use state::listing::sku_of;
+use state::notices::attention::shortened;
 
-/// Most notes of one channel. The first of them are enough to find the cause.
-const NOTES_MAX: usize = 100;
-/// Key of the note about the whole channel. No SKU has this name.
-const CHANNEL: &str = "";
+/// Deferred listings that are kept for one channel. The channel's own notes do not count towards it.
+const LISTINGS_MAX: usize = 1_000;
 
-/// Key of the note about calls that set and read quantities. No SKU begins with a space.
-const CALLS: &str = " calls";
+/// A part of the work for a channel. Each has at most one note.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ChannelWork {
+    /// Polling for orders.
+    Polls,
+    /// Setting and reading quantities.
+    Pushes,
+    /// Reading its queue of notifications.
+    Queue,
+    /// Checking which site sends its webhooks.
+    Sender,
+    /// Following the pages of a poll.
+    Pages,
+    /// Reading its catalogue.
+    Catalogue,
+    /// Checking that its webhooks are switched on.
+    Webhooks,
+    /// Making deliveries in an ERP.
+    Deliveries,
+    /// Following an ERP's kits.
+    Kits,
+    /// Matching an ERP's locations.
+    Locations,
+}
 
-/// Key of the note about webhooks from another site.
-const SENDER: &str = " sender";
+/// The meaning of a note. Unless a variant says otherwise, the note's text is the error.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NoteKind {
+    /// Polls fail. It has the advice for the error, which may be empty.
+    PollsFailing(&'static str),
+    /// The rate limit keeps refusing polls.
+    PollsLimited,
+    /// All calls for quantities fail.
+    PushesFailing,
+    /// The rate limit refuses calls for quantities.
+    PushesLimited,
+    /// The calls for some listings fail.
+    SomePushesFailing,
+    /// The queue cannot be read.
+    QueueFailing,
+    /// Webhooks come from the site in the text, which is not the channel's.
+    ForeignSite,
+    /// A poll has too many pages.
+    EndlessPages,
+    /// The catalogue is being read, and had this many listings so far.
+    CatalogueReading(usize),
+    /// The channel offers no catalogue.
+    CatalogueUnsupported,
+    /// The catalogue cannot be read. It has the advice for the error, which may be empty.
+    CatalogueFailing(&'static str),
+    /// This many rows of the catalogue cannot be read.
+    CatalogueRowsUnreadable(usize),
+    /// The channel has switched off the webhooks in the text.
+    WebhooksDisabled,
+    /// A delivery failed.
+    DeliveriesLate,
+    /// No deliveries are made, because quantities are pushed.
+    DeliveriesWhilePushed,
+    /// No deliveries are made in shadow mode.
+    DeliveriesInShadow,
+    /// The bills of materials cannot be read.
+    KitsUnreadable,
+    /// This many kits differ from the ledger's.
+    KitsDiffer(usize),
+    /// The text says how the locations match.
+    Locations,
+}
 
-/// Key of the note about the channel's queue.
-const QUEUE: &str = " queue";
+/// The state of one part of the work.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Note {
+    /// Its meaning.
+    pub kind: NoteKind,
+    /// The service's own text, without secrets. It may be empty.
+    pub text: String,
+}
 
-/// Notes by channel, and by the SKU that each is about.
+impl NoteKind {
+    /// A note with the service's own text.
+    #[must_use]
+    pub fn with(self, text: impl Display) -> Note {
+        Note { kind: self, text: shortened(&without_secrets(&text.to_string())) }
+    }
+}
+
+impl From<NoteKind> for Note {
+    fn from(kind: NoteKind) -> Self {
+        Self { kind, text: String::new() }
+    }
+}
+
 #[derive(Default)]
-pub struct Notes(Mutex<BTreeMap<String, BTreeMap<String, String>>>);
+struct ChannelNotes {
+    work: BTreeMap<ChannelWork, Note>,
+    /// The channel's reasons, by the names of the listings whose pushes it defers.
+    listings: BTreeMap<String, String>,
+}
+
+/// The notes of all channels.
+#[derive(Default)]
+pub struct Notes(Mutex<BTreeMap<String, ChannelNotes>>);
 
 impl Notes {
-    /// Sets the reason why a channel's API fails; `None` once it answers.
-    pub fn channel(&self, channel: &str, why: Option<String>) {
-        self.put(channel, CHANNEL, why);
-    }
-
-    /// Sets the reason why the calls that set and read quantities fail; `None` once one succeeds.
-    pub fn calls(&self, channel: &str, why: Option<String>) {
-        self.put(channel, CALLS, why);
-    }
-
-    /// Sets the reason why a site's webhooks are not believed; `None` once the config may name that site.
-    pub fn sender(&self, channel: &str, why: Option<String>) {
-        self.put(channel, SENDER, why);
-    }
-
-    /// Sets the reason why this node cannot read a channel's queue; `None` once it can.
-    pub fn queue(&self, channel: &str, why: Option<String>) {
-        self.put(channel, QUEUE, why);
-    }
-
-    /// Sets the reason why a quantity is not pushed for now; `None` once there is none.
-    pub fn listing(&self, channel: &str, sku: &str, why: Option<&str>) {
-        self.put(channel, sku, why.map(|why| format!("{}: {why}", sku_of(sku))));
-    }
-
-    /// Drops the notes about a channel's listings, because another node pushes to it.
-    pub fn forget_listings(&self, channel: &str) {
-        let mut notes = self.0.lock();
-        if let Some(notes) = notes.get_mut(channel) {
-            notes.retain(|about, _| [CHANNEL, SENDER, QUEUE].contains(&about.as_str()));
+    /// Sets the note about a part of the work; `None` once there is nothing to say.
+    pub fn set(&self, channel: &str, work: ChannelWork, note: Option<Note>) {
+        let mut all = self.0.lock();
+        if let Some(note) = note {
+            all.entry(channel.into()).or_default().work.insert(work, note);
+        } else if let Some(notes) = all.get_mut(channel) {
+            notes.work.remove(&work);
         }
     }
 
-    /// All notes of a channel.
-    #[must_use]
-    pub fn of(&self, channel: &str) -> Vec<String> {
-        let notes = self.0.lock();
-        notes.get(channel).into_iter().flat_map(|notes| notes.values().cloned()).collect()
-    }
-
-    /// The reason why calls for a SKU fail, or those for all listings of its channel.
-    #[must_use]
-    pub fn of_calls(&self, channel: &str, sku: &str) -> Option<String> {
-        let notes = self.0.lock();
-        let notes = notes.get(channel)?;
-        notes.get(sku).or_else(|| notes.get(CALLS)).cloned()
-    }
-
-    /// The reason why the calls or the polls of a channel fail.
-    #[must_use]
-    pub fn of_api(&self, channel: &str) -> Option<String> {
-        self.of_calls(channel, CHANNEL)
-    }
-
-    /// The reason why a site's webhooks are not believed.
-    #[must_use]
-    pub fn of_sender(&self, channel: &str) -> Option<String> {
-        self.get(channel, SENDER)
-    }
-
-    /// The reason why this node cannot read a channel's queue.
-    #[must_use]
-    pub fn of_queue(&self, channel: &str) -> Option<String> {
-        self.get(channel, QUEUE)
-    }
-
-    /// Returns true if a channel's polls fail, or do not come to an end.
-    pub(super) fn polls_fail(&self, channel: &str) -> bool {
-        self.get(channel, CHANNEL).or_else(|| self.get(channel, "pages")).is_some()
-    }
-
-    fn get(&self, channel: &str, about: &str) -> Option<String> {
-        self.0.lock().get(channel)?.get(about).cloned()
-    }
-
-    fn put(&self, channel: &str, about: &str, why: Option<String>) {
-        let mut notes = self.0.lock();
-        let notes = notes.entry(channel.into()).or_default();
-        match why {
-            Some(why) if notes.len() < NOTES_MAX || notes.contains_key(about) => {
-                notes.insert(about.into(), connectors::settings::without_secrets(&why).into());
+    /// Sets the reason why a channel defers the push of a listing; `None` once it does not.
+    pub fn defer(&self, channel: &str, listing: &str, why: Option<&str>) {
+        let mut all = self.0.lock();
+        if let Some(why) = why {
+            let listings = &mut all.entry(channel.into()).or_default().listings;
+            if listings.len() < LISTINGS_MAX || listings.contains_key(listing) {
+                listings.insert(listing.into(), shortened(&without_secrets(why)));
             }
-            Some(_) => {}
-            None => {
-                notes.remove(about);
-            }
+        } else if let Some(notes) = all.get_mut(channel) {
+            notes.listings.remove(listing);
         }
+    }
+
+    /// Drops the notes about a channel's pushes, because another node makes them now.
+    pub fn forget_pushes(&self, channel: &str) {
+        if let Some(notes) = self.0.lock().get_mut(channel) {
+            notes.work.remove(&ChannelWork::Pushes);
+            notes.listings.clear();
+        }
+    }
+
+    /// The notes about a channel as a whole.
+    #[must_use]
+    pub fn of(&self, channel: &str) -> BTreeMap<ChannelWork, Note> {
+        self.0.lock().get(channel).map(|notes| notes.work.clone()).unwrap_or_default()
+    }
+
+    /// The listings whose pushes a channel defers, with its reasons.
+    #[must_use]
+    pub fn deferred(&self, channel: &str) -> BTreeMap<String, String> {
+        self.0.lock().get(channel).map(|notes| notes.listings.clone()).unwrap_or_default()
+    }
+
+    /// The reason why the calls for a listing fail, or those for all listings of its channel.
+    #[must_use]
+    pub fn of_calls(&self, channel: &str, listing: &str) -> Option<String> {
+        let all = self.0.lock();
+        let notes = all.get(channel)?;
+        let of_all = notes.work.get(&ChannelWork::Pushes).map(|note| &note.text);
+        notes.listings.get(listing).or(of_all).cloned()
     }
 }
 
@@ -118,23 +170,23 @@ impl Notes {
 mod tests {
     use super::*;
 
-    // A note that outlives its cause misleads an operator. A note for each of a million SKUs fills the memory.
+    // A note for each of a million SKUs fills the memory. A bound that they shared would hide a failing poll.
     #[test]
-    fn notes_end_with_their_cause_and_are_bounded() {
+    fn listings_are_bounded_apart_from_their_channel() {
         let notes = Notes::default();
-        notes.channel("erp", Some("it does not answer".into()));
-        for n in 0..2 * NOTES_MAX {
-            notes.listing("erp", &format!("SKU-{n}"), Some("a count waits"));
+        for n in 0..2 * LISTINGS_MAX {
+            notes.defer("erp", &format!("SKU-{n}"), Some("a count waits"));
         }
-        assert_eq!(notes.of("erp").len(), NOTES_MAX);
-        notes.listing("erp", "SKU-0", None);
-        assert!(!notes.of("erp").contains(&"SKU-0: a count waits".into()));
-        notes.calls("erp", Some("it answers with a web page".into()));
-        assert_eq!(notes.of("erp").len(), NOTES_MAX);
-        notes.calls("erp", None);
-        notes.forget_listings("erp");
-        assert_eq!(notes.of("erp"), ["it does not answer"]);
-        notes.channel("erp", None);
-        assert_eq!(notes.of("erp"), Vec::<String>::new());
+        assert_eq!(notes.deferred("erp").len(), LISTINGS_MAX);
+        let failure = NoteKind::PollsFailing("").with("no response");
+        notes.set("erp", ChannelWork::Polls, Some(failure.clone()));
+        notes.set("erp", ChannelWork::Pushes, Some(NoteKind::PushesFailing.with("a web page")));
+        notes.defer("erp", "SKU-0", None);
+        assert_eq!(notes.of_calls("erp", "SKU-0").unwrap(), "a web page");
+        notes.forget_pushes("erp");
+        assert_eq!(notes.of_calls("erp", "SKU-1"), None);
+        assert_eq!(notes.of("erp"), [(ChannelWork::Polls, failure)].into());
+        notes.set("erp", ChannelWork::Polls, None);
+        assert!(notes.of("erp").is_empty());
     }
 }

@@ -22,11 +22,10 @@ use super::{IDLE, LOOK, PollPause, Poller, fault};
 use crate::inbox::RecordStore;
 use crate::inbox::accept::AcceptError;
 use crate::inbox::delivery::{WebhookAction, deliver};
+use crate::metrics::notes::{ChannelWork, NoteKind};
 use crate::queue::route::Router;
 use crate::replica::agreed::ClusterView;
 
-/// The key of the note in the channel's status.
-const NOTE: &str = "catalogue";
 /// Listings of one fact.
 const ITEMS_MAX: usize = 250;
 /// Listings that are fetched after one reading, because it left them out.
@@ -136,7 +135,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             quiet_at = if has_sales { quiet_at } else { now };
             if !(is_used && self.is_mine()) {
                 progress.reading = None;
-                self.measures.notes.listing(name, NOTE, None);
+                self.measures.notes.set(name, ChannelWork::Catalogue, None);
             } else if self.call_next(&mut progress, !has_sales || quiet_at + GIVES_WAY <= now).await
             {
                 quiet_at = Instant::now();
@@ -222,11 +221,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 (progress.began, progress.has_failed) = (Some(reading.began), false);
                 let is_asked =
                     self.cluster.look(|state| state.data().catalogues.of(name).asked > 0);
-                return self.measures.notes.listing(
-                    name,
-                    NOTE,
-                    is_asked.then_some("the channel offers none"),
-                );
+                let note = is_asked.then(|| NoteKind::CatalogueUnsupported.into());
+                return self.measures.notes.set(name, ChannelWork::Catalogue, note);
             }
             Err(error) => Err(error.into()),
         };
@@ -235,15 +231,14 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             Ok(true) => {
                 (progress.began, progress.has_failed, progress.page_failures) =
                     (Some(began), false, 0);
-                let note = |(rows, why)| {
-                    format!("{rows} rows cannot be read, so their listings are not linked: {why}")
-                };
-                reading.unreadable.map(note)
+                reading
+                    .unreadable
+                    .map(|(rows, why)| NoteKind::CatalogueRowsUnreadable(rows).with(why))
             }
             Ok(false) => {
                 progress.reading = Some(reading);
                 progress.page_failures *= u32::from(progress.has_failed);
-                Some(format!("it is being read: {count} listings so far"))
+                Some(NoteKind::CatalogueReading(count).into())
             }
             Err(why) => {
                 tracing::warn!(channel = name, %why, "the catalogue cannot be read, and is tried again later");
@@ -264,10 +259,10 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 } else {
                     ""
                 };
-                Some(format!("it cannot be read, so new listings may not be linked: {why}. {cure}"))
+                Some(NoteKind::CatalogueFailing(cure).with(why))
             }
         };
-        self.measures.notes.listing(name, NOTE, note.as_deref().map(str::trim_end));
+        self.measures.notes.set(name, ChannelWork::Catalogue, note);
     }
 
     /// Stores the news of a page. Returns true if it was the last.

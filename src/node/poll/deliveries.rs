@@ -22,6 +22,7 @@ use tokio::time::Instant;
 
 use super::{IDLE, LOOK, ORDERS_MAX, PATIENCE, PollPause, Poller};
 use crate::inbox::RecordStore;
+use crate::metrics::notes::{ChannelWork, NoteKind};
 use crate::replica::agreed::ClusterView;
 
 /// Time between two steps of the walks.
@@ -32,10 +33,6 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 const OPEN_MAX: usize = 500;
 /// Waiting deliveries that one step tries again.
 const WAITING_MAX: usize = 10;
-/// The key of the note in the channel's status.
-const NOTE: &str = "deliveries";
-const PUSHED: &str = "none are made while quantities are pushed, because each shipment would count twice there: \
-    `stockraft channel pushes CHANNEL off`";
 
 /// The progress of the work.
 struct Progress {
@@ -103,10 +100,10 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 Ok(false) => {}
                 Err(why) => {
                     self.failed(&why, "a delivery is tried again later");
-                    notes.listing(
+                    notes.set(
                         name,
-                        NOTE,
-                        Some(&format!("they are late, and are tried again: {why}")),
+                        ChannelWork::Deliveries,
+                        Some(NoteKind::DeliveriesLate.with(&why)),
                     );
                     tokio::time::sleep(PATIENCE).await;
                 }
@@ -147,7 +144,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 Backoff::new(PATIENCE, PAUSE_MAX).delay(tried.failures.saturating_sub(1));
             tried.next = Instant::now() + patience;
             outcome?;
-            self.measures.notes.listing(&self.channel.name, NOTE, None);
+            self.measures.notes.set(&self.channel.name, ChannelWork::Deliveries, None);
         }
         Ok(is_full)
     }
@@ -160,14 +157,12 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             Some((known.erp.delivers, known.definition.is_told(), known.definition.shadow))
         });
         let Some((delivers, is_told, is_shadow)) = known.filter(|_| self.is_mine()) else {
-            self.measures.notes.listing(name, NOTE, None);
+            self.measures.notes.set(name, ChannelWork::Deliveries, None);
             return Ok(false);
         };
         let hindrance = match (is_told, is_shadow) {
-            (true, _) => Some(PUSHED.replace("CHANNEL", name)),
-            (_, true) => {
-                Some(format!("none are made in shadow mode: `stockraft channel live {name}`"))
-            }
+            (true, _) => Some(NoteKind::DeliveriesWhilePushed),
+            (_, true) => Some(NoteKind::DeliveriesInShadow),
             _ => None,
         };
         if delivers != (is_wanted && hindrance.is_none()) {
@@ -176,7 +171,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         }
         let hindrance = hindrance.filter(|_| is_wanted);
         if hindrance.is_some() || !delivers {
-            self.measures.notes.listing(name, NOTE, hindrance.as_deref());
+            self.measures.notes.set(name, ChannelWork::Deliveries, hindrance.map(Into::into));
         }
         Ok(delivers && is_wanted && hindrance.is_none())
     }

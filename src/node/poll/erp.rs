@@ -16,6 +16,7 @@ use super::round::PollRound;
 use super::{PROPOSE_TIMEOUT, Poller};
 use crate::inbox::RecordStore;
 use crate::inbox::accept::AcceptError;
+use crate::metrics::notes::{ChannelWork, NoteKind};
 use crate::replica::agreed::ClusterView;
 
 /// Kits whose faults one note names.
@@ -107,8 +108,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let kits = match erp.kits().await {
             Ok(kits) => kits,
             Err(error) => {
-                let why = format!("the bills of materials cannot be read: {error}");
-                return self.measures.notes.listing(name, "kits", Some(&why));
+                let why = NoteKind::KitsUnreadable.with(error);
+                return self.measures.notes.set(name, ChannelWork::Kits, Some(why));
             }
         };
         let mut faults = Vec::new();
@@ -121,14 +122,10 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             };
             faults.extend(done.err().map(|why| format!("{sku:?}: {why}")));
         }
-        let (count, label) = (faults.len(), self.channel.kind.label);
+        let count = faults.len();
         faults.truncate(NAMED_MAX);
-        let note = format!(
-            "{count} are kits in {label} and not the same in the ledger, so their sales on other channels take the wrong \
-             stock. Mend this, or set their components with `stockraft kit set`. {}",
-            faults.join("; ")
-        );
-        self.measures.notes.listing(name, "kits", (count > 0).then_some(&note));
+        let note = NoteKind::KitsDiffer(count).with(faults.join("; "));
+        self.measures.notes.set(name, ChannelWork::Kits, (count > 0).then_some(note));
     }
 
     async fn compose(&self, sku: &str, parts: Parts) -> Result<(), String> {

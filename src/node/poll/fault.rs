@@ -3,21 +3,19 @@
 use connectors::ChannelKind;
 use connectors::api::ApiError;
 
+use crate::metrics::notes::{Note, NoteKind};
+
 /// Refusals in a row because of the rate, after which the limit counts as lasting.
 const DELAYS_MAX: u32 = 5;
 
-/// The text to show for a failed poll, if a person has to know. `delays` is how often in a row it was put off.
-pub(super) fn words(kind: ChannelKind, error: &ApiError, delays: u32) -> Option<String> {
-    let cure = match error {
-        ApiError::Limited { .. } if delays < DELAYS_MAX => return None,
+/// The note for a failed poll, if a person has to know. `delays` is how often in a row it was put off.
+pub(super) fn note(kind: ChannelKind, error: &ApiError, delays: u32) -> Option<Note> {
+    match error {
         ApiError::Limited { .. } => {
-            "Other apps may use up the account's calls. Ask less often: set poll.every, or a shorter poll.reach before \
-             the first poll"
+            (delays >= DELAYS_MAX).then(|| NoteKind::PollsLimited.with(error))
         }
-        _ => cure(kind, error),
-    };
-    let why = format!("its API cannot be asked what changed: {error}");
-    Some(if cure.is_empty() { why } else { format!("{why}. {cure}") })
+        _ => Some(NoteKind::PollsFailing(cure(kind, error)).with(error)),
+    }
 }
 
 /// What a person can do about a failed call; empty if its error says that.
@@ -45,10 +43,12 @@ mod tests {
     // A poll that is put off forever looks like a channel that sells nothing.
     #[test]
     fn a_lasting_fault_has_a_cause_and_a_cure() {
+        let words = |kind, error, delays| note(kind, error, delays).map(|note| format!("{note:?}"));
         let limited = ApiError::Limited { wait_ms: 60_000 };
         assert_eq!(words(connectors::amazon::KIND, &limited, 1), None);
-        assert!(
-            words(connectors::amazon::KIND, &limited, DELAYS_MAX).unwrap().contains("poll.every")
+        assert_eq!(
+            note(connectors::amazon::KIND, &limited, DELAYS_MAX).unwrap().kind,
+            NoteKind::PollsLimited
         );
         let gone = ApiError::NotFound;
         assert!(words(connectors::woocommerce::KIND, &gone, 1).unwrap().contains("permalinks"));

@@ -55,6 +55,7 @@ use tokio_util::sync::CancellationToken;
 use crate::inbox::RecordStore;
 use crate::inbox::accept::{AcceptError, Intake};
 use crate::inbox::delivery::{WebhookAction, deliver};
+use crate::metrics::notes::{ChannelWork, NoteKind};
 use crate::metrics::{self, NodeMetrics, WebhookReport};
 use crate::push::home::home;
 use crate::queue::route::Router;
@@ -477,24 +478,25 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     fn note_fault(&self, done: &Result<(), PollPause>, delays: u32) {
         let why = match done {
             Ok(()) => {
-                let locations = self.source.locations();
-                self.measures.notes.listing(&self.channel.name, "locations", locations.as_deref());
+                let locations = self.source.locations().map(|text| NoteKind::Locations.with(text));
+                self.measures.notes.set(&self.channel.name, ChannelWork::Locations, locations);
                 None
             }
             // That is a fault of this node, not of the channel.
             Err(PollPause::Later(_)) => return,
             Err(PollPause::Endless(why)) => return self.note_pages(Some(why)),
-            Err(PollPause::Api(error)) => match fault::words(self.channel.kind, error, delays) {
+            Err(PollPause::Api(error)) => match fault::note(self.channel.kind, error, delays) {
                 None => return,
                 why => why,
             },
         };
-        self.measures.notes.channel(&self.channel.name, why);
+        self.measures.notes.set(&self.channel.name, ChannelWork::Polls, why);
     }
 
     /// Sets the note about a poll with too many pages. It stays until a poll ends.
     fn note_pages(&self, note: Option<&str>) {
-        self.measures.notes.listing(&self.channel.name, "pages", note);
+        let note = note.map(|why| NoteKind::EndlessPages.with(why));
+        self.measures.notes.set(&self.channel.name, ChannelWork::Pages, note);
     }
 
     fn failed(&self, why: &PollPause, what: &'static str) {

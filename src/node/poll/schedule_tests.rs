@@ -254,7 +254,7 @@ impl World {
     }
 
     fn notes(&self) -> String {
-        self.measures.notes.of("shop").concat()
+        self.measures.notes.of("shop").into_values().map(|note| note.text).collect()
     }
 }
 

@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use super::Poller;
 use crate::inbox::RecordStore;
+use crate::metrics::notes::{ChannelWork, NoteKind};
 use crate::replica::agreed::ClusterView;
 
 /// Time between two checks while all webhooks are on.
@@ -30,13 +31,10 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 return;
             }
         };
-        let why = (!topics.is_empty()).then(|| {
-            let topics = topics.join(", ");
-            format!("the channel switched off {topics} after failures. Switch them on again there")
-        });
+        let why = (!topics.is_empty()).then(|| NoteKind::WebhooksDisabled.with(topics.join(", ")));
         if why.is_some() {
             *due = Instant::now() + EVERY_WHILE_OFF;
         }
-        self.measures.notes.listing(name, "webhooks", why.as_deref());
+        self.measures.notes.set(name, ChannelWork::Webhooks, why);
     }
 }

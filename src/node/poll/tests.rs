@@ -306,7 +306,10 @@ async fn an_order_that_was_deleted_holds_nothing() {
         bench.poller.find_deleted(&mut walk).await.unwrap();
         bench.poller.note_silenced(&mut Instant::now()).await;
         let notes = bench.poller.measures.notes.of("shop");
-        assert!(notes[0].contains("switched off order.created to /webhooks/shop"), "{notes:?}");
+        assert_eq!(
+            notes[&ChannelWork::Webhooks],
+            NoteKind::WebhooksDisabled.with("order.created to /webhooks/shop")
+        );
         bench.agree(Lane::Urgent);
         assert!(bench.waits());
         bench.poller.source = Box::new(Store { unknown: u32::MAX.into(), deletes, ..store() });

@@ -26,10 +26,15 @@ const FAILURES_MAX: u32 = 3;
 /// How long before its end a credential is announced.
 const ANNOUNCED_MS: u64 = 14 * DAY_MS;
 
-/// The words for a credential that ends soon, or has ended.
+/// The end of a credential that ends soon, or has ended.
 #[must_use]
-pub fn ending(channel: &ChannelConfig, now: u64) -> Option<String> {
-    let ends = channel.credential_ends.filter(|ends| ends.0 <= now + ANNOUNCED_MS)?.0;
+pub fn announced_end(channel: &ChannelConfig, now: u64) -> Option<u64> {
+    channel.credential_ends.map(|ends| ends.0).filter(|ends| *ends <= now + ANNOUNCED_MS)
+}
+
+/// The notice about that end.
+fn ending(channel: &ChannelConfig, now: u64) -> Option<String> {
+    let ends = announced_end(channel, now)?;
     let cure = if channel.is_connected {
         format!("run `stockraft channel connect {} --renew`", channel.name)
     } else {

@@ -167,7 +167,7 @@ impl<A: ClusterView> Pusher<A> {
             }
             self.measures.breaker(&self.channel.name, None);
             self.measures.allowance(&self.channel.name, None);
-            self.measures.notes.forget_listings(&self.channel.name);
+            self.measures.notes.forget_pushes(&self.channel.name);
         }
     }
 

@@ -16,6 +16,7 @@ use super::permit::{CallPermit, IsNewest};
 use super::rate_limit::Urgency;
 use super::{Lost, Pusher, Rows};
 use crate::metrics;
+use crate::metrics::notes::{ChannelWork, NoteKind};
 use crate::planted::{self, Bug};
 use crate::replica::agreed::ClusterView;
 use connectors::settings::without_secrets;
@@ -198,7 +199,7 @@ impl<A: ClusterView> Pusher<A> {
                             RowOutcome::Held(why) | RowOutcome::Unclear(why) => Some(why.as_str()),
                             _ => None,
                         };
-                        self.measures.notes.listing(&self.channel.name, sku, why);
+                        self.measures.notes.defer(&self.channel.name, sku, why);
                     }
                     return Ok(answered.value);
                 }
@@ -293,7 +294,7 @@ impl<A: ClusterView> Pusher<A> {
     /// Records an answer: the channel's wish for a pause, and that it accepts our credentials.
     async fn answered(&self, wait: Duration) {
         self.pace.succeeded(wait);
-        self.measures.notes.calls(&self.channel.name, None);
+        self.measures.notes.set(&self.channel.name, ChannelWork::Pushes, None);
         let resting = self.cluster.look(|state| {
             let known = state.data().channels.get(&self.channel.name);
             known.and_then(|known| known.paused.as_ref()).is_some_and(|rest| rest.until.is_some())
@@ -309,8 +310,8 @@ impl<A: ClusterView> Pusher<A> {
             && !self.again.failed(of.map(|place| place.sku.as_str()));
         if is_theirs {
             tracing::warn!(channel = self.channel.name, %error, "it fails for some listings");
-            let why = format!("calls for some listings fail: {error}");
-            self.measures.notes.calls(&self.channel.name, Some(why));
+            let why = NoteKind::SomePushesFailing.with(error);
+            self.measures.notes.set(&self.channel.name, ChannelWork::Pushes, Some(why));
             self.count_failure();
             self.pace.lives();
         } else {
@@ -320,10 +321,13 @@ impl<A: ClusterView> Pusher<A> {
 
     async fn note(&self, error: &PushError) {
         tracing::warn!(channel = self.channel.name, %error, "a push needs another try");
-        // The pause that follows states the reason for refused credentials.
-        let is_told = matches!(error, PushError::Unauthorised(_));
-        let why = (!is_told).then(|| format!("quantities cannot be set or read: {error}"));
-        self.measures.notes.calls(&self.channel.name, why);
+        let why = match error {
+            // The pause that follows states the reason for refused credentials.
+            PushError::Unauthorised(_) => None,
+            PushError::Limited { .. } => Some(NoteKind::PushesLimited.with(error)),
+            _ => Some(NoteKind::PushesFailing.with(error)),
+        };
+        self.measures.notes.set(&self.channel.name, ChannelWork::Pushes, why);
         self.count_failure();
         match error {
             PushError::Limited { wait_ms } => self.pace.limited(Duration::from_millis(*wait_ms)),

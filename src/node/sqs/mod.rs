@@ -148,9 +148,7 @@ impl<T: MessageHandler> Consumer<T> {
 
     fn note(&self, error: Option<&ApiError>) {
         if let Some(note) = &self.counts.note {
-            note(error.map(|error| {
-                format!("its queue cannot be read: {error}. Check the keys of `sqs`")
-            }));
+            note(error.map(ToString::to_string));
         }
     }
 

@@ -63,6 +63,8 @@ struct TlsState {
 /// A fault of a node's certificates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsFault {
+    /// The certificate; `None` if the files cannot be used.
+    pub purpose: Option<Purpose>,
     /// The fault in words.
     pub text: String,
     /// The step that ends it.
@@ -163,6 +165,7 @@ impl NodeTls {
     pub fn faults(&self) -> Vec<TlsFault> {
         let fault = |status: CertificateStatus| {
             Some(TlsFault {
+                purpose: Some(status.purpose),
                 cure: status.cure(),
                 is_refused: status.is_refused,
                 text: status.fault?,
@@ -171,6 +174,7 @@ impl NodeTls {
         let mut all: Vec<_> = self.statuses().into_iter().filter_map(fault).collect();
         let cure = "Correct the file. The node goes on with its former certificate.";
         all.extend(self.state.lock().unusable.clone().map(|text| TlsFault {
+            purpose: None,
             text,
             cure,
             is_refused: false,

@@ -23,6 +23,7 @@ use crate::inbox::delivery::{WebhookAction, deliver};
 use crate::listen;
 use crate::listen::ClientBody;
 use crate::metrics::NodeMetrics;
+use crate::metrics::notes::{ChannelWork, NoteKind};
 use crate::replica::Known;
 use crate::replica::lull::Lull;
 use crate::webhook::issuers::Issuers;
@@ -169,15 +170,12 @@ impl WebhookServer {
     /// Returns what a webhook says, unless it comes from another site than the channel's.
     fn believed(&self, channel: &ChannelConfig, headers: &HeaderMap, parsed: Parsed) -> Parsed {
         let Some(site) = channel.meaning.sites.stranger(headers) else { return parsed };
-        let can_fetch = channel.api.is_some();
-        let instead =
-            if can_fetch { "their orders are fetched from the shop" } else { "they are ignored" };
-        let why = format!(
-            "webhooks come from {site:?}, which is not the channel's address: {instead}. If that is the shop itself, add \
-             it to the channel's `sites` in the config file. If it is a copy, switch its webhooks off"
+        self.measures.notes.set(
+            &channel.name,
+            ChannelWork::Sender,
+            Some(NoteKind::ForeignSite.with(site)),
         );
-        self.measures.notes.sender(&channel.name, Some(why));
-        site::distrust(parsed, can_fetch)
+        site::distrust(parsed, channel.api.is_some())
     }
 
     /// Reads the body. Refuses one that is too large, too slow or compressed.

@@ -112,6 +112,7 @@ impl State {
             of("locations", data.locations.len(), limits::LOCATIONS_MAX),
             of("quota_journals", data.escrow.holders().len(), limits::BOOKS_MAX),
             of("sent_items", sent.max().unwrap_or(0), limits::SENT_ITEMS_MAX),
+            of("hidden_items", data.attention.hidden.len(), limits::HIDDEN_ITEMS_MAX),
             of("topic_paused_keys", topic(&|of| of.paused_keys.len()), limits::PAUSED_KEYS_MAX),
             of("topic_groups", topic(&|of| of.everybody().count()), limits::GROUPS_MAX),
             of("topic_schedules", topic(&|of| of.schedules.len()), limits::SCHEDULES_MAX),

@@ -1,8 +1,8 @@
 //! The shared memory behind the list of things that wait for a person.
 //!
-//! The list itself is derived, and is not stored. Two things cannot be derived: faults that only one node sees, such as
-//! a shop that does not answer its calls, and the items that were sent by mail or chat. Both are committed, so that each
-//! node shows the same list, and a new leader sends nothing twice.
+//! The list itself is derived, and is not stored. Three things cannot be derived: faults that only one node sees, such as
+//! a shop that does not answer its calls, the items that were sent by mail or chat, and those that people have hidden. They
+//! are committed, so that each node shows the same list, and a new leader sends nothing twice.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -10,16 +10,40 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::limits::{FAULT_LEN_MAX, NODE_FAULTS_MAX, RECIPIENTS_MAX, REPORTS_MAX, SENT_ITEMS_MAX};
+use crate::limits::{
+    CONDITION_BYTES_MAX, FAULT_LEN_MAX, HIDDEN_ITEMS_MAX, NODE_FAULTS_MAX, RECIPIENTS_MAX,
+    REPORTS_MAX, SENT_ITEMS_MAX,
+};
 use crate::{Millis, NodeId, Reply};
 
-/// The faults that nodes have reported, and the items that were sent.
+/// The faults that nodes have reported, and the items that were sent or hidden.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attention {
     /// The current faults of each node that has any.
     pub faults: BTreeMap<NodeId, Vec<NodeFault>>,
     /// Mail and chats, by name.
     pub recipients: BTreeMap<String, Recipient>,
+    /// The items that are snoozed or dismissed.
+    #[serde(with = "formats::since_4")]
+    pub hidden: BTreeMap<ItemKey, HiddenUntil>,
+}
+
+/// An item of the list.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ItemKey {
+    /// The name of its code.
+    pub code: String,
+    /// Its id.
+    pub id: String,
+}
+
+/// The event at which a hidden item is listed again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum HiddenUntil {
+    /// This time.
+    Time(Millis),
+    /// Its parameters have another hash than this.
+    Changed(u64),
 }
 
 /// The part of a node's work that fails.
@@ -48,6 +72,30 @@ pub struct NodeFault {
     pub why: String,
     /// When the node first saw it.
     pub since: Millis,
+    /// `None` if it was reported before the switch to release 0.4.
+    #[serde(with = "formats::since_4")]
+    pub code: Option<FaultCode>,
+}
+
+/// The exact cause of a fault. No rule reads it, so codes are stored by name, and a new one needs no new format.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FaultCode {
+    /// The code's name in the API.
+    pub name: String,
+    /// Tells it from other faults of this code.
+    pub key: String,
+    /// Set if it is about a listing.
+    pub sku: Option<String>,
+    /// The values for its sentences.
+    pub parameters: BTreeMap<String, String>,
+}
+
+impl FaultCode {
+    fn fits(&self) -> bool {
+        let texts = [&self.name, &self.key].into_iter().chain(&self.sku);
+        let texts = texts.chain(self.parameters.keys()).chain(self.parameters.values());
+        texts.map(String::len).sum::<usize>() <= CONDITION_BYTES_MAX
+    }
 }
 
 /// The mail addresses of the config, or one of its chats.
@@ -96,6 +144,17 @@ pub enum AttentionEvent {
         /// The event.
         event: RecipientEvent,
     },
+    /// Snoozes or dismisses an item.
+    #[serde(rename = "since 4: Hide")]
+    Hide {
+        /// The item.
+        item: ItemKey,
+        /// When it is listed again.
+        until: HiddenUntil,
+    },
+    /// Lists items again.
+    #[serde(rename = "since 4: Unhide")]
+    Unhide(Vec<ItemKey>),
 }
 
 /// An event of a [`Recipient`].
@@ -130,7 +189,11 @@ impl Attention {
                     return Reply::Rejected("too many nodes have reported faults".into());
                 }
                 let kept = faults.into_iter().take(NODE_FAULTS_MAX);
-                let kept = kept.map(|fault| NodeFault { why: shortened(&fault.why), ..fault });
+                let kept = kept.map(|fault| NodeFault {
+                    why: shortened(&fault.why),
+                    code: fault.code.filter(FaultCode::fits),
+                    ..fault
+                });
                 self.faults.insert(node, kept.collect());
             }
             AttentionEvent::Recipient { name, event } => {
@@ -141,6 +204,21 @@ impl Attention {
                 recipient.apply(now, event);
                 if recipient != Recipient::default() {
                     self.recipients.insert(name, recipient);
+                }
+            }
+            AttentionEvent::Hide { item, until } => {
+                if self.hidden.len() >= HIDDEN_ITEMS_MAX && !self.hidden.contains_key(&item) {
+                    return Reply::Rejected(
+                        "too many items are hidden: list some of them again".into(),
+                    );
+                } else if item.code.len() + item.id.len() > CONDITION_BYTES_MAX {
+                    return Reply::Rejected("the id of the item is too long".into());
+                }
+                self.hidden.insert(item, until);
+            }
+            AttentionEvent::Unhide(items) => {
+                for item in &items {
+                    self.hidden.remove(item);
                 }
             }
         }

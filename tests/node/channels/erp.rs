@@ -130,7 +130,8 @@ async fn an_erp_is_told_nothing_until_somebody_says_so() {
     quants(&sender, "create", &json!({ "vals_list": [count], "context": context })).await;
     receive(node, "second", 1).await;
     until_true("the status names the count", async || {
-        notes(node).await.contains("MUG: in Odoo a count of 12 waits")
+        let notes = notes(node).await;
+        notes.contains("MUG") && notes.contains("in Odoo a count of 12 waits")
     })
     .await;
     assert_eq!(sender.available("MUG"), Some(19));

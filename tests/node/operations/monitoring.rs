@@ -67,7 +67,7 @@ async fn a_lost_majority_is_told() {
     let left = [0, 1, 2].into_iter().find(|n| cluster.nodes[*n].runs()).unwrap();
     let node = &cluster.nodes[left];
     is_without_majority(node).await;
-    run(&mut at(node, "doctor")).ends(1, "no majority: 1 of 3 voters");
+    run(&mut at(node, "doctor")).ends(1, "reaches only 1 of 3 servers");
     let status = run(&mut at(node, "cluster status")).said;
     assert!(
         status.lines().any(|line| line.starts_with("leader") && line.contains(" -")),

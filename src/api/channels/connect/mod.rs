@@ -31,7 +31,6 @@ use super::catalogue;
 use crate::http::extract::{Json, Path, RequestBody};
 use crate::http::route::{Route, routes};
 use crate::{AdminApi, Problem};
-pub(crate) use progress::notes;
 use settings::Wanted;
 
 pub(crate) const ROUTES: &[Route] = routes! {

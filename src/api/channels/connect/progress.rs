@@ -2,6 +2,8 @@
 
 use axum::extract::State;
 use config::ChannelConfig;
+use model::attention::{AttentionItem, AttentionKind};
+use model::conditions::Code;
 use model::connect::{ConnectStage, ConnectionDetails, ConnectionStep};
 use state::Data;
 use state::channel::Channel;
@@ -31,17 +33,31 @@ pub(super) fn details(admin: &AdminApi, name: &str) -> Result<ConnectionDetails,
             "{name:?} is not connected: `stockraft channel connect {name}` does that"
         ))
     })?;
+    let mut conditions = crate::attention::of_channel(admin, state, name);
+    conditions.retain(|item| !is_step(item));
     Ok(ConnectionDetails {
         kind: channel.definition.kind.clone(),
         settings: connection.settings.open.clone(),
         credentials: connection.settings.credential_keys.clone(),
         steps: steps(state, name, connection, channel, config.as_ref()),
-        notes: troubles(admin, data, name)
-            .chain(admin.measures.notes.of(name))
-            .chain(channel.paused.iter().map(|of| format!("paused: {}", of.why)))
-            .collect(),
+        notes: conditions.iter().map(AttentionItem::note).collect(),
+        conditions,
         checks: Vec::new(),
     })
+}
+
+/// Returns true for a condition that a step describes.
+fn is_step(item: &AttentionItem) -> bool {
+    item.is_of(AttentionKind::Watching)
+        || matches!(
+            item.code.known(),
+            Some(
+                Code::ListingsUnlinked
+                    | Code::ListingsUncounted
+                    | Code::PushRefused
+                    | Code::SubscriptionsMissing
+            )
+        )
 }
 
 fn steps(
@@ -150,37 +166,4 @@ fn webhooks(
         _ => (false, "being subscribed to".into()),
     };
     ConnectionStep { step: ConnectStage::Webhooks.into(), done, detail }
-}
-
-/// The faults of a channel's credentials.
-fn troubles(admin: &AdminApi, data: &Data, name: &str) -> impl Iterator<Item = String> {
-    let (connection, config) = (data.connections.known.get(name), admin.config.channel(name));
-    let locked = connection
-        .filter(|of| !admin.vault.keys.fits(&of.settings.credentials))
-        .map(|_| node::credentials::locked(name));
-    let hidden = connection.and(config).filter(|of| !of.is_connected);
-    let hidden = hidden.map(|_| {
-        "this node's config file has it too, and goes before its connection: take it out there"
-            .into()
-    });
-    let ending = config.and_then(|of| node::poll::upkeep::ending(of, base::clock::now_ms()));
-    [locked, hidden, ending].into_iter().flatten()
-}
-
-/// The notes about a channel's connection, for its status.
-pub(crate) fn notes(admin: &AdminApi, data: &Data, name: &str) -> Vec<String> {
-    let watch = data
-        .connections
-        .watches
-        .get(name)
-        .filter(|_| admin.config.channel(name).is_some_and(|of| !of.has_polls_only()));
-    let subscriptions = watch.and_then(|of| of.subscriptions.as_ref()?.trouble.clone());
-    let unfinished = (data.connections.stage(name) < Stage::Done).then(|| {
-        format!("its opening count is not chosen yet: `stockraft channel connect {name}` goes on")
-    });
-    let is_shadow = data.channels.get(name).is_some_and(|of| of.definition.shadow);
-    troubles(admin, data, name)
-        .chain(subscriptions)
-        .chain(unfinished.filter(|_| is_shadow))
-        .collect()
 }

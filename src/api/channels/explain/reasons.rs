@@ -144,7 +144,7 @@ impl ExplainPath<'_> {
             return Some("no node pushes to it yet".into());
         }
         if let Some(why) = self.call_fault {
-            return Some(why.to_string());
+            return Some(format!("its quantity cannot be set or read: {why}"));
         }
         if listing.shown.is_none() {
             return Some("it was never read, which comes first".into());

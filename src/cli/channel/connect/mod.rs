@@ -20,6 +20,7 @@ use connectors::settings::ChannelSettings;
 use model::OpenEnum;
 use model::catalogue::Linking;
 use model::changes::Imported;
+use model::conditions::Code;
 use model::connect::{
     ConnectRequest, ConnectStage, ConnectionDetails, ConnectionStep, OpeningChoice, OpeningDetails,
     OpeningSource,
@@ -237,17 +238,17 @@ async fn follow(args: &ConnectArgs) -> Result<Answer<ConnectionDetails>, Command
         for step in own.take_while(|of| of.done).filter(|of| said.insert(of.step.to_string())) {
             bar.suspend(|| say_error(&words(step)));
         }
-        // A count in a note is progress, and a wait for the rate is usual.
-        let is_news = |note: &&String| {
-            !note.contains("is being read")
-                && !note.contains("limits the rate")
-                && said.insert((*note).clone())
-        };
-        details
-            .notes
-            .iter()
-            .filter(is_news)
-            .for_each(|note| bar.suspend(|| say_error(&line(note))));
+        for (place, note) in details.notes.iter().enumerate() {
+            // A count is progress, and a wait for the rate is usual.
+            let code = details.conditions.get(place).and_then(|item| item.code.known());
+            let is_usual = matches!(
+                code,
+                Some(Code::CatalogueReading | Code::PollsLimited | Code::PushesLimited)
+            );
+            if !is_usual && said.insert(note.clone()) {
+                bar.suspend(|| say_error(&line(note)));
+            }
+        }
         let Some(current) = current else {
             bar.finish_and_clear();
             return Ok(details);

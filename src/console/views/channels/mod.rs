@@ -16,6 +16,7 @@ use crate::visit::Visit;
 use client::ApiCall;
 use model::attention::{AttentionItem, AttentionKind};
 use model::channels::{ChannelDetails, PauseRequestBody, RefusedListing};
+use model::conditions::{Code, Severity};
 use model::connect::ConnectionDetails;
 use model::manage::{ChannelEdit, CloseRequest, MissingChannels};
 use model::page::{ListPage, PAGE_MAX, Paging};
@@ -35,6 +36,8 @@ pub(super) const ROUTES: &[Route] = routes![
 ];
 
 const FAILURES: usize = 50;
+/// Conditions of one code that a shop shows.
+const CONDITIONS_MAX: usize = 3;
 /// The choices of a location that a form has at least, if there are as many.
 const CHOICES: usize = 4;
 
@@ -61,17 +64,37 @@ pub(super) async fn all(visit: &Visit) -> Result<Vec<ChannelDetails>, Refusal> {
     Ok(visit.fetch::<ListPage<ChannelDetails>>(call).await?.items)
 }
 
-/// The shops that cannot be reached. Only the node that calls a shop has that in its notes, but each node lists it.
-async fn outages(visit: &Visit) -> Result<Vec<AttentionItem>, Refusal> {
-    let groups = super::attention::groups(visit).await?.into_iter();
-    Ok(groups
-        .filter(|group| group.kind == AttentionKind::ShopDown)
-        .flat_map(|group| group.items)
-        .collect())
+/// The state of a shop whose calls fail or stand still.
+fn outage(shop: &ChannelDetails) -> Option<&'static str> {
+    let item = shop.conditions.iter().find(|item| item.is_of(AttentionKind::ShopDown))?;
+    Some(match item.code.known() {
+        Some(Code::PollsFailing | Code::PushesFailing | Code::OtherCallFault) => {
+            "cannot be reached"
+        }
+        _ => "out of date",
+    })
 }
 
-fn outage<'a>(outages: &'a [AttentionItem], shop: &ChannelDetails) -> Option<&'a AttentionItem> {
-    outages.iter().find(|item| item.channel.as_ref() == Some(&shop.name))
+/// The first conditions of a shop. Refused listings have a section of their own.
+fn conditions(shop: &ChannelDetails) -> impl Iterator<Item = &AttentionItem> {
+    let codes = shop.conditions.chunk_by(|one, next| one.code == next.code);
+    codes
+        .flat_map(|items| items.iter().take(CONDITIONS_MAX))
+        .filter(|item| item.code != Code::PushRefused)
+}
+
+/// The class of a condition's note.
+fn tone(item: &AttentionItem) -> &'static str {
+    match item.severity.known().filter(|_| item.hidden.is_none()) {
+        Some(Severity::Critical | Severity::Error) => "bad",
+        Some(Severity::Warning) => "warn",
+        Some(Severity::Info) | None => "",
+    }
+}
+
+/// Returns true if a listing of a shop is known to show a wrong quantity.
+fn has_wrong_listing(shop: &ChannelDetails) -> bool {
+    shop.conditions.iter().any(|item| item.sku.is_some() && item.severity == Severity::Critical)
 }
 
 #[derive(Deserialize)]
@@ -102,7 +125,6 @@ fn unlinked(shop: &ChannelDetails) -> u64 {
 struct ShopsPage<'a> {
     visit: &'a Visit,
     shops: Vec<ChannelDetails>,
-    outages: Vec<AttentionItem>,
     /// The channels of the config file that the cluster lacks.
     missing: Vec<String>,
 }
@@ -110,10 +132,7 @@ struct ShopsPage<'a> {
 async fn list(visit: &Visit) -> Outcome {
     let MissingChannels { missing } =
         visit.fetch(ApiCall::get(&["v1", "config", "channels"])).await?;
-    reply::page(
-        "Shops",
-        &ShopsPage { visit, shops: all(visit).await?, outages: outages(visit).await?, missing },
-    )
+    reply::page("Shops", &ShopsPage { visit, shops: all(visit).await?, missing })
 }
 
 #[derive(Template)]
@@ -121,7 +140,6 @@ async fn list(visit: &Visit) -> Outcome {
 struct ShopPage<'a> {
     visit: &'a Visit,
     shop: &'a ChannelDetails,
-    outages: Vec<AttentionItem>,
     /// False for a channel of a config file.
     is_connected: bool,
     failures: Vec<RefusedListing>,
@@ -135,17 +153,7 @@ async fn one(visit: &Visit) -> Outcome {
     let failures = path("failures").query(&Paging { limit: Some(FAILURES), cursor: None });
     let failures = visit.fetch::<ListPage<RefusedListing>>(failures).await?.items;
     let locations = super::files::locations(visit).await?;
-    reply::page(
-        &shop.name,
-        &ShopPage {
-            visit,
-            shop: &shop,
-            outages: outages(visit).await?,
-            is_connected,
-            failures,
-            locations,
-        },
-    )
+    reply::page(&shop.name, &ShopPage { visit, shop: &shop, is_connected, failures, locations })
 }
 
 /// The locations that a form has chosen, in their order.

@@ -1,0 +1,141 @@
+//! Snoozing and dismissing items.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use axum::extract::State;
+use cluster::Role;
+use state::limits::{DAY_MS, MINUTE_MS};
+use state::notices::attention::{AttentionEvent, HiddenUntil, ItemKey};
+use state::{Command, Millis};
+
+use super::{ITEMS_MAX, items};
+use crate::http::extract::{Json, RequestBody};
+use crate::{AdminApi, Problem};
+use base::clock::{now_ms, rfc3339};
+use model::attention::{AttentionItem, HideRequest, Hiding, UnhideRequest};
+
+const SNOOZE_MS_MAX: Millis = 90 * DAY_MS;
+/// The time between two looks for entries that hide nothing.
+const LOOK: Duration = Duration::from_secs(10);
+/// How long a dismissed item must be gone to have ended. The conditions of a node are gone while it restarts.
+const GONE_MS: Millis = MINUTE_MS;
+
+/// Snoozes an item for a time, or dismisses it until it changes.
+///
+/// It moves to `hidden` on each node, no longer counts in `total`, and is not sent by mail or chat.
+#[utoipa::path(post, path = "/v1/attention/hide", operation_id = "hide_attention_item", tag = "stock",
+    request_body = HideRequest,
+    responses((status = 200, body = AttentionItem), (status = 404, body = Problem),
+        (status = 409, description = "The item has another `version` by now", body = Problem)))]
+pub(super) async fn hide(
+    State(admin): State<AdminApi>,
+    body: RequestBody,
+) -> Result<Json<AttentionItem>, Problem> {
+    let HideRequest { id, for_ms, version } = body.json()?;
+    if for_ms.is_some_and(|time| !(1..=SNOOZE_MS_MAX).contains(&time)) {
+        return Err(Problem::unprocessable(
+            "invalid",
+            "for_ms: a snooze lasts between 1 ms and 90 days",
+        ));
+    }
+    admin.barrier().await?;
+    let list = super::make(&admin, ITEMS_MAX).await?;
+    let mut all = list.groups.into_iter().flat_map(|group| group.items).chain(list.hidden);
+    let item = all.find(|item| item.id == id && item.may_hide());
+    let item = item.ok_or_else(|| Problem::missing(format!("no item {id:?} needs attention")))?;
+    if version.is_some_and(|seen| seen != item.version) {
+        let why = "the item has changed since you saw it, and was not hidden";
+        return Err(Problem::conflict("item_changed", why.into()));
+    }
+    let end = for_ms.map(|time| now_ms() + time);
+    let dismissed = HiddenUntil::Changed(item.version.parse().unwrap_or_default());
+    let until = end.map_or(dismissed, HiddenUntil::Time);
+    commit(&admin, AttentionEvent::Hide { item: items::key(&item), until }).await?;
+    Ok(Json(AttentionItem { hidden: Some(Hiding { until: end.map(rfc3339) }), ..item }))
+}
+
+/// Lists a snoozed or dismissed item again.
+#[utoipa::path(post, path = "/v1/attention/unhide", operation_id = "unhide_attention_item", tag = "stock",
+    request_body = UnhideRequest, responses((status = 200, body = AttentionItem), (status = 404, body = Problem)))]
+pub(super) async fn unhide(
+    State(admin): State<AdminApi>,
+    body: RequestBody,
+) -> Result<Json<AttentionItem>, Problem> {
+    let UnhideRequest { id } = body.json()?;
+    admin.barrier().await?;
+    let item = super::make(&admin, ITEMS_MAX).await?.hidden.into_iter().find(|item| item.id == id);
+    let item = item.ok_or_else(|| Problem::missing(format!("no item {id:?} is hidden")))?;
+    commit(&admin, AttentionEvent::Unhide(vec![items::key(&item)])).await?;
+    Ok(Json(AttentionItem { hidden: None, ..item }))
+}
+
+async fn commit(admin: &AdminApi, event: AttentionEvent) -> Result<(), Problem> {
+    admin.change(&Command::Attention(event)).await?;
+    *admin.attention.0.shared.lock().await = None;
+    Ok(())
+}
+
+/// Removes the entries that hide nothing while this node leads. A dismissed item that comes back is then listed.
+pub(super) async fn prune(admin: &AdminApi) {
+    let mut unused = UnusedEntries::default();
+    loop {
+        tokio::time::sleep(LOOK).await;
+        let entries = admin.read().state().data().attention.hidden.clone();
+        if entries.is_empty() || admin.raft.status().role != Role::Leader {
+            unused.0.clear();
+        } else if let Ok(list) = super::make(admin, 1).await {
+            let ended =
+                unused.ended(entries, &list.hidden.iter().map(items::key).collect(), now_ms());
+            if !ended.is_empty() {
+                // The next look tries again.
+                let _ = commit(admin, AttentionEvent::Unhide(ended)).await;
+            }
+        }
+    }
+}
+
+/// Since when each entry has hidden nothing.
+#[derive(Default)]
+struct UnusedEntries(BTreeMap<ItemKey, Millis>);
+
+impl UnusedEntries {
+    /// The entries to remove. A snooze lasts to its end, also if its item comes and goes.
+    fn ended(
+        &mut self,
+        mut entries: BTreeMap<ItemKey, HiddenUntil>,
+        used: &BTreeSet<ItemKey>,
+        now: Millis,
+    ) -> Vec<ItemKey> {
+        entries.retain(|key, until| match until {
+            HiddenUntil::Time(end) => *end <= now,
+            HiddenUntil::Changed(_) => !used.contains(key),
+        });
+        self.0.retain(|key, _| entries.contains_key(key));
+        entries
+            .into_keys()
+            .filter(|key| *self.0.entry(key.clone()).or_insert(now) + GONE_MS <= now)
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // Otherwise the outage that was dismissed in May would hide the one in June.
+    #[test]
+    fn a_dismissal_ends_with_its_item_and_a_snooze_with_its_time() {
+        let key = |id: &str| ItemKey { code: "paused".into(), id: id.into() };
+        let entries = BTreeMap::from([
+            (key("back"), HiddenUntil::Changed(1)),
+            (key("expired"), HiddenUntil::Time(0)),
+            (key("gone"), HiddenUntil::Changed(1)),
+            (key("snoozed"), HiddenUntil::Time(DAY_MS)),
+        ]);
+        let mut unused = UnusedEntries::default();
+        assert_eq!(unused.ended(entries.clone(), &[].into(), 0), []);
+        assert_eq!(unused.ended(entries.clone(), &[key("back")].into(), 1), []);
+        assert_eq!(unused.ended(entries, &[].into(), GONE_MS), [key("expired"), key("gone")]);
+    }
+}

@@ -1,0 +1,204 @@
+//! Conditions as the API returns them, and names for their parameters.
+
+use sha2::{Digest as _, Sha256};
+use state::Data;
+use state::links::catalogue::CatalogueEntry;
+use state::notices::attention::ItemKey;
+
+use base::clock::rfc3339;
+use model::Named as _;
+use model::attention::{AttentionGroup, AttentionItem, AttentionKind};
+use model::conditions::{Code, Condition, Subject};
+
+/// Characters of a foreign name, and of a reason or a parameter, that an item repeats.
+const NAME_LEN_MAX: usize = 80;
+const TEXT_LEN_MAX: usize = 1_000;
+/// Products or orders that one sentence names.
+pub(super) const EXAMPLES_MAX: usize = 3;
+
+/// The kind's group, without items.
+#[rustfmt::skip]
+pub(super) fn group(kind: AttentionKind) -> AttentionGroup {
+    let (title, command) = match kind {
+        AttentionKind::NoMajority => ("Nothing can be booked", "cluster status"),
+        AttentionKind::Oversold => ("Sold twice", "stock shortfalls"),
+        AttentionKind::ShopDown => ("Shops that cannot be reached", "channel status CHANNEL"),
+        AttentionKind::Credentials => ("Shops that refuse the credentials", "channel connect CHANNEL"),
+        AttentionKind::NotUpdated => ("Shops that are not updated", "channel resume CHANNEL"),
+        AttentionKind::NotBooked => ("Could not be booked", "queue dlq|redrive deliveries"),
+        AttentionKind::Refused => ("Quantities that a shop refuses", "channel push CHANNEL SKU"),
+        AttentionKind::Difference => ("Differences to decide", "drift accept|reject ID"),
+        AttentionKind::FeedHeld => ("Files that are held", "feed accept|reject FEED"),
+        AttentionKind::FeedFailing => ("Feeds that fail", "feed list"),
+        AttentionKind::UnfinishedChange => ("Changes that broke off", "change undo ID"),
+        AttentionKind::OpenOrder => ("Orders that stay open", "order close CHANNEL ORDER"),
+        AttentionKind::ErpDelivery => ("Deliveries that wait in the ERP", "order list --waiting"),
+        AttentionKind::Unlinked => ("Listings without a link", "channel listings CHANNEL --unlinked"),
+        AttentionKind::Uncounted => ("Stock that was never counted", "stock import FILE"),
+        AttentionKind::SecondWriter => ("Another program sets quantities", "drift list"),
+        AttentionKind::Watching => ("Shops that are only watched", "channel live CHANNEL"),
+        AttentionKind::UnsoldLocation => ("Stock that no shop sells", "stock get SKU"),
+        AttentionKind::ShopWarning => ("Warnings about shops", "channel status CHANNEL"),
+        AttentionKind::Server => ("Servers", "cluster status"),
+        AttentionKind::Setup => ("Certificates and settings", "doctor"),
+        AttentionKind::Table => ("Tables that are nearly full", "doctor"),
+        AttentionKind::Backup => ("Backups", "check --config FILE"),
+        AttentionKind::Notification => ("Messages that cannot be sent", "attention test"),
+        AttentionKind::Topic => ("Messages that workers do not finish", "queue topics"),
+    };
+    AttentionGroup {
+        kind: kind.into(),
+        title: title.into(),
+        urgent: false,
+        command: format!("stockraft {command}"),
+        total: 0,
+        items: Vec::new(),
+    }
+}
+
+pub(super) fn id(code: Code, key: &str) -> String {
+    format!("{}/{key}", code.spec().kind.name())
+}
+
+/// The ending of an id that an item of another code has taken.
+pub(super) fn suffix(code: &str) -> String {
+    format!("+{code}")
+}
+
+/// The key under which an item is hidden.
+pub(super) fn key(item: &AttentionItem) -> ItemKey {
+    let id = item.id.strip_suffix(&suffix(item.code.name())).unwrap_or(&item.id);
+    ItemKey { code: item.code.to_string(), id: id.into() }
+}
+
+/// A hash that is the same on each node, and in each release.
+pub(super) fn hash(parts: &[&str]) -> u64 {
+    Sha256::digest(parts.join("\0")).first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
+}
+
+/// A hash of the parameters. The reason is left out, because an error may have new words at each try.
+pub(super) fn version(condition: &Condition) -> u64 {
+    let pairs = condition.parameters.iter().flat_map(|(name, value)| [name.as_str(), value]);
+    hash(&pairs.collect::<Vec<_>>())
+}
+
+pub(super) fn item(condition: Condition) -> AttentionItem {
+    let (id, version) = (id(condition.code, &condition.key()), version(&condition));
+    let Condition { code, subject, since, mut parameters, reason, .. } = condition;
+    let Subject { channel, sku, location, order, feed, change, drift } = subject;
+    for value in parameters.values_mut() {
+        *value = one_line(value, TEXT_LEN_MAX);
+    }
+    let mut item = AttentionItem {
+        id,
+        code: code.into(),
+        severity: code.spec().severity.into(),
+        action: code.spec().action.into(),
+        version: version.to_string(),
+        hidden: None,
+        // It stays if a node of another release has reported too few parameters.
+        text: code.name().into(),
+        cure: String::new(),
+        reason: reason.map(|reason| isolated(one_line(&reason, TEXT_LEN_MAX))),
+        since: since.map(rfc3339),
+        units: parameters.get("units").and_then(|units| units.parse().ok()),
+        parameters,
+        channel,
+        sku,
+        location,
+        order,
+        feed,
+        change,
+        drift,
+    };
+    (item.text, item.cure) = (item.sentence(str::to_owned), item.next_step());
+    item
+}
+
+/// A foreign name for a sentence.
+pub(crate) fn named(name: &str) -> String {
+    isolated(one_line(name, NAME_LEN_MAX))
+}
+
+fn with_name(name: Option<&str>, code: &str) -> String {
+    let name = name.filter(|name| !name.is_empty() && *name != code);
+    name.map_or_else(|| named(code), |name| format!("{} ({})", named(name), named(code)))
+}
+
+/// A SKU for a sentence, with its name if it has one.
+pub(crate) fn product(data: &Data, sku: &str) -> String {
+    with_name(data.description(sku).name.as_deref(), sku)
+}
+
+/// A listing for a sentence, by the channel's name and SKU. The id stands in only if it has neither.
+pub(crate) fn listing(entry: &CatalogueEntry) -> String {
+    let name = entry.item.description.name.as_deref().filter(|name| !name.is_empty());
+    with_name(name, entry.text().or(name).unwrap_or(&entry.item.spec.id))
+}
+
+/// The first names of a list.
+pub(crate) fn examples(mut names: impl Iterator<Item = String>) -> String {
+    let mut first: Vec<_> = names.by_ref().take(EXAMPLES_MAX).collect();
+    first.extend(names.next().map(|_| "and more".into()));
+    first.join(", ")
+}
+
+/// A text as one bounded line, without the characters that set a direction of writing.
+fn one_line(text: &str, len_max: usize) -> String {
+    let turns = |c: &char| matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    let breaks = |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}');
+    let mut chars = text.chars().filter(|c| !turns(c)).map(|c| if breaks(c) { ' ' } else { c });
+    let mut line: String = chars.by_ref().take(len_max).collect();
+    line.extend(chars.next().map(|_| '…'));
+    line
+}
+
+/// Keeps a line's direction of writing from reaching the words around it.
+fn isolated(line: String) -> String {
+    let is_right_to_left =
+        |c: char| matches!(c, '\u{590}'..='\u{8ff}' | '\u{200f}' | '\u{fb1d}'..='\u{fefc}');
+    if line.contains(is_right_to_left) { format!("\u{200e}{line}\u{200e}") } else { line }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::conditions::template::fill;
+
+    use super::*;
+
+    // A misspelt placeholder would be noticed only when its rare condition occurs.
+    #[test]
+    fn each_sentence_uses_only_the_parameters_of_its_code() {
+        for code in Code::ALL {
+            let value = |name: &str| {
+                assert!(code.spec().parameters.contains(&name), "{}: {name}", code.name());
+                Some("2".to_owned())
+            };
+            for template in [code.spec().text, code.spec().cure] {
+                fill(template, &value, str::to_owned).unwrap();
+            }
+        }
+    }
+
+    // A SKU comes from a shop. It must neither fill a placeholder nor run in the shell that its command is pasted into.
+    #[test]
+    fn a_name_stays_text() {
+        let sku = "<{channel}> 5' $(x)";
+        let item = item(Condition::push_refused("shop", sku, "").sku(sku));
+        assert_eq!(item.text, format!("shop refuses the quantity of {sku}."));
+        assert_eq!(
+            item.command().unwrap(),
+            r"stockraft channel push shop '<{channel}> 5'\'' $(x)'"
+        );
+    }
+
+    // A command of this release also talks to earlier and later nodes.
+    #[test]
+    fn an_unknown_code_keeps_the_sentence_of_the_api() {
+        for more in ["", r#","code":"flood""#, r#","code":"oversold""#] {
+            let json = format!(r#"{{"id":"a","text":"It rains.","cure":"Wait."{more}}}"#);
+            let item: AttentionItem = serde_json::from_str(&json).unwrap();
+            assert_eq!(item.sentence(str::to_owned), "It rains.");
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! The next steps. The command line shows one as a command, and the console as buttons.
+
+use crate::named_enum;
+
+named_enum! {
+    /// The step that fixes a condition, or looks into it.
+    Action {
+        None = "none", OpenChannel = "open_channel", OpenSku = "open_sku", OpenOrder = "open_order",
+        OpenChange = "open_change", OpenFeed = "open_feed", OpenTopic = "open_topic",
+        OpenSystem = "open_system", Explain = "explain", Connect = "connect",
+        RenewCredentials = "renew_credentials", Resume = "resume", Reopen = "reopen",
+        GoLive = "go_live", UseAdapter = "use_adapter", StopPushes = "stop_pushes",
+        SetPlace = "set_place", LinkListings = "link_listings", Count = "count", Push = "push",
+        Redrive = "redrive", DecideDrift = "decide_drift", DecideFeed = "decide_feed",
+        CloseOrder = "close_order", ListDeliveries = "list_deliveries",
+        KeepLocation = "keep_location", TestMessage = "test_message",
+    }
+}
+
+impl Action {
+    /// The [template](super::template) of its command, after `stockraft`. It may also name the parts of the subject.
+    #[must_use]
+    pub const fn command(self) -> Option<&'static str> {
+        Some(match self {
+            Self::None => return None,
+            Self::OpenChannel => "channel status {channel}",
+            Self::OpenSku | Self::KeepLocation => "stock get {sku}",
+            Self::OpenOrder => "order show {channel} {order}",
+            Self::OpenChange => "change show {change}",
+            Self::OpenFeed => "feed show {feed}",
+            Self::OpenTopic => "queue dlq {topic}",
+            Self::OpenSystem => "cluster status",
+            Self::Explain => "stock explain {channel} {sku}",
+            Self::Connect => "channel connect {channel}",
+            Self::RenewCredentials => "channel connect {channel} --renew",
+            Self::Resume => "channel resume {channel}",
+            Self::Reopen => "channel open {channel}",
+            Self::GoLive => "channel live {channel}",
+            Self::UseAdapter => {
+                "channel set {channel} --fetches on && stockraft channel pushes {channel} on"
+            }
+            Self::StopPushes => "channel pushes {channel} off",
+            Self::SetPlace => "channel place {channel} {place} LOCATION",
+            Self::LinkListings => "channel listings {channel} --unlinked",
+            Self::Count => "stock import FILE",
+            Self::Push => "channel push {channel} {sku}",
+            Self::Redrive => "queue dlq|redrive deliveries",
+            Self::DecideDrift => "drift accept|reject {drift}",
+            Self::DecideFeed => "feed accept|reject {feed}",
+            Self::CloseOrder => "order close {channel} {order} --as shipped|cancelled",
+            Self::ListDeliveries => "order list --waiting",
+            Self::TestMessage => "attention test",
+        })
+    }
+}

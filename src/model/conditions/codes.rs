@@ -1,0 +1,377 @@
+//! The table of all codes.
+
+use std::fmt::Display;
+
+use super::{Action, Condition, Severity};
+use crate::attention::AttentionKind;
+
+/// The meaning of a code.
+pub struct CodeSpec {
+    pub kind: AttentionKind,
+    pub severity: Severity,
+    pub action: Action,
+    pub parameters: &'static [&'static str],
+    /// The [template](super::template) of the fact.
+    pub text: &'static str,
+    /// The template of the next step. It fits the console and the command line alike.
+    pub cure: &'static str,
+}
+
+/// Declares [`Code`], and a constructor of [`Condition`] for each row. Its name is the code in the API. An empty argument
+/// is a missing parameter.
+macro_rules! codes {
+    ($($code:ident = $name:ident($($parameter:ident),*): $kind:ident, $severity:ident, $action:ident,
+        $text:literal, $cure:literal;)+) => {
+        /// The exact cause of a condition.
+        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum Code { $($code),+ }
+
+        impl crate::Named for Code {
+            const ALL: &[Self] = &[$(Self::$code),+];
+            const NAMES: &[&str] = &[$(stringify!($name)),+];
+
+            fn name(self) -> &'static str {
+                match self { $(Self::$code => stringify!($name)),+ }
+            }
+        }
+
+        impl Code {
+            #[must_use]
+            pub const fn spec(self) -> &'static CodeSpec {
+                match self {
+                    $(Self::$code => &CodeSpec {
+                        kind: AttentionKind::$kind,
+                        severity: Severity::$severity,
+                        action: Action::$action,
+                        parameters: &[$(stringify!($parameter)),*],
+                        text: $text,
+                        cure: $cure,
+                    }),+
+                }
+            }
+        }
+
+        impl Condition {
+            $(pub fn $name($($parameter: impl Display),*) -> Self {
+                with_arguments(Code::$code, &[$(&$parameter),*])
+            })+
+        }
+    };
+}
+
+fn with_arguments(code: Code, arguments: &[&dyn Display]) -> Condition {
+    let names = code.spec().parameters.iter().map(ToString::to_string);
+    Condition::new(code, names.zip(arguments.iter().map(ToString::to_string)).collect())
+}
+
+codes! {
+    // The cluster
+    NodeRemoved = node_removed(): NoMajority, Critical, OpenSystem,
+        "This server was removed from its cluster. Its numbers may be old, and it can book nothing.",
+        "Use another server. Empty the disk of this one, and let it join as a new node.";
+    NoCluster = no_cluster(): NoMajority, Critical, OpenSystem,
+        "This server is in no cluster yet. Its numbers may be old, and it can book nothing.",
+        "Run `stockraft cluster init`, or add it to a cluster and check that the members reach its peer port.";
+    NoMajority = no_majority(reached, voters): NoMajority, Critical, OpenSystem,
+        "This server reaches only {reached} of {voters} servers, counting itself. Its numbers may be old, and it can book \
+         nothing.",
+        "Start the other servers, or fix the network between them. If their disks are lost, see `stockraft cluster recover \
+         --help`.";
+    NoLeader = no_leader(): NoMajority, Critical, OpenSystem,
+        "This server does not reach the server that leads. Its numbers may be old, and it can book nothing.",
+        "The servers elect a new one within seconds. If this lasts, check the network between them.";
+    MemberDown = member_down(server, needed): Server, Error, OpenSystem,
+        "{server} does not answer.< If one more fails, nothing can be booked: the cluster needs {needed:server}.>",
+        "Start it again, or remove it from the cluster.";
+    MemberCertificate = member_certificate(server, needed): Server, Error, OpenSystem,
+        "{server} does not answer.< If one more fails, nothing can be booked: the cluster needs {needed:server}.>",
+        "Run `stockraft check` on both servers, and replace the certificate that it names.";
+    MemberBehind = member_behind(server): Server, Error, OpenSystem,
+        "{server} is far behind the others.",
+        "If this lasts, check its disk and its network.";
+    UpgradePending = upgrade_pending(): Setup, Warning, OpenSystem,
+        "Some members run an earlier release.",
+        "Upgrade them.";
+    TableForgets = table_forgets(table, limit, effect): Table, Warning, None,
+        "The table {table} is nearly full. At {limit} entries it forgets the oldest. {effect}",
+        "The runbook \"A table is full\" says what fills it.";
+    TableRefuses = table_refuses(table, limit, effect): Table, Warning, None,
+        "The table {table} is nearly full. At {limit} entries it refuses new ones. {effect}",
+        "The runbook \"A table is full\" says what fills it.";
+    TableGrows = table_grows(table, limit, effect): Table, Warning, None,
+        "The table {table} has more than {limit} entries that are still needed. {effect}",
+        "The runbook \"A table is full\" says what fills it.";
+    MessageNotSent = message_not_sent(recipient): Notification, Warning, TestMessage,
+        "A message to {recipient} could not be sent.",
+        "Check the section [notify] of the config file. Then send a test message.";
+    WorkersStuck = workers_stuck(topic, group): Topic, Warning, OpenTopic,
+        "The workers {group} leave a message of {topic} unfinished.",
+        "Start them again.";
+    DeadMessages = dead_messages(topic, group, messages): Topic, Warning, OpenTopic,
+        "The workers {group} have given up {messages:message} of {topic}.",
+        "Fix the cause, then redrive or delete the dead letters.";
+    Restored = restored(channels, until): ShopWarning, Warning, None,
+        "A backup was restored. No quantity is raised until the orders of {channels} are read again, or until {until}.",
+        "Check that these shops can be reached.";
+
+    // One node
+    InboxRefuses = inbox_refuses(server): Server, Error, OpenSystem,
+        "{server} refuses webhooks.",
+        "Make room on its disk, and check that it reaches the leader.";
+    NodeOverloaded = node_overloaded(server): Server, Error, OpenSystem,
+        "{server} does not keep up with its work.",
+        "Check its disk and its network.";
+    NodeStopping = node_stopping(server): Server, Error, OpenSystem,
+        "{server} is about to stop.",
+        "Start it again when it has stopped.";
+    DiskHangs = disk_hangs(server): Server, Error, None,
+        "{server} cannot write to its disk.",
+        "Check the disk.";
+    DiskSlow = disk_slow(server): Server, Warning, None,
+        "{server} has a slow disk.",
+        "Stop other programs that write to it, or use a faster one.";
+    DiskLow = disk_low(server): Server, Warning, None,
+        "{server} is running out of disk space.",
+        "Make the disk larger.";
+    CertificateRefused = certificate_refused(server, advice): Setup, Error, None,
+        "{server} has a certificate that is refused.",
+        "{advice}";
+    CertificateWarning = certificate_warning(server, advice): Setup, Warning, None,
+        "{server} has a certificate that needs attention.",
+        "{advice}";
+    ConfigRefused = config_refused(server): Setup, Error, None,
+        "{server} refused its config file.",
+        "Correct the file, and have the node reload it. It would not start with this one.";
+    ConfigWarning = config_warning(server): Setup, Warning, None,
+        "{server} has a setting that is often a mistake.",
+        "Change its config file, and have it reload. Dismiss this if the setting is intended.";
+    BackupFailed = backup_failed(server): Backup, Error, None,
+        "{server} could not make its backup.",
+        "Check the room on its disk, and the section [backup] of its config file. It tries again every 10 minutes.";
+
+    // Stock and orders
+    Oversold = oversold(product, units, locations, orders, preorders): Oversold, Critical, OpenSku,
+        "{product} is short by {units:unit}< at {locations}><, for {orders}>.",
+        "<No goods are expected for {preorders:pre-ordered unit}. >Receive more, or cancel an order in its shop. \
+         If the units are on the shelf, correct the quantity.";
+    OversellCovered = oversell_covered(product, units, orders): Oversold, Info, OpenSku,
+        "{product} was short by {units:unit}<, for {orders}>.",
+        "It is covered.";
+    SalesUnlinked = sales_unlinked(channel, messages, sales): NotBooked, Critical, LinkListings,
+        "{channel} sold or moved products that have no SKU, so their units are still on sale: {sales}.",
+        "Link the listings. The waiting sales are then recorded automatically.";
+    DeadLetters = dead_letters(channel, messages): NotBooked, Critical, Redrive,
+        "{messages:message} of {channel} could not be booked, so sales may be missing from the stock.",
+        "Remove the cause. Then try again.";
+    Drift = drift(channel, product, units, difference): Difference, Warning, DecideDrift,
+        "{channel} showed {difference} of {product} than its orders explain. Somebody may have edited it there.",
+        "Say which side is right. Until then, the stock stays as it is.";
+    ErpDrift = erp_drift(channel, product, units, difference, location): Difference, Warning, DecideDrift,
+        "{channel} has {difference} of {product} at {location} than the stock here.",
+        "Say which side is right. Until then, both keep their numbers.";
+    FeedHeld = feed_held(feed, received): FeedHeld, Warning, DecideFeed,
+        "The feed {feed} sent a file that would change much.",
+        "Book the file if it is right. If not, drop it.";
+    FeedFailing = feed_failing(feed): FeedFailing, Warning, OpenFeed,
+        "The feed {feed} fails, so its quantities are old.",
+        "Check its address, or ask its sender for a correct file.";
+    FeedLate = feed_late(feed): FeedFailing, Warning, OpenFeed,
+        "The feed {feed} is late, so its quantities are old.",
+        "Ask its sender.";
+    FeedRowsSkipped = feed_rows_skipped(feed): FeedFailing, Warning, OpenFeed,
+        "The feed {feed} sent rows that were left out.",
+        "Ask its sender to correct them, or create the SKUs.";
+    ChangeUnfinished = change_unfinished(name, done, rows): UnfinishedChange, Warning, OpenChange,
+        "{name} broke off after {done} of {rows:row}.",
+        "Send the file again to finish it, or undo the part that was booked.";
+    OrderOpen = order_open(order, days, open, products): OpenOrder, Warning, CloseOrder,
+        "Order {order} has been open for more than {days:day}, and keeps {open:unit} off sale<: {products}>.",
+        "Finish it in the shop, or say here how it ended.";
+    OrderLost = order_lost(order, open, products): OpenOrder, Warning, CloseOrder,
+        "Order {order} is no longer known to its shop, and keeps {open:unit} off sale<: {products}>.",
+        "Say here how it ended.";
+    DeliveryWaits = delivery_waits(delivery, order, products): ErpDelivery, Warning, OpenOrder,
+        "The delivery< {delivery}> for order {order} waits<: {products}>.",
+        "Finish the delivery in the ERP.";
+    LocationUnsold = location_unsold(location, available, products): UnsoldLocation, Warning, KeepLocation,
+        "No shop sells from the location {location}, which has {available:unit} of {products}.",
+        "If its name is misspelt, book the units at the right location.";
+
+    // Calls to a channel
+    PollsFailing = polls_failing(channel, advice): ShopDown, Critical, OpenChannel,
+        "{channel} cannot be reached for its orders: its API cannot be asked what changed.",
+        "<{advice}. >Until it answers, sales may be missing from the stock.";
+    PollsLimited = polls_limited(channel): ShopDown, Critical, OpenChannel,
+        "{channel} refuses polls because of its rate limit, so sales may be missing from the stock.",
+        "Other apps may use up the account's calls. Ask less often: set poll.every, or a shorter poll.reach before the first \
+         poll.";
+    PushesFailing = pushes_failing(channel, products): ShopDown, Critical, OpenChannel,
+        "{channel} cannot be reached, and may sell units that are gone: quantities cannot be set or read.< Out of date: \
+         {products}.>",
+        "Check that the shop is up. It is tried again automatically.";
+    PushesLimited = pushes_limited(channel, products): ShopDown, Critical, OpenChannel,
+        "{channel} refuses calls because of its limit, and may sell units that are gone.< Out of date: {products}.>",
+        "Lower its rate, or stop other apps that use its calls.";
+    SomePushesFailing = some_pushes_failing(channel, products): ShopDown, Critical, OpenChannel,
+        "At {channel}, calls for some listings fail.< Out of date: {products}.>",
+        "Check these listings in the shop. They are tried again automatically.";
+    QueueFailing = queue_failing(channel): ShopDown, Critical, OpenChannel,
+        "{channel} sends notifications, and its queue cannot be read.",
+        "Check the keys of `sqs`.";
+    PushesStalled = pushes_stalled(channel, listings, products): ShopDown, Critical, OpenChannel,
+        "{channel} takes no quantities, and keeps selling. It is out of date in {listings:listing}: {products}.",
+        "Check that the shop is up. It is tried again automatically.";
+    CallsUsedUp = calls_used_up(channel, listings, products): ShopDown, Critical, OpenChannel,
+        "{channel} has used up its calls of today, and keeps selling. It is out of date in {listings:listing}: {products}.",
+        "Raise its calls a day if the shop allows more, or wait for midnight UTC.";
+    NoOwner = no_owner(channel, listings, products): ShopDown, Critical, OpenSystem,
+        "{channel} is updated by no server, and keeps selling. It is out of date in {listings:listing}: {products}.",
+        "Start the server that updates it, or give another one its settings.";
+    PushesBehind = pushes_behind(channel, listings, products): ShopWarning, Warning, OpenChannel,
+        "{channel} does not keep up, and is out of date in {listings:listing}: {products}.",
+        "If the shop allows more calls, raise its rate.";
+    PushesLate = pushes_late(channel): ShopWarning, Warning, OpenChannel,
+        "{channel} was updated late after several sales in the last 10 minutes.",
+        "If the shop allows more calls, raise its rate.";
+    PollPages = poll_pages(channel): ShopWarning, Warning, OpenChannel,
+        "A poll of {channel} does not reach its last page, so sales may be missing from the stock.",
+        "Check the paging of its API.";
+
+    // The connection of a channel
+    CredentialsRefused = credentials_refused(channel): Credentials, Critical, RenewCredentials,
+        "{channel} refuses the credentials. It is not updated, and keeps selling.",
+        "Enter new credentials.";
+    CredentialsExpire = credentials_expire(channel, day): ShopWarning, Warning, RenewCredentials,
+        "At {channel}, a credential ends on {day}. From then on, nothing is polled or pushed.",
+        "Get a new one, and enter it. For a channel in the config file, put it there with its credential_ends.";
+    CredentialsExpired = credentials_expired(channel, day): ShopWarning, Warning, RenewCredentials,
+        "At {channel}, a credential ended on {day}. Without it, nothing is polled or pushed.",
+        "Get a new one, and enter it. For a channel in the config file, put it there with its credential_ends.";
+    CredentialsLocked = credentials_locked(channel, server): ShopWarning, Warning, RenewCredentials,
+        "{server} lacks the key of the credentials of {channel}. It receives, polls and pushes nothing for it.",
+        "Run `stockraft cluster import-key FILE`, or enter the credentials again.";
+    ConnectionOverridden = connection_overridden(channel, server): ShopWarning, Warning, None,
+        "{server} also has {channel} in its config file, which overrides the connection.",
+        "Remove the channel from that file.";
+    ConnectionUnfinished = connection_unfinished(channel): Watching, Info, Connect,
+        "The opening count of {channel} is not chosen yet.",
+        "Finish connecting it.";
+    AdapterUnused = adapter_unused(channel): ShopWarning, Info, UseAdapter,
+        "The config file names an adapter for {channel}, and it is not called.",
+        "Switch on the channel's fetches and pushes.";
+    SubscriptionsMissing = subscriptions_missing(channel): ShopWarning, Warning, Connect,
+        "Some webhooks of {channel} are not subscribed to, so sales may be found late.",
+        "Check its connection.";
+    WebhooksDisabled = webhooks_disabled(channel, topics): ShopWarning, Warning, OpenChannel,
+        "{channel} switched off webhooks after failures: {topics}.",
+        "Switch them on again there.";
+    WebhooksRejected = webhooks_rejected(channel): ShopWarning, Warning, OpenChannel,
+        "A webhook for {channel} had a wrong signature in the last 10 minutes, and was rejected.",
+        "If the shop sent it, give both the same secret.";
+    WebhooksForeign = webhooks_foreign(channel, site): ShopWarning, Warning, OpenChannel,
+        "For {channel}, webhooks come from \"<{site}>\", which is not its address. Their orders count only if the shop's API \
+         confirms them.",
+        "If that is the shop itself, add it to the channel's `sites` in the config file. If it is a copy, switch its webhooks \
+         off.";
+
+    // The settings of a channel
+    Paused = paused(channel): NotUpdated, Critical, Resume,
+        "{channel} is not updated, and keeps selling.",
+        "Update it again. For a holiday, stop selling there as well.";
+    Watching = watching(channel): Watching, Warning, GoLive,
+        "{channel} is only watched (shadow mode). It is not updated, and keeps selling.",
+        "See what would change, and go live.";
+    Connecting = connecting(channel): Watching, Warning, Connect,
+        "{channel} is only watched (shadow mode). It is not updated, and keeps selling.",
+        "Finish connecting it.";
+    ChannelClosed = channel_closed(channel, until, unlinked, refused): ShopWarning, Info, Reopen,
+        "{channel} is closed< until {until}>: its listings go to 0, and its orders still count.< It keeps selling \
+         {unlinked:unlinked listing}.>< It keeps selling {refused:listing} whose updates it refuses.>", "";
+    ClosedWithoutPushes = closed_without_pushes(channel): ShopWarning, Warning, OpenChannel,
+        "{channel} should have stopped selling, but gets no quantities.",
+        "Stop the sales in the shop.";
+    PlaceUnknown = place_unknown(channel, place): ShopWarning, Warning, SetPlace,
+        "{channel} has orders at its place {place}, which is closed or has no location here.",
+        "Give the place a location. Until then, they are booked at the shop's own.";
+    LocationLeft = location_left(channel, location, orders): ShopWarning, Info, None,
+        "{channel} no longer sells from \"{location}\", which still has to ship {orders:open order} of it.", "";
+    SecondWriter = second_writer(channel, last_write): SecondWriter, Warning, OpenChannel,
+        "{channel} gets quantities from another program, which are set back each time.",
+        "Switch off the stock sync of other apps there. This item goes a day after the last write.";
+
+    // Listings
+    PushRefused = push_refused(channel, product, leaving): Refused, Critical, Push,
+        "{channel} refuses the quantity of {product}.",
+        "Fix the listing in the shop, or its link. Then try again.< The listing {leaving} is being removed: you can also \
+         end it in the shop, and remove its link.>";
+    LoweringDeferred = lowering_deferred(channel, product): Refused, Critical, Explain,
+        "{channel} does not take the lower quantity of {product} for now, and may sell units that are gone.",
+        "Check the listing in the shop. It is tried again automatically.";
+    LoweringIgnored = lowering_ignored(channel, product, quantity, shown): Refused, Critical, Explain,
+        "{channel} was sent the quantity {quantity} for {product} minutes ago, and last showed {shown}.",
+        "Set the quantity in the shop, and check the listing there for errors.";
+    PushUnconfirmed = push_unconfirmed(channel, product, quantity, shown): ShopWarning, Warning, Explain,
+        "{channel} was sent the quantity {quantity} for {product}, and last showed {shown}.",
+        "The shop may still apply it. If this lasts, check the listing there for errors.";
+    PushDeferred = push_deferred(channel, product): ShopWarning, Warning, Explain,
+        "{channel} does not take the quantity of {product} for now.",
+        "It is tried again automatically.";
+    MorePushesDeferred = more_pushes_deferred(channel, listings): ShopWarning, Warning, OpenChannel,
+        "{channel} does not take the quantities of {listings:further listing} for now.",
+        "They are tried again automatically.";
+    ListingsUnlinked = listings_unlinked(channel, listings, products): Unlinked, Warning, LinkListings,
+        "{channel} has {listings:listing} without a link to a SKU<: {products}>.",
+        "Until a listing is linked, it is not updated and its sales are not booked.";
+    ListingsUncounted = listings_uncounted(channel, listings): Uncounted, Warning, Count,
+        "{channel} has {listings:listing} whose stock was never counted.",
+        "Count the stock, or import it. Until then, the shop keeps its own quantity.";
+    CatalogueReading = catalogue_reading(channel, listings): ShopWarning, Info, None,
+        "The catalogue of {channel} is being read: {listings:listing} so far.", "";
+    CatalogueUnsupported = catalogue_unsupported(channel): ShopWarning, Info, None,
+        "{channel} offers no catalogue.", "";
+    CatalogueFailing = catalogue_failing(channel, advice): ShopWarning, Warning, OpenChannel,
+        "The catalogue of {channel} cannot be read.",
+        "<{advice}. >Until it is read, new listings may not be linked.";
+    CatalogueRowsUnreadable = catalogue_rows_unreadable(channel, rows): ShopWarning, Warning, OpenChannel,
+        "{rows:row} in the catalogue of {channel} cannot be read, so their listings are not linked.",
+        "Check these listings in the shop.";
+
+    // An ERP
+    ErpPushed = erp_pushed(channel): ShopWarning, Info, None,
+        "Updates change the books of {channel}: shipments and receipts that it does not know become inventory adjustments \
+         there.", "";
+    ErpCompared = erp_compared(channel): ShopWarning, Info, None,
+        "{channel} is the master of its stock. It is only listened to, and its stock is compared with the stock here.", "";
+    ErpDelivers = erp_delivers(channel): ShopWarning, Info, None,
+        "The orders of the other shops become deliveries in {channel}, and its stock is compared with the stock here.", "";
+    ErpLocations = erp_locations(channel, locations): ShopWarning, Info, None,
+        "Locations of {channel}: {locations}", "";
+    DeliveriesWaiting = deliveries_waiting(channel, orders, first): ErpDelivery, Info, ListDeliveries,
+        "In {channel}, the deliveries of {orders:order} wait for a person<, such as {first}>.", "";
+    DeliveriesLate = deliveries_late(channel): ShopWarning, Warning, OpenChannel,
+        "Deliveries in {channel} are late.",
+        "They are tried again automatically.";
+    DeliveriesWhilePushed = deliveries_while_pushed(channel): ShopWarning, Warning, StopPushes,
+        "No deliveries are made in {channel} while quantities are pushed, because each shipment would count twice there.",
+        "Switch its pushes off.";
+    DeliveriesInShadow = deliveries_in_shadow(channel): ShopWarning, Warning, GoLive,
+        "No deliveries are made in {channel} while it is only watched (shadow mode).",
+        "Go live.";
+    KitsUnreadable = kits_unreadable(channel): ShopWarning, Warning, OpenChannel,
+        "The bills of materials of {channel} cannot be read.",
+        "Check the permissions of its user.";
+    KitsDiffer = kits_differ(channel, kits): ShopWarning, Warning, OpenChannel,
+        "{channel} and the stock here disagree about {kits:kit}, so sales in other shops take the wrong stock.",
+        "Fix the kits there, or set their components here.";
+
+    // Faults that a node of another release reports without a known code
+    OtherCallFault = other_call_fault(channel): ShopDown, Critical, OpenChannel,
+        "Calls to {channel} fail, and it may sell units that are gone.",
+        "Check the shop. It is tried again automatically.";
+    OtherChannelFault = other_channel_fault(channel): ShopWarning, Warning, OpenChannel,
+        "A part of the connection to {channel} does not work.",
+        "Open the shop to see its state.";
+    OtherSetupFault = other_setup_fault(server): Setup, Warning, None,
+        "{server} reports a problem with its setup.",
+        "Tell the person who runs the servers.";
+}
