@@ -12,7 +12,6 @@ use std::fmt::Display;
 use askama::Values;
 use askama::filters::{Html, Safe, escape};
 
-use crate::wording::sentence;
 use base::clock::parse_rfc3339;
 use base::text::url_encoded;
 use model::attention::AttentionItem;
@@ -59,6 +58,19 @@ pub(crate) fn span(ms: u64) -> String {
 /// A foreign text for a sentence. Its direction of writing does not reach the words around it.
 pub(crate) fn isolated(text: &str) -> String {
     if text.is_ascii() { text.into() } else { format!("\u{2068}{}\u{2069}", undirected(text)) }
+}
+
+/// A text of the API with a capital letter if it begins with a word, and a full stop. Its words stay as they are.
+pub(crate) fn sentence(text: &str) -> String {
+    let mut words = text.to_owned();
+    let first = text.split(' ').next().unwrap_or_default().trim_end_matches([',', ':']);
+    if first.bytes().all(|byte| byte.is_ascii_lowercase()) {
+        words.get_mut(..1).map(str::make_ascii_uppercase);
+    }
+    if !words.ends_with(['.', '?', '!']) {
+        words.push('.');
+    }
+    words
 }
 
 /// The text without the characters that set a direction of writing. With them, `12` can be made to read `21`.
@@ -117,7 +129,7 @@ pub(crate) fn product(
     }))
 }
 
-/// `{{ note|told }}`: a sentence of the API in a merchant's words, with its times in the browser's zone.
+/// `{{ note|told }}`: a sentence of the API, with its times in the browser's zone.
 #[askama::filter_fn]
 pub(crate) fn told(text: impl Display, _: &dyn Values) -> askama::Result<Safe<String>> {
     with_times(&sentence(&text.to_string()))

@@ -9,7 +9,7 @@
 //! | `visit` | one request as a view sees it: its input, and the API |
 //! | `reply` | the answers of a view, and the frame around a page |
 //! | `access`, `sessions` | signing in, the check against other sites, and actions that count once |
-//! | `filters`, `wording` | numbers, times, names and addresses in templates; the API's sentences in a merchant's words |
+//! | `filters` | numbers, times, names and addresses in templates |
 //! | `assets`, `static/` | the style and the script. `console.js` lists the attributes that templates can use |
 #![forbid(unsafe_code)]
 
@@ -20,7 +20,6 @@ mod reply;
 mod sessions;
 mod views;
 mod visit;
-mod wording;
 
 use std::sync::Arc;
 

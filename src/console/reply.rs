@@ -7,9 +7,9 @@ use axum::http::{Method, StatusCode};
 use axum::response::{Html, IntoResponse, Redirect, Response};
 
 use crate::assets::VERSION;
-use crate::filters;
+use crate::filters::{self, sentence};
 use crate::visit::{Visit, header};
-use crate::wording::sentence;
+use model::problem::{InputError, ProblemParameters, RequestOption};
 
 /// The links of the frame: the first part of the path, and the label.
 const SECTIONS: [(&str, &str); 10] = [
@@ -96,6 +96,8 @@ pub(crate) struct Refusal {
     pub(crate) status: StatusCode,
     /// The cause and the cure. It may have several lines.
     pub(crate) text: String,
+    /// The options of the request that may fix it.
+    pub(crate) options: Vec<RequestOption>,
     offer: Option<Offer>,
 }
 
@@ -106,7 +108,7 @@ impl Refusal {
     }
 
     pub(crate) fn with(status: StatusCode, text: impl Into<String>) -> Self {
-        Self { status, text: text.into(), offer: None }
+        Self { status, text: text.into(), options: Vec::new(), offer: None }
     }
 
     /// Offers an action as the cure.
@@ -120,7 +122,10 @@ impl Refusal {
     }
 
     /// An error of the API, with a cure where a merchant needs another one than a program.
-    pub(crate) fn of_api(status: StatusCode, detail: &str) -> Self {
+    pub(crate) fn of_api(status: StatusCode, detail: &str, parameters: &ProblemParameters) -> Self {
+        let error = |InputError { line, reason }: &InputError| {
+            line.map_or_else(|| sentence(reason), |line| format!("Line {line}: {reason}"))
+        };
         let text = match status {
             StatusCode::FORBIDDEN => {
                 format!("Your token may not do this: {detail}. Sign in with one that has it.")
@@ -129,9 +134,11 @@ impl Refusal {
                 "This server cannot reach enough of the others, so it cannot confirm anything now. Your input is kept: \
                  try again in a moment, and it counts once.\n({detail})"
             ),
-            _ => sentence(detail),
+            _ if parameters.errors.is_empty() => sentence(detail),
+            _ => parameters.errors.iter().map(error).collect::<Vec<_>>().join("\n"),
         };
-        Self::with(status, text)
+        let options = parameters.options.iter().filter_map(model::OpenEnum::known).collect();
+        Self { options, ..Self::with(status, text) }
     }
 
     /// The refusal as a message in the open page.

@@ -24,6 +24,7 @@ use crate::{Console, HOME, access};
 use base::http::Caller;
 use client::ApiCall;
 use model::access::{TokenDetails, TokenScope};
+use model::problem::ProblemParameters;
 
 /// Most bytes of a file. The command line takes larger ones.
 const FILE_BYTES_MAX: usize = 256 << 20;
@@ -52,6 +53,7 @@ pub(crate) struct ApiAccess {
 #[derive(Deserialize)]
 struct Problem {
     detail: String,
+    parameters: Option<ProblemParameters>,
 }
 
 impl ApiAccess {
@@ -89,8 +91,9 @@ impl ApiAccess {
             return Ok(response);
         }
         let problem = serde_json::from_slice::<Problem>(&bytes(response).await?);
-        let detail = problem.map_or_else(|_| status.to_string(), |problem| problem.detail);
-        Err(Refusal::of_api(status, &detail))
+        let Problem { detail, parameters } =
+            problem.unwrap_or_else(|_| Problem { detail: status.to_string(), parameters: None });
+        Err(Refusal::of_api(status, &detail, &parameters.unwrap_or_default()))
     }
 
     /// Sends a call, and returns the response's JSON.

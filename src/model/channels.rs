@@ -201,6 +201,9 @@ pub struct RefusedListing {
     /// The channel's own id of it.
     pub listing: String,
     pub reason: String,
+    /// True if its link was removed, and it cannot be lowered to 0.
+    #[serde(default)]
+    pub leaving: bool,
     /// The next step for the operator.
     pub cure: String,
     pub since: String,

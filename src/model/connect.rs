@@ -29,6 +29,8 @@ pub struct KindKey {
     pub label: String,
     /// `needed`, `optional`, `by_consent`: needed, and the consent gives it, or `for_consent`: only that needs it.
     pub need: String,
+    /// Set for an `optional` key that only another one can replace: that one, in words.
+    pub needed_without: Option<String>,
     /// Its value unless another is given.
     pub usually: Option<String>,
     /// True if it is never shown again.
@@ -79,6 +81,8 @@ pub struct ConnectionStep {
     pub done: bool,
     /// Its progress or its result, in words.
     pub detail: String,
+    /// The command that goes on from here, if the step needs a person.
+    pub command: Option<String>,
 }
 
 /// The result of one check.

@@ -8,7 +8,7 @@
 //! | `conditions`, `attention` | the codes of everything that can be wrong; the list of it |
 //! | `queue` | topics, messages and dead letters |
 //! | `cluster`, `joining`, `access` | members, their health and their check; invitations; tokens |
-//! | `page`, `open_enum` | shared: lists; kinds and statuses |
+//! | `page`, `problem`, `open_enum` | shared: lists; errors; kinds and statuses |
 //!
 //! The names of the types and their doc comments are part of the `OpenAPI` document.
 //!
@@ -42,6 +42,7 @@ pub mod movements;
 mod open_enum;
 pub mod orders;
 pub mod page;
+pub mod problem;
 pub mod queue;
 pub mod reorder;
 pub mod reservations;

@@ -152,6 +152,9 @@ pub struct ToldChannel {
     pub status: OpenEnum<UpdateStatus>,
     /// If it is shown: since when at the latest. Only the newest push of a listing is recorded, so a later one moves this.
     pub shown_by: Option<String>,
+    /// True if the stock may have moved again before `shown_by`. That time then says nothing about the delay of this sale.
+    #[serde(default)]
+    pub moved_again: bool,
     /// The cause of a refusal or a pause.
     pub why: Option<String>,
 }

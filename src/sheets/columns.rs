@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::shops::{SHOPS, Shop};
-use crate::{LineFault, Reading, name, quoted};
+use crate::{Hint, LineFault, Reading, name, quoted};
 
 /// Letters from which a heading that differs from a field's name by one is taken for a typing error.
 const MISSPELT_LEN_MIN: usize = 6;
@@ -297,10 +297,8 @@ impl Columns {
     pub(crate) fn lacking(&self, why: &str, example: &str) -> LineFault {
         let names = self.names.iter().filter(|name| !name.is_empty()).take(LISTED_MAX);
         let names: Vec<String> = names.map(|name| quoted(name)).collect();
-        self.fault(format!(
-            "{why}; these are {}. Name them as in --columns {example}",
-            names.join(", ")
-        ))
+        self.fault(format!("{why}; these are {}. Name the right ones", names.join(", ")))
+            .with(Hint::Columns(example.into()))
     }
 
     /// Refuses a named column that is not there, and a heading that looks like a misspelt field.
@@ -318,10 +316,12 @@ impl Columns {
                 is_alike && own.len() >= MISSPELT_LEN_MIN && strsim::osa_distance(key, &own) == 1
             };
             if let Some((n, _)) = self.keys.iter().enumerate().find(is_near) {
-                return Err(self.fault(format!(
-                    "there is no column {}; is {name:?} meant? Correct it, or leave it out with --columns {name}=",
-                    self.heading(n)
-                )));
+                return Err(self
+                    .fault(format!(
+                        "there is no column {}; is {name:?} meant? Correct it, or leave it out",
+                        self.heading(n)
+                    ))
+                    .with(Hint::Columns(format!("{name}="))));
             }
         }
         Ok(())
@@ -343,9 +343,9 @@ impl Columns {
                 }
                 [one, other, ..] => {
                     let (one, other) = (self.heading(one), self.heading(other));
-                    return Err(self.fault(format!(
-                        "{one} and {other} could both be {name}: choose one, as in --columns {name}={other}"
-                    )));
+                    return Err(self
+                        .fault(format!("{one} and {other} could both be {name}: choose one"))
+                        .with(Hint::Columns(format!("{name}={other}"))));
                 }
                 [one] if self.keys.get(one) != Some(&key(name)) && !self.named.contains(field) => {
                     renamed.push(format!("{name} is {}", self.heading(one)));

@@ -13,6 +13,7 @@
 #![forbid(unsafe_code)]
 
 mod columns;
+mod hint;
 pub mod items;
 pub mod layout;
 pub mod list;
@@ -27,8 +28,9 @@ mod table;
 mod text;
 pub mod time;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+pub use hint::Hint;
 pub use number::{decimal, typed};
 pub use text::is_workbook;
 
@@ -79,11 +81,28 @@ pub struct LineFault {
     pub line: u64,
     /// The error.
     pub why: String,
+    /// The option that may fix it.
+    pub hint: Option<Hint>,
 }
 
 impl LineFault {
-    fn new(line: u64, why: impl Into<String>) -> Self {
-        Self { line, why: why.into() }
+    /// An error without a hint.
+    pub fn new(line: u64, why: impl Into<String>) -> Self {
+        Self { line, why: why.into(), hint: None }
+    }
+
+    /// Adds the option that may fix it.
+    #[must_use]
+    pub fn with(self, hint: Hint) -> Self {
+        Self { hint: Some(hint), ..self }
+    }
+}
+
+/// `LINE: reason (hint)`.
+impl std::fmt::Display for LineFault {
+    fn fmt(&self, to: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(to, "{}: {}", self.line, self.why)?;
+        self.hint.iter().try_for_each(|hint| write!(to, " ({hint})"))
     }
 }
 
@@ -94,6 +113,8 @@ pub struct Reading {
     pub bad: u64,
     /// The first of them.
     pub faults: Vec<LineFault>,
+    /// The options that may fix wrong rows.
+    pub hints: BTreeSet<Hint>,
     /// The SKUs of wrong rows and of those without a quantity.
     pub unread: Vec<String>,
     /// The shop whose export it is.

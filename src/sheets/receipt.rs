@@ -6,7 +6,7 @@ use crate::columns::Field::{self, Arrived, Expected, Location, Reference, Sku};
 use crate::columns::{QUANTITY, key};
 use crate::stock::Sums;
 use crate::table::Table;
-use crate::{Document, FileOptions, LineFault, Reading, quoted};
+use crate::{Document, FileOptions, Hint, LineFault, Reading, quoted};
 
 pub(crate) const FIELDS: [Field; 6] = [Sku, Location, Expected, Arrived, Reference, Field::Kind];
 
@@ -59,11 +59,15 @@ pub fn read(
         let summed = if row.columns.has(Arrived) { &arrived } else { &expected };
         let Some(sku) = sums.sku_of(row, summed.as_ref().copied(), reading)? else { return Ok(()) };
         if let Some(kind) = row.text(Field::Kind).filter(|kind| key(kind) != "receipt") {
-            return Err(format!("kind: {} is no receipt; import such a file with `stock import`", quoted(kind)));
+            return Err(format!(
+                "kind: {} is no receipt; import such a file with `stock import`",
+                quoted(kind)
+            ));
         }
         if let Some(other) = row.word(Reference).filter(|other| key(other) != key(reference)) {
+            reading.hints.insert(Hint::Columns("reference=".into()));
             return Err(format!(
-                "reference: {} is not {}. If the column means something else, leave it out with --columns reference=",
+                "reference: {} is not {}. If the column means something else, leave it out",
                 quoted(&other),
                 quoted(reference)
             ));
@@ -74,7 +78,13 @@ pub fn read(
                 reading.unread.push(sku);
             }
             (expected, arrived) => {
-                rows.push(ReceiptRow { line: row.line, sku, location: row.word(Location), expected, arrived });
+                rows.push(ReceiptRow {
+                    line: row.line,
+                    sku,
+                    location: row.word(Location),
+                    expected,
+                    arrived,
+                });
             }
         }
         Ok(())

@@ -10,7 +10,7 @@ use crate::columns::{Columns, QUANTITY, is_among, key};
 use crate::shops::{NEW_COUNT, ODOO};
 use crate::table::{Row, Table};
 use crate::time::Times;
-use crate::{Document, FileOptions, LineFault, Reading};
+use crate::{Document, FileOptions, Hint, LineFault, Reading};
 
 /// The columns of an export of levels.
 pub const LEVEL_COLUMNS: [&str; 8] =
@@ -143,9 +143,8 @@ fn check_is_no_receipt(columns: &Columns) -> Result<(), LineFault> {
     let is_receipt = columns.has(Field::Reference) || columns.keyed(OF_RECEIPT).is_some();
     if is_bare && columns.has(OnHand) && is_receipt && columns.shop.is_none() {
         return Err(columns.fault(
-            "the quantity may be of goods that arrive, or all that is on hand. Use `stock receive --file` for the first, \
-             and name the column for the second, as in --columns on_hand=Qty",
-        ));
+            "the quantity may be of goods that arrive, or all that is on hand. Receive the file for the first, \
+             and name the column for the second").with(Hint::Columns("on_hand=Qty".into())));
     }
     Ok(())
 }

@@ -9,7 +9,9 @@ use state::links::names::trimmed;
 use crate::columns::{Columns, Field, Wanted, key};
 use crate::number::Numbers;
 use crate::shops::AMAZON;
-use crate::{Document, FileOptions, LineFault, ROWS_MAX, Reading, decimal, name, quoted, text};
+use crate::{
+    Document, FileOptions, Hint, LineFault, ROWS_MAX, Reading, decimal, name, quoted, text,
+};
 
 const SEPARATORS: [u8; 4] = *b",;\t|";
 /// Rows in which the header is looked for.
@@ -244,11 +246,8 @@ impl<'a> Table<'a> {
         };
         let tables = || found.iter().filter(|(_, columns)| columns.is_header()).map(|(of, _)| *of);
         if tables().count() > 1 {
-            let why = format!(
-                "the sheets {} could each be meant: name one with --sheet",
-                listed(&mut tables())
-            );
-            return Err(LineFault::new(1, why));
+            let why = format!("the sheets {} could each be meant: name one", listed(&mut tables()));
+            return Err(LineFault::new(1, why).with(Hint::Sheet));
         }
         let Some((sheet, columns)) = found.into_iter().next() else {
             let why =

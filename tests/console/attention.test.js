@@ -65,6 +65,18 @@ test("a person who may only read gets no button", async () => {
   await guest.close();
 });
 
+test("an item is snoozed or dismissed, stays in reach, and comes back", async () => {
+  await cure("Orders that stay open", "Snooze 7 days", "Snoozed for 7 days");
+  await page.getByRole("button", { name: "Undo" }).click();
+  await section("Orders that stay open").getByText(/Order 0900 of market .*: POT/).waitFor();
+  await cure("Stock that no shop sells", "Dismiss", "Dismissed until it changes");
+  await page.getByRole("link", { name: "1 item snoozed or dismissed" }).click();
+  await section("Snoozed or dismissed").getByText("12 units of CUP").waitFor();
+  await inspect(page, "attention-hidden");
+  await cure("Snoozed or dismissed", "Show again", "listed again");
+  await page.goto("attention");
+});
+
 test("the buttons cure in place, and a covered oversell stays in sight", async () => {
   await cure("Orders that stay open", "It was shipped", "closed as shipped");
   assert.equal((await stock("POT")).on_hand, 3);

@@ -6,9 +6,10 @@ import { createServer } from "node:net";
 import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import { MARKET, order } from "./sender.js";
-import { Node, TOKENS, eventually, file, open, stop } from "./world.js";
+import { Node, TOKENS, eventually, file, inspect, open, stop } from "./world.js";
 
 const CHATS = ["slack", "mattermost", "teams", "discord"];
+const SHOP_WORDS = "Spirit level is locked by the return policy of this sales channel";
 const FOREIGN = "<!channel> @everyone [pay](https://pay.example)";
 /** The messages by recipient, and the paths that answer 500. */
 const got = Object.fromEntries(["mail", ...CHATS].map((name) => [name, []]));
@@ -28,7 +29,7 @@ const smtp = createServer((socket) => {
 const http = createHttp(async (request, answer) => {
   const [name, body] = [request.url.split("/")[1], Buffer.concat(await request.toArray()).toString()];
   if (!broken.has(name)) got[name].push(body);
-  answer.writeHead(broken.has(name) ? 500 : 200).end();
+  answer.writeHead(broken.has(name) ? 500 : 200).end(name === "shop" ? JSON.stringify({ error: SHOP_WORDS }) : "");
 });
 
 const about = (name, text) => got[name].filter((message) => message.includes(text));
@@ -121,7 +122,19 @@ test("each node knows why a shop fails that only one of them calls", async () =>
   const page = await open(nodes[0]);
   await page.goto("channels");
   await page.locator("#shop-webshop .pill", { hasText: "cannot be reached" }).waitFor();
+  await page.locator("#shop-webshop").getByText(SHOP_WORDS).first().waitFor();
+  await inspect(page, "channels-down");
   await page.close();
+});
+
+test("a snoozed item is not sent until it is back", async () => {
+  await oversell("VASE");
+  await nodes[1].run("attention", "snooze", "oversold/VASE");
+  await order(nodes[0], "VASE-2", { VASE: 1 });
+  await oversell("BOWL");
+  await told("VASE is short", 1);
+  await nodes[2].run("attention", "unhide", "oversold/VASE");
+  await told("VASE is short", 2);
 });
 
 test("a new leader repeats nothing and loses nothing", async () => {

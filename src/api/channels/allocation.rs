@@ -113,7 +113,7 @@ pub(crate) async fn put_policies(
 fn warnings(data: &Data) -> Vec<String> {
     let name = |n: usize| {
         let sku = data.policies.get(n).map_or("", |policy| policy.sku.as_str());
-        format!("policies[{n}] ({sku:?})")
+        format!("rule {} ({sku:?})", n + 1)
     };
     let mut taken = vec![0_u64; data.policies.len()];
     let mut too_large = vec![(0_u64, None); data.policies.len()];

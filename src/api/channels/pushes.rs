@@ -232,7 +232,7 @@ pub(crate) async fn failures(
             )
         };
         let (sku, since) = (sku.to_string(), rfc3339(time));
-        Some(RefusedListing { sku, listing: listing.spec.id, reason, cure, since })
+        Some(RefusedListing { sku, listing: listing.spec.id, reason, leaving: listing.leaves, cure, since })
     });
     let items = items.collect();
     Ok(Json(ListPage { items, next }))

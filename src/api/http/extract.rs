@@ -63,7 +63,13 @@ impl RequestBody {
     fn parse<T: DeserializeOwned>(&self) -> Result<T, Problem> {
         serde_json::from_slice(&self.0).map_err(|error| match error.classify() {
             serde_json::error::Category::Data => {
-                Problem::unprocessable("invalid_body", error.to_string())
+                // The parser has no accessor for its message without the position.
+                let (detail, position) = (
+                    error.to_string(),
+                    format!(" at line {} column {}", error.line(), error.column()),
+                );
+                Problem::unprocessable("invalid_body", &detail)
+                    .with_error(None, detail.trim_end_matches(&position))
             }
             _ => Problem::bad_request(format!("the body is no JSON: {error}")),
         })

@@ -3,14 +3,16 @@
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use cluster::ProposeError;
+use model::problem::{InputError, ProblemParameters, RequestOption};
 use serde::Serialize;
+use sheets::Hint;
 use tokio::task::JoinError;
 use utoipa::ToSchema;
 
 /// The error, and what to do about it.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub(crate) struct Problem {
-    /// A fixed name for the kind of problem.
+    /// The code: a fixed name for the kind of problem. Branch on this, and never on `detail`.
     #[serde(rename = "type")]
     kind: &'static str,
     /// The kind in words.
@@ -19,6 +21,9 @@ pub(crate) struct Problem {
     status: u16,
     /// The error in this case, in words.
     detail: String,
+    /// Set for errors in a file or a body.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    parameters: Option<Box<ProblemParameters>>,
     /// True if nothing was begun, because no leader could be reached.
     #[serde(skip)]
     not_begun: bool,
@@ -26,7 +31,31 @@ pub(crate) struct Problem {
 
 impl Problem {
     fn new(status: StatusCode, kind: &'static str, title: &'static str, detail: String) -> Self {
-        Self { kind, title, status: status.as_u16(), detail, not_begun: false }
+        Self { kind, title, status: status.as_u16(), detail, parameters: None, not_begun: false }
+    }
+
+    /// Adds one of the errors that `detail` names.
+    pub(crate) fn with_error(mut self, line: Option<u64>, reason: &str) -> Self {
+        self.parameters
+            .get_or_insert_default()
+            .errors
+            .push(InputError { line, reason: reason.into() });
+        self
+    }
+
+    /// Adds an option that may fix the errors. `detail` names its flag.
+    pub(crate) fn with_hint(mut self, hint: &Hint) -> Self {
+        let option = match hint {
+            Hint::Columns(_) => RequestOption::Columns,
+            Hint::Sheet => RequestOption::Sheet,
+            Hint::Location => RequestOption::Location,
+            Hint::Locations(_) => RequestOption::Locations,
+            Hint::NewSkus => RequestOption::NewSkus,
+            Hint::SkipBad => RequestOption::SkipBad,
+            Hint::Delivery => RequestOption::Delivery,
+        };
+        self.parameters.get_or_insert_default().options.push(option.into());
+        Self { detail: format!("{} ({hint})", self.detail), ..self }
     }
 
     /// The error in words.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use sheets::Hint;
 use state::State;
 use state::changes::SkuListings;
 use state::links::catalogue::{CatalogueEntry, EntrySet, Hindrance, LinkState, Presence};
@@ -24,21 +25,18 @@ pub(super) fn plan(state: &State, channel: &str, asked: &Links) -> Result<Plan, 
     let (data, kind) = (state.data(), catalogue::kind_of(state, channel)?);
     let mut links: BTreeMap<String, Linked> = BTreeMap::new();
     for Link { id, sku } in &asked.links {
-        let wrong = |why: String| {
-            Problem::unprocessable("invalid", format!("{id}: {why}; nothing was linked"))
-        };
         let link = named(
             state,
             channel,
             &catalogue::full_id(state, channel, &kind, id),
             sku,
             asked.new_skus,
-        );
-        let link = link.map_err(wrong)?;
+        )?;
+
         let sku = link.sku.clone();
         if links.insert(link.entry.item.spec.id.clone(), link).is_some_and(|other| other.sku != sku)
         {
-            return Err(wrong("it is named for two SKUs".into()));
+            return Err(refusal(id, "it is named for two SKUs"));
         }
     }
     let open = state.entries_in(EntrySet::Unlinked(channel), None);
@@ -84,25 +82,32 @@ pub(super) fn plan(state: &State, channel: &str, asked: &Links) -> Result<Plan, 
     Ok(Plan::new(PlannedRows::Listings(rows.collect()), digest))
 }
 
+fn refusal(id: &str, why: &str) -> Problem {
+    Problem::unprocessable("invalid", format!("{id}: {why}; nothing was linked"))
+}
+
 fn named(
     state: &State,
     channel: &str,
     id: &str,
     sku: &str,
     may_be_new: bool,
-) -> Result<Linked, String> {
+) -> Result<Linked, Problem> {
     let data = state.data();
     let entry = state.entry_named(channel, id).filter(|entry| entry.presence == Presence::Listed);
-    let entry = entry.ok_or("the catalogue has no such listing, and `channel map` takes any id")?;
+    let entry = entry.ok_or_else(|| {
+        refusal(id, "the catalogue has no such listing, and `channel map` takes any id")
+    })?;
     if let Some(parent) = entry.parent() {
-        return Err(format!("it sells the stock of {parent}, so link that"));
+        return Err(refusal(id, &format!("it sells the stock of {parent}, so link that")));
     }
     let sku = data.sku_named(sku).to_string();
-    skus::check(&sku, [])?;
+    skus::check(&sku, []).map_err(|why| refusal(id, &why))?;
     if data.stock.get(sku.as_str()).is_none() && !may_be_new {
         let near = nearest(&sku, data.stock.iter().map(|(known, _)| known.as_str()));
-        let near = near.map(|near| format!("is {near:?} meant? ")).unwrap_or_default();
-        return Err(format!("there is no SKU {sku:?} ({near}--new-skus creates it)"));
+        let near = near.map(|near| format!(" (is {near:?} meant?)")).unwrap_or_default();
+        let why = format!("there is no SKU {sku:?}{near}");
+        return Err(refusal(id, &why).with_error(None, &why).with_hint(&Hint::NewSkus));
     }
     Ok(Linked { entry, sku })
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use sheets::Reading;
 use sheets::list::ListLine;
+use sheets::{Hint, Reading};
 use state::Data;
 
 use super::upload::Upload;
@@ -49,8 +49,8 @@ pub(super) fn as_table(
                 let known = || nearest(code, data.stock.iter().map(|(sku, _)| sku.as_str()));
                 let near = (reading.bad < NEAREST_MAX).then(known).flatten();
                 let near = near.map(|near| format!("; is {near:?} meant?")).unwrap_or_default();
-                let cure = new_skus.map_or("", |_| "; --new-skus creates it");
-                Err(format!("there is no SKU or barcode {code:?}{near}{cure}"))
+                reading.hints.extend(new_skus.map(|_| Hint::NewSkus));
+                Err(format!("there is no SKU or barcode {code:?}{near}"))
             }
         };
         match sku {

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sheets::Reading;
 use sheets::name::{folded, without_decimals};
+use sheets::{Hint, LineFault, Reading};
 use state::Data;
 use state::limits::{LOCATIONS_MAX, NAME_LEN_MAX};
 
@@ -123,7 +123,7 @@ impl Locations {
         names: &BTreeSet<&str>,
         is_chosen: bool,
         reading: &mut Reading,
-    ) -> Result<(), String> {
+    ) -> Result<(), LineFault> {
         let is_unknown =
             |name: &&&str| self.said(name).is_none() && self.find(name, reading).is_none();
         let unknown: Vec<&str> = names.iter().filter(is_unknown).copied().collect();
@@ -136,11 +136,11 @@ impl Locations {
             _ => {
                 let pairs: Vec<String> =
                     unknown.iter().take(10).map(|name| format!("{name}={}", self.usual)).collect();
-                return Err(format!(
-                    "the ledger does not know the shop's locations. Say where each is, or nothing to leave it out: \
-                     --locations {:?}",
-                    pairs.join(",")
-                ));
+                let why = format!(
+                    "the shop's locations {:?} are unknown here. Say where each is, or nothing to leave it out",
+                    unknown.iter().take(10).collect::<Vec<_>>()
+                );
+                return Err(LineFault::new(1, why).with(Hint::Locations(pairs.join(","))));
             }
         }
         Ok(())

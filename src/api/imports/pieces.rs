@@ -186,7 +186,7 @@ impl Pieces {
                             levels.push(level);
                             lines.push(*line);
                         }
-                        Err(why) => refused.push(LineFault { line: *line, why }),
+                        Err(why) => refused.push(LineFault::new(*line, why)),
                     }
                 }
                 (ChangeRows::Levels(levels), lines)

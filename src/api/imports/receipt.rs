@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sheets::name::folded;
 use sheets::receipt::ReceiptRow;
-use sheets::{FileOptions, LineFault, Reading};
+use sheets::{FileOptions, Hint, LineFault, Reading};
 use state::Data;
 use state::changes::{ChangeKind, Receipt, ReceiptLine, ReceivedLine};
 use state::limits::{NAME_LEN_MAX, RECEIPT_LINES_MAX};
@@ -41,7 +41,7 @@ pub(super) fn plan(
         return Err(Problem::unprocessable("invalid", why));
     }
     let mut reading = Reading::default();
-    let whole = |why: String| file.refusal(&LineFault { line: 1, why });
+    let whole = |why: String| file.refusal(&LineFault::new(1, why));
     let is_sku = |sku: &str| data.stock.get(sku).is_some();
     let form = FileOptions { is_sku: Some(&is_sku), ..file.options() };
     let rows = sheets::receipt::read(file.document(), form, reference, &mut reading);
@@ -75,7 +75,8 @@ pub(super) fn plan(
     let lacking = if last.is_some_and(|last| last.header.digest == digest) {
         Vec::new()
     } else {
-        lacking(&receipt, &lines, &unread, delivery, options.replace).map_err(whole)?
+        lacking(&receipt, &lines, &unread, delivery, options.replace)
+            .map_err(|why| file.refusal(&LineFault::new(1, why).with(Hint::Delivery)))?
     };
     if !lacking.is_empty() {
         reading.assume(format!(
@@ -121,9 +122,9 @@ fn compare(
         } else if *units == own && !replaces {
             reading.assume(format!("{so_far}; its line repeats the others, and changes nothing"));
         } else {
+            reading.hints.insert(Hint::Delivery);
             return Err(format!(
-                "{so_far}. If this is a further delivery, give it a name with --delivery. If it is the corrected total, \
-                 which cannot be below {others}, pass --replace"
+                "{so_far}. Say whether this is a further delivery, or the corrected total, which cannot be below {others}"
             ));
         }
     }
@@ -155,10 +156,8 @@ fn add(
             .then(known)
             .flatten()
             .map(|near| format!("; is {near:?} meant?"));
-        return Err(format!(
-            "there is no SKU {sku:?}{} --new-skus creates it",
-            near.unwrap_or(";".into())
-        ));
+        reading.hints.insert(Hint::NewSkus);
+        return Err(format!("there is no SKU {sku:?}{}", near.unwrap_or_default()));
     }
     let Some(location) = locations.of_row(row.location.as_deref(), reading)? else {
         reading.leave_out(row.line, "of locations that are left out");
@@ -227,8 +226,7 @@ fn lacking(
         Ok(lacking)
     } else {
         Err(format!(
-            "it lacks {} of the last file. If it is a further delivery, give it a name with --delivery. If it corrects \
-             that file, pass --replace",
+            "it lacks {} of the last file. Say whether it is a further delivery, or corrects that file",
             counted(count(lacking.len()), "line")
         ))
     }

@@ -70,11 +70,12 @@ impl Tally {
                 MovementOutcome::Duplicate => self.repeated += 1,
                 MovementOutcome::Conflict => {
                     refused.push(LineFault {
+                        hint: None,
                         line,
                         why: "another movement with this id was applied".into(),
                     });
                 }
-                MovementOutcome::Rejected(why) => refused.push(LineFault { line, why }),
+                MovementOutcome::Rejected(why) => refused.push(LineFault::new(line, why)),
             }
         }
         self.refused += count(refused.len());

@@ -7,7 +7,7 @@ use sha2::{Digest as _, Sha256};
 use sheets::name::{is_long, is_rounded};
 use sheets::stock::{LevelRow, Levels, MovementRow, StockRows};
 use sheets::time::Times;
-use sheets::{Document, FileOptions, LineFault, Reading};
+use sheets::{Document, FileOptions, Hint, LineFault, Reading};
 use state::Data;
 use state::changes::FeedSettings;
 use state::command::MovementRequest;
@@ -62,7 +62,7 @@ pub(crate) fn plan(
     feed: Option<&FeedSettings>,
 ) -> Result<Plan, Problem> {
     let mut reading = Reading::default();
-    let whole = |why: String| file.refusal(&LineFault { line: 1, why });
+    let whole = |why: String| file.refusal(&LineFault::new(1, why));
     let is_sku = |sku: &str| data.stock.get(sku).is_some();
     let form = FileOptions { is_sku: Some(&is_sku), ..file.options() };
     let rows = sheets::stock::read(file.document(), form, &mut reading);
@@ -86,7 +86,9 @@ pub(crate) fn plan(
                     .filter_map(|row| row.location.as_deref())
                     .map(outer)
                     .collect();
-                locations.of_shop(&all, places.location.is_some(), &mut reading).map_err(whole)?;
+                locations
+                    .of_shop(&all, places.location.is_some(), &mut reading)
+                    .map_err(|fault| file.refusal(&fault))?;
             }
             if places.location.is_none() {
                 check_ditto(&levels, file, &locations.usual, &mut reading)?;
@@ -116,8 +118,8 @@ pub(crate) fn plan(
     let mut plan = Plan::new(rows, file.digest(&(places, counted_at)));
     // A feed whose form has changed must not go on with the few rows that still fit.
     if !options.skip_bad || feed.is_some() && reading.bad * 4 > count(plan.len()) {
-        let cure = "; correct them, or import the others with --skip-bad";
-        file.check(&mut reading, plan.len(), if feed.is_some() { "" } else { cure })?;
+        reading.hints.extend(feed.is_none().then_some(Hint::SkipBad));
+        file.check(&mut reading, plan.len(), if feed.is_some() { "" } else { "; correct them" })?;
     }
     if plan.len() == 0 && reading.bad == 0 && (feed.is_some() || !reading.unread.is_empty()) {
         return Err(whole(format!(
@@ -154,8 +156,8 @@ fn check_ditto(
         return Ok(());
     };
     if matches!(file.document(), Document::Sheets(_)) {
-        let why = "location: nothing stands here, or the cell is merged; fill it in, or name the location of such rows with --location";
-        return Err(file.refusal(&LineFault { line: row.line, why: why.into() }));
+        let why = "location: nothing stands here, or the cell is merged; fill it in, or name the location of such rows";
+        return Err(file.refusal(&LineFault::new(row.line, why).with(Hint::Location)));
     }
     reading.assume(format!("rows without a location are at {usual:?}, such as line {}", row.line));
     Ok(())

@@ -101,7 +101,7 @@ impl Upload {
         let mut upload = Self { name, bytes, sheets: None, query };
         if sheets::is_workbook(&upload.bytes) {
             let read = sheets(&upload.bytes).await;
-            upload.sheets = Some(read.map_err(|why| upload.refusal(&LineFault { line: 1, why }))?);
+            upload.sheets = Some(read.map_err(|why| upload.refusal(&LineFault::new(1, why)))?);
         }
         Ok(upload)
     }
@@ -167,7 +167,10 @@ impl Upload {
 
     /// The error for a file that cannot be read.
     pub(super) fn refusal(&self, fault: &LineFault) -> Problem {
-        Problem::unprocessable("bad_file", named(&self.name, fault))
+        let problem = Problem::unprocessable("bad_file", named(&self.name, fault));
+        // An error of the whole file has its first line.
+        let problem = problem.with_error(Some(fault.line).filter(|line| *line > 1), &fault.why);
+        fault.hint.iter().fold(problem, Problem::with_hint)
     }
 
     /// Refuses a file with wrong rows. `rows` are its valid ones.
@@ -178,19 +181,30 @@ impl Upload {
         cure: &str,
     ) -> Result<(), Problem> {
         reading.faults.sort_by_key(|fault| fault.line);
-        let mut lines: Vec<String> =
-            reading.faults.iter().map(|fault| named(&self.name, fault)).collect();
         if reading.bad == 0 {
             return Ok(());
-        } else if reading.bad > 1 || !cure.is_empty() {
-            let all = counted(reading.bad + count(rows), "row");
-            lines.push(format!("{} of {all} are wrong: nothing was imported{cure}", reading.bad));
         }
-        Err(Problem::unprocessable("bad_rows", lines.join("\n")))
+        let all = counted(reading.bad + count(rows), "row");
+        let verdict = (reading.bad > 1 || !cure.is_empty())
+            .then(|| format!("{} of {all} are wrong: nothing was imported{cure}", reading.bad));
+        let lines: Vec<_> = reading
+            .faults
+            .iter()
+            .map(|fault| named(&self.name, fault))
+            .chain(verdict.clone())
+            .collect();
+        let mut problem = Problem::unprocessable("bad_rows", lines.join("\n"));
+        for fault in &reading.faults {
+            problem = problem.with_error(Some(fault.line), &fault.why);
+        }
+        if let Some(verdict) = verdict {
+            problem = problem.with_error(None, &verdict);
+        }
+        Err(reading.hints.iter().fold(problem, Problem::with_hint))
     }
 }
 
 /// An error with its place: `FILE:LINE: reason`. Line 0 is a row that the file lacks.
-pub(super) fn named(name: &str, LineFault { line, why }: &LineFault) -> String {
+pub(super) fn named(name: &str, LineFault { line, why, .. }: &LineFault) -> String {
     format!("{name}:{line}: {why}")
 }

@@ -258,7 +258,11 @@ pub(super) fn summary(data: &Data, place: &OrderPlace, order: &Order) -> OrderSu
         let Some(sku) = &line.sku else { continue };
         let ordered = line.decided(order.whole).sold;
         // A cancelled order has no ordered units any more, so the units that were booked as sold stand in.
-        let units = if ordered == 0 { line.moved.sold } else { ordered };
+        // An order that was shipped before its channel was connected has neither.
+        let units = [ordered, line.moved.sold, line.quantity]
+            .into_iter()
+            .find(|units| *units != 0)
+            .unwrap_or(line.before.ordered.1);
         *skus.entry(data.names.renames.since(sku, order.renamed)).or_default() += units;
     }
     let products = skus.iter().take(PRODUCTS_MAX).map(|(sku, units)| OrderedProduct {

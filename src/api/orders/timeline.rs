@@ -110,7 +110,8 @@ struct BookingSearch<'a> {
 impl BookingSearch<'_> {
     fn way(&self) -> Result<OrderWay, HistoryError> {
         let (data, mut entries) = (&self.frozen.data, BTreeSet::new());
-        let complete = self.walk_back(&mut entries)?;
+        let mut times = BTreeSet::new();
+        let complete = self.walk_back(&mut entries, &mut times)?;
         if !complete {
             entries.extend(self.first_entry()?);
         }
@@ -123,7 +124,10 @@ impl BookingSearch<'_> {
             sold_at = sold_at.or(sale.map(|sale| sale.time));
             events.extend(self.events(index, own)?);
         }
-        let channels = sold_at.map(|time| self.channels(time)).unwrap_or_default();
+        let next = |time: Millis| {
+            if complete { times.range(time + 1..).next().copied() } else { Some(time) }
+        };
+        let channels = sold_at.map(|time| self.channels(time, next(time))).unwrap_or_default();
         Ok(OrderWay {
             summary: orders::summary(data, self.place, self.order),
             events,
@@ -149,8 +153,12 @@ impl BookingSearch<'_> {
         self.order.placed_at().min(self.order.touched).saturating_sub(CLOCK_AHEAD_MS)
     }
 
-    /// Collects the log entries with the order's movements. Returns false if it has given up.
-    fn walk_back(&self, entries: &mut BTreeSet<u64>) -> Result<bool, HistoryError> {
+    /// Collects the log entries with the order's movements, and the times of all movements on the way. Returns false if it has given up.
+    fn walk_back(
+        &self,
+        entries: &mut BTreeSet<u64>,
+        times: &mut BTreeSet<Millis>,
+    ) -> Result<bool, HistoryError> {
         let (mut walked, earliest) = (0, self.earliest());
         for sku in self.skus() {
             let (names, mut is_sold) = (self.frozen.data.history_names(sku), false);
@@ -163,6 +171,7 @@ impl BookingSearch<'_> {
                     is_sold |= movement.kind == MovementKind::Sale;
                     entries.insert(index);
                 }
+                times.insert(movement.time);
                 walked += 1;
                 if walked == WALKED_MAX {
                     return Ok(false);
@@ -213,7 +222,7 @@ impl BookingSearch<'_> {
     }
 
     /// The progress of a sale at each other channel, the finished ones first.
-    fn channels(&self, sold_at: Millis) -> Vec<ToldChannel> {
+    fn channels(&self, sold_at: Millis, next_movement: Option<Millis>) -> Vec<ToldChannel> {
         let data = &self.frozen.data;
         let mut slowest: BTreeMap<String, Progress> = BTreeMap::new();
         for sku in concerned(data, self.skus().into_iter()) {
@@ -230,7 +239,10 @@ impl BookingSearch<'_> {
         }
         let mut channels: Vec<_> = slowest.into_iter().collect();
         channels.sort_by(|(_, one), (_, other)| one.cmp(other));
-        channels.into_iter().map(|(channel, progress)| progress.told(&channel)).collect()
+        channels
+            .into_iter()
+            .map(|(channel, progress)| progress.told(&channel, next_movement))
+            .collect()
     }
 }
 
@@ -263,7 +275,9 @@ impl Progress {
         }
     }
 
-    fn told(self, channel: &str) -> ToldChannel {
+    fn told(self, channel: &str, next_movement: Option<Millis>) -> ToldChannel {
+        let moved_again =
+            matches!((&self, next_movement), (Self::Shown(shown), Some(moved)) if moved <= *shown);
         let (status, shown_by, why) = match self {
             Self::Unchanged => (UpdateStatus::Unchanged, None, None),
             Self::Shown(time) => (UpdateStatus::Shown, Some(rfc3339(time)), None),
@@ -274,6 +288,6 @@ impl Progress {
             Self::Shadow => (UpdateStatus::Shadow, None, None),
             Self::NotPushed => (UpdateStatus::NotPushed, None, None),
         };
-        ToldChannel { channel: channel.into(), status: status.into(), shown_by, why }
+        ToldChannel { channel: channel.into(), status: status.into(), shown_by, moved_again, why }
     }
 }

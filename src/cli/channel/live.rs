@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use hyper::StatusCode;
 
 use crate::cli::ask::{ask_patiently, client};
 use crate::cli::import::change::{Consent, PATIENCE, confirm};
@@ -10,7 +11,7 @@ use crate::cli::output::{Rows, line, lines, show, table};
 use crate::cli::stock::export::{self, ExportedFormat};
 use crate::cli::{CommandError, NodeAddress, channel};
 use base::terminal::say_error;
-use client::{Answer, ApiCall};
+use client::{Answer, ApiCall, ClientError};
 use model::changes::DryRun;
 use model::manage::{ChannelExportQuery, LiveChannel, LivePreview};
 
@@ -77,10 +78,10 @@ pub(crate) async fn make_live(
     let mut is_shown = false;
     if consent.dry_run || consent.asks() {
         let dry_run = call.clone().query(&DryRun { dry_run: true });
-        match ask_patiently::<LiveChannel>(target, dry_run, PATIENCE).await {
+        match client(target)?.patient(PATIENCE).fetch::<Answer<LiveChannel>>(&dry_run).await {
             // A node of release 0.2 has no preview.
-            Err(CommandError::Operation(why))
-                if !consent.dry_run && why.contains("unknown parameter") => {}
+            Err(ClientError::Refused { status: StatusCode::BAD_REQUEST, .. })
+                if !consent.dry_run => {}
             planned => {
                 let planned = planned?;
                 let rows = preview_rows(channel, planned.preview.as_ref());

@@ -213,12 +213,14 @@ pub(crate) async fn remove(args: RemoveArgs) -> Result<(), CommandError> {
     } else {
         say_error(&effect);
     }
-    let begun = ask(&target, ApiCall::delete(&path).query(&[("abandon", abandon)])).await;
+    let begun =
+        client(&target)?.fetch(&ApiCall::delete(&path).query(&[("abandon", abandon)])).await;
     let mut done: Answer<RemovalProgress> = begun.map_err(|error| match error {
-        CommandError::Operation(why) => {
-            CommandError::Operation(why.replace("abandon=true", "--abandon"))
-        }
-        usage @ CommandError::Usage(_) => usage,
+        ClientError::Refused {
+            status: StatusCode::UNPROCESSABLE_ENTITY | StatusCode::CONFLICT,
+            ..
+        } if !abandon => CommandError::Operation(format!("{error} (see --abandon)")),
+        other => other.into(),
     })?;
     let (client, all, mut idle) = (client(&target)?, done.listings_left, 0);
     let bar = progress(all);

@@ -30,8 +30,8 @@ async fn fetch<T: DeserializeOwned>(api: &ApiClient, call: ApiCall) -> Result<T,
     Ok(patiently(async || api.fetch(&call).await).await?)
 }
 
-fn named(file: &File, LineFault { line: n, why }: &LineFault) -> String {
-    line(&format!("{}:{n}: {why}", file.name))
+fn named(file: &File, fault: &LineFault) -> String {
+    line(&format!("{}:{fault}", file.name))
 }
 
 /// Reads a file that is text.
@@ -138,7 +138,7 @@ pub(super) async fn stock(
         for ((line, _), why) in refused {
             answer.refused += 1;
             answer.faults.extend(
-                (answer.faults.len() < NAMED_MAX).then(|| named(file, &LineFault { line, why })),
+                (answer.faults.len() < NAMED_MAX).then(|| named(file, &LineFault::new(line, why))),
             );
         }
     }

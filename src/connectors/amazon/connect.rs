@@ -27,7 +27,7 @@ pub(crate) const GUIDE: KindGuide = KindGuide {
          Partner Insights. Copy its LWA credentials.",
         "Choose Authorize on the application, and copy the refresh token.",
         "Copy the merchant token from Settings, Account Info.",
-        "The client secret ends after 180 days. With --set credential_ends=DAY, its end is announced 14 days before.",
+        "The client secret ends after 180 days. With the further setting credential_ends=DAY, its end is announced 14 days before.",
         "To hear of sales at once, create a standard SQS queue, and an AWS user with sqs:ReceiveMessage, \
          sqs:DeleteMessage and sqs:ChangeMessageVisibility on it.",
         POLICY,

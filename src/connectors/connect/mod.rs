@@ -38,6 +38,8 @@ pub enum KeyNeed {
     Needed,
     /// Not always. The checks say when.
     Optional,
+    /// It is needed unless another key is given, which these words name.
+    Unless(&'static str),
     /// It has this value unless another is given.
     Usually(&'static str),
     /// It is needed, and the seller's consent gives it.

@@ -167,7 +167,7 @@ pub(crate) async fn examine(Examined { name, settings, .. }: Examined<'_>) -> Ex
         result.found.set("webhook_url", "");
         result.warn(
             "eBay cannot send to this webhook address, so polls find the sales",
-            "Give --webhook-url a public https address with a host name",
+            "Give stockraft a public https address with a host name",
         );
     }
     result.found.set("api.base_url", &base);

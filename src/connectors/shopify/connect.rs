@@ -29,16 +29,20 @@ pub(crate) const GUIDE: KindGuide = KindGuide {
             label: "Store (my-shop.myshopify.com)",
             need: KeyNeed::Needed,
         },
-        AskedKey { key: "api.client_id", label: "Client id of the app", need: KeyNeed::Optional },
+        AskedKey {
+            key: "api.client_id",
+            label: "Client id of the app",
+            need: KeyNeed::Unless("an access token"),
+        },
         AskedKey {
             key: "api.client_secret",
             label: "Client secret of the app",
-            need: KeyNeed::Optional,
+            need: KeyNeed::Unless("an access token"),
         },
         AskedKey {
             key: "api.token",
             label: "Access token of an older app",
-            need: KeyNeed::Optional,
+            need: KeyNeed::Unless("a client id"),
         },
     ],
     // The smallest plan restores 100 points a second. A push costs 10, and a reading more.

@@ -8,15 +8,15 @@ use axum::http::StatusCode;
 use serde::Deserialize;
 
 use super::changes;
-use crate::filters::{self, address, counted, isolated};
+use crate::filters::{self, address, counted, isolated, sentence};
 use crate::reply::{self, Done, Outcome, Refusal};
 use crate::visit::{ChosenFile, Visit};
-use crate::wording::sentence;
 use client::ApiCall;
 use model::changes::{
     FileLayout, FileQuery, ImportQuery, Imported, LayoutQuery, LocationQuery, MappingQuery,
     ReceiptDetails, ReceiptQuery, ReceiptUnits, StockImportQuery,
 };
+use model::problem::RequestOption;
 use model::stock::Locations;
 
 /// Differences and lines that a preview shows.
@@ -66,7 +66,7 @@ struct PreviewPart<'a> {
     layout: Option<FileLayout>,
     earlier: Option<Earlier>,
     /// The preview, or the reason why the file cannot be booked.
-    outcome: Result<Imported, String>,
+    outcome: Result<Imported, Refusal>,
 }
 
 impl PreviewPart<'_> {
@@ -82,9 +82,9 @@ impl PreviewPart<'_> {
             .any(|(name, heading)| name.starts_with("column.") && !heading.is_empty())
     }
 
-    /// Returns true if the refusal names a field as its cure, so that the field is offered.
-    fn offers(&self, field: &str) -> bool {
-        self.outcome.as_ref().is_err_and(|why| why.contains(field))
+    /// Returns true if the refusal names an option as its fix, so that its field is offered.
+    fn offers(&self, option: RequestOption) -> bool {
+        self.outcome.as_ref().is_err_and(|refusal| refusal.options.contains(&option))
     }
 
     fn has_effect(imported: &Imported) -> bool {
@@ -254,6 +254,11 @@ impl ImportForm {
 
 pub(super) async fn import(visit: &Visit) -> Outcome {
     let mut form: ImportForm = visit.input()?;
+    // With the person's own zone, the API need not note which one it has assumed.
+    let exact = |text: &str| text.parse::<jiff::civil::DateTime>().ok()?.in_tz(visit.zone()).ok();
+    if let Some(time) = form.counted_at.as_deref().and_then(exact) {
+        form.counted_at = Some(time.timestamp().to_string());
+    }
     let chosen = visit.read_file().await?;
     let (name, bytes) = form.content(chosen.as_ref())?;
     let (sheet, encoding) = (form.sheet.clone(), form.encoding.clone());
@@ -283,23 +288,11 @@ pub(super) async fn import(visit: &Visit) -> Outcome {
     };
     let outcome = match imported {
         Ok(imported) if !imported.dry_run && imported.change.is_none() && imported.refused > 0 => {
-            Err(sentence(&imported.faults.join("\n")))
+            Err(Refusal::new(sentence(&imported.faults.join("\n"))))
         }
         Ok(imported) if !imported.dry_run => return Ok(form.done(&imported).into()),
-        Ok(mut imported) => {
-            // The zone is the person's own.
-            imported
-                .notes
-                .retain(|note| form.counted_at.is_none() || !note.ends_with(visit.zone()));
-            Ok(imported)
-        }
-        Err(refusal) if refusal.status.is_client_error() => {
-            // A fault of a whole file has its first line.
-            let text =
-                refusal.text.strip_prefix(&format!("{name}:1: ")).filter(|_| chosen.is_some());
-            Err(text.map_or(refusal.text.clone(), sentence).replace(&format!("{name}:"), "Line "))
-        }
-        Err(refusal) => return Err(refusal),
+        Err(refusal) if !refusal.status.is_client_error() => return Err(refusal),
+        outcome => outcome,
     };
     let mut part = PreviewPart { visit, form: &form, layout: None, earlier, outcome };
     // The choices must stay in the form, so that the booking reads the same columns as its preview.

@@ -169,12 +169,6 @@ impl Rules {
     }
 }
 
-/// A warning of the API, which begins with the place of its rule: `policies[0] ("*"): …`.
-fn warning(text: &str) -> String {
-    text.split_once("] (")
-        .map_or(text.into(), |(_, rest)| format!("the rule {}", rest.replacen("): ", ": ", 1)))
-}
-
 #[derive(Deserialize)]
 struct Wanted {
     /// The pattern of the rule to edit or to make.
@@ -279,11 +273,7 @@ async fn save(visit: &Visit) -> Outcome {
     }
     let call =
         ApiCall::put(&["v1", "policies"]).query(&DryRun { dry_run: !form.save }).body(&rules);
-    let Rules { change, preview, .. } = visit.fetch(call).await.map_err(|mut refusal| {
-        // The place in the request's JSON means nothing to a person.
-        refusal.text.truncate(refusal.text.find(" at line ").unwrap_or(refusal.text.len()));
-        refusal
-    })?;
+    let Rules { change, preview, .. } = visit.fetch(call).await?;
     if !form.save {
         return reply::parts(&RulePart {
             preview: preview.unwrap_or_default(),

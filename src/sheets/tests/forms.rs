@@ -11,7 +11,7 @@ fn levels_of(document: Document<'_>, options: FileOptions<'_>) -> Result<String,
     let mut reading = Reading::default();
     let rows = stock::read(document, options, &mut reading);
     let rows = rows.and_then(|rows| reading.faults.pop().map_or(Ok(rows), Err));
-    match rows.map_err(|fault| format!("{}: {}", fault.line, fault.why))? {
+    match rows.map_err(|fault| fault.to_string())? {
         StockRows::Movements(rows) => Ok(format!("{} movements", rows.len())),
         StockRows::Levels(levels) => {
             let sign = if levels.is_available { "~" } else { "=" };

@@ -1,6 +1,7 @@
 //! Installation, configuration, monitoring, and the commands in the manual.
 
 mod clients;
+mod conditions;
 mod config;
 mod demo;
 mod monitoring;

@@ -50,7 +50,7 @@ async fn kind(Path(name): Path<String>) -> Result<Json<KindDetails>, Problem> {
     let key = |asked: &connect::AskedKey| {
         let (need, usually) = match asked.need {
             KeyNeed::Needed => ("needed", None),
-            KeyNeed::Optional => ("optional", None),
+            KeyNeed::Optional | KeyNeed::Unless(_) => ("optional", None),
             KeyNeed::Usually(value) => ("optional", Some(value.into())),
             KeyNeed::ByConsent => ("by_consent", None),
             KeyNeed::ForConsent => ("for_consent", None),
@@ -60,6 +60,11 @@ async fn kind(Path(name): Path<String>) -> Result<Json<KindDetails>, Problem> {
             key: asked.key.into(),
             label: asked.label.into(),
             need: need.into(),
+            needed_without: if let KeyNeed::Unless(other) = asked.need {
+                Some(other.into())
+            } else {
+                None
+            },
             usually,
             credential,
         }
@@ -180,9 +185,7 @@ fn check_policies(admin: &AdminApi, name: &str) -> Option<CheckResult> {
         what: format!(
             "the policy for {sku:?} has buffers, bounds or weights for other channels, and none for this one"
         ),
-        cure: Some(format!(
-            "Look at `stockraft policy list`, and set them with `stockraft policy set --channel {name}`"
-        )),
+        cure: Some(format!("Check whether {name} needs its own")),
     })
 }
 

@@ -70,12 +70,27 @@ fn steps(
     let data = state.data();
     let (reached, catalogue, counts) =
         (connection.stage, state.catalogue_counts(name), state.counts(name));
-    let step =
-        |step: ConnectStage, done, detail| ConnectionStep { step: step.into(), done, detail };
+    let command = |step| match step {
+        ConnectStage::Catalogue if catalogue.unlinked > 0 && reached > Stage::Catalogue => {
+            Some(format!("listings {name} --unlinked"))
+        }
+        ConnectStage::Quantities if state.failures().count(name) > 0 => {
+            Some(format!("status {name}"))
+        }
+        ConnectStage::Opening if reached < Stage::Done => {
+            Some(format!("connect {name} --opening shop|ledger"))
+        }
+        ConnectStage::Live if channel.definition.shadow => Some(format!("live {name}")),
+        _ => None,
+    };
+    let step = |step: ConnectStage, done, detail| {
+        let command = command(step).map(|words| format!("stockraft channel {words}"));
+        ConnectionStep { step: step.into(), done, detail, command }
+    };
     let unlinked = match catalogue.unlinked {
         unlinked if unlinked == 0 || reached == Stage::Catalogue => String::new(),
         unlinked => {
-            format!("; {unlinked} need you: `stockraft channel listings {name} --unlinked`")
+            format!("; {unlinked} need you")
         }
     };
     let orders = if !connection.is_polled {
@@ -94,13 +109,11 @@ fn steps(
         }
         (_, 0) => "read".into(),
         (_, failing) => {
-            format!("read, except {failing}: `stockraft channel status {name}` says why")
+            format!("read, except {failing}")
         }
     };
     let opening = match counts.uncounted {
-        _ if reached < Stage::Done => {
-            format!("to be chosen: `stockraft channel connect {name} --opening shop` or `ledger`")
-        }
+        _ if reached < Stage::Done => "to be chosen".into(),
         0 => "chosen".into(),
         uncounted => format!(
             "{} keep their quantities until their SKUs are counted",
@@ -108,9 +121,7 @@ fn steps(
         ),
     };
     let live = match (channel.definition.shadow, channel.definition.pushes) {
-        (true, _) => format!(
-            "in shadow mode, so nothing is sent to it: `stockraft channel live {name}` ends that"
-        ),
+        (true, _) => "in shadow mode, so nothing is sent to it".into(),
         (false, true) => "it is told its quantities".into(),
         (false, false) => "it is listened to, and gets no quantities".into(),
     };
@@ -165,5 +176,5 @@ fn webhooks(
         }
         _ => (false, "being subscribed to".into()),
     };
-    ConnectionStep { step: ConnectStage::Webhooks.into(), done, detail }
+    ConnectionStep { step: ConnectStage::Webhooks.into(), done, detail, command: None }
 }

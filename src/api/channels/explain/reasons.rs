@@ -61,15 +61,12 @@ impl ExplainPath<'_> {
         if listing.uncounted && listing.uncounted_units.is_none() {
             return Some(format!(
                 "the channel showed {shown} when it was first read, and the ledger never counted this SKU: import a \
-                 level, book an adjustment, or accept the channel's quantity (stockraft drift list)"
+                 level, book an adjustment, or accept the channel's quantity in the attention list"
             ));
         }
         if allocation.room == RaiseLimit::Disputed {
-            return Some(format!(
-                "it had another quantity than the ledger before pushes began, and keeps it: decide on its drift \
-                 (stockraft drift list), or see `stockraft channel compare {}`",
-                self.channel
-            ));
+            return Some("it had another quantity than the ledger before pushes began, and keeps it: decide on the \
+                 difference in the attention list".into());
         }
         if allocation.wanted <= shown {
             let why = self.missing(others).or_else(|| self.held(others));
@@ -109,12 +106,11 @@ impl ExplainPath<'_> {
 
     /// The reason why no quantity gets to the listing now, if there is one.
     fn not_pushed(&self) -> Option<String> {
-        let Self { data, channel, sku, listing, allocation, .. } = self;
+        let Self { data, channel, listing, allocation, .. } = self;
         let known = data.channels.get(*channel)?;
         if let Some(fault) = &listing.fault {
             return Some(format!(
-                "the channel refused the last call: {fault}. Mend that; `stockraft channel push {channel} {sku}` tries \
-                 again at once"
+                "the channel refused the last call: {fault}. Fix that, and try the push again"
             ));
         }
         if !known.definition.pushes {

@@ -183,13 +183,16 @@ pub(crate) async fn run(args: ConnectArgs) -> Result<(), CommandError> {
         say_error("");
     }
     show(&args.target, &details, |details| {
-        let step = |of: &ConnectionStep| {
-            vec![
-                of.step.to_string(),
-                if of.done { "done" } else { "open" }.into(),
-                line(&of.detail),
-            ]
-        };
+        let step =
+            |of: &ConnectionStep| {
+                vec![
+                    of.step.to_string(),
+                    if of.done { "done" } else { "open" }.into(),
+                    line(&of.command.iter().fold(of.detail.clone(), |detail, command| {
+                        format!("{detail}: `{command}`")
+                    })),
+                ]
+            };
         let notes = details.notes.iter().flat_map(|note| [Vec::new(), vec![line(note)]]);
         details.steps.iter().map(step).chain(notes).collect()
     });

@@ -160,7 +160,11 @@ pub(super) async fn complete(
                 ask_key(key, " (Enter to grant one in a browser)", request)?;
                 consents = !has(request, &key.key);
             }
-            "optional" => ask_key(key, " (optional)", request)?,
+            "optional" => {
+                let need =
+                    key.needed_without.as_ref().map(|other| format!(" (needed without {other})"));
+                ask_key(key, need.as_deref().unwrap_or(" (optional)"), request)?;
+            }
             _ => ask_key(key, "", request)?,
         }
     }

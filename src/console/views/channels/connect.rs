@@ -6,11 +6,10 @@ use askama::Template;
 use serde::Deserialize;
 
 use super::{kind_name, page_of};
-use crate::filters;
+use crate::filters::{self, sentence};
 use crate::reply::{self, Done, Outcome, Refusal};
 use crate::views::{changes, files};
 use crate::visit::Visit;
-use crate::wording::sentence;
 use client::ApiCall;
 use model::OpenEnum;
 use model::changes::Imported;

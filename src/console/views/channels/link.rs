@@ -13,10 +13,9 @@ use model::catalogue::{CatalogueListing, CatalogueQuery, Link, LinkStatus, Links
 use model::changes::Imported;
 use model::channels::ChannelDetails;
 use model::page::{ListPage, Paging};
+use model::problem::RequestOption;
 
 const ROWS: usize = 50;
-/// The cure that the refusal of an unknown SKU names.
-const NEW_SKUS: &str = "Create unknown SKUs";
 
 #[derive(Deserialize)]
 struct Wanted {
@@ -115,14 +114,19 @@ pub(super) async fn link(visit: &Visit) -> Outcome {
         .fetch::<Imported>(ApiCall::post(&["v1", "channels", &channel, "links"]).body(&links))
         .await;
     let linked = linked.map_err(|refusal| {
-        if refusal.text.contains(NEW_SKUS) {
-            refusal.offer(NEW_SKUS, visit.again("new_skus"))
+        if refusal.options.contains(&RequestOption::NewSkus) {
+            refusal.offer("Create unknown SKUs", visit.again("new_skus"))
         } else {
             refusal
         }
     })?;
     let text = match how {
         Linking::One => format!("The listing sells {} now.", isolated(&sku)),
+        Linking::New if linked.rows == 0 => {
+            let why = "No SKU was created. That needs a listing with its own SKU in the shop, and without a suggestion. \
+                       Give these listings SKUs in the shop, or write one beside each of them here.";
+            return Err(Refusal::new(why));
+        }
         _ => format!("Linked: {}.", counted(linked.rows, "listing")),
     };
     Ok(changes::undoable(Done::new(text), linked.change).into())

@@ -90,7 +90,11 @@ fn booking(event: &OrderEvent) -> Step {
 
 fn told(channel: &ToldChannel, sale: &OrderEvent) -> Step {
     let (shop, why) = (&channel.channel, isolated(channel.why.as_deref().unwrap_or_default()));
-    if let Some(time) = &channel.shown_by {
+    if channel.moved_again {
+        let (title, detail) =
+            (format!("{shop} showed the new quantity"), "It has been updated again since.".into());
+        return Step { tone: "good", title, detail, ..Step::default() };
+    } else if let Some(time) = &channel.shown_by {
         let delay =
             between(&sale.time, time).map(|delay| format!("at most {delay} after the booking"));
         return Step::done(

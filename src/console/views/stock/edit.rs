@@ -6,10 +6,9 @@
 use axum::http::StatusCode;
 use serde::Deserialize;
 
-use crate::filters::{address, counted, grouped, isolated};
+use crate::filters::{address, counted, grouped, isolated, sentence};
 use crate::reply::{Done, Outcome, Refusal};
 use crate::visit::{Visit, whole};
-use crate::wording::sentence;
 use client::ApiCall;
 use model::mapping::{Component, MergeRequest, RenameRequest, SkuDefinition};
 use model::movements::{
