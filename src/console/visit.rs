@@ -208,7 +208,11 @@ impl Visit {
         let body = self.file.lock().take();
         let Some((name, body)) = self.file_name().zip(body) else { return Ok(None) };
         if !self.may_write() {
-            return Err(Refusal::of_api(StatusCode::FORBIDDEN, "this needs the scope write"));
+            return Err(Refusal::of_api(
+                StatusCode::FORBIDDEN,
+                "this needs the scope write",
+                &ProblemParameters::default(),
+            ));
         }
         let turn = self.console.files.acquire().await.ok();
         Ok(Some(ChosenFile { name, bytes: access::read(body, FILE_BYTES_MAX).await?, _turn: turn }))

@@ -17,7 +17,7 @@ pub trait Named: Copy + 'static {
 macro_rules! named_enum {
     ($(#[$doc:meta])* $type:ident { $($variant:ident = $name:literal),+ $(,)? }) => {
         $(#[$doc])*
-        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum $type { $($variant),+ }
 
         impl $crate::Named for $type {

@@ -3,8 +3,11 @@
 //! A *standing* one, such as an expired certificate, is listed at once. An *intermittent* one, such as a failed call, is
 //! listed once it has lasted: see `faults`.
 
+use std::time::Duration;
+
 use cluster::durable::free_bytes;
 use connectors::kind::Role;
+use connectors::lagging::LAG;
 use connectors::settings::without_secrets;
 use state::Data;
 use state::listing::sku_of;
@@ -15,15 +18,17 @@ use crate::AdminApi;
 use crate::cluster::health::{self, Obstacle, ObstacleCause};
 use base::clock::now_ms;
 use model::conditions::{Condition, Severity};
-use node::metrics::notes::{ChannelWork, Note, NoteKind};
+use node::metrics::notes::{ChannelWork, ListingNote, Note, NoteKind};
 
 /// The time of a sync and the free disk that give a warning. `deploy/monitoring/alerts.yml` has the same.
 const SYNC_SLOW_MS: u128 = 250;
 const DISK_LOW_BYTES: u64 = 1 << 30;
 /// Webhooks that may wait for their commit.
 const BACKLOG_MAX: i64 = 100;
-/// Deferred listings of one channel that are named. The others are counted.
-const DEFERRED_MAX: usize = 20;
+/// How long a channel may take to show a lowering that it has accepted.
+const SHOWN_WITHIN: Duration = Duration::from_secs(25);
+/// Listings of one channel that are named. The others are counted.
+const LISTINGS_MAX: usize = 20;
 
 fn this_server(admin: &AdminApi) -> String {
     server(admin.config.node.id, &admin.config.node.region)
@@ -154,25 +159,49 @@ pub(super) fn standing_of_channel(admin: &AdminApi, data: &Data, name: &str) -> 
 
 /// The intermittent conditions of a channel and of its listings.
 pub(super) fn intermittent_of_channel(admin: &AdminApi, data: &Data, name: &str) -> Vec<Condition> {
-    let is_shop = data.channels.get(name).is_some_and(|known| !known.definition.shows_on_hand());
-    let deferred = admin.measures.notes.deferred(name).into_iter().filter_map(|(known_as, why)| {
-        let listing = data.listing(name, &known_as)?;
-        let waits = listing.stale.is_some() || listing.in_flight.is_some();
-        let (sku, target) = (sku_of(&known_as), data.allocation(name, &known_as));
-        let condition = if is_shop && target.is_some_and(|to| Some(to.desired) < listing.shown) {
-            Condition::lowering_deferred(name, product(data, sku))
-        } else {
-            Condition::push_deferred(name, product(data, sku))
-        };
-        waits.then(|| condition.keyed(format!("{name}/{known_as}")).sku(sku).reason(why))
-    });
-    let mut all: Vec<_> = deferred.collect();
+    let listings = admin.measures.notes.of_listings(name).into_iter();
+    let mut all: Vec<_> =
+        listings.filter_map(|(known_as, note)| of_listing(data, name, &known_as, note)).collect();
     all.sort_by_key(Condition::rank);
-    let more = all.len().saturating_sub(DEFERRED_MAX);
-    all.truncate(DEFERRED_MAX);
+    let more = all.len().saturating_sub(LISTINGS_MAX);
+    all.truncate(LISTINGS_MAX);
     all.extend((more > 0).then(|| Condition::more_pushes_deferred(name, more)));
     all.extend(notes(admin, name).filter(|condition| !is_info(condition)));
     all
+}
+
+/// The condition of a listing, unless its note is out of date.
+fn of_listing(data: &Data, name: &str, known_as: &str, note: ListingNote) -> Option<Condition> {
+    let (listing, sku) = (data.listing(name, known_as)?, sku_of(known_as));
+    let product = product(data, sku);
+    let condition = match note {
+        ListingNote::Deferred(_) if listing.stale.is_none() && listing.in_flight.is_none() => {
+            return None;
+        }
+        ListingNote::Deferred(why) => {
+            let sells = !data.channels.get(name)?.definition.shows_on_hand();
+            let lowers =
+                data.allocation(name, known_as).is_some_and(|to| Some(to.desired) < listing.shown);
+            let make = if sells && lowers {
+                Condition::lowering_deferred
+            } else {
+                Condition::push_deferred
+            };
+            make(name, product).reason(why)
+        }
+        ListingNote::NotShown { revision, shown, age } => {
+            let quantity = listing.in_flight.filter(|push| push.revision == revision)?.quantity;
+            // Readings may lag. Meanwhile a lowering is only a warning, and a raise is not listed.
+            if age < if quantity < shown { SHOWN_WITHIN } else { LAG } {
+                return None;
+            } else if quantity < shown && age >= LAG {
+                Condition::lowering_ignored(name, product, quantity, shown)
+            } else {
+                Condition::push_unconfirmed(name, product, quantity, shown)
+            }
+        }
+    };
+    Some(condition.keyed(format!("{name}/{known_as}")).sku(sku))
 }
 
 pub(super) fn is_info(condition: &Condition) -> bool {

@@ -1,10 +1,8 @@
 //! Pushes that are refused or overdue, with the products and the cause.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use cluster::NodeStatus;
-use connectors::lagging::LAG;
 use state::Millis;
 use state::listing::{Class, DueListings, sku_of};
 
@@ -16,6 +14,8 @@ use model::conditions::{Code, Condition};
 const STUCK_MS: Millis = 10_000;
 /// How long a push may be overdue while the shop confirms others.
 const BEHIND_MS: Millis = 30_000;
+/// How long a push that was sent may be overdue. By then, its owner has reported it if the shop accepted it.
+const SENT_MS: Millis = 5 * state::limits::MINUTE_MS;
 
 /// A listing by the time from which it waits, and its name.
 type Waiting<'a> = (Millis, &'a str);
@@ -61,8 +61,7 @@ impl<'a> ShopCheck<'a> {
         let is_stuck = self.channel.pushed.is_none_or(|pushed| pushed + STUCK_MS < now);
         let has_calls = self.channel.has_calls_for(Class::Return, now);
         if !is_stuck || is_served && has_calls {
-            self.unconfirmed();
-            return self.unsent(is_stuck, reported);
+            return self.backlog(is_stuck, reported);
         }
         let listings = self.state.due().count(name) + self.state.flights().count(name);
         let products = self.products(self.overdue_listings());
@@ -71,7 +70,7 @@ impl<'a> ShopCheck<'a> {
     }
 
     /// Lists the backlog. A listing that waits for its earlier push, or that the shop defers, says nothing about the others.
-    fn unsent(&mut self, is_stuck: bool, reported: &[Condition]) {
+    fn backlog(&mut self, is_stuck: bool, reported: &[Condition]) {
         let (name, due) = (self.name, self.state.due());
         let sent: BTreeSet<_> = self.state.flights().of(name).map(|(_, listing)| listing).collect();
         let deferred: BTreeSet<_> =
@@ -80,9 +79,9 @@ impl<'a> ShopCheck<'a> {
         let more = more.and_then(|more| more.parameters.get("listings")?.parse().ok()).unwrap_or(0);
         let waiting = || {
             let late = self.late(due, if is_stuck { STUCK_MS } else { BEHIND_MS });
-            late.filter(|(_, listing)| {
-                !sent.contains(listing) && !deferred.contains(sku_of(listing))
-            })
+            let unsent = late.filter(|(_, listing)| !sent.contains(listing));
+            let all = self.late(self.state.flights(), SENT_MS).chain(unsent);
+            all.filter(|(_, listing)| !deferred.contains(sku_of(listing)))
         };
         let Some((since, _)) = waiting().nth(more) else { return };
         let (listings, products) = (waiting().count(), self.products(waiting()));
@@ -92,46 +91,6 @@ impl<'a> ShopCheck<'a> {
             Condition::pushes_behind(name, listings, products).keyed(format!("{name}/behind"))
         };
         self.found.add(condition.since(since));
-    }
-
-    /// Lists the pushes that were sent and are not shown. Readings may lag by [`LAG`]. Within that time, a raise is not
-    /// listed, and a lowering is only a warning.
-    fn unconfirmed(&mut self) {
-        let (data, name) = (self.state.data(), self.name);
-        let (mut ignored, mut unconfirmed) = (Vec::new(), Vec::new());
-        for (since, known_as) in self.late(self.state.flights(), BEHIND_MS) {
-            let Some(push) = data.listing(name, known_as).and_then(|of| of.in_flight) else {
-                continue;
-            };
-            match (push.quantity < push.from, Duration::from_millis(self.found.now - since) > LAG) {
-                (true, true) => ignored.push((since, known_as, push)),
-                (false, false) => {}
-                _ => unconfirmed.push((since, known_as, push)),
-            }
-        }
-        for (code, pushes) in
-            [(Code::LoweringIgnored, ignored), (Code::PushUnconfirmed, unconfirmed)]
-        {
-            let make = if code == Code::LoweringIgnored {
-                Condition::lowering_ignored
-            } else {
-                Condition::push_unconfirmed
-            };
-            self.found.add_many(
-                code,
-                pushes.len(),
-                pushes,
-                |(_, known_as, _)| format!("{name}/unconfirmed/{known_as}"),
-                |(since, known_as, push)| {
-                    let sku = sku_of(known_as);
-                    Some(
-                        make(name, product(data, sku), push.quantity, push.from)
-                            .sku(sku)
-                            .since(since),
-                    )
-                },
-            );
-        }
     }
 
     pub(super) fn refused(&mut self) {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use axum::extract::State;
+use state::channel::Channel;
 use state::limits::{LOCATIONS_MAX, NAME_LEN_MAX};
 use state::{Command, Data};
 

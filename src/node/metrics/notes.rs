@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::time::Duration;
 
 use connectors::settings::without_secrets;
 use parking_lot::Mutex;
 use state::notices::attention::shortened;
 
-/// Deferred listings that are kept for one channel. The channel's own notes do not count towards it.
+/// Notes about the listings of one channel. The channel's own notes do not count towards it.
 const LISTINGS_MAX: usize = 1_000;
 
 /// A part of the work for a channel. Each has at most one note.
@@ -101,11 +102,27 @@ impl From<NoteKind> for Note {
     }
 }
 
+/// The reason why a listing does not show its quantity.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ListingNote {
+    /// The channel defers its push, in these words.
+    Deferred(String),
+    /// The channel accepted a push, and a later reading lacks it.
+    NotShown {
+        /// The push.
+        revision: u64,
+        /// The quantity in that reading.
+        shown: i64,
+        /// The time between the two.
+        age: Duration,
+    },
+}
+
 #[derive(Default)]
 struct ChannelNotes {
     work: BTreeMap<ChannelWork, Note>,
-    /// The channel's reasons, by the names of the listings whose pushes it defers.
-    listings: BTreeMap<String, String>,
+    /// By the names of the listings.
+    listings: BTreeMap<String, ListingNote>,
 }
 
 /// The notes of all channels.
@@ -125,11 +142,20 @@ impl Notes {
 
     /// Sets the reason why a channel defers the push of a listing; `None` once it does not.
     pub fn defer(&self, channel: &str, listing: &str, why: Option<&str>) {
+        self.set_listing(
+            channel,
+            listing,
+            why.map(|why| ListingNote::Deferred(shortened(&without_secrets(why)))),
+        );
+    }
+
+    /// Sets the note about a listing.
+    pub fn set_listing(&self, channel: &str, listing: &str, note: Option<ListingNote>) {
         let mut all = self.0.lock();
-        if let Some(why) = why {
+        if let Some(note) = note {
             let listings = &mut all.entry(channel.into()).or_default().listings;
             if listings.len() < LISTINGS_MAX || listings.contains_key(listing) {
-                listings.insert(listing.into(), shortened(&without_secrets(why)));
+                listings.insert(listing.into(), note);
             }
         } else if let Some(notes) = all.get_mut(channel) {
             notes.listings.remove(listing);
@@ -150,9 +176,9 @@ impl Notes {
         self.0.lock().get(channel).map(|notes| notes.work.clone()).unwrap_or_default()
     }
 
-    /// The listings whose pushes a channel defers, with its reasons.
+    /// The notes about a channel's listings.
     #[must_use]
-    pub fn deferred(&self, channel: &str) -> BTreeMap<String, String> {
+    pub fn of_listings(&self, channel: &str) -> BTreeMap<String, ListingNote> {
         self.0.lock().get(channel).map(|notes| notes.listings.clone()).unwrap_or_default()
     }
 
@@ -161,8 +187,10 @@ impl Notes {
     pub fn of_calls(&self, channel: &str, listing: &str) -> Option<String> {
         let all = self.0.lock();
         let notes = all.get(channel)?;
-        let of_all = notes.work.get(&ChannelWork::Pushes).map(|note| &note.text);
-        notes.listings.get(listing).or(of_all).cloned()
+        match notes.listings.get(listing) {
+            Some(ListingNote::Deferred(why)) => Some(why.clone()),
+            _ => notes.work.get(&ChannelWork::Pushes).map(|note| note.text.clone()),
+        }
     }
 }
 
@@ -177,7 +205,7 @@ mod tests {
         for n in 0..2 * LISTINGS_MAX {
             notes.defer("erp", &format!("SKU-{n}"), Some("a count waits"));
         }
-        assert_eq!(notes.deferred("erp").len(), LISTINGS_MAX);
+        assert_eq!(notes.of_listings("erp").len(), LISTINGS_MAX);
         let failure = NoteKind::PollsFailing("").with("no response");
         notes.set("erp", ChannelWork::Polls, Some(failure.clone()));
         notes.set("erp", ChannelWork::Pushes, Some(NoteKind::PushesFailing.with("a web page")));

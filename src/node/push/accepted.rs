@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 use super::Pusher;
 use super::rate_limit::Urgency;
 use super::send::ListingTask;
+use crate::metrics::notes::ListingNote;
 use crate::replica::agreed::ClusterView;
 use connectors::QuantityRow;
 use connectors::lagging::{LAG, LANDS_WITHIN};
@@ -247,6 +248,9 @@ impl<A: ClusterView> Pusher<A> {
                 Some(Settled::Observed(shown)) => self.judge(&one, shown, is_last),
                 result => result.map(|result| (result, None)),
             };
+            if let Some(read) = of {
+                self.note_not_shown(&one, &read.result, results.is_some());
+            }
             if let Some((result, reading)) = results {
                 outcomes.push(ListingTask::of(&one.row, one.revision).became(result));
                 // The push is over, so this counts as a reading without a push.
@@ -257,6 +261,19 @@ impl<A: ClusterView> Pusher<A> {
             }
         }
         outcomes
+    }
+
+    /// Shows operators a push that a reading still lacks.
+    fn note_not_shown(&self, one: &AcceptedPush, read: &Settled, has_ended: bool) {
+        let note = match *read {
+            Settled::Observed(shown) if !has_ended => Some(ListingNote::NotShown {
+                revision: one.revision,
+                shown,
+                age: one.since.elapsed(),
+            }),
+            _ => None,
+        };
+        self.measures.notes.set_listing(&self.channel.name, &one.row.place.sku, note);
     }
 
     /// The result of a push by a reading, and that reading if it tells more. `None` if the push has not ended.

@@ -12,7 +12,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
-use marketplace::ShopKind;
+use marketplace::{Label, ShopKind};
 use serde_json::{Value, json};
 use testkit::{CHANNEL, Cluster, Node, orders, unique, until, until_true};
 use tokio::net::TcpListener;
@@ -230,12 +230,12 @@ async fn a_hidden_item_returns_when_it_changes_or_its_time_ends() {
 async fn a_sale_without_a_sku_names_its_product_and_its_order() {
     let mut options = shop(ShopKind::Shopify, &["MUG"]);
     options.items[0].units = 5;
-    options.labels.insert(1, LABEL);
+    options.labels.insert(1, Label { name: "Blue mug".into(), ..Label::new("") });
     let seller = Seller::start(vec![options], |_| ()).await;
     seller.post("/v1/channels/shopify/catalogue/read", &json!({})).await;
     let unlinked = await_code(seller.node(), "listings_unlinked").await;
     assert_eq!(unlinked["parameters"]["products"], "Blue mug");
-    seller.shops[0].SELL;
+    seller.shops[0].sell_one("MUG", 1).unwrap();
     let item = await_code(seller.node(), "sales_unlinked").await;
     let number = seller.node().get("/v1/orders").await["items"][0]["number"].clone();
     assert_eq!(
