@@ -126,7 +126,7 @@ test("a file of 50 MB is previewed and booked", async () => {
   const patience = { timeout: 180_000 };
   await second.getByRole("button", { name: "Book it" }).click(patience);
   await second.getByText("Booked:").first().waitFor(patience);
-  await sees(second, "Booked: 500 quantities up by 1500 units");
+  await sees(second, "Booked: 500 levels up by 1500 units");
   await second.close();
 });
 
@@ -151,7 +151,7 @@ test("a count outlasts a reload, a lost majority and the end of its session", as
   await page.getByLabel("Token").fill(TOKENS.clerk);
   await page.getByRole("button", { name: "Sign in" }).click();
   await page.getByRole("button", { name: "Book it" }).click();
-  await sees(page, "Booked: 2 quantities down");
+  await sees(page, "Booked: 2 levels down");
   assert.deepEqual([await onHand("CUP"), await onHand("MUG")], [4, 3]);
   await page.goto("count");
   assert.equal(await page.getByLabel("List").inputValue(), "");

@@ -178,7 +178,7 @@ async fn a_second_writer_in_one_shop_does_not_close_the_other() {
     }
     seller.run(&["channel", "reconcile", "store"]);
     until_true("a person is told", async || {
-        seller.run(&["channel", "status", "store"]).contains("another program writes")
+        seller.run(&["channel", "status", "store"]).contains("from another program")
     })
     .await;
     seller.show(0, 100).await;
