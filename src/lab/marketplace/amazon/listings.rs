@@ -23,6 +23,8 @@ pub(super) const PATH: &str = "/listings/2021-08-01/items/";
 const AVAILABILITY: &str = "/attributes/fulfillment_availability";
 /// Most listings in the results of one search.
 const SEARCH_MAX: usize = 20;
+/// Most listings on all pages of one search.
+const RESULTS_MAX: usize = 1_000;
 
 /// The usage plan of each operation.
 pub(super) struct Plans {
@@ -143,6 +145,9 @@ fn item(visit: &mut Visit<'_>, sku: &str) -> AmazonReply {
 fn search(visit: &mut Visit<'_>) -> AmazonReply {
     visit.book.push_log.counts.reads += 1;
     let call = visit.call;
+    if let Some(after) = call.param("lastUpdatedAfter") {
+        return updated(visit, after).unwrap_or_else(|text| invalid(&text));
+    }
     let wanted = call.list("identifiers");
     if wanted.is_empty()
         || wanted.len() > SEARCH_MAX
@@ -158,6 +163,33 @@ fn search(visit: &mut Visit<'_>) -> AmazonReply {
     let found: Vec<usize> = found.collect();
     let items: Vec<Value> = found.iter().take(max).map(|index| wire(visit, *index)).collect();
     AmazonReply::new(200, json!({"numberOfResults": found.len(), "items": items}))
+}
+
+/// A page of the listings that were updated at or after a time, the newest listing first.
+fn updated(visit: &Visit<'_>, after: &str) -> Result<AmazonReply, String> {
+    let after: jiff::Timestamp = after.parse().map_err(|_| "lastUpdatedAfter is no time.")?;
+    let size = visit.call.count("pageSize", 10, SEARCH_MAX)?;
+    let start = visit.call.param("pageToken").map_or(Ok(0), str::parse::<usize>);
+    let start = start.map_err(|_| "pageToken is invalid.")?;
+    let found = visit.book.listed().filter(|(_, item, product)| {
+        product.changed_ms >= after.as_millisecond()
+            && !product.label.sku.is_empty()
+            && visit.book.catalogue.place_of(item).is_none()
+    });
+    let mut found: Vec<_> = found.map(|(index, item, _)| (item.listing, index)).collect();
+    found.sort_unstable();
+    let page = found.iter().rev().take(RESULTS_MAX).skip(start).take(size);
+    let items: Vec<Value> = page.map(|(_, index)| wire(visit, *index)).collect();
+    let end = start.saturating_add(size);
+    let pagination = if end < found.len().min(RESULTS_MAX) {
+        json!({"nextToken": end.to_string()})
+    } else {
+        json!({})
+    };
+    Ok(AmazonReply::new(
+        200,
+        json!({"numberOfResults": found.len(), "pagination": pagination, "items": items}),
+    ))
 }
 
 /// A listing, with the parts that the call asks for.

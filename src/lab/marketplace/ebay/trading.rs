@@ -27,6 +27,8 @@ const USER: &str = "<UserID>simulated-seller</UserID>";
 const DAY_MS: Millis = 86_400_000;
 /// Most revisions of a listing in a day.
 const REVISIONS_MAX: u32 = 250;
+/// Most items in an answer of `GetSellerEvents`.
+const EVENTS_MAX: usize = 3_000;
 const ESCAPES: [(&str, &str); 5] =
     [("&", "&amp;"), ("<", "&lt;"), (">", "&gt;"), ("\"", "&quot;"), ("'", "&apos;")];
 
@@ -74,6 +76,7 @@ pub(super) fn answer(
             number.and_then(|number| listings.item(seller, book, number, now)).ok_or(NO_ITEM)
         }
         "GetSellerList" => listings.list(seller, book, &body, now),
+        "GetSellerEvents" => listings.events(seller, book, &body, now),
         "ReviseInventoryStatus" | "ReviseFixedPriceItem" => {
             listings.revise(seller, book, &body, now, &mut faults)
         }
@@ -225,6 +228,34 @@ impl Listings {
             page.filter_map(|number| self.item(seller, book, *number, now)).collect();
         let has_more = before.saturating_add(size) < found.len();
         Ok(format!("<HasMoreItems>{has_more}</HasMoreItems><ItemArray>{page}</ItemArray>"))
+    }
+
+    /// `GetSellerEvents`, by the time of modification. It has no pages, and does not tell a listing's own SKU.
+    fn events(
+        &self,
+        seller: &EbaySeller,
+        book: &OrderBook,
+        body: &str,
+        now: Millis,
+    ) -> Result<String, Fault> {
+        let time = |name| text(body, name).parse().map(Timestamp::as_millisecond);
+        let span = time("ModTimeFrom").map_err(|_| INVALID)?..=time("ModTimeTo").unwrap_or(now);
+        let found = self.items.iter().filter(|(_, indexes)| {
+            indexes
+                .iter()
+                .map(|index| book.modified_ms(*index))
+                .max()
+                .is_some_and(|at| span.contains(&at))
+        });
+        let items = found.take(EVENTS_MAX).filter_map(|(number, _)| {
+            let item = self.item(seller, book, *number, now)?;
+            let brief = item
+                .split_once("<ProductListingDetails>")
+                .map(|(head, _)| format!("{head}</Item>"));
+            Some(brief.unwrap_or(item))
+        });
+        let items: String = items.collect();
+        Ok(format!("<TimeTo>{}</TimeTo><ItemArray>{items}</ItemArray>", utc_time(*span.end())))
     }
 
     /// Sets up to four rows of `InventoryStatus`, or the one `Item` of `ReviseFixedPriceItem`.

@@ -13,7 +13,7 @@
 //! | `order.created`, `.updated`, `.cancelled`, `.fulfilled` | `{order, version, whole: true, lines: [{id, sku, quantity, fulfilled?}]}` |
 //! | `stock.moved` | `{id, kind: "receipt", sku, quantity}` |
 //! | `stock.changed` | `{sku, available, revision}` |
-//! | `product.changed`, `.deleted` | `{listing, sku, name, barcode, picture, quantity, tracked}`, `{listing}` |
+//! | `product.changed`, `.deleted` | `{listing, sku, name, barcode, picture, quantity, tracked, sells_at_zero}`, `{listing}` |
 //!
 //! `version` is in milliseconds and grows with each change of an order. `revision` grows with each change of a SKU.
 //!
@@ -121,7 +121,7 @@ impl GenericShop {
         Some(json!({"listing": self.id(index, item.listing), "sku": label.sku, "name": label.name,
             "barcode": label.barcode, "picture": label.picture, "tracked": product.is_tracked,
             "quantity": product.is_tracked.then_some(item.units.max(0)),
-            "changed_at": utc_time(product.changed_ms)}))
+            "sells_at_zero": product.allows_backorders, "changed_at": utc_time(product.changed_ms)}))
     }
 
     /// The webhook of a changed or deleted product.

@@ -348,6 +348,7 @@ pub(super) fn product(item: &ShopItem, product: &ShopProduct) -> OdooRecord {
         ("uom_id", many2one(UNITS, "Units")),
     ];
     let mut record = OdooRecord::new(item.listing, product.changed_ms, fields);
+    record.hidden.insert("product_tmpl_id.write_date", json!(exact(product.changed_ms)));
     record.hidden.insert("image_variant_1920", json!(false));
     record.hidden.insert("product_tmpl_id.image_1920", or_false(&label.picture));
     record

@@ -28,6 +28,12 @@ impl SimulatedShop {
         self.inner.transact(|state, now| Ok(((), state.book.set_tracked(sku, is_tracked, now)?)))
     }
 
+    /// Allows or forbids sales of a product beyond its quantity.
+    pub fn set_backorders(&self, sku: &str, are_allowed: bool) -> Result<(), ShopError> {
+        self.inner
+            .transact(|state, now| Ok(((), state.book.set_backorders(sku, are_allowed, now)?)))
+    }
+
     /// Deletes a product. Its orders stay, and their cancellation puts nothing on sale.
     pub fn delete_product(&self, sku: &str) -> Result<(), ShopError> {
         self.inner.transact(|state, now| Ok(((), state.book.delete_product(sku, now)?)))

@@ -23,7 +23,10 @@ const TOKEN_LIFE: Duration = Duration::from_secs(86_399);
 /// Each scope, with the fields that need it.
 const SCOPES: [(&str, &[&str]); 8] = [
     ("read_orders", &["order", "orders"]),
-    ("read_products", &["variant", "product", "productVariant", "bulkOperationRunQuery"]),
+    (
+        "read_products",
+        &["variant", "product", "productVariant", "productVariants", "bulkOperationRunQuery"],
+    ),
     ("read_inventory", &["inventoryLevel"]),
     ("write_inventory", &["inventorySetQuantities"]),
     ("read_locations", &["locations"]),

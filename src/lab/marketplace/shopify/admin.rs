@@ -196,6 +196,9 @@ fn read(field: &Field, kind: FieldType, stock: &StoreStock<'_>) -> Selected {
         "orders" => orders::orders(field, kind, stock),
         "refund" | "fulfillment" | "fulfillmentOrder" => orders::part(field, kind, stock),
         "locations" => select(&stock.locations.list(), kind, field),
+        "productVariants" | "inventoryItems" => {
+            select(&products::search(field, stock)?, kind, field)
+        }
         "productVariant" => {
             select(products::by_id(id_in(field), stock).get(0).unwrap_or(&Value::Null), kind, field)
         }

@@ -6,7 +6,10 @@ use serde_json::{Value, json};
 
 use super::{
     UTC_OFFSET_MINUTES,
+    graphql::Field,
     payload::{gid, level_gid, parse_gid},
+    schema::refusal,
+    search::updated,
     sign::WebhookTopic,
     stock::StoreStock,
     variant_id,
@@ -50,6 +53,17 @@ pub(super) fn by_id(id: &str, stock: &StoreStock<'_>) -> Value {
     found.filter_map(|item| variant_document(item, stock)).collect()
 }
 
+/// The answer to `productVariants` or `inventoryItems`, with a search.
+pub(super) fn search(field: &Field, stock: &StoreStock<'_>) -> Result<Value, Value> {
+    let query = field.arguments.get("query").and_then(Value::as_str).unwrap_or_default();
+    let finds = updated(query).map_err(|why| refusal("BAD_REQUEST", &why, field))?;
+    let is_found = |item: &usize| stock.book.product(*item).is_some_and(|of| finds(of.changed_ms));
+    let found = variants(stock.book, |_| true).into_iter().filter(is_found);
+    let found = found.filter_map(|item| variant_document(item, stock));
+    let item = |of: Value| json!({"id": of.pointer("/inventoryItem/id"), "variants": [of]});
+    Ok(if field.name == "inventoryItems" { found.map(item).collect() } else { found.collect() })
+}
+
 /// All fields of a variant.
 pub(super) fn variant_document(index: usize, stock: &StoreStock<'_>) -> Option<Value> {
     let (listing, product) = (stock.book.items.get(index)?.listing, stock.book.product(index)?);
@@ -67,6 +81,7 @@ pub(super) fn variant_document(index: usize, stock: &StoreStock<'_>) -> Option<V
         "title": NO_OPTIONS,
         "updatedAt": at,
         "inventoryQuantity": places.map(|(_, item)| stock.book.on_sale(item)).sum::<i64>(),
+        "inventoryPolicy": if product.allows_backorders { "CONTINUE" } else { "DENY" },
         "requiresComponents": false,
         "media": media.as_slice(),
         "product": {
@@ -131,6 +146,7 @@ fn product_body(book: &OrderBook, id: u64, variants: &[usize], at: Millis) -> Va
             "title": NO_OPTIONS,
             "sku": some(&of.label.sku),
             "barcode": some(&of.label.barcode),
+            "inventory_policy": if of.allows_backorders { "continue" } else { "deny" },
             "image_id": some(&of.label.picture).map(|_| item.listing),
             "updated_at": time(of.changed_ms),
         })

@@ -19,7 +19,8 @@ const SCHEMA: [(&str, &str); 34] = [
          orders(first,after,sortKey,reverse,query):OrderConnection \
          locations(first,after,includeInactive,includeLegacy):LocationConnection \
          product(id):Product productVariant(id):ProductVariant bulkOperation(id):BulkOperation \
-         productVariants(first):ProductVariantConnection \
+         productVariants(first,after,query):ProductVariantConnection \
+         inventoryItems(first,after,query):InventoryItemConnection \
          refund(id):Refund fulfillment(id):Fulfillment fulfillmentOrder(id):FulfillmentOrder \
          shop:Shop currentAppInstallation:AppInstallation \
          webhookSubscriptions(first,after,uri):WebhookSubscriptionConnection",
@@ -97,7 +98,7 @@ const SCHEMA: [(&str, &str); 34] = [
     ),
     (
         "ProductVariant",
-        "id sku barcode title updatedAt inventoryQuantity requiresComponents product:Product \
+        "id sku barcode title updatedAt inventoryQuantity inventoryPolicy requiresComponents product:Product \
          media(first):MediaConnection inventoryItem:InventoryItem",
     ),
     ("Refund", "id createdAt updatedAt note refundLineItems(first,after):RefundLineItemConnection"),

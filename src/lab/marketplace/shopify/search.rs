@@ -50,6 +50,14 @@ impl OrderSearch {
     }
 }
 
+/// Parses a search for variants or inventory items, and returns its test of their time.
+pub(super) fn updated(query: &str) -> Result<impl Fn(Millis) -> bool + use<>, String> {
+    match OrderSearch::read(query)?.0[..] {
+        [Term::Updated(comparison, at)] => Ok(move |found| comparison.holds(found, at)),
+        _ => Err("here products are searched by updated_at alone".to_owned()),
+    }
+}
+
 impl Term {
     fn read(term: &str) -> Result<Self, String> {
         let unknown = || format!("the search term {term:?} is not understood");

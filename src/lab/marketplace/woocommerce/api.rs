@@ -95,7 +95,7 @@ fn has_status(call: &ShopCall, status: &str) -> bool {
 }
 
 /// A time in the query, as a Unix second. Without `dates_are_gmt`, it is in the shop's time.
-fn seconds(call: &ShopCall, name: &str) -> Result<Option<Millis>, String> {
+pub(super) fn seconds(call: &ShopCall, name: &str) -> Result<Option<Millis>, String> {
     let Some(text) = call.param(name) else { return Ok(None) };
     let wrong = || format!("Invalid date in {name}.");
     if let Ok(instant) = text.parse::<jiff::Timestamp>() {

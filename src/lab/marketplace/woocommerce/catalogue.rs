@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::payload;
-use crate::{Label, shop::book::OrderBook};
+use crate::{Label, clock::Millis, shop::book::OrderBook};
 
 /// The products and variations that exist.
 pub(super) struct Posts<'a> {
@@ -34,6 +34,11 @@ impl<'a> Posts<'a> {
             items: variable.iter().map(|id| (*id, None)).chain(listed).collect(),
             variable,
         }
+    }
+
+    /// When a product or variation last changed. A new quantity is a change too.
+    pub(super) fn modified_ms(&self, id: u64) -> Millis {
+        self.items.get(&id).copied().flatten().map_or(0, |index| self.book.modified_ms(index))
     }
 
     /// The fields of a product or variation; `None` if it does not exist.
@@ -66,12 +71,12 @@ impl<'a> Posts<'a> {
             "slug": label.name.to_lowercase(),
             "type": kind,
             "status": "publish",
-            "date_modified_gmt": payload::time(product.map_or(0, |product| product.changed_ms), 0),
+            "date_modified_gmt": payload::time(self.modified_ms(id), 0),
             "sku": index.map_or("", |index| book.sku_text_or_parents(index)),
             "global_unique_id": label.barcode,
             "manage_stock": if by_parent { json!("parent") } else { json!(managed) },
             "stock_quantity": (managed || by_parent).then_some(quantity),
-            "backorders": "no",
+            "backorders": if index.is_some_and(|index| book.allows_backorders(index)) { "notify" } else { "no" },
             "stock_status": if units > 0 { "instock" } else { "outofstock" },
             "parent_id": parent.unwrap_or(0),
             key: pictures,

@@ -4,7 +4,7 @@ use hyper::Method;
 use serde_json::{Value, json};
 
 use super::{
-    api::{error, found_fields},
+    api::{error, found_fields, seconds},
     catalogue::Posts,
     payload,
 };
@@ -73,6 +73,10 @@ fn list(book: &mut OrderBook, call: &ShopCall, parent: Option<u64>) -> Answer {
         Ok(count) => count,
         Err(message) => return error(400, "rest_invalid_param", &message),
     };
+    let after = match seconds(call, "modified_after") {
+        Ok(after) => after,
+        Err(message) => return error(400, "rest_invalid_param", &message),
+    };
     let offset = call.param("offset").and_then(|offset| offset.parse().ok()).unwrap_or(0);
     let wanted: Vec<u64> = call.list("include").iter().filter_map(|id| id.parse().ok()).collect();
     book.push_log.counts.reads += 1;
@@ -83,6 +87,7 @@ fn list(book: &mut OrderBook, call: &ShopCall, parent: Option<u64>) -> Answer {
         let own = book.catalogue.parents.get(id).copied();
         (if are_variations { own.is_some() } else { own == parent })
             && (wanted.is_empty() || wanted.contains(id))
+            && after.is_none_or(|after| posts.modified_ms(**id) / 1_000 > after)
             && (!are_variable || posts.variable.contains(id))
     });
     let page = found.clone().skip(offset).take(per_page).filter_map(|id| posts.document(*id));

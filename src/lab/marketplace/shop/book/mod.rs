@@ -258,6 +258,8 @@ pub(crate) struct Extra {
     pub(crate) delivered: i64,
     /// The time of the last change.
     pub(crate) changed_ms: Millis,
+    /// When its quantity was last set.
+    set_ms: Millis,
     /// The number of changes.
     pub(crate) version: u32,
     pub(crate) received: i64,

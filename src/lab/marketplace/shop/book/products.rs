@@ -34,6 +34,8 @@ pub struct ShopProduct {
     pub label: Label,
     /// False if the shop keeps no quantity for it.
     pub is_tracked: bool,
+    /// True if customers can buy more than it shows.
+    pub allows_backorders: bool,
     /// True if the shop no longer knows it. It then shows 0 units, and takes no quantity.
     pub is_deleted: bool,
     /// The time of its last change; 0 before the first. It grows with each one.
@@ -51,7 +53,7 @@ pub enum ProductEvent {
     Created,
     /// Its label changed.
     Relabelled,
-    /// Its tracking was switched on or off.
+    /// Its tracking or its backorders were switched on or off.
     Tracking,
     /// It was deleted.
     Deleted,
@@ -63,6 +65,7 @@ impl ShopProduct {
             label: options.label_of(item),
             is_tracked: !options.unmanaged.contains(&item.listing)
                 && !options.bundles.contains_key(&item.listing),
+            allows_backorders: false,
             is_deleted: false,
             changed_ms: 0,
             version: 0,
@@ -146,6 +149,30 @@ impl OrderBook {
         Ok(self.change_product(item, ProductEvent::Tracking, now, |_, product| {
             product.is_tracked = is_tracked;
         }))
+    }
+
+    /// Allows or forbids sales of a product beyond its quantity.
+    pub fn set_backorders(
+        &mut self,
+        name: &str,
+        are_allowed: bool,
+        now: Millis,
+    ) -> Result<ShopChange, ShopError> {
+        let item = self.listed_item(name)?;
+        Ok(self.change_product(item, ProductEvent::Tracking, now, |_, product| {
+            product.allows_backorders = are_allowed;
+        }))
+    }
+
+    /// True if the stock that an item sells may fall below 0.
+    pub(crate) fn allows_backorders(&self, item: usize) -> bool {
+        self.product(self.catalogue.stock_of(item)).is_some_and(|product| product.allows_backorders)
+    }
+
+    /// When an item was last edited, sold, or given a quantity.
+    pub(crate) fn modified_ms(&self, item: usize) -> Millis {
+        let of_stock = self.extras.get(item).map_or(0, |extra| extra.changed_ms.max(extra.set_ms));
+        self.product(item).map_or(0, |product| product.changed_ms).max(of_stock)
     }
 
     /// Deletes a product at all places. Its orders stay.

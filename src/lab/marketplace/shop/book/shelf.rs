@@ -54,6 +54,7 @@ impl OrderBook {
         self.push_log.note(now, &item.sku, (from, units), true);
         if let Some(extra) = self.extras.get_mut(index) {
             extra.allotted += units - from;
+            extra.set_ms = now;
         }
         self.note_replaced(index, from, now);
     }
