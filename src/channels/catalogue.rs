@@ -18,6 +18,40 @@ pub struct CataloguePage {
     pub wait_ms: u64,
 }
 
+/// One page of the products that changed since a time.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ChangedProducts {
+    /// The changed listings, and the way to the next page.
+    pub page: CataloguePage,
+    /// True if these listings lack something that a new link needs, so that unknown ones must be fetched.
+    pub is_brief: bool,
+    /// Changed products of which the page has only the ids.
+    pub outlines: Vec<ProductOutline>,
+}
+
+impl From<CataloguePage> for ChangedProducts {
+    fn from(page: CataloguePage) -> Self {
+        Self { page, ..Self::default() }
+    }
+}
+
+/// The ids of a product. It is fetched if other listings of it are known.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct ProductOutline {
+    /// The id by which it can be fetched.
+    pub id: String,
+    /// Any id of each of its listings.
+    pub listings: Vec<String>,
+}
+
+impl ProductOutline {
+    /// The outline of a listing that is fetched by its own id.
+    #[must_use]
+    pub fn of_listing(id: &str) -> Self {
+        Self { id: id.into(), listings: vec![id.into()] }
+    }
+}
+
 /// A channel's answer to a request for one id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LookedUp {

@@ -157,6 +157,13 @@ pub struct PollSpec {
     pub quick: QuickPolling,
     /// True if it lists a change as soon as it is made, so that polls need little overlap.
     pub lists_at_once: bool,
+    /// The time between its polls of changed products, unless `poll.products` is set; `None` if it cannot list them.
+    pub products: Option<Duration>,
+    /// True if the quantities on its catalogue's pages are current. For a listing at one place, such a quantity is that of
+    /// [`read`](crate::QuantityApi::read) less the units that are set aside. Only one of the two may go below 0.
+    pub lists_current_quantities: bool,
+    /// The calls that the service allows in a day, for a channel without `rate.per_day`; `None` if it has no such limit.
+    pub calls_per_day: Option<u64>,
     /// True if a listing that was just fetched is not fetched again for a while.
     pub rests_after_look_up: bool,
     /// The advice for a failed call, if it differs from the usual one. Empty if the error says it all.

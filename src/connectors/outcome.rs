@@ -183,6 +183,12 @@ pub enum PushError {
         /// Milliseconds.
         wait_ms: u64,
     },
+    /// The channel is down for a while, as for maintenance, and did nothing.
+    #[error("the channel is unavailable, as during maintenance; wait {wait_ms} ms")]
+    Unavailable {
+        /// Milliseconds, [`OUTAGE_PAUSE_MS_MAX`](crate::api::OUTAGE_PAUSE_MS_MAX) at most.
+        wait_ms: u64,
+    },
     /// The channel certainly did nothing. A later call may succeed.
     #[error("refused: {0}")]
     Refused(String),

@@ -50,7 +50,7 @@ impl OneByOne {
         if self.outcomes.is_empty() {
             return Err(error);
         }
-        if let PushError::Limited { wait_ms } = error {
+        if let PushError::Limited { wait_ms } | PushError::Unavailable { wait_ms } = error {
             self.wait = self.wait.max(Duration::from_millis(wait_ms));
         }
         Ok(false)
@@ -127,7 +127,9 @@ pub fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, PushError> {
 #[must_use]
 pub fn wait_of(error: &PushError) -> Duration {
     match error {
-        PushError::Limited { wait_ms } => Duration::from_millis(*wait_ms),
+        PushError::Limited { wait_ms } | PushError::Unavailable { wait_ms } => {
+            Duration::from_millis(*wait_ms)
+        }
         _ => Duration::ZERO,
     }
 }

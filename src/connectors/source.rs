@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use channels::catalogue::{CataloguePage, LookedUp};
+use channels::catalogue::{CataloguePage, ChangedProducts, LookedUp};
 use channels::poll::{PolledRecord, RecordsPage};
 use state::limits::ORDER_KEEP_MS;
 use state::{Millis, State};
@@ -83,6 +83,16 @@ pub trait OrderSource: Send + Sync + 'static {
     /// One page of the catalogue; `None` if the channel offers none. `page` is `next` of the previous page.
     async fn catalogue(&self, _page: Option<&str>) -> Result<Option<CataloguePage>, ApiError> {
         Ok(None)
+    }
+
+    /// One page of the products that changed since a time. Only called for kinds with [product
+    /// polls](crate::kind::PollSpec::products).
+    async fn changed_products(
+        &self,
+        _since_ms: u64,
+        _page: Option<&str>,
+    ) -> Result<ChangedProducts, ApiError> {
+        Ok(ChangedProducts::default())
     }
 
     /// One listing or product, by any id that an order line, a webhook or the catalogue names.

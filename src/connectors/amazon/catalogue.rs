@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use channels::catalogue::{CataloguePage, LookedUp};
+use channels::catalogue::{CataloguePage, ChangedProducts, LookedUp, ProductOutline};
 use channels::report::ListingReport;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,7 @@ use state::links::catalogue::Product;
 use super::orders::AmazonOrders;
 use super::quantities::{ITEMS, complaint};
 use super::{AmazonSettings, STORAGE};
-use crate::amazon::parser::catalogue::{INCLUDED_DATA, REPORT, listing};
+use crate::amazon::parser::catalogue::{INCLUDED_DATA, REPORT, listing, listings};
 use crate::api::{ApiCall, ApiError};
 use crate::pushed::is_id;
 use crate::report::{
@@ -77,6 +77,39 @@ impl AmazonOrders {
         let next = next.map(|step| Cursor { marketplace: index, step }).or(following);
         seen.take_if(|_| next.is_none());
         Ok(with_cursor(page, next))
+    }
+
+    /// One page of the listings that changed since a time. A search ends after 1,000 results, so new listings come first.
+    pub(crate) async fn changed_products(
+        &self,
+        since_ms: u64,
+        page: Option<&str>,
+    ) -> Result<ChangedProducts, ApiError> {
+        let settings = &self.catalogue.settings;
+        let (index, token): (usize, Option<String>) = read_cursor(page)?;
+        let Some(marketplace) = settings.marketplaces.get(index) else {
+            return Ok(ChangedProducts::default());
+        };
+        let call = || {
+            let call = ApiCall::get(ITEMS)
+                .segment(&settings.seller_id)
+                .query("marketplaceIds", marketplace)
+                .query("includedData", INCLUDED_DATA)
+                .query("lastUpdatedAfter", &base::clock::rfc3339(since_ms))
+                .query("sortBy", "createdDate")
+                .query("sortOrder", "DESC")
+                .query("pageSize", "20");
+            token.iter().fold(call, |call, token| call.query("pageToken", token))
+        };
+        let body = self.account.send(call).await?.success()?;
+        let mut page = listings(&body).map_err(ApiError::Unreadable)?;
+        let following = (index + 1 < settings.marketplaces.len()).then_some((index + 1, None));
+        let next = page.next.take().map(|token| (index, Some(token))).or(following);
+        // An earlier marketplace may have the same SKUs, which only a look-up tells.
+        let further = if index == 0 { Vec::new() } else { std::mem::take(&mut page.products) };
+        let items = further.iter().flat_map(|product| &product.items);
+        let outlines = items.map(|item| ProductOutline::of_listing(&item.spec.id)).collect();
+        Ok(ChangedProducts { outlines, ..with_cursor(page, next).into() })
     }
 
     /// One listing by its seller SKU. It is deleted if no marketplace has it.

@@ -1,5 +1,7 @@
 //! The keys, checks and capabilities of the kind `amazon`.
 
+use std::time::Duration;
+
 use channels::signature::Scheme;
 use state::limits::DAY_MS;
 
@@ -52,6 +54,9 @@ static SPEC: KindSpec = KindSpec {
         // Full polls take most of the searches that Amazon allows.
         quick: QuickPolling::Never,
         lists_at_once: false,
+        products: Some(Duration::from_secs(60)),
+        lists_current_quantities: false,
+        calls_per_day: None,
         rests_after_look_up: false,
         advice: |_| None,
     },

@@ -8,7 +8,7 @@ use hyper::{HeaderMap, StatusCode};
 use serde::Deserializer;
 use serde_json::Value;
 
-use super::ApiError;
+use super::{ApiError, OUTAGE_PAUSE_MS_MAX};
 use crate::settings::without_secrets;
 
 /// The wait after a rate limit without a time.
@@ -43,7 +43,7 @@ impl ApiAnswer {
             StatusCode::NOT_FOUND | StatusCode::GONE => ApiError::NotFound,
             StatusCode::TOO_MANY_REQUESTS => ApiError::Limited { wait_ms: self.wait_ms() },
             StatusCode::SERVICE_UNAVAILABLE if self.headers.contains_key(RETRY_AFTER) => {
-                ApiError::Limited { wait_ms: self.wait_ms() }
+                ApiError::Unavailable { wait_ms: self.wait_ms().min(OUTAGE_PAUSE_MS_MAX) }
             }
             StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_EARLY => {
                 ApiError::Unreachable(self.complaint())

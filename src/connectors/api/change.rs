@@ -33,6 +33,7 @@ impl From<ApiError> for PushError {
         match error {
             ApiError::Unauthorised(why) => Self::Unauthorised(why),
             ApiError::Limited { wait_ms } => Self::Limited { wait_ms },
+            ApiError::Unavailable { wait_ms } => Self::Unavailable { wait_ms },
             ApiError::Refused(why) | ApiError::Unreachable(why) | ApiError::Unusable(why) => {
                 Self::Refused(why)
             }

@@ -41,6 +41,10 @@ use timeout::GrowingTimeout;
 /// to each.
 pub(crate) const ANSWER_BYTES_MAX: usize = 16 << 20;
 
+/// The longest pause between calls during an outage, whatever the channel asks for. `WordPress` asks for ten minutes during
+/// an update of seconds, and sells again right after it.
+pub const OUTAGE_PAUSE_MS_MAX: u64 = 30_000;
+
 /// The header with the epoch of a push. No channel needs it. A record of calls then shows which node made a call, and
 /// whether one came too late.
 const EPOCH: HeaderName = HeaderName::from_static("stockraft-epoch");
@@ -61,6 +65,12 @@ pub enum ApiError {
         /// Milliseconds, a minute at most.
         wait_ms: u64,
     },
+    /// The channel is down for a while, as for maintenance, and did nothing.
+    #[error("the channel is unavailable, as during maintenance; wait {wait_ms} ms")]
+    Unavailable {
+        /// Milliseconds, [`OUTAGE_PAUSE_MS_MAX`] at most.
+        wait_ms: u64,
+    },
     /// The channel refused this call, and will refuse it again.
     #[error("refused: {0}")]
     Refused(String),
@@ -73,6 +83,32 @@ pub enum ApiError {
     /// The answer cannot be parsed. The same call would most likely return the same.
     #[error("the answer cannot be read: {0}")]
     Unreadable(String),
+}
+
+impl ApiError {
+    /// Returns true if the same call is expected to succeed later.
+    #[must_use]
+    pub const fn passes(&self) -> bool {
+        matches!(self, Self::Limited { .. } | Self::Unavailable { .. } | Self::Unreachable(_))
+    }
+
+    /// Returns true if a channel that is down may answer so. A maintenance page may have the status 200 or 404.
+    #[must_use]
+    pub const fn may_be_outage(&self) -> bool {
+        matches!(
+            self,
+            Self::Unavailable { .. } | Self::Unreachable(_) | Self::NotFound | Self::Unusable(_)
+        )
+    }
+
+    /// The pause that the channel asks for; 0 if it names none.
+    #[must_use]
+    pub const fn wait_ms(&self) -> u64 {
+        match self {
+            Self::Limited { wait_ms } | Self::Unavailable { wait_ms } => *wait_ms,
+            _ => 0,
+        }
+    }
 }
 
 /// Why a call has no answer at all. For a change, the caller needs to know whether it may have been carried out.

@@ -133,7 +133,7 @@ impl Examination {
     pub fn failed(&mut self, step: &str, error: &ApiError, rights: &str) {
         let cure = match error {
             ApiError::Unauthorised(_) => rights,
-            ApiError::Limited { .. } => "Try again in a minute",
+            ApiError::Limited { .. } | ApiError::Unavailable { .. } => "Try again in a minute",
             ApiError::Unreachable(_) => {
                 "Check the address, and that this node can reach it. Then try again"
             }

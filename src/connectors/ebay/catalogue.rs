@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use channels::catalogue::{CataloguePage, LookedUp};
+use channels::catalogue::{CataloguePage, ChangedProducts, LookedUp};
 use hyper::StatusCode;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -21,6 +21,7 @@ use super::trading::{ListPage, PAGE, only_listing};
 use crate::api::{ApiCall, ApiError};
 use crate::ebay::parser::catalogue::{self, InventoryItem, Offer};
 use crate::ebay::parser::trading::{ListingState, TradingListing, item_of};
+use crate::report::{read_cursor, with_cursor};
 
 /// The size of pages once one was too large: a listing may have 250 variations. It divides [`PAGE`].
 const SMALL_PAGE: usize = 25;
@@ -34,6 +35,11 @@ const SLOW_WAIT_MS: u64 = 60_000;
 const OFFERS_MAX: usize = 200_000;
 /// Most characters of a SKU in the Inventory API.
 const SKU_LEN_MAX: usize = 50;
+/// An answer of `GetSellerEvents` with this many items is incomplete. The call has no pages.
+const EVENTS_MAX: usize = 3_000;
+/// The longest span of time that it should be asked for, and the shortest one that is halved.
+const EVENTS_SPAN_MS_MAX: u64 = 47 * 3_600_000;
+const EVENTS_SPAN_MS_MIN: u64 = 60_000;
 
 /// What readings of the catalogue keep between calls. All of it can be fetched again.
 #[derive(Default)]
@@ -155,6 +161,26 @@ impl Ebay {
         };
         listings.retain(|listing| listing.state == ListingState::FixedPrice);
         Ok(FetchedPage { page, listings, unreadable, next })
+    }
+
+    /// The outlines of the listings that changed since a time. A cursor is a span of time.
+    pub(crate) async fn changed_products(
+        &self,
+        since_ms: u64,
+        cursor: Option<&str>,
+    ) -> Result<ChangedProducts, ApiError> {
+        let now_ms = base::clock::now_ms();
+        let whole = (since_ms.max(now_ms.saturating_sub(EVENTS_SPAN_MS_MAX)), None);
+        let (from_ms, to_ms) = read_cursor::<Option<(u64, Option<u64>)>>(cursor)?.unwrap_or(whole);
+        let items: Vec<_> = self.events(from_ms, to_ms).await?.outlines().collect();
+        let span_ms = to_ms.unwrap_or(now_ms).saturating_sub(from_ms);
+        let next = if items.len() >= EVENTS_MAX && span_ms >= EVENTS_SPAN_MS_MIN {
+            Some((from_ms, Some(from_ms + span_ms / 2)))
+        } else {
+            to_ms.map(|to_ms| (to_ms, None))
+        };
+        let outlines = items.into_iter().flatten().collect();
+        Ok(ChangedProducts { outlines, ..with_cursor(CataloguePage::default(), next).into() })
     }
 
     /// One listing or product, by the SKU of an inventory item, an item number or the id of a variation.

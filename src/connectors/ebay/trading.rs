@@ -200,6 +200,21 @@ impl Ebay {
         succeeded(self.get("GetSellerList", &fields).await?)
     }
 
+    /// The listings that were modified in a span of time. Without an end, it ends now.
+    pub(super) async fn events(
+        &self,
+        from_ms: u64,
+        to_ms: Option<u64>,
+    ) -> Result<TradingAnswer, ApiError> {
+        let fields = [
+            element("DetailLevel", "ReturnAll"),
+            element("ModTimeFrom", &rfc3339(from_ms)),
+            to_ms.map(|to_ms| element("ModTimeTo", &rfc3339(to_ms))).unwrap_or_default(),
+            element("IncludeVariationSpecifics", "true"),
+        ];
+        succeeded(self.get("GetSellerEvents", &fields.concat()).await?)
+    }
+
     /// The active listings with these custom labels, as far as one page holds them.
     pub(super) async fn labelled(&self, labels: &[&str]) -> Result<Vec<TradingListing>, ApiError> {
         let answer = self.list(ListPage::first(), labels).await?;

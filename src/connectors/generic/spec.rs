@@ -47,6 +47,9 @@ static SPEC: KindSpec = KindSpec {
         // An adapter's costs are unknown.
         quick: QuickPolling::WithoutWebhooks,
         lists_at_once: false,
+        products: None,
+        lists_current_quantities: false,
+        calls_per_day: None,
         rests_after_look_up: false,
         // The error text says what an adapter has to do.
         advice: |error| {

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use channels::catalogue::{CataloguePage, LookedUp};
+use channels::catalogue::{CataloguePage, ChangedProducts, LookedUp};
 use hyper::StatusCode;
 use serde_json::json;
 
 use super::client::fault;
-use super::records::records;
+use super::records::{records, since};
 use super::{Odoo, named};
 use crate::api::ApiError;
 use crate::odoo::parser::catalogue::{FIELDS, products};
@@ -22,6 +22,25 @@ impl Odoo {
         let (domain, fields) = ([json!(["active", "=", true])], self.product_fields().await?);
         let listed = self.page(MODEL, &domain, &fields, page, PAGE).await?;
         Ok(CataloguePage { next: listed.next, ..self.with_pictures(&listed.body).await? })
+    }
+
+    /// One page of those that changed since a time. The name and the type belong to a product's template.
+    pub(crate) async fn changed_products(
+        &self,
+        since_ms: u64,
+        page: Option<&str>,
+    ) -> Result<ChangedProducts, ApiError> {
+        let domain = [
+            json!(["active", "=", true]),
+            json!("|"),
+            json!(["write_date", ">=", since(since_ms)]),
+            json!(["product_tmpl_id.write_date", ">=", since(since_ms)]),
+        ];
+        let listed = self.page(MODEL, &domain, &self.product_fields().await?, page, PAGE).await?;
+        if records(&listed.body)?.is_empty() {
+            return Ok(ChangedProducts::default());
+        }
+        Ok(CataloguePage { next: listed.next, ..self.with_pictures(&listed.body).await? }.into())
     }
 
     /// One product by its id.

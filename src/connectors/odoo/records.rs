@@ -290,7 +290,7 @@ pub(super) fn records(body: &[u8]) -> Result<Vec<Value>, ApiError> {
 }
 
 /// A time in Odoo's format: UTC without a time zone.
-fn since(ms: u64) -> String {
+pub(super) fn since(ms: u64) -> String {
     clock::rfc3339(ms).chars().take(19).collect::<String>().replace('T', " ")
 }
 

@@ -1,7 +1,7 @@
 //! An Odoo database as an [`OrderSource`].
 
 use async_trait::async_trait;
-use channels::catalogue::{CataloguePage, LookedUp};
+use channels::catalogue::{CataloguePage, ChangedProducts, LookedUp};
 use channels::kits::Kit;
 use channels::poll::{PolledRecord, RecordsPage};
 
@@ -35,6 +35,14 @@ impl OrderSource for OdooSource {
 
     async fn catalogue(&self, page: Option<&str>) -> Result<Option<CataloguePage>, ApiError> {
         self.0.odoo.catalogue(page).await.map(Some)
+    }
+
+    async fn changed_products(
+        &self,
+        since_ms: u64,
+        page: Option<&str>,
+    ) -> Result<ChangedProducts, ApiError> {
+        self.0.odoo.changed_products(since_ms, page).await
     }
 
     async fn look_up(&self, id: &str) -> Result<LookedUp, ApiError> {

@@ -1,5 +1,7 @@
 //! The keys, checks and capabilities of the kind `odoo`.
 
+use std::time::Duration;
+
 use channels::signature::Scheme;
 
 use super::parser::{self, MoveSettings};
@@ -47,6 +49,9 @@ static SPEC: KindSpec = KindSpec {
         // A poll reads all stock.
         quick: QuickPolling::WithoutWebhooks,
         lists_at_once: false,
+        products: Some(Duration::from_secs(20)),
+        lists_current_quantities: false,
+        calls_per_day: None,
         rests_after_look_up: false,
         advice: |_| None,
     },

@@ -69,6 +69,9 @@ pub struct PollConfig {
     /// Least time between two audits, if the file sets it; see [`audit`](Self::audit()).
     #[serde(deserialize_with = "set_or_zero")]
     pub audit: Option<Millis>,
+    /// Time between two polls of changed products; 0 turns them off. Without it, the kind decides.
+    #[serde(deserialize_with = "set_or_zero")]
+    pub products: Option<Millis>,
 }
 
 impl Default for PollConfig {
@@ -82,6 +85,7 @@ impl Default for PollConfig {
             reach,
             catalogue: None,
             audit: None,
+            products: None,
         }
     }
 }

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use channels::catalogue::{CataloguePage, LookedUp};
+use channels::catalogue::{CataloguePage, ChangedProducts, LookedUp};
 use parking_lot::{Mutex, MutexGuard};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -13,7 +13,9 @@ use serde_json::{Value, json};
 use super::download::Download;
 use super::orders::ShopifyOrders;
 use crate::api::{ApiError, quoted};
-use crate::shopify::parser::catalogue::{self, BULK_QUERY, PROGRESS_QUERY, START_MUTATION};
+use crate::shopify::parser::catalogue::{
+    self, BULK_QUERY, CHANGED_ITEMS_QUERY, CHANGED_VARIANTS_QUERY, PROGRESS_QUERY, START_MUTATION,
+};
 
 /// The pause between two checks of an operation.
 const PROGRESS_WAIT_MS: u64 = 1_000;
@@ -23,6 +25,10 @@ const BUSY_WAIT_MS: u64 = 60_000;
 const PRODUCT_PAGES_MAX: usize = 21;
 /// The pause between two of them, in which the smallest plan regains the points of one.
 const PRODUCT_PAGE_WAIT: Duration = Duration::from_secs(3);
+/// The pause after a full page of changes, which leaves most points of the smallest plan to pushes.
+const CHANGES_WAIT_MS: u64 = 4_000;
+/// The start of a cursor in the list of changed inventory items.
+const ITEMS: &str = "items:";
 
 /// The download that goes on at a cursor.
 #[derive(Default)]
@@ -98,6 +104,31 @@ impl ShopifyOrders {
             None | Some(Value::Null) => Err(failure("the store does not know it")),
             Some(progress) => channels::json::shaped(progress).map_err(ApiError::Unreadable),
         }
+    }
+
+    /// One page of the variants that changed since a time, and then of those whose inventory item did. Their places would
+    /// cost too many points.
+    pub(super) async fn changed_products(
+        &self,
+        since_ms: u64,
+        cursor: Option<&str>,
+    ) -> Result<ChangedProducts, ApiError> {
+        let in_items = cursor.and_then(|cursor| cursor.strip_prefix(ITEMS));
+        let (query, list) = if in_items.is_some() {
+            (CHANGED_ITEMS_QUERY, ITEMS)
+        } else {
+            (CHANGED_VARIANTS_QUERY, "")
+        };
+        let variables = json!({
+            "query": format!("updated_at:>='{}'", base::clock::rfc3339(since_ms)),
+            "after": in_items.or(cursor).filter(|after| !after.is_empty()),
+        });
+        let body = self.body(query, &variables).await?;
+        let mut page = catalogue::changed(&body).map_err(ApiError::Unreadable)?;
+        page.wait_ms = if page.next.is_some() { CHANGES_WAIT_MS } else { 0 };
+        let next = page.next.take().map(|next| format!("{list}{next}"));
+        page.next = next.or_else(|| in_items.is_none().then(|| ITEMS.into()));
+        Ok(ChangedProducts { is_brief: true, ..page.into() })
     }
 
     /// A variant, an inventory item or a product, by its global id.

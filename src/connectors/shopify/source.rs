@@ -1,7 +1,7 @@
 //! A Shopify store as an [`OrderSource`].
 
 use async_trait::async_trait;
-use channels::catalogue::{CataloguePage, LookedUp};
+use channels::catalogue::{CataloguePage, ChangedProducts, LookedUp};
 use channels::poll::{PolledRecord, RecordsPage};
 
 use super::orders::ShopifyOrders;
@@ -36,6 +36,14 @@ impl OrderSource for ShopifySource {
 
     async fn catalogue(&self, page: Option<&str>) -> Result<Option<CataloguePage>, ApiError> {
         self.0.catalogue_page(page).await.map(Some)
+    }
+
+    async fn changed_products(
+        &self,
+        since_ms: u64,
+        page: Option<&str>,
+    ) -> Result<ChangedProducts, ApiError> {
+        self.0.changed_products(since_ms, page).await
     }
 
     async fn look_up(&self, id: &str) -> Result<LookedUp, ApiError> {

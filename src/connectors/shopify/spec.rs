@@ -57,6 +57,9 @@ static SPEC: KindSpec = KindSpec {
         // Polls and pushes spend the same points.
         quick: QuickPolling::Every(Duration::from_secs(10)),
         lists_at_once: false,
+        products: Some(Duration::from_secs(20)),
+        lists_current_quantities: true,
+        calls_per_day: None,
         rests_after_look_up: false,
         advice: |_| None,
     },

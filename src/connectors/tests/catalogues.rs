@@ -261,3 +261,54 @@ async fn walmarts_list_goes_on_after_its_cursor_has_ended() {
         assert_eq!(source.look_up(sku).await, Ok(LookedUp::Unknown), "{sku}");
     }
 }
+
+/// A filter that is ignored lists the whole shop with each poll. A page that is left out hides new listings.
+#[tokio::test]
+async fn changed_products_are_listed_and_no_others() {
+    use ShopKind::{Amazon, Ebay, Odoo, Shopify, WooCommerce};
+    for kind in [WooCommerce, Shopify, Odoo, Ebay, Amazon] {
+        let (shop, channel) = untidy(kind, 19, 70).await;
+        let (source, since_ms) = (channel.source().unwrap(), base::clock::now_ms() - 60_000);
+        (11..=70).for_each(|n| shop.set_backorders(&format!("S{n}"), n > 60).unwrap());
+        let (mut found, mut cursor) = (std::collections::BTreeMap::new(), None);
+        loop {
+            let changes = source.changed_products(since_ms, cursor.as_deref()).await.unwrap();
+            let items = changes.page.products.into_iter().flat_map(|product| product.items);
+            found.extend(items.map(|item| (item.spec.id, item.sells_at_zero)));
+            found.extend(changes.outlines.into_iter().map(|outline| (outline.id, None)));
+            cursor = changes.page.next;
+            if cursor.is_none() {
+                break;
+            }
+        }
+        let selling = found.values().filter(|sells| **sells == Some(true)).count();
+        let expected = if matches!(kind, WooCommerce | Shopify) { 10 } else { 0 };
+        assert_eq!((found.len(), selling), (60, expected), "{kind:?}");
+    }
+}
+
+/// eBay cuts its answer off without a word.
+#[tokio::test]
+async fn a_full_answer_of_ebay_is_asked_for_in_halves() {
+    let (shop, channel) = untidy(ShopKind::Ebay, 19, 3_001).await;
+    let (source, since_ms) = (channel.source().unwrap(), base::clock::now_ms() - 3_600_000);
+    (1..=3_001).for_each(|n| shop.set_backorders(&format!("S{n}"), false).unwrap());
+    let (mut counts, mut cursor) = (Vec::new(), None);
+    for _ in 0..3 {
+        let changes = source.changed_products(since_ms, cursor.as_deref()).await.unwrap();
+        counts.push(changes.outlines.len());
+        cursor = changes.page.next;
+    }
+    assert_eq!(counts, [3_000, 0, 3_000]);
+}
+
+/// A product that begins to keep the stock of its variations does not change their times.
+#[test]
+fn the_outline_of_a_variable_product_says_who_keeps_its_stock() {
+    for (keeps, ids) in [(false, &["17", "18"][..]), (true, &["17", "18", "16"])] {
+        let row =
+            json!({ "id": 16, "type": "variable", "manage_stock": keeps, "variations": [17, 18] });
+        let row = crate::woocommerce::parser::catalogue::row(row.to_string().as_bytes()).unwrap();
+        assert_eq!(row.outline().unwrap().listings, ids);
+    }
+}

@@ -314,7 +314,9 @@ impl TokenCache {
     /// Records a failed renewal. The token stays valid until its end, and nobody asks again at once.
     fn failed(&mut self, error: ApiError, now: Instant) -> Result<Credential, ApiError> {
         let wait = match &error {
-            ApiError::Limited { wait_ms } => Duration::from_millis(*wait_ms),
+            ApiError::Limited { wait_ms } | ApiError::Unavailable { wait_ms } => {
+                Duration::from_millis(*wait_ms)
+            }
             _ => PATIENCE,
         };
         self.failed = Some(FailedRenewal { error: error.clone(), until: now + wait });

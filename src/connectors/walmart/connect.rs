@@ -121,7 +121,7 @@ pub(crate) async fn examine(asked: Examined<'_>) -> Examination {
     let profile = seller.parsed::<Profile>(|| ApiCall::get("/v3/settings/partnerprofile")).await;
     let account = match profile {
         Ok(profile) => quoted(&profile.partner.partner_id),
-        Err(error @ (ApiError::Limited { .. } | ApiError::Unreachable(_))) => {
+        Err(error) if error.passes() => {
             exam.failed("reading the seller's profile", &error, "");
             return exam;
         }

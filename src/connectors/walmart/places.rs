@@ -60,9 +60,11 @@ impl ThirdParties {
                     let foreign = nodes.iter().filter(|node| is_third_party(node));
                     foreign.filter_map(|node| text(node, "shipNode")).collect()
                 }
-                Err(error @ (ApiError::Limited { .. } | ApiError::Unreachable(_)))
-                    if known.is_none() =>
-                {
+                Err(
+                    error @ (ApiError::Limited { .. }
+                    | ApiError::Unavailable { .. }
+                    | ApiError::Unreachable(_)),
+                ) if known.is_none() => {
                     return Err(error.into());
                 }
                 // A key that may not read the seller's settings can still set quantities.

@@ -48,6 +48,9 @@ static SPEC: KindSpec = KindSpec {
     polls: PollSpec {
         quick: QuickPolling::Every(Duration::from_secs(30)),
         lists_at_once: false,
+        products: None,
+        lists_current_quantities: false,
+        calls_per_day: None,
         rests_after_look_up: false,
         advice: |_| None,
     },

@@ -3,11 +3,11 @@
 //! Lists are sorted by id, and a page is found by counting from the front. A deletion moves all later rows forward. So
 //! each page begins with the last row of the previous one. If that row is missing, the reading steps back.
 
-use channels::catalogue::{CataloguePage, LookedUp};
+use channels::catalogue::{CataloguePage, ChangedProducts, LookedUp};
 use serde::{Deserialize, Serialize};
 use state::links::catalogue::Product;
 
-use super::WoocommerceOrders;
+use super::{WoocommerceOrders, modified_since};
 use crate::api::{ApiCall, ApiError, check_page};
 use crate::woocommerce::parser::catalogue::{self, FIELDS, ProductRow, ProductRows};
 
@@ -47,18 +47,39 @@ struct ListPage {
 impl WoocommerceOrders {
     /// One page of the catalogue. `cursor` is `next` of the previous page.
     pub async fn catalogue_page(&self, cursor: Option<&str>) -> Result<CataloguePage, ApiError> {
+        Ok(self.products_page(None, cursor).await?.page)
+    }
+
+    /// One page of the products and variations that changed since a time. A restore from the trash is a change, and so is
+    /// a new quantity. The change of a variation also changes its product.
+    pub(super) async fn changed_products(
+        &self,
+        since_ms: u64,
+        cursor: Option<&str>,
+    ) -> Result<ChangedProducts, ApiError> {
+        self.products_page(Some(since_ms), cursor).await
+    }
+
+    async fn products_page(
+        &self,
+        since_ms: Option<u64>,
+        cursor: Option<&str>,
+    ) -> Result<ChangedProducts, ApiError> {
         let at: CatalogueCursor = cursor
             .map_or_else(|| Ok(CatalogueCursor::default()), serde_json::from_str)
             .map_err(|_| ApiError::Refused("no such page".into()))?;
         let start_of = |list| CatalogueCursor { list, ..CatalogueCursor::default() };
-        let (call, size) = match at.list {
+        let (mut call, size) = match at.list {
             CatalogueList::Products => (ApiCall::get(PRODUCTS), PAGE),
             CatalogueList::Variations => (ApiCall::get(VARIATIONS), PAGE),
             CatalogueList::Parents => (ApiCall::get(PRODUCTS).query("type", "variable"), PAGE / 10),
         };
+        if let Some(since_ms) = since_ms {
+            call = modified_since(call, since_ms);
+        }
         let ListPage { list, is_last } = match self.list(call, at.offset, size).await {
             Err(ApiError::NotFound) if at.list == CatalogueList::Variations => {
-                return Ok(leading_to(Some(start_of(CatalogueList::Parents))));
+                return Ok(leading_to(Some(start_of(CatalogueList::Parents))).into());
             }
             page => page?,
         };
@@ -66,7 +87,7 @@ impl WoocommerceOrders {
         let is_joined = rows.first().is_some_and(|first| first.id <= at.last_id);
         if at.offset > 0 && !is_joined && !at.has_returned && unreadable.is_empty() {
             let offset = at.offset.saturating_sub(size - 1);
-            return Ok(leading_to(Some(CatalogueCursor { offset, ..at })));
+            return Ok(leading_to(Some(CatalogueCursor { offset, ..at })).into());
         }
         rows.retain(|row| row.id > at.last_id);
         let last_id = rows.iter().map(|row| row.id).max();
@@ -76,6 +97,7 @@ impl WoocommerceOrders {
                     .into(),
             ));
         }
+        let outlines = rows.iter().filter_map(ProductRow::outline).collect();
         let mut products = Vec::new();
         match at.list {
             CatalogueList::Products => products.extend(rows.iter().map(|row| row.with(&[]))),
@@ -98,7 +120,8 @@ impl WoocommerceOrders {
                 ..at
             })
         };
-        Ok(CataloguePage { products, unreadable, ..leading_to(next) })
+        let page = CataloguePage { products, unreadable, ..leading_to(next) };
+        Ok(ChangedProducts { outlines, ..page.into() })
     }
 
     /// A product with its variations, or a variation with its parent.

@@ -40,6 +40,13 @@ fn uncached(call: ApiCall) -> ApiCall {
     call.query("_", &format!("{}-{nth}", clock::now_ms())).header("cache-control", "no-cache")
 }
 
+/// Limits a list to the records that changed since a time.
+fn modified_since(call: ApiCall, since_ms: u64) -> ApiCall {
+    // The filter excludes the time itself, so go back one second.
+    let after = clock::rfc3339(since_ms.saturating_sub(1_000));
+    call.query("modified_after", after.get(..19).unwrap_or(&after)).query("dates_are_gmt", "true")
+}
+
 /// The error if the store treated a call as one without a key.
 fn unread_key(answer: &ApiAnswer) -> Option<String> {
     let error: Value = serde_json::from_slice(&answer.body).unwrap_or_default();

@@ -7,12 +7,11 @@
 //! The status "any" does not include the trash, so the trash is listed separately afterwards. An order that was deleted
 //! permanently is in no list ([`Orders::unlisted`]).
 
-use base::clock;
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{SCRIPT, uncached, unread_key};
+use super::{SCRIPT, modified_since, uncached, unread_key};
 use crate::api::{ApiAnswer, ApiCall, ApiError, ChangesPage, ChannelApi, Credential, check_page};
 use crate::woocommerce::parser;
 
@@ -93,12 +92,7 @@ impl WoocommerceOrders {
             None | Some("") => (since_ms, 1),
             Some(page) => place(page).ok_or_else(|| ApiError::Refused("no such page".into()))?,
         };
-        // The filter excludes the time itself, so go back one second.
-        let after = clock::rfc3339(since_ms.saturating_sub(1_000));
-        let call = ApiCall::get(PATH)
-            .query("status", status)
-            .query("modified_after", after.get(..19).unwrap_or(&after))
-            .query("dates_are_gmt", "true")
+        let call = modified_since(ApiCall::get(PATH).query("status", status), since_ms)
             .query("orderby", "modified")
             .query("order", "asc")
             .query("per_page", &PAGE.to_string())
@@ -270,7 +264,7 @@ mod tests {
         orders.sort_by_key(|(id, changed)| (*changed, *id));
         let found: Vec<_> = orders.iter().filter(|(_, changed)| *changed > after).collect();
         let shown = found.iter().skip((page - 1) * 100).take(100).map(|(id, changed)| {
-            let at = clock::rfc3339(changed * 1000);
+            let at = base::clock::rfc3339(changed * 1000);
             json!({ "id": id, "date_modified_gmt": &at[..19] })
         });
         (json!(shown.collect::<Vec<_>>()).to_string(), found.len().div_ceil(100))

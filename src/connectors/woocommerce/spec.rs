@@ -50,6 +50,9 @@ static SPEC: KindSpec = KindSpec {
     polls: PollSpec {
         quick: QuickPolling::Every(Duration::from_secs(2)),
         lists_at_once: true,
+        products: Some(Duration::from_secs(20)),
+        lists_current_quantities: true,
+        calls_per_day: None,
         // Each push to a variation comes back as a webhook that asks for its product.
         rests_after_look_up: true,
         advice,

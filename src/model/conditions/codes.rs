@@ -332,6 +332,9 @@ codes! {
     CatalogueFailing = catalogue_failing(channel, advice): ShopWarning, Warning, OpenChannel,
         "The catalogue of {channel} cannot be read.",
         "<{advice}. >Until it is read, new listings may not be linked.";
+    ProductPollsFailing = product_polls_failing(channel, advice): ShopWarning, Warning, OpenChannel,
+        "{channel} cannot be asked which products changed.",
+        "<{advice}. >Until it answers, new listings may be linked late.";
     CatalogueRowsUnreadable = catalogue_rows_unreadable(channel, rows): ShopWarning, Warning, OpenChannel,
         "{rows:row} in the catalogue of {channel} cannot be read, so their listings are not linked.",
         "Check these listings in the shop.";

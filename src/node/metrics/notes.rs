@@ -26,6 +26,8 @@ pub enum ChannelWork {
     Pages,
     /// Reading its catalogue.
     Catalogue,
+    /// Polling for changed products.
+    Products,
     /// Checking that its webhooks are switched on.
     Webhooks,
     /// Making deliveries in an ERP.
@@ -61,6 +63,8 @@ pub enum NoteKind {
     CatalogueUnsupported,
     /// The catalogue cannot be read. It has the advice for the error, which may be empty.
     CatalogueFailing(&'static str),
+    /// Polls of changed products fail. It has the advice for the error, which may be empty.
+    ProductPollsFailing(&'static str),
     /// This many rows of the catalogue cannot be read.
     CatalogueRowsUnreadable(usize),
     /// The channel has switched off the webhooks in the text.

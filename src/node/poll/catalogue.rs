@@ -9,13 +9,12 @@ use std::time::Duration;
 use base::Backoff;
 use channels::catalogue::{CataloguePage, LookedUp};
 use channels::{Parsed, Understood};
-use connectors::api::ApiError;
 use state::channel::connections::Stage;
 use state::command::Fact;
 use state::limits::DAY_MS;
 use state::links::catalogue::{CatalogueFact, Presence, Product};
 use state::machine::versions::Feature;
-use state::{Data, Id};
+use state::{Id, State};
 use tokio::time::Instant;
 
 use super::{IDLE, LOOK, PollPause, Poller, fault};
@@ -65,6 +64,8 @@ struct Progress {
     has_failed: bool,
     page_at: Instant,
     page_failures: u32,
+    /// The tries of readings that were given up midway, since the last one that ended.
+    given_up: u32,
     /// Listings that the last reading left out.
     left_out: Vec<Id>,
     /// Ids that were fetched lately, and when.
@@ -78,19 +79,18 @@ struct Progress {
     serial: u64,
 }
 
-fn pause(failures: u32, why: &PollPause) -> Instant {
-    let limited =
-        if let PollPause::Api(ApiError::Limited { wait_ms }) = why { *wait_ms } else { 0 };
-    let pause = Backoff::new(PAUSE, PAUSE_MAX).delay(failures.saturating_sub(1));
-    Instant::now() + pause.max(Duration::from_millis(limited))
+fn backoff(failures: u32) -> Duration {
+    Backoff::new(PAUSE, PAUSE_MAX).delay(failures.saturating_sub(1))
 }
 
 /// Leaves out the listings that the state has just so, and divides the others into facts.
-fn news(data: &Data, channel: &str, products: Vec<Product>) -> Vec<Vec<Product>> {
+pub(super) fn news(state: &State, channel: &str, products: Vec<Product>) -> Vec<Vec<Product>> {
+    let data = state.data();
     let (mut facts, mut room) = (Vec::<Vec<Product>>::new(), 0);
     for mut product in products {
         let mut items = std::mem::take(&mut product.items);
-        items.retain(|item| {
+        items.retain_mut(|item| {
+            item.sells_at_zero.take_if(|_| !state.uses(Feature::Backorders));
             let known =
                 data.catalogues.entries.get(&(channel.into(), item.spec.id.as_str().into()));
             known.map(state::Packed::get).is_none_or(|known| known.merged(&product, item) != known)
@@ -117,6 +117,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             has_failed: false,
             page_at: now,
             page_failures: 0,
+            given_up: 0,
             left_out: Vec::new(),
             fetched: BTreeMap::new(),
             fetch_at: now,
@@ -231,6 +232,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             Ok(true) => {
                 (progress.began, progress.has_failed, progress.page_failures) =
                     (Some(began), false, 0);
+                progress.given_up = 0;
                 reading
                     .unreadable
                     .map(|(rows, why)| NoteKind::CatalogueRowsUnreadable(rows).with(why))
@@ -243,15 +245,16 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             Err(why) => {
                 tracing::warn!(channel = name, %why, "the catalogue cannot be read, and is tried again later");
                 progress.page_failures += 1;
-                progress.page_at = pause(progress.page_failures, &why);
-                let passes = matches!(
-                    why,
-                    PollPause::Later(_)
-                        | PollPause::Api(ApiError::Limited { .. } | ApiError::Unreachable(_))
-                );
-                if passes && !progress.page_failures.is_multiple_of(TRIES_MAX) {
+                progress.page_at = Instant::now() + why.pause(backoff(progress.page_failures));
+                if why.passes() && !progress.page_failures.is_multiple_of(TRIES_MAX) {
                     progress.reading = Some(reading);
                     return;
+                }
+                if reading.page.is_some() {
+                    // A page that always fails must not have those before it read again and again.
+                    progress.page_at =
+                        progress.page_at.max(Instant::now() + backoff(progress.given_up));
+                    progress.given_up += TRIES_MAX;
                 }
                 (progress.began, progress.has_failed) = (Some(began), true);
                 let cure = if let PollPause::Api(error) = &why {
@@ -282,7 +285,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         {
             return Err(PollPause::Endless("its pages do not end".into()));
         }
-        for products in self.cluster.look(|state| news(state.data(), name, products)) {
+        for products in self.cluster.look(|state| news(state, name, products)) {
             self.note_catalogue(progress, vec![CatalogueFact::Page(products)]).await?;
         }
         if let Some(first) = unreadable.first() {
@@ -318,12 +321,13 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             Err(error) => {
                 tracing::warn!(channel = self.channel.name, %id, %error, "a listing cannot be fetched");
                 progress.fetch_failures += 1;
-                let passes = matches!(error, ApiError::Limited { .. } | ApiError::Unreachable(_));
-                if passes && progress.fetch_failures < TRIES_MAX {
-                    progress.fetch_at = pause(progress.fetch_failures, &error.into());
+                if error.passes() && progress.fetch_failures < TRIES_MAX {
+                    progress.fetch_at = Instant::now()
+                        + PollPause::Api(error).pause(backoff(progress.fetch_failures));
                     return;
                 }
-                // The next reading makes up for it.
+                // The next reading makes up for it. After an outage it begins at once, unless it would only ask again.
+                progress.has_failed |= error.may_be_outage() && !progress.left_out.contains(id);
                 None
             }
         };
@@ -352,9 +356,18 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         progress: &mut Progress,
         facts: Vec<CatalogueFact>,
     ) -> Result<(), AcceptError> {
-        let now = (self.clock)();
         progress.serial += 1;
-        let id = Some(format!("catalogue:{}:{now}:{}", self.node, progress.serial));
+        self.keep_catalogue_facts(&format!("catalogue:{}", progress.serial), facts).await
+    }
+
+    /// `name` tells these facts from the others that this node stores in the same millisecond.
+    pub(super) async fn keep_catalogue_facts(
+        &self,
+        name: &str,
+        facts: Vec<CatalogueFact>,
+    ) -> Result<(), AcceptError> {
+        let now = (self.clock)();
+        let id = Some(format!("{name}:{}:{now}", self.node));
         let facts = Understood::Facts(facts.into_iter().map(Fact::Catalogue).collect());
         let parsed = Parsed { id, ..Parsed::new("poll/catalogue", facts) };
         match deliver(&Router::default(), &self.channel.name, parsed, &[], now) {

@@ -31,7 +31,9 @@ pub(super) fn cure(kind: ChannelKind, error: &ApiError) -> &'static str {
         ApiError::Unreadable(_) => {
             "The service answers in another form than this release reads. Look for a newer release"
         }
-        ApiError::Unreachable(_) | ApiError::Limited { .. } => "It is tried again by itself",
+        ApiError::Unreachable(_) | ApiError::Unavailable { .. } | ApiError::Limited { .. } => {
+            "It is tried again by itself"
+        }
         ApiError::Refused(_) | ApiError::Unusable(_) => "",
     }
 }

@@ -68,7 +68,7 @@ impl FullPolls {
     pub(super) fn schedule(&mut self, finished: Option<&PollRound>) {
         let now = Instant::now();
         if let Some(round) = &self.round {
-            self.due = Some(now + round.pause(self.every));
+            self.due = Some(now + round.pause());
             return;
         }
         if !std::mem::take(&mut self.is_short) {

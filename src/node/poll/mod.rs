@@ -19,6 +19,7 @@
 //! | `silenced` | finds webhooks that were made by hand, and that the channel has switched off |
 //! | `erp`, `deliveries` | report the stock and the kits of an ERP; make its deliveries |
 //! | `catalogue` | reads the catalogue, and fetches single listings |
+//! | `products` | polls changed products, and searches for the successors of deleted listings |
 //! | `fault` | says what to do about a failing API |
 
 mod catalogue;
@@ -28,6 +29,7 @@ mod erp;
 mod fault;
 mod full;
 mod pages;
+mod products;
 mod quick;
 mod round;
 mod shipped;
@@ -62,7 +64,7 @@ use crate::queue::route::Router;
 use crate::replica::agreed::ClusterView;
 use config::ChannelConfig;
 use connectors::OrderSource;
-use connectors::api::ApiError;
+use connectors::api::{ApiError, OUTAGE_PAUSE_MS_MAX};
 use connectors::kind::WebhookDelay;
 use full::{ClusterTime, FullPolls};
 pub use quick::without_webhooks;
@@ -125,13 +127,36 @@ enum PollPause {
     Endless(String),
 }
 
+impl PollPause {
+    /// Returns true if the same call is expected to succeed later.
+    const fn passes(&self) -> bool {
+        match self {
+            Self::Api(error) => error.passes(),
+            Self::Later(_) => true,
+            Self::Endless(_) => false,
+        }
+    }
+
+    /// The pause before the next try, given that of a backoff. It is at least what the channel asks for. During an outage
+    /// it stays short, because the channel sells again as soon as it is back.
+    fn pause(&self, backoff: Duration) -> Duration {
+        let (is_outage, wait_ms) = match self {
+            Self::Api(error) => (error.may_be_outage(), error.wait_ms()),
+            Self::Later(_) => (true, 0),
+            Self::Endless(_) => (false, 0),
+        };
+        let longest = if is_outage { Duration::from_millis(OUTAGE_PAUSE_MS_MAX) } else { backoff };
+        backoff.min(longest).max(Duration::from_millis(wait_ms))
+    }
+}
+
 /// Asks until `stop`, while this node is the channel's home.
 pub async fn run<S: RecordStore>(poller: Poller<impl ClusterView, S>, stop: CancellationToken) {
     let asked = futures::future::join4(
         poller.ask(),
         Box::pin(poller.keep_up()),
         Box::pin(poller.deliver()),
-        Box::pin(poller.follow_catalogue()),
+        Box::pin(futures::future::join(poller.follow_catalogue(), poller.poll_products())),
     );
     tokio::pin!(asked);
     tokio::select! {
@@ -279,13 +304,17 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             let first = Tried { next: now, failures: 0, refusals: 0, fetched: None };
             let known = tried.entry(order.clone()).or_insert(first);
             let outcome = self.fetch_one(&order, asked, known).await;
+            let backoff = Backoff::new(PATIENCE, PATIENCE_MAX).delay(known.failures);
             known.next =
-                Instant::now() + Backoff::new(PATIENCE, PATIENCE_MAX).delay(known.failures);
+                Instant::now() + outcome.as_ref().err().map_or(backoff, |why| why.pause(backoff));
             let Err(why) = outcome else { continue };
             known.failures += 1;
             known.refusals += u32::from(matches!(why, PollPause::Api(ApiError::Refused(_))));
             self.failed(&why, "an order could not be fetched yet");
-            if let PollPause::Api(ApiError::Limited { wait_ms }) = why {
+            if let PollPause::Api(
+                ApiError::Limited { wait_ms } | ApiError::Unavailable { wait_ms },
+            ) = why
+            {
                 tokio::time::sleep(Duration::from_millis(wait_ms)).await;
                 return;
             }
@@ -340,12 +369,11 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         *left = match &asked {
             Ok(true) => return Ok(Some(round)),
             Ok(false) => Some(round),
-            Err(PollPause::Api(ApiError::Limited { wait_ms })) => Some(round.put_off(*wait_ms)),
-            Err(PollPause::Api(ApiError::Unreachable(_)) | PollPause::Later(_)) => {
-                Some(round.put_off(0))
+            Err(why) if why.passes() => {
+                Some(round.put_off(why, self.channel.poll.every().duration()))
             }
             // It would most likely fail again, so the next poll starts anew.
-            Err(PollPause::Api(_) | PollPause::Endless(_)) => None,
+            Err(_) => None,
         };
         asked.map(|_| None)
     }

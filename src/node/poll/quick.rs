@@ -35,8 +35,6 @@ const TIMED_MAX: usize = 3;
 const RATE_PARTS: u64 = 4;
 /// The same for `rate.per_day`.
 const DAY_PARTS: u64 = 10;
-/// Longest pause after calls without an answer. Sales must be found soon once the shop is back.
-const OUTAGE_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// Least time between quick polls of a kind that has none by default, if it has no webhooks or unreadable ones.
 const SCARCE: Duration = Duration::from_secs(60);
 /// Time between the quick polls that notice when prompt webhooks stop.
@@ -75,7 +73,7 @@ pub fn without_webhooks(channel: &ChannelConfig) -> Duration {
 }
 
 /// The time within which a kind lists most changes.
-fn lists_within_ms(kind: ChannelKind) -> Millis {
+pub(super) fn lists_within_ms(kind: ChannelKind) -> Millis {
     if kind.polls.lists_at_once { 3 * SECOND_MS } else { 30 * SECOND_MS }
 }
 
@@ -89,7 +87,7 @@ pub(super) struct AllowedCalls {
 
 impl AllowedCalls {
     /// The least time between quick polls that leaves most calls to pushes.
-    fn interval_min(self) -> Duration {
+    pub(super) fn interval_min(self) -> Duration {
         let by_rate = RATE_PARTS * SECOND_MS * 1_000 / self.rate_milli.max(1);
         let by_day = (DAY_PARTS * DAY_MS).checked_div(self.per_day).unwrap_or(0);
         Duration::from_millis(by_rate.max(by_day))
@@ -243,18 +241,9 @@ impl QuickPolls {
 
     fn failed(&mut self, why: &PollPause) {
         let backoff = Backoff::new(self.interval.unwrap_or(SCARCE), self.every);
-        match why {
-            PollPause::Api(ApiError::Limited { wait_ms }) => {
-                self.after_limit =
-                    backoff.after(self.after_limit).max(Duration::from_millis(*wait_ms));
-            }
-            PollPause::Api(ApiError::Unreachable(_)) | PollPause::Later(_) => {
-                self.after_failure = backoff.after(self.after_failure).min(OUTAGE_PAUSE_MAX);
-            }
-            PollPause::Api(_) | PollPause::Endless(_) => {
-                self.after_failure = backoff.after(self.after_failure);
-            }
-        }
+        let is_limited = matches!(why, PollPause::Api(ApiError::Limited { .. }));
+        let pause = if is_limited { &mut self.after_limit } else { &mut self.after_failure };
+        *pause = why.pause(backoff.after(*pause));
         self.last = Instant::now();
     }
 }
@@ -278,7 +267,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         match &kept {
             Ok(true) => polls.succeeded(&round, (self.clock)()),
             Ok(false) => {
-                let due = Instant::now() + round.pause(polls.every);
+                let due = Instant::now() + round.pause();
                 polls.round = Some((round, due));
             }
             Err(why) => {

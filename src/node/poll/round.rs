@@ -6,8 +6,8 @@ use std::time::Duration;
 use base::Backoff;
 use state::erp::OnHand;
 
-use super::PATIENCE;
 use super::pages::PagesRead;
+use super::{PATIENCE, PollPause};
 
 /// Smallest overlap of two polls, since some channels have times in whole seconds only.
 const OVERLAP_MS_MIN: u64 = 2_000;
@@ -30,7 +30,7 @@ pub(super) struct PollRound {
     pub(super) newest: Option<u64>,
     /// The page to ask for; `None` for the first.
     pub(super) page: Option<String>,
-    /// How often in a row the poll was put off, and the pause that the channel asks for.
+    /// How often in a row the poll was put off, and the pause after the last time.
     pub(super) delays: u32,
     wait: Duration,
     pub(super) pages: PagesRead,
@@ -79,18 +79,17 @@ impl PollRound {
         false
     }
 
-    /// Puts the poll off: the channel limits it or does not answer, or its answer cannot be stored.
-    pub(super) fn put_off(mut self, wait_ms: u64) -> Self {
+    /// Puts the poll off: the channel limits it or does not answer, or its answer cannot be stored. The pause grows
+    /// each time, up to `every`.
+    pub(super) fn put_off(mut self, why: &PollPause, every: Duration) -> Self {
+        self.wait = why.pause(Backoff::new(PATIENCE, every).delay(self.delays));
         self.delays = self.delays.saturating_add(1);
-        self.wait = Duration::from_millis(wait_ms);
         self
     }
 
-    /// The pause before the next page. If the poll was put off, it is at least what the channel asks for,
-    /// and longer each time, up to the time between two polls.
-    pub(super) fn pause(&self, every: Duration) -> Duration {
-        let Some(before) = self.delays.checked_sub(1) else { return self.pages.pause() };
-        Backoff::new(PATIENCE, every).delay(before).max(self.wait)
+    /// The pause before the next page.
+    pub(super) fn pause(&self) -> Duration {
+        if self.delays == 0 { self.pages.pause() } else { self.wait }
     }
 
     /// The start of the next poll, if it is later than this one's. Never later than the time at which this poll began:

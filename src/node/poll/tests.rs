@@ -364,7 +364,7 @@ async fn a_poll_goes_on_after_what_could_not_be_kept() {
     let open = std::mem::replace(&mut bench.poller.intake, intake(&bench.inbox, true));
     assert!(bench.poller.poll(&mut left, NOW).await.is_err());
     let round = left.as_ref().unwrap();
-    assert_eq!((round.page.as_deref(), round.pause(PATIENCE_MAX)), (Some("1"), PATIENCE));
+    assert_eq!((round.page.as_deref(), round.pause()), (Some("1"), PATIENCE));
     bench.poller.intake = open;
     bench.poller.poll(&mut left, NOW).await.unwrap();
     bench.poller.poll(&mut left, NOW).await.unwrap();
@@ -396,17 +396,17 @@ fn a_poll_goes_on_where_the_channel_had_enough() {
     let (second, every) = (Duration::from_secs(1), Duration::from_secs(300));
     let mut round = PollRound::new(0, 0, 1);
     round.kept(None, Some("2".into()));
-    assert_eq!(round.pause(every), Duration::ZERO);
+    assert_eq!(round.pause(), Duration::ZERO);
     let mut pauses = Vec::new();
     for _ in 0..10 {
-        round = round.put_off(3_000);
-        pauses.push(round.pause(every));
+        round = round.put_off(&ApiError::Limited { wait_ms: 3_000 }.into(), every);
+        pauses.push(round.pause());
     }
     assert_eq!(round.page.as_deref(), Some("2"));
     assert_eq!(pauses.first_chunk(), Some(&[3 * second, 4 * second, 8 * second]));
     assert_eq!(pauses.last(), Some(&every));
     round.kept(None, Some("3".into()));
-    assert_eq!(round.pause(every), Duration::ZERO);
+    assert_eq!(round.pause(), Duration::ZERO);
     // The last page is requested again, in case the end of the poll could not be recorded.
     assert!(round.kept(None, None));
     assert_eq!(round.page.as_deref(), Some("3"));

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use base::Backoff;
-use connectors::api::ApiError;
 use connectors::connect::Subscribing;
 use state::Command;
 use state::channel::connections::{ChannelWatch, ConnectionEvent, Stage, SubscriptionCheck};
@@ -109,7 +108,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 (SubscriptionCheck { version, working, trouble: all.missing }, all.made, true)
             }
             Err(error) => {
-                let passes = matches!(error, ApiError::Limited { .. } | ApiError::Unreachable(_));
+                let passes = error.passes();
                 let why = format!(
                     "its webhooks cannot be subscribed to, so polls may find sales late: {error}"
                 );

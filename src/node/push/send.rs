@@ -330,7 +330,9 @@ impl<A: ClusterView> Pusher<A> {
         self.measures.notes.set(&self.channel.name, ChannelWork::Pushes, why);
         self.count_failure();
         match error {
-            PushError::Limited { wait_ms } => self.pace.limited(Duration::from_millis(*wait_ms)),
+            PushError::Limited { wait_ms } | PushError::Unavailable { wait_ms } => {
+                self.pace.limited(Duration::from_millis(*wait_ms))
+            }
             PushError::Refused(_) | PushError::Suspect(_) | PushError::Unknown(_) => {
                 self.pace.failed();
             }

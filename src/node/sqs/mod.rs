@@ -178,12 +178,7 @@ impl<T: MessageHandler> Consumer<T> {
                 Err(error) => {
                     failures += 1;
                     self.failed(&error, "receive");
-                    match error {
-                        ApiError::Limited { wait_ms } => {
-                            pause(failures).max(Duration::from_millis(wait_ms))
-                        }
-                        _ => pause(failures),
-                    }
+                    pause(failures).max(Duration::from_millis(error.wait_ms()))
                 }
             };
             tokio::select! {

@@ -64,6 +64,8 @@ pub enum Feature {
     Audits,
     /// A catalogue says which listings keep selling at 0, and a person says whether that is intended.
     Backorders,
+    /// The cluster keeps the cursor of product polls, and a deleted listing starts a search for its successor.
+    ProductPolls,
     /// Late and reordered events cause neither a drift nor a second writer.
     LateEvents,
 }
@@ -82,7 +84,11 @@ impl Feature {
             | Self::Attention
             | Self::Summaries
             | Self::Catalogue => 2,
-            Self::Conditions | Self::Audits | Self::Backorders | Self::LateEvents => 3,
+            Self::Conditions
+            | Self::Audits
+            | Self::Backorders
+            | Self::ProductPolls
+            | Self::LateEvents => 3,
         }
     }
 }

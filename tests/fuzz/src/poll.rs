@@ -91,6 +91,7 @@ fn found(answer: LookedUp) -> CataloguePage {
 fn amazon(input: &[u8]) {
     orders(input, amazon::parser::poll::orders, amazon::parser::poll::order, ("{\"order\":", "}"));
     report(input, &amazon::parser::catalogue::REPORT);
+    listings(input, amazon::parser::catalogue::listings);
     listings(input, |body| {
         amazon::parser::catalogue::listing(body).map(|one| found(LookedUp::Found(one)))
     });
@@ -120,6 +121,10 @@ fn ebay(input: &[u8]) {
         Ok(page)
     };
     twice(&body, listings, |page, _| sound::catalogue(page));
+    let outlines = |body: &[u8]| {
+        ebay::parser::trading::TradingAnswer::parse(body).map(|of| of.outlines().collect::<Vec<_>>())
+    };
+    twice(&body, outlines, |_, _| ());
     twice(&body, ebay::parser::catalogue::total, |_, _| ());
     twice(&body, ebay::parser::catalogue::barcodes, |_, _| ());
     twice(&body, ebay::parser::catalogue::offers, |_, _| ());
@@ -148,6 +153,7 @@ fn woocommerce(input: &[u8]) {
     let catalogue = |body: &[u8]| {
         let list = woocommerce::parser::catalogue::rows(body).unwrap_or_default();
         let one = woocommerce::parser::catalogue::row(body).ok();
+        assert!(list.rows.iter().all(|row| row.outline().is_none() || row.is_variable()));
         let products =
             list.rows.iter().take(4).chain(&one).map(|row| row.with(&list.rows)).collect();
         Ok(channels::catalogue::CataloguePage {
@@ -165,6 +171,7 @@ fn shopify(input: &[u8]) {
     twice(&body, shopify::parser::poll::orders, sound::page);
     twice(&body, shopify::parser::poll::order, sound::order);
     twice(&body, shopify::parser::catalogue::found, |_, _| {});
+    listings(input, shopify::parser::catalogue::changed);
     for is_end in [false, true] {
         let (page, taken) = shopify::parser::catalogue::lines(&body, is_end);
         assert!(taken <= body.len());

@@ -9,5 +9,6 @@ pub(crate) mod erp;
 mod large_answers;
 mod manage;
 mod places;
+mod products;
 mod shares;
 mod two_shops;

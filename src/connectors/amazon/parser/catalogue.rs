@@ -1,11 +1,12 @@
-//! Parses listings: the report `GET_MERCHANT_LISTINGS_ALL_DATA`, and answers of `getListingsItem`.
+//! Parses listings: the report `GET_MERCHANT_LISTINGS_ALL_DATA`, and answers of `getListingsItem` and
+//! `searchListingsItems`.
 //!
 //! The report is requested with English headings. Those of other languages are read too, since Amazon only calls that a
 //! preference. Its columns differ between marketplaces and accounts.
 
-use channels::catalogue::description;
+use channels::catalogue::{CataloguePage, description};
 use channels::json;
-use channels::listings::{alone, named_by_sku};
+use channels::listings::{alone, named_by_sku, page_of};
 use channels::report::{ReportLayout, ReportRow};
 use serde::Deserialize;
 use serde_json::Value;
@@ -85,6 +86,28 @@ const fn tracking(is_amazons: bool) -> Tracking {
 
 /// Parses an answer of `getListingsItem`, requested with [`INCLUDED_DATA`].
 pub fn listing(body: &[u8]) -> Result<Product, String> {
+    product(&json::read(body)?)
+}
+
+/// Parses an answer of `searchListingsItems`, requested with [`INCLUDED_DATA`]. `next` is Amazon's token.
+pub fn listings(body: &[u8]) -> Result<CataloguePage, String> {
+    #[derive(Deserialize)]
+    struct Results {
+        items: Vec<Value>,
+        #[serde(default)]
+        pagination: Value,
+    }
+    let Results { items, pagination } = json::read(body)?;
+    let next = pagination.get("nextToken").and_then(Value::as_str).filter(|next| !next.is_empty());
+    let page = page_of(&items, |item| {
+        let updated = item.pointer("/summaries/0/lastUpdatedDate").and_then(Value::as_str);
+        let version = updated.and_then(|at| channels::time::rfc3339(at).ok()).unwrap_or(0);
+        Ok(Some(Product { version, ..product(item)? }))
+    });
+    Ok(CataloguePage { next: next.map(Into::into), ..page })
+}
+
+fn product(item: &Value) -> Result<Product, String> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
     struct Listing {
@@ -102,7 +125,7 @@ pub fn listing(body: &[u8]) -> Result<Product, String> {
         code: String,
         quantity: Option<i64>,
     }
-    let listing: Listing = json::read(body)?;
+    let listing: Listing = json::shaped(item)?;
     let summary = |path| listing.summaries.pointer(path).and_then(Value::as_str);
     let barcode = listing.attributes.pointer("/externally_assigned_product_identifier/0/value");
     let barcode = barcode.and_then(Value::as_str).filter(|code| is_barcode(code));

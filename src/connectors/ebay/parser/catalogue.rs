@@ -183,6 +183,7 @@ pub fn product(
             places: Vec::new(),
             quantity: Some(article.available),
             tracking: Some(Tracking::Own),
+            sells_at_zero: None,
         })
     };
     let has_variations = listing.articles.iter().any(|article| article.id != listing.item);

@@ -2,8 +2,10 @@
 //!
 //! `Quantity` in an answer includes the units that were ever sold. In a request it is the available units.
 //!
-//! Source: eBay's reference of the Trading API, for `GetItem`, `GetSellerList` and `ReviseInventoryStatus`.
+//! Source: eBay's reference of the Trading API, for `GetItem`, `GetSellerList`, `GetSellerEvents` and
+//! `ReviseInventoryStatus`.
 
+use channels::catalogue::ProductOutline;
 use channels::json::{self, shortened};
 use channels::time;
 use sha2::{Digest as _, Sha256};
@@ -199,6 +201,17 @@ impl TradingAnswer {
         })
     }
 
+    /// The items of `GetSellerEvents`, which lack their SKU and may lack their quantity. `None` stands for one that does
+    /// not sell at a fixed price.
+    pub fn outlines(&self) -> impl Iterator<Item = Option<ProductOutline>> {
+        self.root.all("ItemArray/Item").map(|element| {
+            let item = element.text("ItemID").trim();
+            let ids = articles(element).into_iter().map(|one| article_id(item, &specifics(one)));
+            (is_item(item) && state(element) == ListingState::FixedPrice)
+                .then(|| ProductOutline { id: item.into(), listings: ids.collect() })
+        })
+    }
+
     /// Returns true if `GetSellerList` has further pages.
     #[must_use]
     pub fn has_more(&self) -> bool {
@@ -233,18 +246,34 @@ fn units(element: &Element, path: &str) -> Result<i64, String> {
     units.map(i64::from).map_err(|_| format!("{path} is no number of units"))
 }
 
-fn listing(element: &Element) -> Result<TradingListing, String> {
-    let item = Some(element.text("ItemID").trim()).filter(|item| is_item(item));
-    let item = item.ok_or("ItemID is no number")?;
+/// The variations of an item, or the item itself.
+fn articles(element: &Element) -> Vec<&Element> {
     let mut articles: Vec<&Element> = element.all("Variations/Variation").collect();
     if articles.is_empty() {
         articles.push(element);
     }
-    let state = match (element.text("SellingStatus/ListingStatus"), element.text("ListingType")) {
+    articles
+}
+
+fn state(element: &Element) -> ListingState {
+    match (element.text("SellingStatus/ListingStatus"), element.text("ListingType")) {
         ("Completed" | "Ended", _) => ListingState::Ended,
         (_, "FixedPriceItem" | "StoresFixedPrice" | "") => ListingState::FixedPrice,
         _ => ListingState::Auction,
-    };
+    }
+}
+
+fn specifics(article: &Element) -> Vec<Specific> {
+    let pairs = article.all("VariationSpecifics/NameValueList");
+    pairs
+        .map(|pair| Specific { name: pair.text("Name").into(), value: pair.text("Value").into() })
+        .collect()
+}
+
+fn listing(element: &Element) -> Result<TradingListing, String> {
+    let item = Some(element.text("ItemID").trim()).filter(|item| is_item(item));
+    let item = item.ok_or("ItemID is no number")?;
+    let (articles, state) = (articles(element), state(element));
     Ok(TradingListing {
         item: item.into(),
         label: json::name("a SKU", element.text("SKU"))?,
@@ -262,10 +291,7 @@ fn listing(element: &Element) -> Result<TradingListing, String> {
 
 fn article(item: &str, element: &Element) -> Result<Article, String> {
     const SOLD: &str = "SellingStatus/QuantitySold";
-    let specifics = element.all("VariationSpecifics/NameValueList");
-    let specifics: Vec<Specific> = specifics
-        .map(|pair| Specific { name: pair.text("Name").into(), value: pair.text("Value").into() })
-        .collect();
+    let specifics = specifics(element);
     let details = element.all("ProductListingDetails");
     let details = details.chain(element.all("VariationProductListingDetails"));
     let codes = details.flat_map(|details| ["EAN", "UPC", "ISBN"].map(|name| details.text(name)));

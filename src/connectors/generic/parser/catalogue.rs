@@ -47,6 +47,7 @@ pub(super) fn product(record: &Value, sent_ms: u64) -> Result<Product, String> {
         picture: Option<String>,
         quantity: Option<Scalar>,
         tracked: Option<bool>,
+        sells_at_zero: Option<bool>,
         #[serde(default)]
         locations: Vec<Scalar>,
         changed_at: Option<String>,
@@ -61,6 +62,7 @@ pub(super) fn product(record: &Value, sent_ms: u64) -> Result<Product, String> {
         places: places.collect::<Result<_, _>>()?,
         quantity: read.quantity.and_then(|units| units.whole().and_then(json::level).ok()),
         tracking: read.tracked.map(|is| if is { Tracking::Own } else { Tracking::Untracked }),
+        sells_at_zero: read.sells_at_zero,
         ..with_id(read.listing.id("listing")?)
     };
     let version = read.changed_at.as_deref().map_or(Ok(sent_ms), time::rfc3339);

@@ -266,7 +266,8 @@ async fn an_answer_that_is_none_says_what_it_is() {
         (with(401, "x-a", "b", r#"{"error":"no"}"#), denied, "the secret of this channel"),
         (with(403, "x-a", "b", page), denied, "firewall"),
         (with(429, "retry-after", "7", page), ["Limited"; 3], "7000"),
-        (with(503, "retry-after", "7", page), ["Limited"; 3], "7000"),
+        (with(503, "retry-after", "7", page), ["Unavailable"; 3], "7000"),
+        (with(503, "retry-after", "600", page), ["Unavailable"; 3], "30000"),
         (with(502, "x-a", "b", page), ["Unknown", "Refused", "Unreachable"], "502"),
         (
             with(400, "x-a", "b", r#"{"error":"the type is unknown"}"#),

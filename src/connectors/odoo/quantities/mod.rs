@@ -157,7 +157,9 @@ impl OdooStockClient {
         // Odoo merges duplicate quants before it shows them for a count. If it did not, the ids of the counts reveal
         // that.
         match self.call(MODEL, "action_view_inventory", &json!({})).await {
-            Err(limited @ PushError::Limited { .. }) => Err(limited),
+            Err(limited @ (PushError::Limited { .. } | PushError::Unavailable { .. })) => {
+                Err(limited)
+            }
             _ => self.quants(places).await,
         }
     }

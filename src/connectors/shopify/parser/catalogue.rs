@@ -22,7 +22,7 @@ const PAGE_LISTINGS_MAX: usize = 1_000;
 macro_rules! variant {
     ($product:literal, $item:literal) => {
         concat!(
-            "id sku barcode title updatedAt inventoryQuantity requiresComponents ",
+            "id sku barcode title updatedAt inventoryQuantity inventoryPolicy requiresComponents ",
             concat!("product { id title updatedAt", $product, " } "),
             concat!("inventoryItem { id tracked updatedAt", $item, " }"),
         )
@@ -75,6 +75,22 @@ const PRODUCT_QUERY: &str = concat!(
     " } pageInfo { hasNextPage endCursor } } } }"
 );
 
+/// One page of the variants that match the search `query`, from `after`. Costs up to 152 points.
+pub const CHANGED_VARIANTS_QUERY: &str = concat!(
+    "query ChangedVariants($query: String!, $after: String) { ",
+    "found: productVariants(first: 50, after: $after, query: $query) { nodes { ",
+    variant!("", ""),
+    " } pageInfo { hasNextPage endCursor } } }"
+);
+
+/// The same for inventory items, which have the SKU, the tracking, and a time of their own.
+pub const CHANGED_ITEMS_QUERY: &str = concat!(
+    "query ChangedItems($query: String!, $after: String) { ",
+    "found: inventoryItems(first: 25, after: $after, query: $query) { nodes { variants(first: 1) { nodes { ",
+    variant!("", ""),
+    " } } } pageInfo { hasNextPage endCursor } } }"
+);
+
 /// The query for a variant, an inventory item or a product, by its global id.
 #[must_use]
 pub fn query_for(id: &str) -> Option<&'static str> {
@@ -95,6 +111,7 @@ struct Variant {
     title: Option<String>,
     updated_at: Option<String>,
     inventory_quantity: Option<i64>,
+    inventory_policy: Option<String>,
     /// True for a bundle, whose quantity follows from those of its parts.
     #[serde(default)]
     requires_components: bool,
@@ -158,6 +175,11 @@ pub(super) fn tracking(is_tracked: bool) -> Tracking {
     if is_tracked { Tracking::Own } else { Tracking::Untracked }
 }
 
+/// Reads an inventory policy. The API writes it in capitals, and webhooks do not.
+pub(super) fn sells_at_zero(policy: &str) -> bool {
+    policy.eq_ignore_ascii_case("continue")
+}
+
 impl Variant {
     /// Adds the listing to the last product if it belongs to it, else to a new one.
     fn add_to(&self, products: &mut Vec<Product>) -> Result<(), String> {
@@ -187,6 +209,7 @@ impl Variant {
                 .inventory_quantity
                 .filter(|units| is_tracked && json::level(*units).is_ok()),
             tracking: Some(tracking(is_tracked)),
+            sells_at_zero: self.inventory_policy.as_deref().map(sells_at_zero),
         };
         match products.last_mut().filter(|last| last.id == id) {
             Some(last) => {
@@ -248,6 +271,25 @@ pub fn lines(part: &[u8], is_end: bool) -> (CataloguePage, usize) {
         page.unreadable.extend(variant.and_then(named).err());
     }
     (page, taken)
+}
+
+/// Parses the answer to [`CHANGED_VARIANTS_QUERY`] or [`CHANGED_ITEMS_QUERY`].
+///
+/// # Errors
+/// If the answer reports errors instead of data.
+pub fn changed(body: &[u8]) -> Result<CataloguePage, String> {
+    #[derive(Deserialize)]
+    struct Data {
+        found: Connection<Value>,
+    }
+    let Data { found: Connection { nodes, page_info } } = data(body)?;
+    let next = page_info.end_cursor.filter(|cursor| page_info.has_next_page && !cursor.is_empty());
+    let mut page = CataloguePage { next, ..CataloguePage::default() };
+    for node in &nodes {
+        let variant = json::shaped::<Variant>(node.pointer("/variants/nodes/0").unwrap_or(node));
+        page.unreadable.extend(variant.and_then(|of| of.add_to(&mut page.products)).err());
+    }
+    Ok(page)
 }
 
 /// The answer to a query of [`query_for`].

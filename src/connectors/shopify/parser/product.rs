@@ -8,7 +8,7 @@ use serde_json::Value;
 use state::command::Fact;
 use state::links::catalogue::{CatalogueFact, CatalogueItem, Product};
 
-use super::catalogue::{name, spec, tracking};
+use super::catalogue::{name, sells_at_zero, spec, tracking};
 use super::gid;
 use super::parse::{check, when_said};
 
@@ -45,6 +45,7 @@ struct VariantBody {
     inventory_management: Option<Option<String>>,
     /// A sum over all places, so it cannot be used as the quantity of any place.
     inventory_quantity: Option<i64>,
+    inventory_policy: Option<String>,
     image_id: Option<u64>,
 }
 
@@ -99,6 +100,7 @@ impl VariantBody {
             places: Vec::new(),
             quantity: self.inventory_quantity.filter(|units| json::level(*units).is_ok()),
             tracking: self.inventory_management.as_ref().map(|by| tracking(by.is_some())),
+            sells_at_zero: self.inventory_policy.as_deref().map(sells_at_zero),
         })
     }
 }

@@ -182,7 +182,7 @@ impl StoreChecks<'_> {
     ) -> Result<Option<T>, ApiError> {
         let call = ApiCall::get(&format!("/wp-json/wc/v3/{route}")).query("_fields", fields);
         match self.store.send(call).await.and_then(parsed) {
-            Err(error @ (ApiError::Unreachable(_) | ApiError::Limited { .. })) => Err(error),
+            Err(error) if error.passes() => Err(error),
             Err(error) => {
                 self.exam.warn(format!("reading {route} failed: {error}"), cure);
                 Ok(None)

@@ -5,7 +5,7 @@
 //!
 //! Source: answers of `WooCommerce` 10.5.
 
-use channels::catalogue::description;
+use channels::catalogue::{ProductOutline, description};
 use channels::json::{self, Scalar};
 use channels::time;
 use serde::Deserialize;
@@ -18,7 +18,7 @@ use super::{is_bundle_type, refuse_error};
 
 /// The fields of [`ProductRow`], for `_fields`.
 pub const FIELDS: &str = "id,parent_id,type,status,name,sku,global_unique_id,manage_stock,stock_quantity,\
-    variations,images,image,date_modified_gmt";
+    backorders,variations,images,image,date_modified_gmt";
 
 /// A product or a variation.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
@@ -38,6 +38,9 @@ pub struct ProductRow {
     manage_stock: Value,
     #[serde(default)]
     stock_quantity: Value,
+    /// `no`, `notify` or `yes`. A variation that sells its parent's stock shows the parent's.
+    #[serde(default)]
+    backorders: Value,
     #[serde(default)]
     variations: Value,
     /// The pictures of a product.
@@ -121,6 +124,19 @@ impl ProductRow {
         }
     }
 
+    /// The ids of a variable product's listings. They show changes that leave the times of its variations as they are:
+    /// a variation is deleted, or the product begins or ceases to keep their stock.
+    #[must_use]
+    pub fn outline(&self) -> Option<ProductOutline> {
+        let variations = self.variations.as_array().filter(|_| self.is_variable())?;
+        let ids =
+            variations.iter().filter_map(Value::as_u64).chain(self.listing(None).map(|_| self.id));
+        Some(ProductOutline {
+            id: self.id.to_string(),
+            listings: ids.map(|id| id.to_string()).collect(),
+        })
+    }
+
     /// The news in a webhook. A variation's texts may be its parent's, and a parent's change may change its
     /// variations. So their product is fetched.
     pub(super) fn news(&self) -> Vec<CatalogueFact> {
@@ -182,6 +198,9 @@ impl ProductRow {
             ),
             places: Vec::new(),
             quantity: shown.ok().filter(|_| tracking == Some(Tracking::Own)),
+            sells_at_zero: self.backorders.as_str().map(|allowed| {
+                matches!(allowed, "yes" | "notify") && tracking == Some(Tracking::Own)
+            }),
             tracking,
         })
     }

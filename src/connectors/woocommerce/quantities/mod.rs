@@ -204,7 +204,7 @@ impl QuantityApi for WoocommerceClient {
                 Ok(answer) => answer.value,
                 Err(error) if n == 0 => return Err(error),
                 Err(PushError::Unknown(_)) => vec![RowOutcome::Unknown; members.len()],
-                Err(PushError::Limited { wait_ms }) => {
+                Err(PushError::Limited { wait_ms } | PushError::Unavailable { wait_ms }) => {
                     wait = Duration::from_millis(wait_ms);
                     break;
                 }

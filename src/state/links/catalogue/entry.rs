@@ -32,6 +32,12 @@ pub struct CatalogueEntry {
     pub(super) tie: Tie,
     /// The link that it had when it was deleted, or when its channel was removed.
     pub(super) kept: Option<KeptLink>,
+    /// A person's answer to whether it is meant to sell at 0. It overrides the answer for its channel.
+    #[serde(with = "formats::since_4")]
+    pub backorders_intended: Option<bool>,
+    /// When it last stopped selling at 0; 0 if it never did. Its earlier orders stay backorders.
+    #[serde(with = "formats::since_4")]
+    pub(super) sold_at_zero_until: Millis,
 }
 
 /// How the ids of a listing are linked.
@@ -169,6 +175,16 @@ impl CatalogueEntry {
         self.presence == Presence::Listed && (self.has_quantity() || *why == Hindrance::Untracked)
     }
 
+    /// Returns true if it is linked, and a quantity of 0 does not stop its sales.
+    #[must_use]
+    pub fn sells_at_zero(&self) -> bool {
+        self.item.sells_at_zero == Some(true)
+            && self.presence == Presence::Listed
+            && self.has_quantity()
+            && self.tie != Tie::None
+            && self.link != LinkState::Excluded
+    }
+
     /// The entry after a report. What the report is silent about stays.
     #[must_use]
     pub fn merged(&self, product: &Product, item: &CatalogueItem) -> Self {
@@ -188,6 +204,8 @@ impl CatalogueEntry {
         take(&mut known.sku, item.sku.as_ref());
         take(&mut known.quantity, item.quantity.as_ref());
         take(&mut known.tracking, item.tracking.as_ref());
+        // False is not stored, so that it is no news for the entries of earlier releases.
+        known.sells_at_zero = item.sells_at_zero.or(known.sells_at_zero).filter(|sells| *sells);
         if !item.places.is_empty() {
             known.places.clone_from(&item.places);
         }

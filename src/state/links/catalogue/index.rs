@@ -31,6 +31,11 @@ pub enum EntrySet<'a> {
     AwaitingBarcode(&'a str),
     /// The listings of a channel that [need a person](CatalogueEntry::needs_person).
     Unlinked(&'a str),
+    /// The listings of a channel that [sell at 0](CatalogueEntry::sells_at_zero), and have this
+    /// [answer](CatalogueEntry::backorders_intended) of their own.
+    SellingAtZero(&'a str, Option<bool>),
+    /// Entries of any channel that take backorders, or once did.
+    EverSellingAtZero,
 }
 
 impl EntrySet<'_> {
@@ -43,6 +48,10 @@ impl EntrySet<'_> {
             Self::AwaitingSku(sku) => (4, "", sku),
             Self::AwaitingBarcode(code) => (5, "", code.trim_start_matches('0')),
             Self::Unlinked(channel) => (6, channel, ""),
+            Self::SellingAtZero(channel, None) => (7, channel, ""),
+            Self::SellingAtZero(channel, Some(false)) => (8, channel, ""),
+            Self::SellingAtZero(channel, Some(true)) => (9, channel, ""),
+            Self::EverSellingAtZero => (10, "", ""),
         })
     }
 }
@@ -92,6 +101,12 @@ fn sets(channel: &str, entry: &CatalogueEntry) -> Vec<u64> {
     let above = entry.product.as_deref().into_iter().chain(entry.parent());
     sets.extend(above.map(|id| EntrySet::Below(channel, id)));
     sets.extend(text.map(|text| EntrySet::Text(channel, text)));
+    if entry.item.sells_at_zero.is_some() || entry.sold_at_zero_until > 0 {
+        sets.push(EntrySet::EverSellingAtZero);
+    }
+    if entry.sells_at_zero() {
+        sets.push(EntrySet::SellingAtZero(channel, entry.backorders_intended));
+    }
     if entry.presence == Presence::Listed {
         sets.extend(barcode.map(|code| EntrySet::Barcode(channel, code)));
         sets.extend(entry.needs_person().then_some(EntrySet::Unlinked(channel)));

@@ -10,7 +10,7 @@ use crate::command::ListingSpec;
 use crate::links::names::Listed;
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
-use crate::{Packed, limits};
+use crate::{Millis, Packed, limits};
 
 /// How a report came.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -69,6 +69,10 @@ impl State {
                 known.read = known.read.max(Some(*began));
                 self.begin_sweep(channel, work.stamp.now);
             }
+            CatalogueFact::Polled { began } => {
+                let known = self.catalogue_mut(channel);
+                known.polled = known.polled.max(work.stamp.now.min(*began));
+            }
         }
         Ok(())
     }
@@ -97,6 +101,9 @@ impl State {
                 };
                 if entry.former_parent.is_some() && entry.has_quantity() && !known.has_quantity() {
                     self.leave_parent(work, &key, &mut entry);
+                }
+                if known.item.sells_at_zero.is_some() && entry.item.sells_at_zero.is_none() {
+                    entry.sold_at_zero_until = work.stamp.now;
                 }
                 self.put_entry(&key, Some(&entry));
                 self.follow_ids(work, &key, &known.item.spec, &entry.item.spec);
@@ -202,6 +209,18 @@ impl State {
         }
     }
 
+    /// Has the product of a deleted listing fetched, which has the successor of a renamed variation. The node that polls
+    /// searches the rest of the channel.
+    fn seek_successor(&mut self, (channel, id): &Listed, entry: &CatalogueEntry, now: Millis) {
+        if !self.uses(Feature::ProductPolls) {
+            return;
+        }
+        self.catalogue_mut(channel).last_deletion = now;
+        if let Some(product) = entry.product.as_deref().filter(|product| *product != id.as_str()) {
+            self.want(channel, product);
+        }
+    }
+
     fn end_entry(&mut self, work: &mut Work, key: &Listed) {
         let channel = key.0.as_str();
         for place in self.places_of(key) {
@@ -214,6 +233,7 @@ impl State {
         if !matches!(entry.presence, Presence::Deleted(_)) {
             entry.presence = Presence::Deleted(work.stamp.now);
             self.put_entry(key, Some(&entry));
+            self.seek_successor(key, &entry, work.stamp.now);
             // Its successor may have been reported first.
             let texts = entry.text().map(|text| EntrySet::Text(channel, text));
             // A barcode that two listings of one channel share links none on any channel.

@@ -16,8 +16,10 @@
 //! | `links` | brings names and listings into line with an entry |
 //! | `doubts` | judges links that a text or a barcode contradicts |
 //! | `lines` | lets order lines wait for a listing that must be fetched |
+//! | `backorders` | listings that keep selling at 0, and the units that they have sold so |
 //! | `sweep` | looks at all entries of a channel again; keeps the links of a removed channel |
 
+mod backorders;
 mod doubts;
 mod entry;
 mod index;
@@ -70,6 +72,15 @@ pub struct ChannelCatalogue {
     sweep: Option<sweep::Sweep>,
     /// The shop of a removed channel.
     former: Option<sweep::ShopIdentity>,
+    /// Product polls have read the changes before this time.
+    #[serde(with = "formats::since_4")]
+    pub polled: Millis,
+    /// When a listing was last found deleted; 0 if none was.
+    #[serde(with = "formats::since_4")]
+    pub last_deletion: Millis,
+    /// A person's answer to whether its listings are meant to sell at 0. It covers later listings too.
+    #[serde(with = "formats::since_4")]
+    pub backorders_intended: Option<bool>,
 }
 
 /// How far the listings of a channel link themselves.
@@ -97,6 +108,14 @@ pub enum CatalogueRequest {
         ids: Vec<String>,
         /// True if they keep the quantities that they show. Otherwise they are lowered to 0 first.
         abandon: bool,
+    },
+    /// Answers whether listings are meant to sell at 0.
+    #[serde(rename = "since 4: Backorders")]
+    Backorders {
+        /// Any id of each listing. Without ids, the answer is for the channel.
+        ids: Vec<String>,
+        /// `None` withdraws the answer.
+        intended: Option<bool>,
     },
 }
 
@@ -148,8 +167,13 @@ impl State {
                 self.begin_sweep(channel, work.stamp.now);
             }
             CatalogueRequest::Read => self.catalogue_mut(channel).asked = work.stamp.now,
-            CatalogueRequest::Unlink { ids, .. } if ids.len() > limits::LISTING_ROWS_MAX => {
+            CatalogueRequest::Unlink { ids, .. } | CatalogueRequest::Backorders { ids, .. }
+                if ids.len() > limits::LISTING_ROWS_MAX =>
+            {
                 return Reply::Rejected("too many listings in one request".into());
+            }
+            CatalogueRequest::Backorders { ids, intended } => {
+                return self.answer_backorders(channel, &ids, intended);
             }
             CatalogueRequest::Unlink { ids, abandon } => {
                 if let Err(why) = self.unlink(work, channel, &ids, abandon) {

@@ -37,6 +37,12 @@ pub enum CatalogueFact {
         /// When it began, in cluster time.
         began: Millis,
     },
+    /// A poll of changed products has ended.
+    #[serde(rename = "since 4: Polled")]
+    Polled {
+        /// When it began, by the clock of its node.
+        began: Millis,
+    },
 }
 
 /// Some or all listings of one product.
@@ -67,6 +73,9 @@ pub struct CatalogueItem {
     pub quantity: Option<i64>,
     /// The way its stock is tracked.
     pub tracking: Option<Tracking>,
+    /// True if the channel takes orders for it while its quantity is 0.
+    #[serde(with = "formats::since_4")]
+    pub sells_at_zero: Option<bool>,
 }
 
 /// The texts by which people know an article.

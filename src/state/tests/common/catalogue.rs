@@ -10,7 +10,7 @@ use state::links::catalogue::{
 
 use super::words::{option, spec, version};
 
-/// A listing: `11=MUG`, then `,variant=101`, `,barcode=4006381333931`, `,parent=10`, `,own` or `,untracked`.
+/// A listing: `11=MUG`, then `,variant=101`, `,barcode=4006381333931`, `,parent=10`, `,own`, `,untracked` or `,backorders=yes`.
 fn item(word: &str) -> CatalogueItem {
     let words: Vec<&str> = word.split(',').collect();
     let (id, sku) = words[0].split_once('=').unwrap();
@@ -23,6 +23,7 @@ fn item(word: &str) -> CatalogueItem {
         None if words.contains(&"untracked") => Tracking::Untracked,
         None => Tracking::Own,
     });
+    item.sells_at_zero = option(&words, "backorders").map(|allowed| allowed == "yes");
     item
 }
 
@@ -47,12 +48,17 @@ pub fn fact(text: &str) -> Fact {
     })
 }
 
-/// `linking CHANNEL manual`, `unlink CHANNEL ID`, or `unlink CHANNEL ID abandon`.
+/// `linking CHANNEL manual`, `unlink CHANNEL ID`, or `unlink CHANNEL ID abandon`. `backorders CHANNEL yes ID...`
+/// answers with `yes`, `no` or `ask`.
 pub fn request(words: &[&str]) -> Command {
     let request = match (words[0], words[2]) {
         ("unlink", id) => {
             CatalogueRequest::Unlink { ids: vec![id.into()], abandon: words.len() > 3 }
         }
+        ("backorders", answer) => CatalogueRequest::Backorders {
+            ids: words[3..].iter().map(|id| (*id).into()).collect(),
+            intended: (answer != "ask").then_some(answer == "yes"),
+        },
         (_, "manual") => CatalogueRequest::Mode(LinkMode::Manual),
         (_, "create") => CatalogueRequest::Mode(LinkMode::Create),
         _ => CatalogueRequest::Mode(LinkMode::Match),
@@ -85,4 +91,12 @@ pub fn show(state: &State, channel: &str) -> String {
     let wanted = data.catalogues.wanted.iter().filter(|key| key.0 == channel);
     lines.extend(wanted.map(|(_, id)| format!("wanted: {id}\n")));
     if lines.is_empty() { "none\n".into() } else { lines.concat() }
+}
+
+/// The oversold units of a SKU, and the listings of a channel that sell at 0 without a yes.
+pub fn show_oversold(state: &State, sku: &str, channel: &str) -> String {
+    let listings = state.questionable_backorders(channel);
+    let mut ids: Vec<_> = listings.map(|((_, id), _)| id.as_str()).collect();
+    ids.sort_unstable();
+    format!("oversold {}, questionable {ids:?}\n", state.oversold(sku).values().sum::<i64>())
 }

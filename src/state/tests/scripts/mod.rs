@@ -29,7 +29,7 @@
 //! * of an ERP, in a delivery: `sale` (see `common/erp.rs`), `on-hand v1s MUG*20` for a poll that began then, and
 //!   `delivers`. `opening CHANNEL` and `overrule CHANNEL` decide on all its stock; `delivered ERP CHANNEL ORDER [as=SKU]`
 //!   reports a delivery as done, and `deliveries` lists those that are due;
-//! * of a catalogue: `linking`, `unlink`, `catalogue`, and facts (see `common/catalogue.rs`). `L1=MUG?11*2` is a line that
+//! * of a catalogue: `linking`, `unlink`, `backorders`, `oversold`, `catalogue`, and facts (see `common/catalogue.rs`). `L1=MUG?11*2` is a line that
 //!   names a SKU and a listing;
 //! * `reserve`, `sell`, `release`, `extend`; `escrow`, `grant`, `destroyed`, and `at HOLDER` with its report;
 //! * `rename OLD NEW`, `merge FROM INTO`; `sku MUG name=Mug barcode=1 stock=no archived=yes`; `find WORD... sort=-sales`;
@@ -80,8 +80,8 @@ scripts! {
     channels: closed_channels going_live listings_taken_out owners paused places removed_channels;
     deliveries: dead_letters deliveries movements_told origins reloads;
     erp: a_copy_in_an_erp a_sum_in_an_erp an_erp_is_compared an_erp_of_release_0_2;
-    links: links_follow_the_shop links_in_doubt links_make_themselves links_of_a_person mapping
-        orders_move_with_a_mapping several_listings;
+    links: a_renamed_variation links_follow_the_shop links_in_doubt links_make_themselves links_of_a_person
+        listings_that_sell_at_zero mapping orders_move_with_a_mapping several_listings;
     orders: a_copy_of_an_order an_order_older_than_its_stock an_order_that_is_not_paid_yet
         an_order_that_names_no_listing cancellations fulfilment held_units orders_closed_by_hand
         orders_in_any_order shipped_from_another_place sold_before_it_was_connected two_orders_at_two_places;
@@ -274,7 +274,7 @@ impl Player {
             ["reserve" | "sell" | "release" | "extend", ref rest @ ..] => {
                 common::ask(reservation(words[0], rest))
             }
-            ["linking" | "unlink", ..] => common::catalogue::request(&words),
+            ["linking" | "unlink" | "backorders", ..] => common::catalogue::request(&words),
             ["list" | "several" | "places", ..] => of_listings(&words),
             ["claim", channel, node] => {
                 Command::Claim { channel: channel.into(), node: number(node) }
@@ -511,6 +511,9 @@ impl Player {
             ["stocked", sku, units, ref channels @ ..] => Some(self.stocked(sku, units, channels)),
             ["sync", sku] => Some(self.sync_all(sku)),
             ["sync", channel, sku, units] => Some(self.sync(channel, sku, units)),
+            ["oversold", sku, channel] => {
+                Some(common::catalogue::show_oversold(&self.node.state, sku, channel))
+            }
             ["catalogue", channel] => Some(common::catalogue::show(&self.node.state, channel)),
             ["find", ref words @ ..] => Some(common::skus::found(self.node.state.data(), words)),
             ["drifts"] => Some(drifts(self.node.state.data())),

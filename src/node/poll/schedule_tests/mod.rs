@@ -1,6 +1,7 @@
 //! When a node polls. Time is paused.
 
 use async_trait::async_trait;
+use channels::catalogue::{CataloguePage, ChangedProducts, LookedUp};
 use cluster::durable::RecordSize;
 use cluster::{NodeStatus, ProposalReply, ProposeError, codec};
 use connectors::{
@@ -19,6 +20,8 @@ use crate::inbox::{Inbox, InboxLimits, InboxPosition};
 use crate::push::{self, Pusher};
 use crate::replica::agreed::status_at_once;
 use config::IngestConfig;
+
+mod products;
 
 const BEGAN: u64 = 1_795_200_000_000;
 const SECOND: Duration = Duration::from_secs(1);
@@ -55,6 +58,7 @@ struct Shop {
     listed: usize,
     /// The mugs on sale.
     shown: i64,
+    catalogue: Option<products::Catalogue>,
 }
 
 fn image(order: usize, version: u64) -> Fact {
@@ -86,6 +90,22 @@ impl OrderSource for World {
         shop.listed += records.len();
         let next = shop.next_page.map(|next| next(shop.calls).to_string());
         Ok(RecordsPage { records, next, newest_ms })
+    }
+
+    async fn catalogue(&self, _: Option<&str>) -> Result<Option<CataloguePage>, ApiError> {
+        self.ask_catalogue(products::Catalogue::whole)
+    }
+
+    async fn changed_products(
+        &self,
+        since_ms: u64,
+        _: Option<&str>,
+    ) -> Result<ChangedProducts, ApiError> {
+        self.ask_catalogue(|all| all.changed(since_ms)).map(Option::unwrap)
+    }
+
+    async fn look_up(&self, id: &str) -> Result<LookedUp, ApiError> {
+        Ok(self.ask_catalogue(|all| all.look_up(id))?.unwrap_or(LookedUp::Unknown))
     }
 }
 
@@ -177,10 +197,12 @@ impl World {
         let poller =
             Poller { channel, source, node: 1, cluster, intake, clock, measures: measures() };
         tokio::spawn(run(poller, CancellationToken::new()));
-        let lane = Lane::Urgent;
         loop {
             tokio::time::sleep(Duration::from_millis(100)).await;
-            for sequence in inbox.last_agreed(lane) + 1..=inbox.last_written(lane) {
+            let waiting = |lane| {
+                (inbox.last_agreed(lane) + 1..=inbox.last_written(lane)).map(move |n| (lane, n))
+            };
+            for (lane, sequence) in [Lane::Urgent, Lane::Normal].into_iter().flat_map(waiting) {
                 let place = InboxPosition { lane, sequence };
                 let deliveries = inbox.read(place).unwrap().unwrap().deliveries;
                 self.measures.webhook_delays.committed(&deliveries);
@@ -327,6 +349,29 @@ async fn quick_polls_give_way_and_return() {
         world.shop.lock().error = None;
         world.calls_in(Duration::from_secs(1_300)).await;
         assert_eq!(world.calls_in(MINUTE).await, 30, "{error}");
+    }
+}
+
+// Half a minute of maintenance slowed the polls for 19 minutes, and the status blamed the rate.
+#[tokio::test(start_paused = true)]
+async fn polls_are_at_full_speed_a_minute_after_an_outage() {
+    let maintenance = ApiError::Unavailable { wait_ms: OUTAGE_PAUSE_MS_MAX };
+    for (kind, error, calls) in [
+        ("woocommerce", maintenance.clone(), 30),
+        ("woocommerce", ApiError::Unusable("a page of HTML".into()), 30),
+        ("woocommerce", ApiError::NotFound, 30),
+        ("amazon", maintenance, 0),
+        ("amazon", ApiError::Unreachable("502".into()), 0),
+    ] {
+        let world = World::start(kind, "", Shop::default());
+        world.calls_in(SECOND).await;
+        world.shop.lock().error = Some(error.clone());
+        world.calls_in(16 * MINUTE).await;
+        assert!(!world.notes().contains("rate"), "{}", world.notes());
+        world.shop.lock().error = None;
+        world.sell();
+        world.calls_in(MINUTE + SECOND / 2).await;
+        assert_eq!((world.sold(), world.calls_in(MINUTE).await), (1, calls), "{kind}: {error}");
     }
 }
 

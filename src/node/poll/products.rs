@@ -1,0 +1,338 @@
+//! Polls the products that changed, so that no listing depends on a webhook, and searches for the successors of deleted
+//! listings.
+//!
+//! Each sale and each push changes a product's time too. So a new quantity alone is no news, and most polls overlap by
+//! seconds only. Their start follows the channel's clock: each product proves that this clock has reached its time. Now and
+//! then a *wide* poll overlaps by the whole `poll.overlap`, for changes that were listed late. The cluster keeps the start
+//! of the last wide poll, from which the next node or process goes on.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use base::Backoff;
+use channels::catalogue::{ChangedProducts, ProductOutline};
+use state::channel::connections::Stage;
+use state::limits::{DAY_MS, WANTED_LISTINGS_MAX};
+use state::links::catalogue::{
+    CatalogueEntry, CatalogueFact, CatalogueRequest, ChannelCatalogue, EntrySet, Presence, Product,
+};
+use state::machine::versions::Feature;
+use state::{Command, Key, Millis, State};
+use tokio::time::Instant;
+
+use super::catalogue::news;
+use super::quick::lists_within_ms;
+use super::round::PollRound;
+use super::{IDLE, PATIENCE_MAX, PROPOSE_TIMEOUT, PollPause, Poller, fault};
+use crate::inbox::RecordStore;
+use crate::metrics::notes::{ChannelWork, NoteKind};
+use crate::replica::agreed::ClusterView;
+
+/// How often the schedule is checked.
+const TICK: Duration = Duration::from_secs(1);
+/// Retries of one page, after which its poll is given up.
+const RETRIES_MAX: u32 = 8;
+/// The time between wide polls.
+const WIDE_EVERY_MS: Millis = 10 * 60_000;
+/// How long after a deletion its successor is searched for, and the least time between two searches.
+const SEARCH_FOR_MS: Millis = 15 * 60_000;
+const SEARCH_REST: Duration = Duration::from_secs(300);
+/// A search that reads the whole catalogue rests once more for each so many listings.
+const LISTINGS_A_REST: u64 = 1_000;
+/// A poll has so many products fetched, or one for each [`LISTINGS_A_FETCH`]. Beyond that, a whole reading costs less.
+const FETCHES_MAX: u64 = 20;
+const LISTINGS_A_FETCH: u64 = 200;
+
+/// The schedule of a channel's product polls, while this node makes them. Times in milliseconds are by its clock.
+struct ProductPolls {
+    /// The poll in progress.
+    round: Option<PollRound>,
+    /// The products that it wants fetched, each with a hash of the reason.
+    outdated: BTreeMap<String, Key>,
+    /// Those of earlier polls on one day. A fetch that settles nothing is not repeated with each sale.
+    fetched: (u64, BTreeMap<String, Key>),
+    /// When the next page is requested.
+    due: Instant,
+    /// No search for successors begins before this time.
+    search_at: Instant,
+    /// When the last finished poll began, and the last wide one; 0 before the first.
+    read_until: Millis,
+    wide_until: Millis,
+    /// The channel's clock is at most so far behind this node's.
+    behind_ms: Millis,
+    /// Polls in a row that were given up.
+    failures: u32,
+    serial: u64,
+}
+
+impl ProductPolls {
+    fn new(first_in: Duration) -> Self {
+        Self {
+            round: None,
+            outdated: BTreeMap::new(),
+            fetched: (0, BTreeMap::new()),
+            due: Instant::now() + first_in,
+            search_at: Instant::now(),
+            read_until: 0,
+            wide_until: 0,
+            behind_ms: 0,
+            failures: 0,
+            serial: 0,
+        }
+    }
+
+    /// Returns true if a poll that begins at this time is wide. So is the first after the clock was set back.
+    fn is_wide(&self, began: Millis) -> bool {
+        !(self.read_until..self.wide_until + WIDE_EVERY_MS).contains(&began)
+    }
+
+    /// Notes the products that must be fetched, and returns the listings with news.
+    fn sort_out(&mut self, state: &State, channel: &str, changes: ChangedProducts) -> Vec<Product> {
+        let ChangedProducts { page, is_brief, mut outlines } = changes;
+        let mut products = Vec::new();
+        for mut product in page.products {
+            for item in std::mem::take(&mut product.items) {
+                let known = listed(state, channel, &item.spec.id);
+                if is_brief {
+                    outlines.push(ProductOutline::of_listing(&item.spec.id));
+                }
+                let is_news = known.map_or(!is_brief, |known| {
+                    let mut merged = known.merged(&product, &item);
+                    merged.item.quantity = known.item.quantity;
+                    merged.item.sells_at_zero.take_if(|_| !state.uses(Feature::Backorders));
+                    merged != known
+                });
+                product.items.extend(is_news.then_some(item));
+            }
+            products.push(product);
+        }
+        for outline in outlines {
+            let reason = connectors::key(outline.listings.join("\n").as_bytes());
+            if is_known(state, channel, &outline) {
+                self.fetched.1.remove(&outline.id);
+            } else if self.fetched.1.get(&outline.id) != Some(&reason)
+                && self.outdated.len() < WANTED_LISTINGS_MAX
+            {
+                self.outdated.insert(outline.id, reason);
+            }
+        }
+        products
+    }
+}
+
+fn listed(state: &State, channel: &str, id: &str) -> Option<CatalogueEntry> {
+    state.entry_named(channel, id).filter(|entry| entry.presence == Presence::Listed)
+}
+
+/// Returns true if the state has just the listings of an outline.
+fn is_known(state: &State, channel: &str, outline: &ProductOutline) -> bool {
+    let own_id = |id: &String| Some(listed(state, channel, id)?.item.spec.id);
+    outline.listings.iter().map(own_id).collect::<Option<BTreeSet<_>>>().is_some_and(|told| {
+        state.entries_in(EntrySet::Below(channel, &outline.id), None).all(|((_, id), entry)| {
+            told.contains(id.as_str()) || entry.get().presence != Presence::Listed
+        })
+    })
+}
+
+/// The cluster has the changes before this time.
+fn known_until(known: &ChannelCatalogue) -> Millis {
+    known.polled.max(known.read.unwrap_or(0))
+}
+
+impl<A: ClusterView, S: RecordStore> Poller<A, S> {
+    pub(super) async fn poll_products(&self) {
+        let (name, poll) = (self.channel.name.as_str(), &self.channel.poll);
+        if poll.every().0 == 0 || poll.catalogue().0 == 0 {
+            return;
+        }
+        let usual = self.channel.kind.polls.products;
+        let every = usual.map(|usual| poll.products.map_or(usual, config::Millis::duration));
+        let every = every.filter(|every| !every.is_zero());
+        let mut schedule: Option<ProductPolls> = None;
+        loop {
+            tokio::time::sleep(if schedule.is_some() { TICK } else { IDLE }).await;
+            let known = self.cluster.look(|state| state.data().catalogues.of(name));
+            if known.read.is_none() || self.stage() == Stage::Catalogue || !self.is_mine() {
+                if schedule.take().is_some() {
+                    self.measures.notes.set(name, ChannelWork::Products, None);
+                }
+                continue;
+            }
+            let polls = schedule.get_or_insert_with(|| {
+                let age = Duration::from_millis((self.clock)().saturating_sub(known_until(&known)));
+                ProductPolls::new(every.unwrap_or_default().saturating_sub(age))
+            });
+            self.seek_successors(polls, &known, every.is_some()).await;
+            if let Some(every) = every.filter(|_| polls.due <= Instant::now()) {
+                self.poll_products_page(polls, &known, every).await;
+            }
+        }
+    }
+
+    /// After a deletion, brings the next poll forward. Without polls, has the catalogue read.
+    async fn seek_successors(
+        &self,
+        polls: &mut ProductPolls,
+        known: &ChannelCatalogue,
+        has_polls: bool,
+    ) {
+        // Regular polls find a successor that comes later.
+        let until = known.last_deletion + if has_polls { 0 } else { SEARCH_FOR_MS };
+        let (now, looked) =
+            (Instant::now(), known_until(known).max(known.asked).max(polls.read_until));
+        if known.last_deletion == 0 || looked >= until || now < polls.search_at {
+            return;
+        }
+        if !has_polls {
+            let rests = u32::try_from(1 + self.listing_count() / LISTINGS_A_REST).unwrap_or(1);
+            if self.request_reading().await {
+                polls.search_at = now + SEARCH_REST * rests;
+            }
+        } else if polls.round.is_none() && polls.failures == 0 {
+            (polls.due, polls.search_at) = (now, now + SEARCH_REST);
+        }
+    }
+
+    fn listing_count(&self) -> u64 {
+        self.cluster.look(|state| state.catalogue_counts(&self.channel.name).listings)
+    }
+
+    /// Returns true if the request is committed.
+    async fn request_reading(&self) -> bool {
+        let (channel, request) = (self.channel.name.clone(), CatalogueRequest::Read);
+        self.cluster
+            .propose(&Command::Catalogue { channel, request }, PROPOSE_TIMEOUT)
+            .await
+            .is_ok()
+    }
+
+    fn begin_product_poll(&self, polls: &ProductPolls, known: &ChannelCatalogue) -> PollRound {
+        let now = (self.clock)();
+        if polls.is_wide(now) {
+            let since = polls.wide_until.max(known_until(known)).min(now);
+            return PollRound::new(since, self.channel.poll.overlap.0, now);
+        }
+        let since = polls.read_until.saturating_sub(polls.behind_ms);
+        PollRound::new(since, lists_within_ms(self.channel.kind), now)
+    }
+
+    /// Reads one page, and schedules the next.
+    async fn poll_products_page(
+        &self,
+        polls: &mut ProductPolls,
+        known: &ChannelCatalogue,
+        every: Duration,
+    ) {
+        let (name, asked) = (self.channel.name.as_str(), Instant::now());
+        let mut round = polls.round.take().unwrap_or_else(|| self.begin_product_poll(polls, known));
+        let outcome = self.keep_changed_products(polls, &mut round).await;
+        // A slow shop rests as long as it has worked.
+        let rest = self.allowed_calls().interval_min().max(asked.elapsed());
+        let pause = match outcome {
+            Ok(Some(wait)) => wait.max(rest).max(polls.round.insert(round).pause()),
+            Ok(None) => {
+                polls.failures = 0;
+                self.measures.notes.set(name, ChannelWork::Products, None);
+                every.max(rest)
+            }
+            Err(why) => {
+                self.failed(&why, "a poll of products broke off, and is tried again later");
+                if why.passes() && round.delays < RETRIES_MAX {
+                    polls.round.insert(round.put_off(&why, PATIENCE_MAX)).pause()
+                } else {
+                    polls.failures = polls.failures.saturating_add(1);
+                    self.note_products_fault(&why);
+                    let pause =
+                        why.pause(Backoff::new(every, PATIENCE_MAX).delay(polls.failures - 1));
+                    if why.passes() { pause } else { pause.max(every) }
+                }
+            }
+        };
+        polls.due = Instant::now() + pause;
+    }
+
+    fn note_products_fault(&self, why: &PollPause) {
+        let cure = if let PollPause::Api(error) = why {
+            fault::cure(self.channel.kind, error)
+        } else {
+            ""
+        };
+        let note = NoteKind::ProductPollsFailing(cure).with(why);
+        self.measures.notes.set(&self.channel.name, ChannelWork::Products, Some(note));
+    }
+
+    /// Stores the news of the next page. Unless that is the last, returns the pause that the channel asks for.
+    async fn keep_changed_products(
+        &self,
+        polls: &mut ProductPolls,
+        round: &mut PollRound,
+    ) -> Result<Option<Duration>, PollPause> {
+        let name = self.channel.name.as_str();
+        let mut changes = self.source.changed_products(round.from, round.page.as_deref()).await?;
+        let (next, wait_ms) = (changes.page.next.take(), changes.page.wait_ms);
+        // A product that is scheduled for later may have that time, which says nothing of the clock.
+        let latest = (self.clock)().saturating_add(self.channel.poll.overlap.0);
+        let products = changes.page.products.iter();
+        let newest = products.clone().map(|of| of.version).filter(|at| *at <= latest).max();
+        let ids = products.flat_map(|of| &of.items).map(|item| item.spec.id.as_str());
+        let ids: String = ids.chain(changes.outlines.iter().map(|of| of.id.as_str())).collect();
+        let parts =
+            self.cluster.look(|state| news(state, name, polls.sort_out(state, name, changes)));
+        for products in parts {
+            self.note_products(polls, products.into_iter().map(CatalogueFact::Changed).collect())
+                .await?;
+        }
+        if let Some(next) = &next {
+            round
+                .pages
+                .count(Some(connectors::key(ids.as_bytes())), next)
+                .map_err(PollPause::Endless)?;
+        }
+        if !round.kept(newest, next) {
+            return Ok(Some(Duration::from_millis(wait_ms)));
+        }
+        self.end_product_poll(polls, round).await.map(|()| None)
+    }
+
+    async fn end_product_poll(
+        &self,
+        polls: &mut ProductPolls,
+        round: &PollRound,
+    ) -> Result<(), PollPause> {
+        let fetches_max = FETCHES_MAX.max(self.listing_count() / LISTINGS_A_FETCH);
+        let fetches_max =
+            usize::try_from(fetches_max).unwrap_or(usize::MAX).min(WANTED_LISTINGS_MAX / 10);
+        let is_read = polls.outdated.len() > fetches_max && self.request_reading().await;
+        let ids = polls.outdated.keys().filter(|_| !is_read).take(fetches_max).cloned();
+        let mut facts: Vec<_> = ids.map(|id| CatalogueFact::Outdated { id }).collect();
+        let is_wide = polls.is_wide(round.began);
+        if is_wide && self.cluster.look(|state| state.uses(Feature::ProductPolls)) {
+            facts.push(CatalogueFact::Polled { began: round.began });
+        }
+        self.note_products(polls, facts).await?;
+        let now = (self.clock)();
+        if polls.fetched.0 != now / DAY_MS || polls.fetched.1.len() > WANTED_LISTINGS_MAX {
+            polls.fetched = (now / DAY_MS, BTreeMap::new());
+        }
+        let told = std::iter::from_fn(|| polls.outdated.pop_first());
+        polls.fetched.1.extend(told.take(if is_read { usize::MAX } else { fetches_max }));
+        if is_wide {
+            (polls.wide_until, polls.behind_ms) = (round.began, self.channel.poll.overlap.0);
+        }
+        polls.behind_ms = polls.behind_ms.min(now.saturating_sub(round.newest.unwrap_or(0)));
+        polls.read_until = round.began;
+        Ok(())
+    }
+
+    async fn note_products(
+        &self,
+        polls: &mut ProductPolls,
+        facts: Vec<CatalogueFact>,
+    ) -> Result<(), PollPause> {
+        if !facts.is_empty() {
+            polls.serial += 1;
+            self.keep_catalogue_facts(&format!("products:{}", polls.serial), facts).await?;
+        }
+        Ok(())
+    }
+}

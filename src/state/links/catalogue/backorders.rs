@@ -1,0 +1,167 @@
+//! Listings that keep selling at 0. No push stops their sales, so a person says whether that is intended.
+//!
+//! Their sales below 0 are backorders, unless the answer is no. The ledger assigns no goods to orders: the newest open
+//! orders at a location are those that wait. So backorders are derived, and follow an answer that changes.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+
+use super::{CatalogueEntry, EntrySet};
+use crate::links::names::Listed;
+use crate::machine::State;
+use crate::order::{OrderLine, OrderSet};
+use crate::{Data, Id, Millis, Reply};
+
+/// The units of an order line that are committed at one location.
+struct OpenUnits {
+    placed: Millis,
+    location: Id,
+    units: i64,
+    may_wait: bool,
+}
+
+impl Data {
+    /// Returns true if the ledger's own settings let a channel sell a SKU that is out of stock.
+    fn allows_backorders(&self, channel: &str, sku: &str) -> bool {
+        let allows = |part: &str| {
+            let is_named = |named: Option<&str>| named.is_none_or(|named| named == channel);
+            self.takes_no_stock(part)
+                || self.stock.get(part).is_some_and(|stock| stock.margins.get().backorder > 0)
+                || self.preorders(part).is_some_and(|all| all.entries().any(|of| is_named(of.0)))
+        };
+        self.kits
+            .components(sku)
+            .map_or_else(|| allows(sku), |parts| parts.iter().all(|(part, _)| allows(part)))
+    }
+
+    /// Whether a listing is meant to sell at 0: by its own answer, by that for its channel, or by the settings of its SKU.
+    /// `None` if a person must be asked.
+    #[must_use]
+    pub fn backorder_intent(&self, channel: &str, entry: &CatalogueEntry) -> Option<bool> {
+        let of_channel = || self.catalogues.channels.get(channel)?.backorders_intended;
+        let of_sku = || {
+            let name = self.names.firm(channel, &entry.item.spec.id)?;
+            self.allows_backorders(channel, &name.sku).then_some(true)
+        };
+        entry.backorders_intended.or_else(of_channel).or_else(of_sku)
+    }
+}
+
+impl State {
+    /// Stores an answer for all of these listings or for none.
+    pub(super) fn answer_backorders(
+        &mut self,
+        channel: &str,
+        ids: &[String],
+        intended: Option<bool>,
+    ) -> Reply {
+        if ids.is_empty() {
+            self.catalogue_mut(channel).backorders_intended = intended;
+        }
+        let mut entries = Vec::new();
+        for id in ids {
+            let Some(entry) = self.stock_keeper(channel, id) else {
+                return Reply::Rejected(alloc::format!("{channel:?} has no listing {id:?}"));
+            };
+            entries.push(CatalogueEntry { backorders_intended: intended, ..entry });
+        }
+        for entry in entries {
+            self.put_entry(&(channel.into(), entry.item.spec.id.as_str().into()), Some(&entry));
+        }
+        Reply::Done
+    }
+
+    /// The entry that has the stock of a listing, and so its setting: its own, or that of its parent.
+    fn stock_keeper(&self, channel: &str, id: &str) -> Option<CatalogueEntry> {
+        let entry = self.entry_named(channel, id)?;
+        entry.parent().and_then(|parent| self.entry_named(channel, parent)).or(Some(entry))
+    }
+
+    /// See [`Data::backorder_intent`].
+    #[must_use]
+    pub fn backorder_intent(&self, channel: &str, entry: &CatalogueEntry) -> Option<bool> {
+        self.data.backorder_intent(channel, entry)
+    }
+
+    /// The linked listings of a channel that sell at 0, and have this [intent](Data::backorder_intent).
+    pub fn selling_at_zero<'a>(
+        &'a self,
+        channel: &'a str,
+        intent: Option<bool>,
+    ) -> impl Iterator<Item = (&'a Listed, CatalogueEntry)> {
+        let of_channel = self.data.catalogues.of(channel).backorders_intended;
+        let may_inherit = of_channel == intent || of_channel.is_none() && intent == Some(true);
+        let answers = intent.map(Some).into_iter().chain(may_inherit.then_some(None));
+        answers
+            .flat_map(move |own| self.entries_in(EntrySet::SellingAtZero(channel, own), None))
+            .map(|(key, entry)| (key, entry.get()))
+            .filter(move |(_, entry)| self.backorder_intent(channel, entry) == intent)
+    }
+
+    /// The linked listings of a channel that sell at 0 against a person's answer, or without one.
+    pub fn questionable_backorders<'a>(
+        &'a self,
+        channel: &'a str,
+    ) -> impl Iterator<Item = (&'a Listed, CatalogueEntry)> {
+        self.selling_at_zero(channel, Some(false)).chain(self.selling_at_zero(channel, None))
+    }
+
+    /// Returns true if a line of an order that was placed at this time may wait for its goods.
+    #[must_use]
+    pub fn may_backorder(&self, channel: &str, line: &OrderLine, placed: Millis) -> bool {
+        let by_text = || {
+            let text = line.own_sku.as_ref().or(line.sku.as_ref())?;
+            Some(self.entries_in(EntrySet::Text(channel, text), None).next()?.0.1.as_str())
+        };
+        let id = line.listing.as_deref().or_else(by_text);
+        id.and_then(|id| self.stock_keeper(channel, id)).is_some_and(|entry| {
+            (entry.item.sells_at_zero.is_some() || placed < entry.sold_at_zero_until)
+                && entry.has_quantity()
+                && self.backorder_intent(channel, &entry) != Some(false)
+        })
+    }
+
+    /// The [shortfalls](Data::shortfalls) of a SKU by location, without the units of backorders.
+    #[must_use]
+    pub fn oversold(&self, sku: &str) -> BTreeMap<Id, i64> {
+        let stock = self.data.stock.get(sku);
+        let mut short = stock.map(|stock| self.data.shortfalls(sku, stock)).unwrap_or_default();
+        if short.is_empty() || self.entries_in(EntrySet::EverSellingAtZero, None).next().is_none() {
+            return short;
+        }
+        let mut open = self.open_units(sku);
+        open.sort_by_key(|of| Reverse((of.placed, of.may_wait)));
+        short.retain(|location, oversold| {
+            let mut untraced = *oversold;
+            for line in open.iter().filter(|line| line.location == *location) {
+                let missing = line.units.min(untraced);
+                untraced -= missing;
+                *oversold -= if line.may_wait { missing } else { 0 };
+            }
+            *oversold > 0
+        });
+        short
+    }
+
+    fn open_units(&self, sku: &str) -> Vec<OpenUnits> {
+        let ranks = self.order_index.ranks(OrderSet::OpenOf(sku), None);
+        let mut open = Vec::new();
+        for (place, _) in ranks.filter_map(|rank| self.data.orders.entries().at_rank(rank)) {
+            let Some(order) = self.order(place) else { continue };
+            let placed = order.placed_at();
+            for (id, line) in &order.lines {
+                let as_part = line.parts.iter().find(|(part, _)| part == sku).map(|of| of.1);
+                let as_whole = (line.sku.as_deref() == Some(sku)).then_some(1);
+                let Some(each) = as_part.or(as_whole) else { continue };
+                let may_wait = self.may_backorder(&place.0, line, placed);
+                for (location, units) in line.committed_at(order.places.get(id)) {
+                    let units = units.saturating_mul(each).max(0);
+                    open.push(OpenUnits { placed, location: location.into(), units, may_wait });
+                }
+            }
+        }
+        open
+    }
+}
