@@ -13,6 +13,8 @@ pub struct Capabilities {
     pub lists_when_paid: bool,
     /// It holds units for unpaid orders, which no reading shows.
     pub holds_unpaid: bool,
+    /// It puts the units of a shipped order back on sale, until the next push.
+    pub resells_shipped: bool,
 }
 
 impl Capabilities {
@@ -27,6 +29,7 @@ impl Capabilities {
             // Odoo has one database too. But another channel may report its shipments minutes later, and its quantity
             // must not be set back meanwhile.
             "odoo" => Self { shows_on_hand: true, ..none },
+            "walmart" => Self { resells_shipped: true, ..none },
             "woocommerce" => Self { lists_at_once: true, holds_unpaid: true, ..none },
             _ => none,
         }

@@ -110,6 +110,7 @@ impl State {
         }
         work.effects.applied += 1;
         work.places.clear();
+        work.is_unpaid = facts.iter().any(|fact| matches!(fact, Fact::Held(_)));
         work.former_order = None;
         work.effects.arrived.push((delivery.key, delivery.received_ms));
         let channel = self.data.channels.get(&*delivery.channel);

@@ -9,10 +9,12 @@ use super::numbers::Identified;
 use super::{Cause, NotApplied, next_letter};
 use crate::Packed;
 use crate::command::Text;
+use crate::ledger::MovementKind;
 use crate::limits;
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::order::{LineImage, Order, OrderLine, OrderPlace, OrderTraits, Removal, RemovalLine};
+use crate::stock::booking::Booking;
 
 /// A line as a fact names it: its id, the listing and the SKU.
 type Named<'a> = (&'a str, Option<&'a str>, Option<&'a str>);
@@ -56,7 +58,16 @@ impl State {
         let is_newest = version >= known.version();
         for image in lines {
             let Some(line) = known.lines.get_mut(&*image.id) else { continue };
+            let unbooked = line.unbooked(version, known.whole, image.quantity);
             line.merge(version, image);
+            if unbooked > 0 && !is_before && !work.is_unpaid {
+                // The channel took these units off sale, and may have put them back.
+                for units in [-unbooked, unbooked] {
+                    let (context, id) = (OrderContext::new(cause), (order, &*image.id));
+                    let booking = context.booking(id, line, MovementKind::Adjustment, units);
+                    self.note_unbooked(work, &Booking { occurred: Some(version), ..booking });
+                }
+            }
         }
         if let Some(traits) = traits {
             known.former_number = (place.1 != order).then(|| order.into());

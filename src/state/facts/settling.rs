@@ -180,11 +180,22 @@ impl State {
                 self.note_on_hand(&booking);
             }
             if line.part.is_none() {
-                self.note_on_sale(&booking);
+                self.hear_line(work, &booking);
             }
             line.moved.book(kind, quantity);
         }
         is_booked
+    }
+
+    /// Notes what a channel did to its own quantity for a movement of an order line.
+    fn hear_line(&mut self, work: &mut Work, booking: &Booking<'_>) {
+        self.note_on_sale(booking);
+        if booking.kind == MovementKind::Fulfilment
+            && let Some(channel) = booking.channel.and_then(|name| self.data.channels.get(name))
+            && channel.definition.capabilities().resells_shipped
+        {
+            self.note_unbooked(work, booking);
+        }
     }
 
     /// Notes what a channel did to its own quantity for a line of which the ledger books only a part.
@@ -193,7 +204,7 @@ impl State {
         let changes = heard.up_to(line.implied(to_book.whole));
         for (kind, quantity) in changes.into_iter().filter(|(_, units)| *units > 0) {
             let booking = to_book.booking(line, kind, quantity);
-            self.note_on_sale(&booking);
+            self.hear_line(work, &booking);
             let stale = Stale::new(kind.class(), booking.since.min(work.stamp.now));
             for sku in booking.moves().map(|(sku, _)| sku).chain([booking.sku]) {
                 work.touch(sku, Some(stale));

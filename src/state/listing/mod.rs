@@ -13,7 +13,7 @@
 //!    when the channel can no longer apply the push. Until then, units that the push may have taken off sale are
 //!    [in doubt](Listing::doubtful): they may have been sold instead, so no other listing is raised by them.
 //! 5. **Unexplained units end.** Once the channel has listed all orders from before the reading, the units that no
-//!    order explains are a [drift](crate::sync::drift).
+//!    order explains are a [drift](crate::sync::drift), unless they are within the listing's [leeway](ListingLeeway).
 //! 6. **A restock must not hide a sale.** If a reading lacks restocked units, they are missing until the next poll.
 //!    Nor must an order that moves to another place: the units that it explained are missing again.
 //! 7. **A refusal concerns one number.** A listing whose push failed is tried again when its target has changed much,
@@ -26,6 +26,7 @@
 //! | `key` | tells several listings of a SKU on one channel apart |
 //! | `reading` | applies readings, and the sales that explain them |
 //! | `unexplained` | differences that no order has explained yet |
+//! | `leeway` | differences that orders may have caused, and will never explain |
 //! | `unsure` | sales that may not have lowered the listing |
 //! | `unseen` | takes back sales that were made at another place |
 //! | `refused` | decides when a listing whose push failed is tried again |
@@ -35,6 +36,7 @@
 
 mod due;
 mod key;
+mod leeway;
 mod reading;
 mod refused;
 mod stale;
@@ -54,6 +56,8 @@ use crate::{Millis, Stamp, limits};
 pub use due::DueListings;
 pub(crate) use due::{Place, place_of};
 pub use key::{ListingKey, sku_of};
+pub use leeway::ListingLeeway;
+pub(crate) use leeway::UNKNOWN_UNITS_MAX;
 pub use reading::Open;
 pub(crate) use reading::ReadingTerms;
 pub use stale::{Class, Stale};
@@ -138,6 +142,9 @@ pub struct Listing {
     /// Units that the channel may have sold here since `shown` was requested.
     #[serde(with = "formats::since_3")]
     pub unsure: UnsureSales,
+    /// Differences that would be no evidence of an edit.
+    #[serde(with = "formats::since_4")]
+    pub leeway: ListingLeeway,
 }
 
 /// A push that was committed and has no outcome yet.

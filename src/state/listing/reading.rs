@@ -42,6 +42,8 @@ pub(crate) struct ReadingTerms {
     pub(crate) is_wary: bool,
     /// True if a second writer has just lowered many listings of the channel.
     pub(crate) has_writer: bool,
+    /// See [`State::late_by`](crate::State::late_by).
+    pub(crate) late_by: Option<Millis>,
 }
 
 impl Listing {
@@ -110,7 +112,9 @@ impl Listing {
                 ..Unanswered::default()
             });
             let top = if push.is_read { shown } else { shown.max(push.most) };
-            let lost = (top - push.least).max(0);
+            // The push counted on the open restocks, which the channel may never have made.
+            let bottom = if terms.late_by.is_some() { push.least.min(shown) } else { push.least };
+            let lost = (top - bottom).max(0);
             self.unexplained.doubt(lost.min(top - quantity), now);
             let least = top - self.open.sold - lost;
             seen = (top - lost - quantity).clamp(0, was_open);
@@ -165,7 +169,8 @@ impl Listing {
             // More units than expected are no surplus while others are missing.
             let is_new = found < 0 || found > self.missing();
             let is_judged = terms.is_wary && is_new && !self.uncounted;
-            let is_written = is_judged && (self.note_overwrite(quantity, now) || terms.has_writer);
+            let is_written =
+                is_judged && (self.note_overwrite(quantity, terms, now) || terms.has_writer);
             self.unexplained.find(found, now, terms.patience);
             if is_written {
                 self.unexplained.blame_writer();

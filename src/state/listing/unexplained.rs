@@ -75,6 +75,11 @@ impl Unexplained {
         self.0.iter().filter(|found| found.may_be_drift()).map(|found| found.units).sum()
     }
 
+    /// Returns true if a difference with the sign of `units` can still become a drift.
+    pub(crate) fn may_drift(&self, units: i64) -> bool {
+        self.0.iter().any(|found| found.may_be_drift() && found.units.signum() == units.signum())
+    }
+
     /// Puts the missing units down to another program. Returns true if that is new for some of them.
     pub(crate) fn blame_writer(&mut self) -> bool {
         let before = self.overwritten();

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Listing;
+use super::{Listing, ReadingTerms};
 use crate::Millis;
 use crate::limits::{OVERWRITE_KEEP_MS, OVERWRITE_PAUSE_MAX_MS, OVERWRITE_PAUSE_MIN_MS};
 
@@ -22,11 +22,26 @@ pub struct Overwrite {
     pub at: Millis,
     /// Until when the same target is not pushed again.
     pub paused_until: Option<Millis>,
+    /// Until when a late order may still explain its first appearance.
+    #[serde(with = "formats::since_4")]
+    pub doubted_until: Millis,
+}
+
+impl Overwrite {
+    /// Returns true if the number came back too often, and for too long, to be the work of late orders.
+    pub(crate) const fn is_proven(self, now: Millis) -> bool {
+        self.times >= TIMES_PAUSED && self.doubted_until <= now
+    }
 }
 
 impl Listing {
     /// Records a reading that differs from all expectations. Returns true if another program wrote it.
-    pub(super) fn note_overwrite(&mut self, quantity: i64, now: Millis) -> bool {
+    pub(super) fn note_overwrite(
+        &mut self,
+        quantity: i64,
+        terms: ReadingTerms,
+        now: Millis,
+    ) -> bool {
         // While units are missing, their orders may still come.
         let is_back = |last: &Overwrite| {
             last.quantity == quantity
@@ -34,12 +49,15 @@ impl Listing {
                 && self.confirmed.is_some_and(|(_, pushed)| pushed >= last.at)
                 && self.missing() == 0
         };
-        let times = self.overwrite.filter(is_back).map_or(1, |last| last.times.saturating_add(1));
+        let last = self.overwrite.filter(is_back);
+        let first_doubt = terms.late_by.map_or(0, |late_by| now + late_by);
+        let doubted_until = last.map_or(first_doubt, |last| last.doubted_until);
+        let times = last.map_or(1, |last| last.times.saturating_add(1));
         let paused_until = times.checked_sub(TIMES_PAUSED).map(|pauses| {
             let pause = OVERWRITE_PAUSE_MIN_MS.saturating_mul(2_u64.saturating_pow(pauses));
             now + pause.min(OVERWRITE_PAUSE_MAX_MS)
         });
-        self.overwrite = Some(Overwrite { quantity, times, at: now, paused_until });
+        self.overwrite = Some(Overwrite { quantity, times, at: now, paused_until, doubted_until });
         times >= TIMES_BLAMED
     }
 

@@ -95,6 +95,8 @@ pub(crate) struct Work {
     pub(crate) places: BTreeMap<String, String>,
     /// The number and the id of the order in the current delivery, if a later order has that number by now.
     pub(crate) former_order: Option<(String, Id)>,
+    /// True if the order in the current delivery holds its units, and has not taken them yet.
+    pub(crate) is_unpaid: bool,
     /// Orders whose delivery in an ERP must follow the locations that their units were drawn from.
     pub(crate) drawn_deliveries: Vec<OrderPlace>,
 }
@@ -344,6 +346,7 @@ impl State {
             looks: limits::LOOKED_AT_MAX,
             places: BTreeMap::new(),
             former_order: None,
+            is_unpaid: false,
             drawn_deliveries: Vec::new(),
         };
         self.expire(&mut work);

@@ -33,6 +33,7 @@ use crate::command::Text;
 use crate::erp::{ErpOrder, OrderDelivery};
 use crate::ledger::MovementKind;
 use crate::limits::LATE_MS;
+use crate::listing::UNKNOWN_UNITS_MAX;
 use crate::stock::kits::{Kits, Parts};
 use crate::{Id, Millis};
 
@@ -369,6 +370,20 @@ impl OrderLine {
         }
         self.fulfilled = self.fulfilled.max(image.fulfilled);
         self.returned = self.returned.max(image.returned);
+    }
+
+    /// The most units that the line once had and that are never booked, by an image that is not merged yet. `whole` is the
+    /// version of the order's newest whole image.
+    pub(crate) fn unbooked(&self, version: u64, whole: u64, quantity: i64) -> i64 {
+        let heard = self.part.as_ref().map_or(self.moved, |part| part.heard).sold;
+        if version < self.version.max(whole) {
+            (quantity - heard).max(0)
+        } else if version > self.version && quantity == 0 && heard == 0 {
+            // The image of a cancelled order does not say what was ordered.
+            UNKNOWN_UNITS_MAX
+        } else {
+            0
+        }
     }
 
     /// Merges what the status in an image says, after the image itself.

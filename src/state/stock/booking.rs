@@ -350,7 +350,7 @@ impl State {
 
     /// The listings that the channel may lower itself, and by how many units. Units that it sold at another
     /// location, such as a shop, are not in these quantities.
-    fn moved_by(&self, channel: &str, booking: &Booking<'_>) -> Vec<(Place, i64)> {
+    pub(crate) fn moved_by(&self, channel: &str, booking: &Booking<'_>) -> Vec<(Place, i64)> {
         // A channel that knows the components of a kit takes them off sale too.
         let parts = booking.moves().filter(|(part, _)| *part != booking.sku);
         let all = parts.chain(core::iter::once((booking.sku, booking.quantity)));

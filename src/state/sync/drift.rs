@@ -8,9 +8,10 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::allocation::sums::spread;
+use crate::channel::Channel;
 use crate::collections::dedup::Expiring;
 use crate::ledger::{BookingRefusal, MovementKind};
-use crate::limits::{CLOCKS_APART_MS, DRIFT_KEEP_MS, DRIFT_MIN, DRIFTS_MAX};
+use crate::limits::{CLOCKS_APART_MS, DRIFT_KEEP_MS, DRIFT_MIN, DRIFTS_MAX, LISTED_WITHIN_MS};
 use crate::listing::{Listing, ListingKey, Place};
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
@@ -99,6 +100,35 @@ fn was_too_small(listing: &Listing, units: i64) -> bool {
 }
 
 impl State {
+    /// The time by which a channel's orders and its readings may be apart. `None` if its listings have no
+    /// [leeway](crate::listing::ListingLeeway): an ERP reports each movement by itself.
+    pub(crate) fn late_by(&self, channel: &Channel) -> Option<Millis> {
+        (self.uses(Feature::LateEvents) && !channel.definition.shows_on_hand())
+            .then(|| self.lists_within_ms(channel).min(LISTED_WITHIN_MS))
+    }
+
+    /// Notes that a channel may have changed its quantity by a movement that the ledger never records. The booking has the most
+    /// units that it put on sale; below zero, that it took off.
+    pub(crate) fn note_unbooked(&mut self, work: &mut Work, booking: &Booking<'_>) {
+        let (Some(channel), Some(occurred)) = (booking.channel, booking.occurred) else { return };
+        let known = self.data.channels.get(channel);
+        let known = known.filter(|known| known.definition.pushes && !known.is_before(occurred));
+        let Some(lag) = known.and_then(|known| self.late_by(known)) else { return };
+        for (place, units) in self.moved_by(channel, booking) {
+            let drift = self.data.drifts.known.get(&place).copied();
+            let drift = drift.filter(|drift| occurred < drift.since);
+            let explains = self.change_listing(&place, |listing| {
+                listing.may_have_moved(units, lag, work.stamp);
+                drift.is_some_and(|drift| listing.excuse(drift.units))
+            });
+            if explains == Some(true) {
+                self.data.drifts.forget(&place);
+                self.withdraw_writer(channel);
+            }
+            work.touch(&place.1, None);
+        }
+    }
+
     /// Records units of a listing that no order explained in time.
     pub(crate) fn note_drift(&mut self, work: &mut Work, place: &Place, units: i64) {
         if units == 0 {
@@ -113,6 +143,12 @@ impl State {
         let is_new = self.uses(Feature::Offers);
         if !is_new && was_too_small(&listing, units) {
             return;
+        }
+        if self.uses(Feature::LateEvents) {
+            if self.change_listing(place, |listing| listing.excuse(units)) == Some(true) {
+                return;
+            }
+            self.confirm_writer(key.channel(), &listing, units);
         }
         // A second writer causes the same difference again and again. It keeps its number, so that it can be accepted.
         if is_new && self.data.drifts.known.get(place).is_some_and(|drift| drift.units == units) {
@@ -190,12 +226,26 @@ impl State {
         occurred: Option<Millis>,
     ) {
         let now = self.data.now;
+        let had_drift = self.data.drifts.known.get(place).is_some();
         self.data.drifts.explain(place, rest, occurred);
+        let mut is_refuted = had_drift && self.data.drifts.known.get(place).is_none();
         if units < rest
             && self.uses(Feature::Offers)
             && let Some(channel) = self.data.channels.get_mut(place.0.channel())
         {
             channel.second_writer.note_explained(now);
+            is_refuted |= channel.second_writer.is_reported_early()
+                && self.dues.counts(place.0.channel()).missing == 0;
+        }
+        if !self.uses(Feature::LateEvents) {
+            return;
+        }
+        if is_refuted {
+            self.withdraw_writer(place.0.channel());
+        }
+        if units < rest && !self.data.shows_on_hand(place.0.channel()) {
+            // The order may have been larger at the time of the reading. Then the other missing units are back.
+            self.change_listing(place, |of| of.must_read |= of.unexplained.may_drift(units));
         }
     }
 
@@ -213,7 +263,14 @@ impl State {
             if booking.channel == Some(channel) || self.data.shows_on_hand(channel) {
                 continue;
             }
-            let rest = self.change_listing(&place, |listing| listing.unexplained.explain(units));
+            let (has_leeway, now) = (self.uses(Feature::LateEvents), self.data.now);
+            let rest = self.change_listing(&place, |listing| {
+                let rest = listing.unexplained.explain(units);
+                if has_leeway && !listing.uncounted {
+                    listing.note_absorbed(units - rest, now);
+                }
+                rest
+            });
             self.data.drifts.explain(&place, rest.unwrap_or(0), None);
         }
     }

@@ -154,12 +154,18 @@ impl State {
         // An unpaid order may hold the units that a push takes off sale. Only a poll tells if others may have them.
         let may_hold = known.definition.capabilities().holds_unpaid && known.definition.fetches;
         let doubts_lowering = is_new && may_hold && self.data.is_split(&place.1);
+        let balance = |listing: &mut Listing, pushed: Option<i64>| {
+            if terms.late_by.is_some() && !terms.is_first {
+                listing.balance(&before, pushed, intent, stamp.now);
+            }
+        };
         let confirm = |listing: &mut Listing, push: InFlight| {
             if doubts_lowering {
                 listing.unexplained.doubt_lowering(push.from - push.quantity, stamp.now);
             }
             listing.note_replaced(push, terms, stamp.now);
             listing.confirm(push, stamp);
+            balance(listing, Some(push.quantity - push.from));
             push.stale
         };
         let push = before.in_flight.filter(|push| push.revision == revision);
@@ -179,6 +185,7 @@ impl State {
                     listing.observe(quantity, intent, terms, stamp);
                     listing.feed_was_read(revision, stamp.now);
                     listing.note_uncounted(uncounted, terms, stamp.now);
+                    balance(listing, None);
                 });
                 push.filter(|of| of.quantity == quantity).map(|of| of.stale)
             }
@@ -220,6 +227,7 @@ impl State {
             is_first: self.data.is_outdated(listing),
             is_wary: self.uses(Feature::Offers) && !channel.definition.shows_on_hand(),
             has_writer: channel.second_writer.is_at_work(self.data.now),
+            late_by: self.late_by(channel),
         }
     }
 
@@ -228,7 +236,7 @@ impl State {
         let (now, channel) = (work.stamp.now, place.0.channel());
         let overwrite = self.data.listing_at(place).and_then(|listing| listing.overwrite);
         let Some(known) = self.data.channels.get_mut(channel) else { return };
-        if overwrite.is_some_and(|overwrite| overwrite.paused_until.is_some()) {
+        if overwrite.is_some_and(|last| last.paused_until.is_some() && last.is_proven(now)) {
             known.second_writer.seen_at = Some(now);
         }
         if let Some(Stale { since, deadline, class }) = confirmed {

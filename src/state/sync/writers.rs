@@ -5,7 +5,8 @@
 //! verdict waits for a poll: many listings fell together, and orders explained fewer falls than are left.
 //!
 //! The verdict only frees the other channels. The channel itself is not raised before it has had the time to list its
-//! orders, so a wrong verdict sells nothing twice in `split`.
+//! orders, so a wrong verdict sells nothing twice in `split`. A person is told only after that time, when the falls have
+//! become drifts, or at once if many listings with more than a few units were emptied.
 
 use alloc::vec::Vec;
 
@@ -13,7 +14,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::Millis;
 use crate::limits::{self, FALLS_TOGETHER_MIN, MINUTE_MS};
-use crate::listing::{Listing, Place};
+use crate::listing::{Listing, Place, UNKNOWN_UNITS_MAX};
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 
 /// The evidence for and against a second program that writes to a channel.
@@ -29,12 +31,23 @@ pub struct SecondWriter {
     explained: usize,
     /// The same for the minute before.
     explained_before: usize,
+    /// Falls that became drifts soon after one another, while a second writer was suspected.
+    #[serde(with = "formats::since_4")]
+    drifts: usize,
+    /// When the last of them did.
+    #[serde(with = "formats::since_4")]
+    drifted_at: Millis,
 }
 
 impl SecondWriter {
     /// Returns true if many listings have just fallen together. Further falls then have the same cause.
     pub(crate) fn is_at_work(&self, now: Millis) -> bool {
         self.fell_at.is_some_and(|at| now < at + MINUTE_MS)
+    }
+
+    /// Returns true if it was reported for emptied listings, without waiting for their drifts.
+    pub(super) fn is_reported_early(&self) -> bool {
+        self.seen_at.is_some_and(|at| self.fell_at >= Some(at) && self.drifted_at < at)
     }
 
     /// Counts an order that explained missing units.
@@ -53,6 +66,33 @@ impl SecondWriter {
 }
 
 impl State {
+    /// Reports a suspected second writer, if this drift of a listing confirms it.
+    pub(super) fn confirm_writer(&mut self, channel: &str, listing: &Listing, units: i64) {
+        let now = self.data.now;
+        let Some(known) = self.data.channels.get_mut(channel) else { return };
+        let (patience, writer) = (known.patience_ms(), &mut known.second_writer);
+        let mut is_proven = listing.overwrite.is_some_and(|last| last.is_proven(now));
+        if units < 0 && writer.fell_at.is_some_and(|at| now <= at + patience) {
+            let is_together = now <= writer.drifted_at + limits::LISTED_WITHIN_MS;
+            writer.drifts = if is_together { writer.drifts.saturating_add(1) } else { 1 };
+            writer.drifted_at = now;
+            is_proven |= writer.drifts >= FALLS_TOGETHER_MIN;
+        }
+        if is_proven {
+            writer.seen_at = Some(now);
+        }
+    }
+
+    /// Withdraws the report of a second writer, after a late order, if the channel has no drift left.
+    pub(super) fn withdraw_writer(&mut self, channel: &str) {
+        if let Some(known) = self.data.channels.get_mut(channel)
+            && known.second_writer.seen_at.is_some()
+            && self.data.drifts.known.entries().iter().all(|((key, _), _)| key.channel() != channel)
+        {
+            known.second_writer = SecondWriter::default();
+        }
+    }
+
     /// Judges the missing units of a channel's listings, after a poll that began at `began`.
     pub(crate) fn look_for_writer(
         &mut self,
@@ -79,15 +119,22 @@ impl State {
         fallen.sort_unstable();
         let later = fallen.iter().skip(FALLS_TOGETHER_MIN - 1);
         let is_together = fallen.iter().zip(later).any(|(first, last)| *last <= first + MINUTE_MS);
-        let Some(known) = self.data.channels.get_mut(channel).filter(|_| is_together) else {
+        if !is_together {
             return;
-        };
+        }
+        let listings = waiting.iter().filter_map(|place| self.data.listing_at(place));
+        let emptied = listings.filter(|of| of.shown == Some(0) && of.missing() > UNKNOWN_UNITS_MAX);
+        let is_evident = !self.uses(Feature::LateEvents) || emptied.count() >= FALLS_TOGETHER_MIN;
+        let Some(known) = self.data.channels.get_mut(channel) else { return };
         let writer = &mut known.second_writer;
         writer.advance(now);
         if fallen.len() <= writer.explained.saturating_add(writer.explained_before) {
             return;
         }
-        (writer.seen_at, writer.fell_at) = (Some(now), Some(now));
+        writer.fell_at = Some(now);
+        if is_evident {
+            writer.seen_at = Some(now);
+        }
         // Listings that fell later have the same cause.
         for place in waiting {
             let blame = |listing: &mut Listing| listing.unexplained.blame_writer();

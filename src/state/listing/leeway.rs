@@ -1,0 +1,117 @@
+//! Units by which orders may have changed a listing, although no order will ever explain them.
+//!
+//! Late events lose information. An order that was cancelled before its first event arrived does not say how many units it
+//! took, or whether the channel put them back. A reading that falls between two events is matched with the wrong one, and the
+//! other half appears later. Such a difference waits and is corrected like any other. But it is no evidence of an edit, so it
+//! becomes a [drift](crate::sync::drift) only if it exceeds the leeway.
+
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::Listing;
+use crate::limits::{LEVEL_MAX, LISTED_WITHIN_MS, UNEXPLAINED_MAX};
+use crate::{Millis, Stamp};
+
+/// The units that an order line of unknown size is assumed to have at most.
+pub(crate) const UNKNOWN_UNITS_MAX: i64 = 5;
+
+/// The differences of a listing that would be nobody's edit, oldest first.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ListingLeeway(Vec<ExcusedUnits>);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct ExcusedUnits {
+    /// The largest surplus; below zero, the most missing units.
+    units: i64,
+    /// Only a reading that is requested after this log index can show them.
+    read_after: u64,
+    /// The earliest end. Readings can lag.
+    until: Millis,
+    /// True if the last reading left no difference with this sign. Until then the units do not end, because each new
+    /// order explains the difference, and the next reading finds it again.
+    is_settled: bool,
+}
+
+impl ListingLeeway {
+    fn add(&mut self, new: ExcusedUnits) {
+        let is_full = self.0.len() >= UNEXPLAINED_MAX;
+        match self.0.iter_mut().rfind(|known| known.units.signum() == new.units.signum()) {
+            Some(known) if is_full => {
+                let units = known.units.saturating_add(new.units).clamp(-LEVEL_MAX, LEVEL_MAX);
+                let read_after = known.read_after.max(new.read_after);
+                *known = ExcusedUnits { units, read_after, ..new };
+            }
+            _ => self.0.extend((new.units != 0).then_some(new)),
+        }
+    }
+
+    /// Uses up leeway for a difference. Returns false, and uses none, if there is too little.
+    fn take(&mut self, mut units: i64) -> bool {
+        let sign = units.signum();
+        if self.0.iter().map(|known| (known.units * sign).max(0)).sum::<i64>() < units.abs() {
+            return false;
+        }
+        for known in &mut self.0 {
+            let taken = sign * (known.units * sign).clamp(0, units.abs());
+            known.units -= taken;
+            units -= taken;
+        }
+        self.0.retain(|known| known.units != 0);
+        true
+    }
+}
+
+impl Listing {
+    /// Records that an order may have changed the quantity by up to `units`, and has the listing read.
+    pub(crate) fn may_have_moved(&mut self, units: i64, lag: Millis, stamp: Stamp) {
+        let (read_after, until) = (stamp.index, stamp.now + lag);
+        self.leeway.add(ExcusedUnits { units, read_after, until, is_settled: false });
+        (self.must_read, self.overwrite) = (true, None);
+    }
+
+    /// Records that a change of the quantity was put down to something that may not have caused it. If an order did, the
+    /// opposite change can follow.
+    pub(crate) fn note_absorbed(&mut self, units: i64, now: Millis) {
+        let (units, until) = (-units, now + LISTED_WITHIN_MS);
+        let is_settled = !self.unexplained.may_drift(units);
+        self.leeway.add(ExcusedUnits { units, read_after: 0, until, is_settled });
+    }
+
+    /// The quantity that pushes and known orders alone would have left. A reading changes it only by units that it absorbs.
+    fn explained_quantity(&self) -> Option<i64> {
+        Some(self.shown? - self.open.sold + self.open.restocked - self.unexplained.drifting())
+    }
+
+    /// Updates the leeway after a reading or a confirmed push of the intent at log index `intent`. `pushed` is the change that
+    /// a confirmed push made.
+    pub(crate) fn balance(&mut self, before: &Self, pushed: Option<i64>, intent: u64, now: Millis) {
+        self.leeway.0.retain(|known| !known.is_settled || now < known.until);
+        let quantities = self.explained_quantity().zip(before.explained_quantity());
+        let absorbed = quantities.map_or(0, |(new, old)| new - old - pushed.unwrap_or(0));
+        let lost =
+            before.in_flight.filter(|_| pushed.is_none()).map(|push| push.quantity - push.from);
+        if lost.is_none() && before.unanswered.is_none() {
+            self.note_absorbed(absorbed, now);
+        } else if absorbed != 0 && Some(absorbed) != lost {
+            // No reading tells which of these units the unanswered push moved.
+            self.note_absorbed(UNKNOWN_UNITS_MAX, now);
+            self.note_absorbed(-UNKNOWN_UNITS_MAX, now);
+        }
+        if self.overwrite == before.overwrite && self.missing() < before.missing() {
+            // The units came back by themselves.
+            self.overwrite = None;
+        }
+        self.must_read |= self.leeway.0.iter().any(|known| intent < known.read_after);
+        for known in &mut self.leeway.0 {
+            known.is_settled = !self.must_read && !self.unexplained.may_drift(known.units);
+        }
+    }
+
+    /// Returns true if orders may have caused a difference whose wait has ended. Their leeway is then used up.
+    pub(crate) fn excuse(&mut self, units: i64) -> bool {
+        let is_excused = !self.uncounted && self.leeway.take(units);
+        self.overwrite.take_if(|_| is_excused);
+        is_excused
+    }
+}

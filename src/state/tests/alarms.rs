@@ -1,0 +1,411 @@
+//! Promise: late, lost, repeated and reordered events blame neither a person nor another program. Real edits and a real
+//! second writer are still reported.
+
+use std::collections::BTreeMap;
+
+use proptest::prelude::*;
+use state::allocation::Mode;
+use state::channel::Definition;
+use state::command::reply::PushStep;
+use state::command::{Command, Fact, Settled};
+use state::ledger::MovementKind;
+use state::limits::SECOND_MS;
+use state::order::LineImage;
+use state::{Millis, Reply};
+
+use crate::common::told::drifts;
+use crate::common::{self, Node, START, cases, delivery, image_of, policy, request, segment};
+
+const KINDS: [&str; 6] = ["amazon", "ebay", "generic", "shopify", "walmart", "woocommerce"];
+const SHOP: &str = "shop";
+const OPENING: i64 = 500;
+
+#[derive(Clone, Copy, Debug)]
+enum Event {
+    Sell(i64),
+    Cancel {
+        order: usize,
+        restocks: bool,
+    },
+    /// One of several units is taken out of an order, and is on sale again.
+    Reduce(usize),
+    Ship(usize),
+    Return(usize),
+    /// Any webhook that was ever sent arrives, counted from the newest.
+    Hear(usize),
+    Adjust(i64),
+    /// The next step of a push or reading: its intent, its call, or its outcome.
+    Step {
+        is_answered: bool,
+    },
+    Reconcile,
+    Poll,
+    Wait(u64),
+}
+
+fn event() -> impl Strategy<Value = Event> {
+    let order = || 0..3usize;
+    prop_oneof![
+        4 => (1..4i64).prop_map(Event::Sell),
+        2 => (order(), any::<bool>()).prop_map(|(order, restocks)| Event::Cancel { order, restocks }),
+        1 => order().prop_map(Event::Reduce),
+        2 => order().prop_map(Event::Ship),
+        1 => order().prop_map(Event::Return),
+        5 => (0..5usize).prop_map(Event::Hear),
+        2 => prop_oneof![-3..0i64, 1..4i64].prop_map(Event::Adjust),
+        16 => proptest::bool::weighted(0.9).prop_map(|is_answered| Event::Step { is_answered }),
+        2 => Just(Event::Reconcile),
+        1 => Just(Event::Poll),
+        1 => (1..30u64).prop_map(Event::Wait),
+    ]
+}
+
+/// A push or reading that is under way, with the index of its intent.
+enum Call {
+    Intended(u64, PushStep),
+    Made { intent: u64, revision: u64, result: Settled },
+}
+
+/// A shop and the node that syncs it. Events concern the SKU `sku`.
+struct World {
+    node: Node,
+    kind: &'static str,
+    sku: String,
+    shown: BTreeMap<String, i64>,
+    /// The only line of each order, with its version.
+    orders: Vec<(Millis, LineImage)>,
+    webhooks: Vec<Fact>,
+    call: Option<Call>,
+    deliveries: u64,
+}
+
+impl World {
+    fn new(kind: &'static str, skus: usize) -> Self {
+        let node = Node { now: START, ..Node::default() };
+        let (sku, shown, orders, webhooks, call, deliveries) = Default::default();
+        let mut world = Self { node, kind, sku, shown, orders, webhooks, call, deliveries };
+        let definition = Definition::new(kind, "main");
+        world.node.apply(Command::PutChannel { name: SHOP.into(), definition });
+        world.node.apply(Command::Claim { channel: SHOP.into(), node: 1 });
+        for sku in (0..skus).map(|n| format!("P-{n}")) {
+            let receipt = request(&sku, MovementKind::Receipt, &sku, OPENING);
+            world.node.apply(common::movements(vec![receipt]));
+            world.node.apply(common::map(&sku, &[SHOP]));
+            world.shown.insert(sku, 0);
+        }
+        world.sync();
+        world
+    }
+
+    fn shown(&mut self) -> &mut i64 {
+        self.shown.get_mut(&self.sku).unwrap()
+    }
+
+    fn each(&mut self, mut act: impl FnMut(&mut Self)) {
+        for sku in self.shown.clone().into_keys() {
+            self.sku = sku;
+            act(self);
+        }
+    }
+
+    fn deliver(&mut self, facts: Vec<Fact>) {
+        self.deliveries += 1;
+        let deliveries = vec![delivery(&self.deliveries.to_string(), SHOP, self.node.now, facts)];
+        self.node.apply(Command::Segment(segment(1, self.deliveries, deliveries)));
+    }
+
+    fn image(&self, order: usize) -> Fact {
+        let (version, line) = self.orders[order].clone();
+        image_of(&order.to_string(), version, true, vec![line])
+    }
+
+    /// Changes an order, counted from the newest. `change` returns the units that go on sale, unless it does not apply.
+    fn change(&mut self, order: usize, change: impl FnOnce(&mut LineImage) -> Option<i64>) {
+        let Some(order) = self.orders.len().checked_sub(order + 1) else { return };
+        let Some(units) = change(&mut self.orders[order].1) else { return };
+        *self.shown() += units;
+        self.orders[order].0 = self.node.now;
+        self.webhooks.push(self.image(order));
+    }
+
+    fn happens(&mut self, event: Event) {
+        self.node.now += 100;
+        let is_open = |line: &LineImage| line.quantity > line.fulfilled;
+        let resells = self.kind == "walmart";
+        match event {
+            Event::Sell(quantity) => {
+                let (id, sku) = ("1".into(), Some(self.sku.clone()));
+                self.orders.push((0, LineImage { id, sku, quantity, ..LineImage::default() }));
+                self.change(0, |_| Some(-quantity));
+            }
+            Event::Cancel { order, restocks } => self.change(order, |line| {
+                is_open(line).then(|| std::mem::take(&mut line.quantity) * i64::from(restocks))
+            }),
+            Event::Reduce(order) => self.change(order, |line| {
+                (is_open(line) && line.quantity > 1).then(|| {
+                    line.quantity -= 1;
+                    1
+                })
+            }),
+            Event::Ship(order) => self.change(order, |line| {
+                is_open(line).then(|| {
+                    line.fulfilled = line.quantity;
+                    line.quantity * i64::from(resells)
+                })
+            }),
+            Event::Return(order) => self.change(order, |line| {
+                (line.returned < line.fulfilled).then(|| {
+                    line.returned += 1;
+                    1
+                })
+            }),
+            Event::Hear(n) => {
+                self.deliver(self.webhooks.iter().nth_back(n).cloned().into_iter().collect());
+            }
+            Event::Adjust(units) => {
+                let id = format!("adjustment {}", self.node.index);
+                let adjustment = request(&id, MovementKind::Adjustment, &self.sku, units);
+                self.node.apply(common::movements(vec![adjustment]));
+            }
+            Event::Step { is_answered } => drop(self.step(is_answered)),
+            Event::Reconcile => self.each(|world| {
+                world
+                    .node
+                    .apply(Command::Read { channel: SHOP.into(), listing: world.sku.clone() });
+            }),
+            Event::Poll => {
+                let images = (0..self.orders.len()).map(|order| self.image(order));
+                self.deliver(images.chain([Fact::Looked { began: self.node.now }]).collect());
+            }
+            Event::Wait(seconds) => {
+                self.sync();
+                self.node.now += seconds * SECOND_MS;
+            }
+        }
+    }
+
+    /// Returns false if nothing is due.
+    fn step(&mut self, is_answered: bool) -> bool {
+        let epoch = self.node.state.data().channels[SHOP].owner.unwrap().epoch;
+        match self.call.take() {
+            None => {
+                let (reply, _) = self.node.apply(common::intend(SHOP, epoch, &self.sku));
+                let Reply::Intended(mut steps) = reply else { panic!("{reply:?}") };
+                self.call = steps.pop().map(|next| Call::Intended(self.node.index, next.step));
+                return self.call.is_some();
+            }
+            Some(Call::Intended(intent, step)) => {
+                let (revision, result) = self.make_call(step, is_answered);
+                self.call = Some(Call::Made { intent, revision, result });
+            }
+            Some(Call::Made { intent, revision, result }) => {
+                self.node.apply(common::settle(SHOP, (epoch, intent), &self.sku, revision, result));
+            }
+        }
+        true
+    }
+
+    fn make_call(&mut self, step: PushStep, is_answered: bool) -> (u64, Settled) {
+        let read = *self.shown();
+        let PushStep::Push { quantity, from, revision } = step else {
+            return (0, Settled::Observed(read));
+        };
+        if self.kind == "shopify" && read != from {
+            return (revision, Settled::Observed(read));
+        }
+        let quantity = (quantity - (from - read).max(0)).max(0);
+        *self.shown() = quantity;
+        match (is_answered, read == from) {
+            (false, _) => (revision, Settled::Observed(quantity)),
+            (true, true) => (revision, Settled::Confirmed),
+            (true, false) => (revision, Settled::Followed { read, quantity }),
+        }
+    }
+
+    fn sync(&mut self) {
+        self.each(|world| assert!((0..60).any(|_| !world.step(true)), "the pushes never end"));
+    }
+
+    fn read(&mut self) {
+        self.happens(Event::Reconcile);
+        self.sync();
+    }
+
+    /// Polls, pushes and reads until the wait of every difference has ended.
+    fn rest(&mut self) {
+        for seconds in [9, 200, 3_700, 3_700] {
+            self.happens(Event::Wait(seconds));
+            self.happens(Event::Poll);
+            if seconds > 200 {
+                self.read();
+            }
+        }
+    }
+
+    fn has_writer(&self) -> bool {
+        self.node.state.data().channels[SHOP].second_writer.seen_at.is_some()
+    }
+
+    fn drifts(&self) -> Vec<i64> {
+        self.node.state.data().drifts.known().entries().iter().map(|(_, of)| of.units).collect()
+    }
+
+    /// Also fails for a drift that has gone again.
+    #[track_caller]
+    fn assert_no_alarm(&self) {
+        let data = self.node.state.data();
+        assert_eq!(data.drifts.last(), 0, "{}: {}", self.kind, drifts(data));
+        assert!(!self.has_writer(), "{}", self.kind);
+    }
+}
+
+proptest! {
+    #![proptest_config(cases(200))]
+
+    #[test]
+    fn only_an_edit_is_a_drift(
+        kind in proptest::sample::select(&KINDS[..]),
+        mode in proptest::sample::select(vec![Mode::Shared, Mode::Split]),
+        events in proptest::collection::vec(event(), 0..80),
+        edit in prop_oneof![Just(-1), Just(1)],
+    ) {
+        let mut world = World::new(kind, 1);
+        world.node.apply(common::put_policies(vec![policy(mode, &[(SHOP, 1)], &[])]));
+        for event in events {
+            world.happens(event);
+            world.assert_no_alarm();
+        }
+        world.rest();
+        world.assert_no_alarm();
+        prop_assert_eq!(*world.shown(), world.node.state.data().available("P-0", "main"));
+        world.rest();
+        *world.shown() += edit;
+        world.read();
+        world.rest();
+        prop_assert_eq!(world.drifts(), [edit]);
+        world.node.check().map_err(TestCaseError::fail)?;
+    }
+}
+
+// The order never moves stock, so it explains none of the units that the push of the breakage found missing.
+#[test]
+fn a_cancellation_may_overtake_its_sale() {
+    for kind in KINDS {
+        for (units, restocks) in [(2, true), (2, false), (40, true), (40, false)] {
+            let mut world = World::new(kind, 1);
+            let cancel = Event::Cancel { order: 0, restocks };
+            let sale = [Event::Sell(units), Event::Adjust(-1), Event::Wait(1)];
+            for event in sale.into_iter().chain([cancel, Event::Hear(0), Event::Hear(1)]) {
+                world.happens(event);
+            }
+            world.rest();
+            world.assert_no_alarm();
+            assert_eq!(*world.shown(), OPENING - 1);
+        }
+    }
+}
+
+// The refused push expected the cancelled unit to be on sale again. It never was, so it is not gone either.
+#[test]
+fn a_restock_that_a_push_expected_is_no_drift() {
+    let mut world = World::new("shopify", 1);
+    world.happens(Event::Sell(1));
+    world.rest();
+    for event in [Event::Cancel { order: 0, restocks: false }, Event::Hear(0), Event::Adjust(9)] {
+        world.happens(event);
+    }
+    world.rest();
+    world.assert_no_alarm();
+}
+
+// An order of unknown size must not excuse every difference, and a known one none.
+#[test]
+fn an_edit_beside_a_cancelled_order_is_reported() {
+    for (heard, edit) in [([1, 0], -1), ([1, 0], 1), ([0, 0], -6), ([0, 0], 6)] {
+        let mut world = World::new("generic", 1);
+        world.happens(Event::Sell(2));
+        world.happens(Event::Cancel { order: 0, restocks: true });
+        for webhook in heard {
+            world.happens(Event::Hear(webhook));
+        }
+        world.sync();
+        *world.shown() += edit;
+        world.read();
+        world.rest();
+        assert_eq!(world.drifts(), [edit]);
+    }
+}
+
+/// Twelve listings sell, and polls lack their orders for this long.
+fn listed_late(units: i64, seconds: u64) -> World {
+    let mut world = World::new("generic", 12);
+    world.each(|world| world.happens(Event::Sell(units)));
+    world.read();
+    world.happens(Event::Wait(seconds));
+    world.deliver(vec![Fact::Looked { began: world.node.now }]);
+    world
+}
+
+// The first poll comes long before the channel must have listed its orders.
+#[test]
+fn orders_that_are_listed_late_are_no_second_writer() {
+    let mut world = listed_late(30, 9);
+    world.assert_no_alarm();
+    world.rest();
+    world.assert_no_alarm();
+}
+
+// The report would stay for a day, although its evidence is gone.
+#[test]
+fn orders_that_are_listed_too_late_withdraw_the_alarms() {
+    for mut world in [listed_late(3, 200), listed_late(OPENING, 9)] {
+        assert!(world.has_writer());
+        world.rest();
+        assert!(!world.has_writer() && world.drifts().is_empty());
+    }
+}
+
+// Each unit that comes back raises the listing to the same number, and is taken off sale again.
+#[test]
+fn equal_restocks_are_no_second_writer() {
+    let cancel: fn(usize) -> Event = |order| Event::Cancel { order, restocks: true };
+    for (kind, restock) in [("generic", cancel), ("walmart", Event::Ship)] {
+        let mut world = World::new(kind, 1);
+        (0..3).for_each(|_| world.happens(Event::Sell(1)));
+        world.rest();
+        for order in 0..3 {
+            world.happens(restock(order));
+            world.read();
+        }
+        world.assert_no_alarm();
+        world.rest();
+        world.assert_no_alarm();
+    }
+}
+
+// The wait for late orders must not silence the report.
+#[test]
+fn a_program_that_lowers_a_whole_shop_is_reported() {
+    for kind in KINDS {
+        let mut world = World::new(kind, 10);
+        world.each(|world| *world.shown() = 7);
+        world.read();
+        world.rest();
+        assert!(world.has_writer(), "{kind}");
+        assert_eq!(world.drifts(), [7 - OPENING; 10], "{kind}");
+    }
+}
+
+// Each new surplus replaces the one before, so none of them waits long enough to become a drift.
+#[test]
+fn a_program_that_repeats_a_number_is_reported() {
+    for kind in KINDS {
+        let mut world = World::new(kind, 1);
+        for _ in 0..10 {
+            *world.shown() = OPENING + 1;
+            world.read();
+            world.happens(Event::Wait(30));
+        }
+        assert!(world.has_writer(), "{kind}");
+    }
+}
