@@ -2,6 +2,7 @@
 //! webhooks and receive quantities. The last unit of a product is sold, and the leader is killed.
 #![forbid(unsafe_code)]
 
+mod alarms;
 mod books;
 mod busy;
 mod drama;
@@ -22,6 +23,7 @@ use clap::Args;
 use serde_json::json;
 use tokio::time::{Instant, MissedTickBehavior};
 
+use alarms::FalseAlarms;
 use base::terminal::{say, shutdown};
 use busy::LatenessMeter;
 use drama::Drama;
@@ -30,8 +32,10 @@ use offers::Offers;
 use shops::DemoShops;
 use story::Story;
 
-/// The opening stock of each SKU.
-const UNITS: i64 = 500;
+/// The least opening stock of each SKU.
+const UNITS_MIN: i32 = 500;
+/// A long run has one unit of each SKU for this many orders. Customers buy about half of these units.
+const ORDERS_PER_UNIT: f64 = 3.0;
 /// The buffer of each SKU in every shop. On a busy machine, two shops would sell the last unit before either receives
 /// the new quantity.
 const BUFFER: i64 = 5;
@@ -66,12 +70,27 @@ pub struct DemoOptions {
     /// Kills no node.
     #[arg(long)]
     calm: bool,
+    /// Every shop loses 10 % of its webhooks, and delays 30 % by up to 20 s.
+    #[arg(long)]
+    late_webhooks: bool,
     /// Prints the counters of each node and each channel.
     #[arg(long)]
     details: bool,
     /// The seed of the customers.
     #[arg(long, default_value_t = 1)]
     seed: u64,
+}
+
+impl DemoOptions {
+    /// The opening stock of each SKU. It lasts until the end, if there is one.
+    fn units(&self) -> i64 {
+        let orders = self.rate * Duration::from_secs(self.seconds.unwrap_or(0)).as_secs_f64();
+        let mut units = UNITS_MIN;
+        while f64::from(units) * ORDERS_PER_UNIT < orders && units < 1000 * UNITS_MIN {
+            units += UNITS_MIN;
+        }
+        units.into()
+    }
 }
 
 /// Runs the demo. Returns an error if a promise was broken.
@@ -84,7 +103,7 @@ pub async fn run(options: DemoOptions) -> Result<(), String> {
         None => (std::env::temp_dir().join(format!("stockraft-demo-{}", std::process::id())), true),
     };
     nodes::refuse_earlier_demo(&dir, &options.regions)?;
-    let shops = DemoShops::open(&options.regions, &options.channels, options.seed).await?;
+    let shops = DemoShops::open(&options).await?;
     let mut story = Story::new(options.details);
     story::begin(shops.count(), &options);
     let mut nodes = Nodes::start(&options, &dir, &shops).await?;
@@ -107,9 +126,10 @@ async fn act(
     story: &mut Story,
 ) -> Result<(), String> {
     nodes.found().await?;
-    stock_up(nodes, shops).await?;
+    stock_up(nodes, shops, options.units()).await?;
     goods::add_further(nodes).await?;
-    let mut offers = Offers::new(shops, UNITS);
+    let mut offers = Offers::new(shops, options.units());
+    let mut alarms = FalseAlarms::default();
     shops.subscribe(nodes)?;
     let each = options.rate / f64::from(u32::try_from(shops.count()).unwrap_or(1));
     shops.subscribed().await;
@@ -132,6 +152,8 @@ async fn act(
             break;
         }
         offers.look(shops);
+        // The node may be the killed one.
+        let _ = alarms.look(nodes, shops).await;
         let scene = Instant::now();
         tokio::select! {
             played = drama.play(nodes, shops, &offers, each, story) => played?,
@@ -144,7 +166,7 @@ async fn act(
     drama.finish(nodes, story).await?;
     story.close();
     let unsettled = rest::settle(nodes, shops, &mut offers, &machine).await;
-    let findings = verdict::find(nodes, shops, &mut offers).await?;
+    let findings = verdict::find(nodes, shops, &mut offers, alarms).await?;
     if machine.is_busy() {
         say("This machine was busy with other work. On an idle one everything takes less time.");
     }
@@ -158,17 +180,17 @@ async fn act(
 }
 
 /// Maps every SKU to every shop, and books the opening stock.
-async fn stock_up(nodes: &Nodes, shops: &DemoShops) -> Result<(), String> {
+async fn stock_up(nodes: &Nodes, shops: &DemoShops, units: i64) -> Result<(), String> {
     let node = nodes.node(0);
     for n in 0..=SKUS {
         let name = sku(n);
         let mapping = json!({ "listings": shops.listings(n), "name": goods::name(n), "barcode": goods::barcode(n) });
         node.call("PUT", &format!("/v1/skus/{name}"), Some(&mapping)).await?;
         if n < SKUS {
-            shops.warehouse.receive(&name, UNITS);
+            shops.warehouse.receive(&name, units);
         }
     }
-    receive(nodes, "opening", UNITS).await
+    receive(nodes, "opening", units).await
 }
 
 /// Books a receipt of every SKU.

@@ -20,9 +20,6 @@ const SETTINGS: &str =
 /// How long a node may take to start, to answer and to end.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Polls are frequent, so that lost webhooks are found during the demo.
-pub(super) const POLL: &str = "poll = { every = \"5s\", overlap = \"10m\" }\n";
-
 /// The policies in a node's config. Every shop offers the single unit of the last SKU. All others are split.
 fn policies(shops: &DemoShops) -> String {
     let last = sku(SKUS);
@@ -61,7 +58,7 @@ impl Nodes {
             node.tokens = &TOKENS;
             node.timing_ms = Some([200, 800]);
             node.raft = "snapshot_every = 2000\nkeep_log = 500\n".into();
-            node.channels = shops.config(&node.webhook_url(""), options.regions.len());
+            node.channels = shops.config(&node.webhook_url(""), options);
             node.more = policies(shops) + SETTINGS;
             node.env.extend(logging.iter().flatten().cloned());
             node.patience = PATIENCE;

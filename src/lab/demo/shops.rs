@@ -9,12 +9,15 @@ use marketplace::history::ExpectedByLine;
 use marketplace::{ShopItem, ShopKind, ShopOptions, SimulatedShop, Warehouse, amazon, sqs};
 use serde_json::{Map, Value, json};
 
-use super::nodes::{Nodes, POLL};
-use super::{BUFFER, SKUS, goods, sku};
+use super::nodes::Nodes;
+use super::{BUFFER, DemoOptions, SKUS, goods, sku};
 use marketplace::connect::{shop_config, shop_listing, shop_target};
 
 /// How long a shop may take to find a node for its handshake.
 const HANDSHAKE: Duration = Duration::from_secs(20);
+
+/// The SKU that is edited in the first shop.
+const EDITED: u64 = 5;
 
 /// The kinds that `--channels` accepts besides `shopify`.
 const KINDS: [ShopKind; 6] = [
@@ -62,11 +65,8 @@ fn name(shop: &SimulatedShop) -> String {
 
 impl DemoShops {
     /// Starts a store for each region, and a shop of each other kind.
-    pub(super) async fn open(
-        regions: &[String],
-        kinds: &[String],
-        seed: u64,
-    ) -> Result<Self, String> {
+    pub(super) async fn open(demo: &DemoOptions) -> Result<Self, String> {
+        let (regions, kinds, seed) = (&demo.regions, &demo.channels, demo.seed);
         let warehouse = Warehouse::open((0..=SKUS).map(|n| (sku(n), 0)));
         let mut shops = Vec::new();
         for (n, region) in (1_u64..).zip(regions) {
@@ -84,7 +84,7 @@ impl DemoShops {
             if n == 1 {
                 goods::add_unlinked(&mut options);
             }
-            shops.push(start(options).await?);
+            shops.push(start(options, demo).await?);
         }
         for wanted in kinds.iter().filter(|wanted| *wanted != ShopKind::Shopify.as_str()) {
             let kind = KINDS.into_iter().find(|kind| kind.as_str() == wanted).ok_or_else(|| {
@@ -112,20 +112,23 @@ impl DemoShops {
                     ..amazon::AmazonFaults::default()
                 };
             }
-            shops.push(start(options).await?);
+            shops.push(start(options, demo).await?);
         }
         Ok(Self { warehouse, shops })
     }
 
     /// The channels in a node's config. `webhooks` is the node's URL for the shops.
-    pub(super) fn config(&self, webhooks: &str, nodes: usize) -> String {
+    pub(super) fn config(&self, webhooks: &str, demo: &DemoOptions) -> String {
+        // Polls must find lost webhooks during the demo, and must not overtake all late ones.
+        let every = if demo.late_webhooks { 15 } else { 5 };
+        let poll = format!("poll = {{ every = \"{every}s\", overlap = \"10m\" }}\n");
         let mut text = String::new();
         for (n, shop) in self.shops.iter().enumerate() {
-            let home = n % nodes.max(1) + 1;
+            let home = n % demo.regions.len().max(1) + 1;
             // Writing to a String cannot fail.
             let _ = write!(
                 text,
-                "\n[[channel]]\n{}{POLL}home = {home}\nrate = {{ per_second = 20, burst = 40 }}\n",
+                "\n[[channel]]\n{}{poll}home = {home}\nrate = {{ per_second = 20, burst = 40 }}\n",
                 shop_config(shop, webhooks)
             );
         }
@@ -263,9 +266,16 @@ impl DemoShops {
 
     /// Raises a quantity in the first shop, as a person does on its pages. Returns the shop's name.
     pub(super) fn edit_by_hand(&self) -> Option<String> {
-        let (shop, sku) = (self.shops.first()?, sku(5));
+        let (shop, sku) = (self.shops.first()?, sku(EDITED));
         // Units within the shop's buffer exist, so none can be sold twice before the edit is found.
         shop.set_available(&sku, shop.available(&sku)? + BUFFER - 1).ok().map(|()| name(shop))
+    }
+
+    /// Returns true if [`edit_by_hand`](Self::edit_by_hand) can have caused this difference.
+    pub(super) fn may_be_edit(&self, shop: &str, of: &str, units: i64) -> bool {
+        units > 0
+            && of == sku(EDITED)
+            && self.shops.first().is_some_and(|first| name(first) == shop)
     }
 
     /// The shop that sold units of a SKU.
@@ -329,7 +339,11 @@ async fn open_queue(seed: u64) -> Result<sqs::SimulatedQueue, String> {
     sqs::SimulatedQueue::start(queue).await.map_err(|error| format!("a simulated queue: {error}"))
 }
 
-async fn start(options: ShopOptions) -> Result<SimulatedShop, String> {
+async fn start(mut options: ShopOptions, demo: &DemoOptions) -> Result<SimulatedShop, String> {
+    if demo.late_webhooks {
+        let faults = &mut options.faults;
+        (faults.drop, faults.delay, faults.delay_max) = (0.1, 0.3, Duration::from_secs(20));
+    }
     let name = options.name.clone();
     SimulatedShop::start(options).await.map_err(|error| format!("a simulated {name}: {error}"))
 }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::alarms::FalseAlarms;
 use super::books::{self, Differences};
 use super::nodes::Nodes;
 use super::offers::{KindOfOffers, Offers};
@@ -33,6 +34,7 @@ pub(super) struct Findings {
     wrong: Vec<String>,
     misbelieved: Vec<String>,
     replicas_differ: Vec<String>,
+    alarms: FalseAlarms,
     oversold: u64,
     worst_ms: u64,
 }
@@ -47,10 +49,13 @@ pub(super) async fn find(
     nodes: &Nodes,
     shops: &DemoShops,
     offers: &mut Offers,
+    mut alarms: FalseAlarms,
 ) -> Result<Findings, String> {
     let node = nodes.node(0);
     let wrong = offers.wrong_at_rest(shops).await;
+    alarms.look(nodes, shops).await?;
     let mut findings = Findings {
+        alarms,
         orders: shops.orders(),
         sold: shops.warehouse.bins().values().map(|bin| bin.sold).sum(),
         oversold: shops.warehouse.oversold_units(),
@@ -180,7 +185,7 @@ impl Findings {
              order lines checked      {}\n  lost                     {}\n  \
              doubled                  {}\n  quantities told          {}\n  \
              listings checked         {}\n  showing a wrong quantity {}\n  \
-             believed wrongly         {}\n  \
+             believed wrongly         {}\n  false alarms             {}\n  \
              on sale of what should be {}\n  \
              oversold units           {}\n  worst consistency window {} ms\n  \
              replicas                 {}",
@@ -196,6 +201,7 @@ impl Findings {
             self.listings,
             self.wrong.len(),
             self.misbelieved.len(),
+            self.alarms.0.len(),
             in_percent(self.fill.as_ref()),
             self.oversold,
             self.worst_ms,
@@ -212,7 +218,10 @@ impl Findings {
     fn faults(&self) -> impl Iterator<Item = &String> {
         let Differences { lost, doubled, .. } = &self.books;
         let Self { replicas_differ, wrong, misbelieved, .. } = self;
-        [lost, doubled, replicas_differ, wrong, misbelieved].into_iter().flatten()
+        [lost, doubled, replicas_differ, wrong, misbelieved]
+            .into_iter()
+            .flatten()
+            .chain(&self.alarms.0)
     }
 
     /// Returns an error if a promise was broken.
