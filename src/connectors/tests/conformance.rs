@@ -129,6 +129,7 @@ async fn each_spec_agrees_with_its_clients_and_its_shop() {
         let in_state = Capabilities::of(kind.name());
         assert_eq!(kind.is_master(), in_state.shows_on_hand, "{kind}");
         assert_eq!(kind.polls.lists_at_once, in_state.lists_at_once, "{kind}");
+        assert_eq!(kind.resells_shipped, in_state.resells_shipped, "{kind}");
         let manner = shop.options().kind.setting_manner();
         assert_eq!(kind.compares(true), manner == SettingManner::Compares, "{kind}");
     }
