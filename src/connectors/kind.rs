@@ -39,6 +39,8 @@ pub struct KindSpec {
     pub(crate) compares: bool,
     /// True if it puts shipped units back on sale, until the next push.
     pub resells_shipped: bool,
+    /// How a merchant stops a listing from selling at 0; empty if none does.
+    pub backorders_advice: &'static str,
     /// The prefix of a full id, if people may give the bare number in its place.
     pub(crate) id_prefix: Option<fn(IdOf) -> &'static str>,
     /// The instructions and questions of `channel connect`.

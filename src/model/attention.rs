@@ -272,6 +272,7 @@ named_enum! {
         Refused = "refused", Difference = "difference", FeedHeld = "feed_held",
         FeedFailing = "feed_failing", UnfinishedChange = "unfinished_change", OpenOrder = "open_order",
         ErpDelivery = "erp_delivery", Unlinked = "unlinked", Uncounted = "uncounted",
+        Backorders = "backorders",
         SecondWriter = "second_writer", Watching = "watching", UnsoldLocation = "unsold_location",
         ShopWarning = "shop_warning", Server = "server", Setup = "setup", Table = "table",
         Backup = "backup", Notification = "notification", Topic = "topic",

@@ -20,6 +20,9 @@ pub struct CatalogueDetails {
     pub listings: u64,
     /// Those that need a person: they get no quantity, or their link is in doubt.
     pub unlinked: u64,
+    /// Whether its listings are meant to keep selling at 0: `undecided`, `intended` or `unintended`.
+    #[schema(value_type = Option<String>)]
+    pub backorders: Option<OpenEnum<BackorderIntent>>,
 }
 
 /// The settings of a channel's catalogue.
@@ -39,6 +42,9 @@ pub struct CatalogueQuery {
     /// Only those that need a person: they get no quantity, or their link is in doubt.
     #[serde(default)]
     pub unlinked: bool,
+    /// Only linked ones that keep selling at 0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub backorders: bool,
     /// Only those that have this text in their id, SKU, name or barcode, in any letter case.
     pub search: Option<String>,
 }
@@ -71,6 +77,9 @@ pub struct CatalogueListing {
     /// The way its stock is tracked: `own`, `parent`, `untracked` or `marketplace`. Null if the channel has not said.
     #[schema(value_type = Option<String>)]
     pub tracking: Option<OpenEnum<StockTracking>>,
+    /// Whether it is meant to keep selling at 0: `undecided`, `intended` or `unintended`. Null unless it is linked and does so.
+    #[schema(value_type = Option<String>)]
+    pub backorders: Option<OpenEnum<BackorderIntent>>,
     /// The SKU to which it is linked.
     pub sku: Option<String>,
     /// `set` by a person, `linked` by itself, `doubtful`, `unlinked`, `excluded` by a person, or `deleted`.
@@ -113,6 +122,21 @@ pub struct Unlinks {
     pub abandon: bool,
 }
 
+/// Whether listings are meant to keep selling at 0.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct BackorderAnswer {
+    /// Any id of each listing; 1 to 1,000. Without it, the answer is for all listings of the channel that have none of their
+    /// own, later ones too.
+    pub ids: Option<Vec<String>>,
+    /// `intended`, `unintended`, or `undecided` to withdraw an answer.
+    #[schema(value_type = String)]
+    pub answer: OpenEnum<BackorderIntent>,
+}
+
+named_enum! {
+    BackorderIntent { Intended = "intended", Unintended = "unintended", Undecided = "undecided" }
+}
 named_enum! { Linking { Manual = "manual", Match = "match", Create = "create" } }
 named_enum! {
     StockTracking {

@@ -49,6 +49,9 @@ pub struct StockDetails {
     pub more_listings: BTreeMap<String, Vec<ListingDetails>>,
     /// Units that were sold and are not there: `available` below zero, added up over all locations, less `preordered`.
     pub shortfall: i64,
+    /// The part of `shortfall` that listings which allow backorders have sold. Left out if it is 0, for a kit, and for a past time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backordered: Option<i64>,
     /// Units that were sold ahead of stock as a policy allows, and wait for their goods.
     #[serde(default)]
     pub preordered: i64,
@@ -56,6 +59,14 @@ pub struct StockDetails {
     /// is available. This is the risk of shared stock.
     pub overlap: i64,
     pub as_of: AsOf,
+}
+
+impl StockDetails {
+    /// The shortfall without backorders.
+    #[must_use]
+    pub fn oversold(&self) -> i64 {
+        self.shortfall - self.backordered.unwrap_or(0)
+    }
 }
 
 /// Quantities, in whole units.
@@ -166,7 +177,7 @@ pub struct SkuFilters {
     #[serde(default)]
     pub shortfall: bool,
     /// SKUs in one condition, whatever the location: `out` (nothing is available), `low` (something is available, but at
-    /// most its `low_at`, or for under 14 days), `oversold` (it has a shortfall) or `unlinked` (it has no listing, and is in no
+    /// most its `low_at`, or for under 14 days), `oversold` (it has a shortfall beyond backorders) or `unlinked` (it has no listing, and is in no
     /// kit).
     #[param(value_type = Option<String>)]
     pub only: Option<OpenEnum<StockCondition>>,

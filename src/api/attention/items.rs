@@ -35,6 +35,7 @@ pub(super) fn group(kind: AttentionKind) -> AttentionGroup {
         AttentionKind::ErpDelivery => ("Deliveries that wait in the ERP", "order list --waiting"),
         AttentionKind::Unlinked => ("Listings without a link", "channel listings CHANNEL --unlinked"),
         AttentionKind::Uncounted => ("Stock that was never counted", "stock import FILE"),
+        AttentionKind::Backorders => ("Listings that keep selling at 0", "channel backorders CHANNEL"),
         AttentionKind::SecondWriter => ("Another program sets quantities", "drift list"),
         AttentionKind::Watching => ("Shops that are only watched", "channel live CHANNEL"),
         AttentionKind::UnsoldLocation => ("Stock that no shop sells", "stock get SKU"),

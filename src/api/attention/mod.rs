@@ -109,10 +109,11 @@ pub(crate) async fn make(admin: &AdminApi, limit: usize) -> Result<AttentionList
         let awaits_upgrade = data.seeded && !state.uses(Feature::Attention);
         (found, short, orders::open_ranks(state), recipients, awaits_upgrade)
     };
+    let live = admin.clone();
     let made = admin.look(move |frozen, history| {
         let data = &frozen.data;
-        let traced = cache.oversold.lock().list(&mut found, data, history, &short);
-        let covered = traced.and_then(|()| oversold::covered(data, history));
+        let traced = cache.oversold.lock().list(&mut found, &live, data, history, &short);
+        let covered = traced.and_then(|()| oversold::covered(&live, data, history));
         let covered = covered.map_err(|error| Problem::internal(error.to_string()))?;
         cache.open_orders.lock().list(&mut found, data, &open);
         goods::list(&mut found, data);

@@ -12,6 +12,7 @@ use state::{Data, Id, Millis};
 use super::findings::Findings;
 use super::items::{self, examples, named, product};
 use super::orders::order_name;
+use crate::AdminApi;
 use crate::stock::shortfalls::{order_line, traced};
 use base::clock::parse_rfc3339;
 use model::attention::AttentionItem;
@@ -22,10 +23,10 @@ use node::replica::history::{History, HistoryError};
 const COVERED_MAX: usize = 20;
 const COVERED_LINES_MAX: usize = 100;
 
-/// The items of oversold SKUs, each with the log index of the SKU's newest movement or of newer policies. The search
-/// for the orders reads the history, so it is repeated only after one of these.
+/// The items of oversold SKUs, each with the log index of the SKU's newest movement or of newer policies, and its
+/// oversold units. The search for the orders reads the history, so it is repeated only when one of these changes.
 #[derive(Default)]
-pub(super) struct TracedSkus(BTreeMap<Id, (u64, Condition)>);
+pub(super) struct TracedSkus(BTreeMap<Id, ((u64, i64), Condition)>);
 
 /// The channel and the id of an order.
 type OrderKey = (String, String);
@@ -35,6 +36,7 @@ impl TracedSkus {
     pub(super) fn list(
         &mut self,
         found: &mut Findings,
+        admin: &AdminApi,
         data: &Data,
         history: &History,
         short: &[Id],
@@ -42,14 +44,19 @@ impl TracedSkus {
         self.0.retain(|sku, _| short.binary_search(sku).is_ok());
         let is_connecting = data.connections.known.values().any(|known| known.stage < Stage::Done);
         let stocks = short.iter().filter_map(|sku| Some((sku, data.stock.get(sku)?)));
-        let oversold = stocks.filter(|(sku, stock)| is_oversold(data, sku, stock, is_connecting));
+        let oversold = stocks.filter(|(sku, stock)| is_oversold(admin, sku, stock, is_connecting));
         let mut oversold: Vec<_> = oversold.map(|(sku, stock)| (stock.newest, sku)).collect();
         oversold.sort_unstable_by_key(|(newest, sku)| (Reverse(*newest), *sku));
         let mut outcome = Ok(());
         let make = |(newest, sku): (u64, &Id)| {
-            let changed = data.policies_version.max(newest);
+            let units = admin.read().state().oversold(sku);
+            let changed = (data.policies_version.max(newest), units.values().sum::<i64>());
+            if units.is_empty() {
+                return None;
+            }
             if self.0.get(sku).is_none_or(|(known, _)| *known != changed) {
-                let traced = condition(data, history, sku).map_err(|error| outcome = Err(error));
+                let traced = condition(admin, data, history, sku, &units)
+                    .map_err(|error| outcome = Err(error));
                 self.0.insert(sku.clone(), (changed, traced.ok()?));
             }
             Some(self.0.get(sku)?.1.clone())
@@ -60,15 +67,43 @@ impl TracedSkus {
 }
 
 /// Returns false for allowed backorders, and for the open orders of a new shop, which come before its opening count.
-fn is_oversold(data: &Data, sku: &str, stock: &Stock, is_connecting: bool) -> bool {
+fn is_oversold(admin: &AdminApi, sku: &str, stock: &Stock, is_connecting: bool) -> bool {
     let is_blank = stock.levels.values().all(|level| !level.is_counted && level.on_hand <= 0);
     !(is_blank && is_connecting)
-        && data.shortfalls(sku, stock).values().any(|units| *units > stock.margins.get().backorder)
+        && admin
+            .read()
+            .state()
+            .oversold(sku)
+            .values()
+            .any(|units| *units > stock.margins.get().backorder)
 }
 
-fn condition(data: &Data, history: &History, sku: &str) -> Result<Condition, HistoryError> {
-    let short = traced(data, history, sku)?;
-    let units: i64 = short.iter().map(|at| at.units).sum();
+/// Returns true if the listing of an order line allows backorders.
+fn is_backorder(admin: &AdminApi, channel: &str, order: &str, line: &str) -> bool {
+    let replica = admin.read();
+    let order = replica.state().data().orders.get(&(channel.into(), order.into()));
+    order.map(state::Packed::get).is_some_and(|order| {
+        let line = order.lines.get(line);
+        line.is_some_and(|line| replica.state().may_backorder(channel, line, order.placed_at()))
+    })
+}
+
+fn condition(
+    admin: &AdminApi,
+    data: &Data,
+    history: &History,
+    sku: &str,
+    oversold: &BTreeMap<Id, i64>,
+) -> Result<Condition, HistoryError> {
+    let mut short = traced(data, history, sku)?;
+    short.retain(|at| oversold.contains_key(at.location.as_str()));
+    for at in &mut short {
+        at.orders.retain(|owed| match (&owed.channel, &owed.order, &owed.line) {
+            (Some(channel), Some(order), Some(line)) => !is_backorder(admin, channel, order, line),
+            _ => true,
+        });
+    }
+    let units: i64 = oversold.values().sum();
     let owed = || short.iter().flat_map(|at| &at.orders);
     let orders = owed().filter_map(|owed| owed.channel.clone().zip(owed.order.clone())).collect();
     let has_locations = data.stock.get(sku).is_some_and(|stock| stock.levels.len() > 1);
@@ -100,7 +135,11 @@ struct Episode<'a> {
 }
 
 /// The newest shortfalls of which the cluster still has both notices.
-pub(super) fn covered(data: &Data, history: &History) -> Result<Vec<AttentionItem>, HistoryError> {
+pub(super) fn covered(
+    admin: &AdminApi,
+    data: &Data,
+    history: &History,
+) -> Result<Vec<AttentionItem>, HistoryError> {
     let mut notices: Vec<_> = data.notices.entries().iter().collect();
     notices.retain(|(_, notice)| {
         matches!(notice.event, NoticeEvent::Shortfall { .. } | NoticeEvent::Covered { .. })
@@ -117,7 +156,7 @@ pub(super) fn covered(data: &Data, history: &History) -> Result<Vec<AttentionIte
                 let Some((ended, sku)) = ends.remove(&(current, location)) else { continue };
                 let (units, since, began) = (*units, notice.time, *index);
                 let episode = Episode { sku, location, units, since, began, ended };
-                items.extend(episode.item(data, history)?);
+                items.extend(episode.item(admin, data, history)?);
             }
             _ => {}
         }
@@ -130,8 +169,15 @@ pub(super) fn covered(data: &Data, history: &History) -> Result<Vec<AttentionIte
 
 impl Episode<'_> {
     /// The item, unless the shortfall was an allowed backorder.
-    fn item(&self, data: &Data, history: &History) -> Result<Option<AttentionItem>, HistoryError> {
+    fn item(
+        &self,
+        admin: &AdminApi,
+        data: &Data,
+        history: &History,
+    ) -> Result<Option<AttentionItem>, HistoryError> {
         let (mut orders, mut units) = (Vec::new(), self.units);
+        // The units that other sales took below 0, and whether any was a backorder.
+        let (mut oversold, mut has_backorders) = (0, false);
         for line in history.of_sku(self.sku, self.ended).take(COVERED_LINES_MAX) {
             let (index, movement, _) = line?;
             if index < self.began {
@@ -145,9 +191,20 @@ impl Episode<'_> {
                 units = units.max(-movement.available);
             }
             if movement.kind == MovementKind::Sale {
-                let order = order_line(data, &movement).map(|line| line.order.to_string());
-                orders.extend(movement.channel.clone().zip(order));
+                let sold = movement.channel.clone().zip(order_line(data, &movement));
+                if sold
+                    .as_ref()
+                    .is_some_and(|(by, line)| is_backorder(admin, by, line.order, line.id))
+                {
+                    has_backorders = true;
+                } else {
+                    oversold += movement.quantity.min(-movement.available);
+                    orders.extend(sold.map(|(channel, line)| (channel, line.order.to_string())));
+                }
             }
+        }
+        if has_backorders {
+            units = units.min(oversold);
         }
         let sku = data.current_sku(self.sku);
         if data.stock.get(sku).is_some_and(|stock| units <= stock.margins.get().backorder) {

@@ -20,6 +20,9 @@ use base::clock::rfc3339;
 use model::attention::AttentionKind;
 use model::conditions::Condition;
 
+/// Listings that sell at 0 and are counted for one condition.
+const BACKORDERS_COUNTED_MAX: usize = 1_000;
+
 /// One channel, and the list that its conditions go to.
 pub(super) struct ShopCheck<'a> {
     pub(super) found: &'a mut Findings,
@@ -47,6 +50,7 @@ pub(super) fn list(
     check.reported(reported);
     check.refused();
     check.listings();
+    check.backorders();
     check.settings();
     check.locations();
     check.erp();
@@ -100,6 +104,27 @@ impl ShopCheck<'_> {
             self.channel.second_writer.seen_at.filter(|at| self.found.now < at + DAY_MS)
         {
             self.found.add(Condition::second_writer(name, rfc3339(at)).keyed(name).since(at));
+        }
+    }
+
+    fn backorders(&mut self) {
+        let (name, state) = (self.name, self.state);
+        let kind = ChannelKind::named(&self.channel.definition.kind);
+        for intent in [None, Some(false)] {
+            let entries = || state.selling_at_zero(name, intent).map(|(_, entry)| entry);
+            let count = entries().take(BACKORDERS_COUNTED_MAX).count();
+            if count == 0 {
+                continue;
+            }
+            let more = if count == BACKORDERS_COUNTED_MAX { "or more" } else { "" };
+            let products = examples(entries().take(count).map(|entry| items::listing(&entry)));
+            self.found.add(if intent.is_none() {
+                Condition::backorders_undecided(name, count, more, products).keyed(name)
+            } else {
+                let advice = kind.map_or("", |kind| kind.backorders_advice);
+                Condition::backorders_unintended(name, count, more, products, advice)
+                    .keyed(format!("{name}/unintended"))
+            });
         }
     }
 

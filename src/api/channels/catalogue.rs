@@ -16,8 +16,8 @@ use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
 use model::OpenEnum;
 use model::catalogue::{
-    CatalogueDetails, CatalogueListing, CatalogueQuery, CatalogueSettings, LinkStatus, Linking,
-    StockTracking, Unlinks,
+    BackorderAnswer, BackorderIntent, CatalogueDetails, CatalogueListing, CatalogueQuery,
+    CatalogueSettings, LinkStatus, Linking, StockTracking, Unlinks,
 };
 use model::mapping::SkuListing;
 use model::page::{ListPage, Paging};
@@ -38,7 +38,17 @@ pub(crate) fn details(state: &state::State, channel: &str) -> CatalogueDetails {
         requested: known.asked > known.read.unwrap_or(0),
         listings: counts.listings,
         unlinked: counts.unlinked,
+        backorders: Some(intent(known.backorders_intended)),
     }
+}
+
+fn intent(is_intended: Option<bool>) -> OpenEnum<BackorderIntent> {
+    match is_intended {
+        Some(true) => BackorderIntent::Intended,
+        Some(false) => BackorderIntent::Unintended,
+        None => BackorderIntent::Undecided,
+    }
+    .into()
 }
 
 /// The mode of this name.
@@ -123,6 +133,7 @@ fn listing(state: &state::State, channel: &str, entry: &CatalogueEntry) -> Catal
         places: item.places.clone(),
         quantity: item.quantity,
         tracking: tracking.map(Into::into),
+        backorders: entry.sells_at_zero().then(|| intent(state.backorder_intent(channel, entry))),
         sku: name.map(|name| name.sku.to_string()),
         status: status.into(),
         reason: why.map(|why| reason(why, !suggestions.is_empty())),
@@ -143,7 +154,7 @@ fn has_text(CatalogueEntry { item, .. }: &CatalogueEntry, text: &str) -> bool {
 pub(crate) async fn list(
     State(admin): State<AdminApi>,
     Path(channel): Path<String>,
-    Query(CatalogueQuery { unlinked, search }): Query<CatalogueQuery>,
+    Query(CatalogueQuery { unlinked, backorders, search }): Query<CatalogueQuery>,
     Query(paging): Query<Paging>,
 ) -> Result<Json<ListPage<CatalogueListing>>, Problem> {
     let after =
@@ -153,8 +164,10 @@ pub(crate) async fn list(
     let state = replica.state();
     kind_of(state, &channel).map_err(|_| admin.no_channel(&channel))?;
     let mut all = state.data().catalogues.entries.ranked(after).map(|(_, key, entry)| (key, entry));
-    let mut open = state.entries_in(EntrySet::Unlinked(&channel), after);
-    let entries: &mut dyn Iterator<Item = _> = if unlinked { &mut open } else { &mut all };
+    let set = if unlinked { EntrySet::Unlinked(&channel) } else { EntrySet::EverSellingAtZero };
+    let mut some = state.entries_in(set, after);
+    let entries: &mut dyn Iterator<Item = _> =
+        if unlinked || backorders { &mut some } else { &mut all };
     let (mut items, mut last) = (Vec::new(), None);
     for (scanned, (key, entry)) in entries.enumerate() {
         if items.len() == paging.limit() || scanned == SCANNED_MAX {
@@ -164,6 +177,7 @@ pub(crate) async fn list(
         last = Some(key);
         let entry = (key.0 == channel).then(|| entry.get());
         let entry = entry.filter(|entry| entry.presence != Presence::Unreported);
+        let entry = entry.filter(|entry| !backorders || entry.sells_at_zero());
         let entry = entry.filter(|entry| search.as_ref().is_none_or(|text| has_text(entry, text)));
         items.extend(entry.map(|entry| listing(state, &channel, &entry)));
     }
@@ -234,11 +248,46 @@ pub(crate) async fn unlink(
     Path(channel): Path<String>,
     Json(Unlinks { ids, abandon }): Json<Unlinks>,
 ) -> Result<Json<CatalogueDetails>, Problem> {
-    let ids = {
-        let replica = admin.read();
-        let kind = kind_of(replica.state(), &channel).map_err(|_| admin.no_channel(&channel))?;
-        let ids = ids.iter().take(state::limits::LISTING_ROWS_MAX + 1);
-        ids.map(|id| full_id(replica.state(), &channel, &kind, id)).collect()
-    };
+    let ids = full_ids(&admin, &channel, &ids)?;
     request(&admin, &channel, CatalogueRequest::Unlink { ids, abandon }).await
+}
+
+/// The ids of a request as the state has them. One more than it takes is enough to have the request refused.
+fn full_ids(admin: &AdminApi, channel: &str, ids: &[String]) -> Result<Vec<String>, Problem> {
+    let replica = admin.read();
+    let kind = kind_of(replica.state(), channel).map_err(|_| admin.no_channel(channel))?;
+    let ids = ids.iter().take(state::limits::LISTING_ROWS_MAX + 1);
+    Ok(ids.map(|id| full_id(replica.state(), channel, &kind, id)).collect())
+}
+
+/// Says whether listings are meant to keep selling at 0.
+///
+/// Their sales below 0 count as oversold only if they are `unintended`. The setting in the shop stays as it is.
+#[utoipa::path(post, path = "/v1/channels/{channel}/backorders", operation_id = "answer_backorders",
+    tag = "mapping", params(("channel" = String, Path)), request_body = BackorderAnswer,
+    responses((status = 200, body = CatalogueDetails), (status = 404, body = Problem), (status = 422, body = Problem)))]
+pub(crate) async fn answer_backorders(
+    State(admin): State<AdminApi>,
+    Path(channel): Path<String>,
+    Json(BackorderAnswer { ids, answer }): Json<BackorderAnswer>,
+) -> Result<Json<CatalogueDetails>, Problem> {
+    let intended = match answer.known() {
+        Some(BackorderIntent::Intended) => Some(true),
+        Some(BackorderIntent::Unintended) => Some(false),
+        Some(BackorderIntent::Undecided) => None,
+        None => {
+            return Err(Problem::unprocessable(
+                "invalid",
+                "answer: intended, unintended or undecided",
+            ));
+        }
+    };
+    if ids.as_ref().is_some_and(Vec::is_empty) {
+        return Err(Problem::unprocessable(
+            "invalid",
+            "ids: name a listing, or leave it out to answer for all",
+        ));
+    }
+    let ids = full_ids(&admin, &channel, &ids.unwrap_or_default())?;
+    request(&admin, &channel, CatalogueRequest::Backorders { ids, intended }).await
 }

@@ -41,7 +41,8 @@ pub(crate) const ROUTES: &[Route] = routes! {
     Write: places::put, listings::post, catalogue::put, catalogue::read, catalogue::unlink, put,
         pushes::pause, pushes::resume, manage::add, manage::edit, manage::close, manage::open,
         pushes::shadow, pushes::push, pushes::reconcile, pushes::switch, erp::count, drifts::accept,
-        drifts::reject, allocation::put_policies, allocation::rebalance, allocation::remove;
+        drifts::reject, allocation::put_policies, allocation::rebalance, allocation::remove,
+        catalogue::answer_backorders;
 };
 
 /// Most settings of one channel.

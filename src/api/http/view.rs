@@ -158,6 +158,7 @@ pub(crate) fn stock(data: &Data, index: u64, sku: &str) -> Option<StockDetails> 
         channels,
         more_listings,
         shortfall,
+        backordered: None,
         preordered,
         overlap,
         as_of,

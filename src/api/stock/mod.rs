@@ -65,9 +65,21 @@ pub(super) async fn get(
         admin.look(move |frozen, history| past::stock(frozen, history, &sku, at)).await?
     } else {
         let replica = admin.read();
-        view::stock(replica.state().data(), replica.index(), &sku)
+        let stock = view::stock(replica.state().data(), replica.index(), &sku);
+        stock.map(|stock| with_backorders(replica.state(), stock))
     };
     stock.map(Json).ok_or(missing)
+}
+
+/// Adds the backordered units. They need the indexes of the live state.
+fn with_backorders(state: &state::State, mut details: StockDetails) -> StockDetails {
+    let (data, sku) = (state.data(), details.sku.as_str());
+    if let Some(stock) = data.stock.get(sku).filter(|_| details.shortfall > 0) {
+        let short: i64 = data.shortfalls(sku, stock).values().sum();
+        let units = short - state.oversold(sku).values().sum::<i64>();
+        details.backordered = (units > 0).then_some(units.min(details.shortfall));
+    }
+    details
 }
 
 /// The beginning of all SKUs that the pattern can match. Comparing it is cheap.
@@ -123,12 +135,24 @@ pub(super) async fn list(
             return Err(Problem::unprocessable("too_long", why));
         }
     }
+    let only_oversold =
+        wanted.only.as_ref().is_some_and(|only| *only == model::stock::StockCondition::Oversold);
+    let live = admin.clone();
+    let is_backordered = move |data: &Data, sku: &str| {
+        only_oversold
+            && data.kits.components(sku).is_none()
+            && live.read().state().oversold(sku).is_empty()
+    };
     let read =
         move |frozen: &Frozen, _: &History| match (&wanted.search, &wanted.sort, &wanted.only) {
             (None, None, None) => Ok(page(frozen, &wanted, LOOKED_AT_MAX)),
-            _ => search::page(frozen, &wanted, |sku| takes(&wanted, &frozen.data, sku)),
+            _ => search::page(frozen, &wanted, |sku| {
+                takes(&wanted, &frozen.data, sku) && !is_backordered(&frozen.data, sku)
+            }),
         };
-    admin.look(read).await.map(Json)
+    let ListPage { items, next } = admin.look(read).await?;
+    let items = items.into_iter().map(|stock| with_backorders(admin.read().state(), stock));
+    Ok(Json(ListPage { items: items.collect(), next }))
 }
 
 /// One page, for which at most `most` SKUs are examined beyond their name.

@@ -209,7 +209,7 @@ fn keep_newest(data: &Data, found: &mut Shortfall) {
 /// A line of an order, with the ids of both.
 pub(crate) struct BookedLine<'a> {
     pub(crate) order: &'a str,
-    id: &'a str,
+    pub(crate) id: &'a str,
     line: OrderLine,
     places: Option<LinePlaces>,
 }

@@ -149,8 +149,11 @@ async fn read(target: &NodeAddress, channel: &str) -> Result<(), CommandError> {
 }
 
 fn listings(channel: &str, unlinked: bool, search: Option<String>) -> ApiCall {
-    ApiCall::get(&["v1", "channels", channel, "catalogue", "listings"])
-        .query(&CatalogueQuery { unlinked, search })
+    ApiCall::get(&["v1", "channels", channel, "catalogue", "listings"]).query(&CatalogueQuery {
+        unlinked,
+        backorders: false,
+        search,
+    })
 }
 
 fn rows(listings: &[Answer<CatalogueListing>]) -> Rows {

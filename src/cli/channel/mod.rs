@@ -1,5 +1,6 @@
 //! `stockraft channel …`
 
+pub(crate) mod backorders;
 pub(crate) mod catalogue;
 pub(crate) mod connect;
 pub(crate) mod drift;
@@ -222,6 +223,11 @@ pub(super) enum ChannelCommand {
     /// Ends the links of listings. They do not link themselves again.
     #[command(after_help = "Example:\n  stockraft channel unlink woo 101 --abandon")]
     Unlink(catalogue::UnlinkArgs),
+    /// Lists the listings that keep selling at 0, or says whether that is intended.
+    #[command(
+        after_help = "Examples:\n  stockraft channel backorders woo\n  stockraft channel backorders woo intended --all\n  stockraft channel backorders woo unintended 101"
+    )]
+    Backorders(backorders::BackordersArgs),
     /// Maps listings to SKUs from a file with sku, channel, id, and any setting of a listing. Rows with the same SKU and
     /// channel are several listings there.
     #[command(after_help = "Example:\n  stockraft channel map listings.csv\n\n\
@@ -290,6 +296,7 @@ pub(super) async fn run(command: ChannelCommand) -> Result<(), CommandError> {
         ChannelCommand::Connect(args) => Box::pin(connect::run(args)).await?,
         ChannelCommand::Catalogue(args) => catalogue::catalogue(args).await?,
         ChannelCommand::Link(args) => Box::pin(catalogue::link(args)).await?,
+        ChannelCommand::Backorders(args) => Box::pin(backorders::run(args)).await?,
         ChannelCommand::Unlink(args) => catalogue::unlink(args).await?,
         ChannelCommand::Listings { channel, unlinked: true, target } => {
             catalogue::unlinked(&target, channel).await?;

@@ -62,6 +62,7 @@ static SPEC: KindSpec = KindSpec {
     },
     compares: false,
     resells_shipped: false,
+    backorders_advice: "",
     id_prefix: None,
     guide: connect::GUIDE,
     consent: None,

@@ -58,6 +58,7 @@ static SPEC: KindSpec = KindSpec {
     },
     compares: true,
     resells_shipped: false,
+    backorders_advice: "Switch backorders off in the shop, so that its adapter reports sells_at_zero as false",
     id_prefix: None,
     guide: connect::GUIDE,
     consent: None,

@@ -65,6 +65,7 @@ static SPEC: KindSpec = KindSpec {
     },
     compares: true,
     resells_shipped: false,
+    backorders_advice: "Edit the variant, and clear \"Continue selling when out of stock\"",
     id_prefix: Some(|what| match what {
         IdOf::Listing => "gid://shopify/InventoryItem/",
         IdOf::Variant => "gid://shopify/ProductVariant/",

@@ -56,6 +56,7 @@ static SPEC: KindSpec = KindSpec {
     },
     compares: false,
     resells_shipped: true,
+    backorders_advice: "",
     id_prefix: None,
     guide: connect::GUIDE,
     consent: None,

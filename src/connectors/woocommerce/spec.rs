@@ -59,6 +59,7 @@ static SPEC: KindSpec = KindSpec {
     },
     compares: false,
     resells_shipped: false,
+    backorders_advice: "Edit the product or variation, and set \"Allow backorders?\" to \"Do not allow\"",
     id_prefix: None,
     guide: connect::GUIDE,
     consent: Some(Consent {

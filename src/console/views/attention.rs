@@ -144,6 +144,11 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
         }
         Action::OpenOrder => sale.into_iter().collect(),
         Action::LinkListings => vec![link("Link listings", "channels/link", &[channel])],
+        Action::DecideBackorders => {
+            let answer = |label, answer| Button { is_action: true, ..link(label, "channels/backorders", &[channel, ("answer", answer)]) };
+            vec![answer("Intended", "intended"), answer("Not intended", "unintended"), link("Answer by listing", "channels/backorders", &[channel])]
+        }
+        Action::ListBackorders => vec![link("See the listings", "channels/backorders", &[channel])],
         Action::Count => vec![link("Count stock", "count", &[]), shop],
         Action::GoLive => vec![link("Go live", "channels/live", &[channel]), shop],
         Action::KeepLocation => vec![action("It is meant so", "location", &[location, yes]), goods],

@@ -13,6 +13,7 @@ named_enum! {
         SetPlace = "set_place", LinkListings = "link_listings", Count = "count", Push = "push",
         Redrive = "redrive", DecideDrift = "decide_drift", DecideFeed = "decide_feed",
         CloseOrder = "close_order", ListDeliveries = "list_deliveries",
+        DecideBackorders = "decide_backorders", ListBackorders = "list_backorders",
         KeepLocation = "keep_location", TestMessage = "test_message",
     }
 }
@@ -42,6 +43,8 @@ impl Action {
             Self::StopPushes => "channel pushes {channel} off",
             Self::SetPlace => "channel place {channel} {place} LOCATION",
             Self::LinkListings => "channel listings {channel} --unlinked",
+            Self::DecideBackorders => "channel backorders {channel} intended|unintended --all",
+            Self::ListBackorders => "channel backorders {channel}",
             Self::Count => "stock import FILE",
             Self::Push => "channel push {channel} {sku}",
             Self::Redrive => "queue dlq|redrive deliveries",

@@ -42,6 +42,8 @@ pub(super) struct LedgerMetrics {
     units_short: Gauge<i64, AtomicI64>,
     /// Units that were sold ahead of stock, and wait for their goods.
     units_preordered: Gauge<i64, AtomicI64>,
+    /// Units that listings which allow backorders have sold beyond the stock.
+    units_backordered: Gauge<i64, AtomicI64>,
     /// Reservations that hold units.
     reservations: Gauge<i64, AtomicI64>,
     /// SKUs of which the channels together may now sell more than is there.
@@ -86,10 +88,13 @@ impl LedgerMetrics {
         let length = |n: usize| i64::try_from(n).unwrap_or(i64::MAX);
         let data = state.data();
         let owing = || state.short().iter().filter_map(|sku| Some((sku, data.stock.get(sku)?)));
-        let short =
-            || owing().map(|(sku, stock)| data.shortfalls(sku, stock).into_values().sum::<i64>());
-        self.skus_short.set(length(short().filter(|units| *units > 0).count()));
-        self.units_short.set(short().sum());
+        let short: i64 =
+            owing().flat_map(|(sku, stock)| data.shortfalls(sku, stock).into_values()).sum();
+        let oversold: Vec<i64> =
+            owing().map(|(sku, _)| state.oversold(sku).into_values().sum()).collect();
+        self.skus_short.set(length(oversold.iter().filter(|units| **units > 0).count()));
+        self.units_short.set(oversold.iter().sum());
+        self.units_backordered.set(short - oversold.iter().sum::<i64>());
         self.units_preordered
             .set(owing().flat_map(|(sku, stock)| data.preordered(sku, stock).into_values()).sum());
         self.reservations.set(length(state.holds().len() + state.escrowed().len()));
@@ -155,6 +160,7 @@ impl LedgerMetrics {
         for (name, help, gauge) in [
             ("skus_short", "SKUs of which more was sold than is there", &self.skus_short),
             ("units_short", "Units that were sold and are not there", &self.units_short),
+            ("units_backordered", "Units that were sold on backorder", &self.units_backordered),
             (
                 "units_preordered",
                 "Units that were sold ahead of stock and wait for their goods",

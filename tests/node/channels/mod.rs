@@ -1,6 +1,7 @@
 //! Connected channels and the quantities that they show.
 
 mod adapters;
+mod backorders;
 mod catalogue;
 mod connect;
 mod dialects;

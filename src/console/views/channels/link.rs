@@ -41,9 +41,21 @@ pub(super) async fn page(visit: &Visit) -> Outcome {
     let (Wanted { all, search, after }, shop) = (visit.input()?, named(visit).await?);
     let query = CatalogueQuery {
         unlinked: !all,
+        backorders: false,
         search: Some(search.clone()).filter(|text| !text.is_empty()),
     };
-    let call = ApiCall::get(&["v1", "channels", &shop.name, "catalogue", "listings"]).query(&query);
+    let listings = listings(visit, &shop.name, &query, after).await?;
+    reply::page("Link listings", &LinkPage { visit, shop, all, search, listings })
+}
+
+/// The next page of a shop's listings that is not empty, by name.
+pub(super) async fn listings(
+    visit: &Visit,
+    channel: &str,
+    query: &CatalogueQuery,
+    after: Option<String>,
+) -> Result<ListPage<CatalogueListing>, Refusal> {
+    let call = ApiCall::get(&["v1", "channels", channel, "catalogue", "listings"]).query(query);
     let mut listings = ListPage { items: Vec::new(), next: after };
     // The API looks at a part of a large catalogue for each page.
     loop {
@@ -55,7 +67,7 @@ pub(super) async fn page(visit: &Visit) -> Outcome {
         }
     }
     listings.items.sort_by(|one: &CatalogueListing, other| one.name.cmp(&other.name));
-    reply::page("Link listings", &LinkPage { visit, shop, all, search, listings })
+    Ok(listings)
 }
 
 #[derive(Default, Deserialize)]

@@ -1,6 +1,7 @@
 //! The pages of the shops: their state, and the buttons that stop selling or updating. `connect` leads a new shop to its
-//! opening count, `link` links its listings, and `live` lets it be told its quantities.
+//! opening count, `link` links its listings, and `live` lets it be told its quantities. `backorders` lists those that sell at 0.
 
+mod backorders;
 mod connect;
 mod link;
 mod live;
@@ -27,6 +28,8 @@ pub(super) const ROUTES: &[Route] = routes![
     page "channels/connect" => connect::page,
     page "channels/link" => link::page,
     page "channels/live" => live::page,
+    page "channels/backorders" => backorders::page,
+    action "channels/backorders" => backorders::answer,
     action "channels/switch" => switch,
     action "channels/locations" => sell_from,
     action "channels/connect" => connect::connect,

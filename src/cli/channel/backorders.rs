@@ -1,0 +1,55 @@
+//! `stockraft channel backorders`: the listings that keep selling at 0.
+
+use clap::{ArgGroup, Args};
+
+use crate::cli::ask::{ask, show_all};
+use crate::cli::output::{Rows, cell, headings};
+use crate::cli::{CommandError, NodeAddress, one_of};
+use client::{Answer, ApiCall};
+use model::OpenEnum;
+use model::catalogue::{
+    BackorderAnswer, BackorderIntent, CatalogueDetails, CatalogueListing, CatalogueQuery,
+};
+
+#[derive(Args)]
+#[command(group(ArgGroup::new("listings").args(["ids", "all"])))]
+pub(crate) struct BackordersArgs {
+    /// The channel.
+    channel: String,
+    /// Whether they are meant to. Sales below 0 count as oversold only if they are unintended.
+    #[arg(value_parser = one_of::<BackorderIntent>(), requires = "listings")]
+    answer: Option<OpenEnum<BackorderIntent>>,
+    /// The ids of the listings that the answer is for.
+    ids: Vec<String>,
+    /// Answers for all listings that have no answer of their own, later ones too.
+    #[arg(long, requires = "answer")]
+    all: bool,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+pub(crate) async fn run(args: BackordersArgs) -> Result<(), CommandError> {
+    let BackordersArgs { channel, answer, ids, all, target } = args;
+    if let Some(answer) = answer {
+        let call = ApiCall::post(&["v1", "channels", &channel, "backorders"]);
+        let answer = BackorderAnswer { ids: (!all).then_some(ids), answer };
+        ask::<CatalogueDetails>(&target, call.body(&answer)).await?;
+    }
+    let query = CatalogueQuery { backorders: true, ..CatalogueQuery::default() };
+    let call = ApiCall::get(&["v1", "channels", &channel, "catalogue", "listings"]);
+    show_all(&target, call.query(&query), rows).await
+}
+
+fn rows(listings: &[Answer<CatalogueListing>]) -> Rows {
+    let row = |of: &Answer<CatalogueListing>| {
+        Some(vec![
+            cell(&of.listed.id),
+            cell(&of.name),
+            cell(&of.sku),
+            cell(of.backorders.as_ref()?),
+        ])
+    };
+    std::iter::once(headings(&["id", "name", "sku", "backorders"]))
+        .chain(listings.iter().filter_map(row))
+        .collect()
+}
