@@ -161,6 +161,18 @@ tests:
       - { series: 'stockraft_channel_unauthorised{instance="a",channel="shop"}', values: 0x70 }
       - { series: 'stockraft_polls_failing{instance="a",channel="shop"}', values: 1x70 }
     promql_expr_test: [{ expr: *firing , eval_time: 20m, exp_samples: [{ labels: '{alertname="StockraftPollsFail"}', value: 1 }] }]
+  - name: an audit finds a listing that offers too much
+    interval: 1m
+    input_series:
+      - { series: 'stockraft_conditions{instance="a",code="quantity_too_high",hidden="false"}', values: 1x70 }
+      - { series: 'stockraft_conditions{instance="a",code="listing_unlinked",hidden="true"}', values: 1x70 }
+      - { series: 'stockraft_conditions{instance="a",code="quantity_awaits_order",hidden="false"}', values: 1x70 }
+    promql_expr_test: [{ expr: *firing , eval_time: 20m, exp_samples: [{ labels: '{alertname="StockraftListingsNotSynced"}', value: 1 }] }]
+  - name: an audit does not end
+    interval: 1m
+    input_series:
+      - { series: 'stockraft_audit_failing{instance="a",channel="shop"}', values: 1x70 }
+    promql_expr_test: [{ expr: *firing , eval_time: 20m, exp_samples: [{ labels: '{alertname="StockraftAuditFailing"}', value: 1 }] }]
   - name: the queue refuses its key
     interval: 1m
     input_series:

@@ -125,6 +125,21 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations: { summary: "Polls of {{ $labels.channel }} fail: a lost webhook is not made up for" }
+      - alert: StockraftListingsNotSynced
+        expr: >-
+          max by (code) (stockraft_conditions{hidden="false",
+          code=~"quantity_(too_high|too_low|unreadable)|listing_(unknown|unlinked|untracked|other_.+)|order_(missing|differs)"}) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "An audit has found {{ $labels.code }} {{ $value }} times, and could not repair it" }
+      - alert: StockraftAuditFailing
+        expr: >-
+          max by (channel) (stockraft_audit_failing) == 1
+          unless max by (channel) (stockraft_channel_breaker + stockraft_channel_unauthorised) > 0
+          unless max by (channel) (stockraft_polls_failing) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations: { summary: "The audit of {{ $labels.channel }} is overdue or incomplete" }
       - alert: StockraftNotificationsFail
         expr: max by (channel) (stockraft_queue_failing) == 1
         for: 5m

@@ -11,6 +11,7 @@
 //! | `changes` | previews, undo, and going live |
 //! | `feeds` | files of levels that arrive regularly |
 //! | `attention` | everything that waits for a person, and when to send a notification |
+//! | `audits` | checks of the channels and of the ledger |
 //! | `queue` | topics, messages, dead letters and schedules |
 //! | `cluster` | members, backups, probes and metrics |
 //! | `openapi` | the `OpenAPI` document, its examples, and the reference page |
@@ -18,6 +19,7 @@
 #![forbid(unsafe_code)]
 
 pub mod attention;
+mod audits;
 mod changes;
 mod channels;
 mod cluster;
@@ -234,6 +236,7 @@ fn random_id() -> Result<String, Problem> {
 
 const ROUTES: &[&[http::route::Route]] = &[
     attention::ROUTES,
+    audits::ROUTES,
     changes::ROUTES,
     channels::ROUTES,
     channels::connect::ROUTES,

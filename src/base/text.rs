@@ -13,6 +13,20 @@ pub fn url_encoded(text: &str) -> PercentEncode<'_> {
     utf8_percent_encode(text, RESERVED)
 }
 
+/// A whole number for people: `−1,250`.
+pub fn grouped(number: impl Display) -> String {
+    let text = number.to_string();
+    let digits = text.trim_start_matches('-');
+    let mut shown = String::from(if digits.len() < text.len() { "−" } else { "" });
+    for (place, digit) in digits.chars().enumerate() {
+        if place > 0 && (digits.len() - place).is_multiple_of(3) {
+            shown.push(',');
+        }
+        shown.push(digit);
+    }
+    shown
+}
+
 /// A number with its noun: `1 order`, `2 orders`.
 pub fn counted(number: impl Display, noun: &str) -> String {
     let number = number.to_string();

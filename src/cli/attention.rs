@@ -101,9 +101,7 @@ async fn test(target: &NodeAddress) -> Result<(), CommandError> {
 
 fn rows(list: &AttentionList) -> Rows {
     let mut parts = Vec::new();
-    if list.total == 0 {
-        parts.push(vec!["All is well.".into()]);
-    }
+    parts.extend(list.all_clear().map(|headline| vec![format!("{headline}.")]));
     for group in &list.groups {
         let mut lines = vec![format!("{} ({}): {}", group.title, group.total, group.command)];
         lines.extend(group.items.iter().flat_map(item_lines));
@@ -124,6 +122,7 @@ fn rows(list: &AttentionList) -> Rows {
             .map(|item| format!("  {}{}", item.sentence(str::to_owned), since(item)));
         parts.push(["Sold twice, and covered by now".into()].into_iter().chain(lines).collect());
     }
+    parts.extend(list.verification.iter().map(|of| vec![of.text.clone()]));
     as_rows(&parts.join(&String::new()))
 }
 
@@ -144,7 +143,7 @@ fn since(item: &AttentionItem) -> String {
     item.since.as_ref().map(|since| format!(" Since {since}.")).unwrap_or_default()
 }
 
-fn item_lines(item: &AttentionItem) -> Vec<String> {
+pub(super) fn item_lines(item: &AttentionItem) -> Vec<String> {
     let mut lines = vec![format!("  {}{}", item.sentence(str::to_owned), since(item))];
     lines.extend(item.reason.iter().map(|reason| format!("    Reason: {reason}")));
     lines.push(format!("    {} [{}]", item.advice(), item.id));

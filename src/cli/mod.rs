@@ -7,7 +7,7 @@
 //! | `channel` | `channel`, `policy`, `drift`, `plan` |
 //! | `import` | commands that send files; `change`, `feed` |
 //! | `cluster` | `cluster`, `setup`, `join`, `cert`, `check`, `doctor` |
-//! | `order`, `queue`, `attention`, `sim_marketplace` | the command of the same name |
+//! | `order`, `queue`, `attention`, `audit`, `sim_marketplace` | the command of the same name |
 //! | `manual` | `completions`, `man` |
 //! | `ask`, `output`, `logging` | shared: requests to a node, tables and JSON, the log |
 //!
@@ -15,6 +15,7 @@
 
 mod ask;
 mod attention;
+mod audit;
 mod channel;
 mod cluster;
 mod import;
@@ -115,6 +116,9 @@ enum CliCommand {
     /// Lists everything that waits for a person, with its cure.
     #[command(after_help = "Example:\n  stockraft attention")]
     Attention(attention::AttentionArgs),
+    /// Compares each channel's own listings and orders with the ledger, and repairs what is safe. Exits with 1 on findings.
+    #[command(after_help = "Example:\n  stockraft audit ebay")]
+    Audit(audit::AuditArgs),
     /// Reads and changes the ledger.
     #[command(after_help = "Example:\n  stockraft stock receive MUG-01 100 --reference PO-7")]
     Stock {
@@ -281,6 +285,7 @@ async fn run(command: CliCommand) -> Result<(), CommandError> {
         CliCommand::Man { dir } => manual::pages(&dir),
         CliCommand::Cluster { command } => Box::pin(cluster::run(command)).await,
         CliCommand::Attention(args) => attention::run(args).await,
+        CliCommand::Audit(args) => audit::run(args).await,
         CliCommand::Stock { command } => stock::run(command).await,
         CliCommand::Sku { command } => Box::pin(stock::sku::run(command)).await,
         CliCommand::Kit { command } => Box::pin(stock::sku::run_kit(command)).await,

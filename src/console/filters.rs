@@ -13,6 +13,7 @@ use askama::Values;
 use askama::filters::{Html, Safe, escape};
 
 use base::clock::parse_rfc3339;
+pub(crate) use base::text::grouped;
 use base::text::url_encoded;
 use model::attention::AttentionItem;
 
@@ -24,20 +25,6 @@ pub(crate) fn address(path: &str, fields: &[(&str, &str)]) -> String {
     let filled: Vec<_> = fields.iter().filter(|(_, value)| !value.is_empty()).collect();
     let query = serde_urlencoded::to_string(filled).unwrap_or_default();
     format!("/console/{path}{}{query}", if query.is_empty() { "" } else { "?" })
-}
-
-/// A whole number for people: `−1,250`.
-pub(crate) fn grouped(number: impl Display) -> String {
-    let text = number.to_string();
-    let digits = text.trim_start_matches('-');
-    let mut shown = String::from(if digits.len() < text.len() { "−" } else { "" });
-    for (place, digit) in digits.chars().enumerate() {
-        if place > 0 && (digits.len() - place).is_multiple_of(3) {
-            shown.push(',');
-        }
-        shown.push(digit);
-    }
-    shown
 }
 
 /// A number with its noun: `1 order`, `1,250 orders`.

@@ -12,7 +12,7 @@ use crate::visit::{Visit, header};
 use model::problem::{InputError, ProblemParameters, RequestOption};
 
 /// The links of the frame: the first part of the path, and the label.
-const SECTIONS: [(&str, &str); 10] = [
+const SECTIONS: [(&str, &str); 11] = [
     ("stock", "Stock"),
     ("attention", "Needs you"),
     ("orders", "Orders"),
@@ -21,6 +21,7 @@ const SECTIONS: [(&str, &str); 10] = [
     ("reorder", "Reorder"),
     ("changes", "Changes"),
     ("channels", "Shops"),
+    ("audit", "Audit"),
     ("rules", "Rules"),
     ("system", "System"),
 ];

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use crate::audits::Verification;
 use crate::conditions::template::fill;
 use crate::conditions::{Action, Code, Severity};
 use crate::{OpenEnum, named_enum};
@@ -44,6 +45,23 @@ pub struct AttentionList {
     /// The number of conditions of each code that has any.
     #[serde(default)]
     pub counts: Vec<ConditionCount>,
+    /// How many listings audits have verified.
+    #[serde(default)]
+    pub verification: Option<Verification>,
+}
+
+impl AttentionList {
+    /// The headline of an empty list. Only a measurement can say that all is well.
+    #[must_use]
+    pub fn all_clear(&self) -> Option<&'static str> {
+        let is_verified = self.verification.as_ref().is_some_and(|of| of.verified == of.listings);
+        let words = if is_verified && self.hidden.is_empty() {
+            "All is well"
+        } else {
+            "Nothing needs attention"
+        };
+        (self.total == 0).then_some(words)
+    }
 }
 
 /// The number of conditions of one code.
@@ -65,7 +83,7 @@ pub struct AttentionGroup {
     /// `no_majority`, `oversold`, `shop_down`, `credentials`, `not_updated`, `not_booked`, `refused`, `difference`,
     /// `feed_held`, `feed_failing`, `unfinished_change`, `open_order`, `erp_delivery`, `unlinked`, `uncounted`,
     /// `second_writer`, `watching`, `unsold_location`, `shop_warning`, `server`, `setup`, `table`, `backup`,
-    /// `notification` or `topic`.
+    /// `notification`, `topic`, `wrong_quantity`, `uncontrolled`, `mismatch` or `audit`.
     #[schema(value_type = String)]
     pub kind: OpenEnum<AttentionKind>,
     pub title: String,
@@ -269,12 +287,13 @@ named_enum! {
     AttentionKind {
         NoMajority = "no_majority", Oversold = "oversold", ShopDown = "shop_down",
         Credentials = "credentials", NotUpdated = "not_updated", NotBooked = "not_booked",
-        Refused = "refused", Difference = "difference", FeedHeld = "feed_held",
+        Refused = "refused", WrongQuantity = "wrong_quantity", Uncontrolled = "uncontrolled",
+        Mismatch = "mismatch", Difference = "difference", FeedHeld = "feed_held",
         FeedFailing = "feed_failing", UnfinishedChange = "unfinished_change", OpenOrder = "open_order",
         ErpDelivery = "erp_delivery", Unlinked = "unlinked", Uncounted = "uncounted",
         Backorders = "backorders",
         SecondWriter = "second_writer", Watching = "watching", UnsoldLocation = "unsold_location",
         ShopWarning = "shop_warning", Server = "server", Setup = "setup", Table = "table",
-        Backup = "backup", Notification = "notification", Topic = "topic",
+        Backup = "backup", Notification = "notification", Topic = "topic", Audit = "audit",
     }
 }

@@ -6,6 +6,7 @@
 //! | `changes`, `feeds` | files, their previews and their undo |
 //! | `channels`, `catalogue`, `mapping`, `explain` | channels and what they show |
 //! | `conditions`, `attention` | the codes of everything that can be wrong; the list of it |
+//! | `audits` | checks of the channels against the ledger |
 //! | `queue` | topics, messages and dead letters |
 //! | `cluster`, `joining`, `access` | members, their health and their check; invitations; tokens |
 //! | `page`, `problem`, `open_enum` | shared: lists; errors; kinds and statuses |
@@ -26,6 +27,7 @@
 
 pub mod access;
 pub mod attention;
+pub mod audits;
 pub mod catalogue;
 pub mod changes;
 pub mod channels;

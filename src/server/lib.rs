@@ -255,6 +255,7 @@ impl Sources<'_> {
             let poller = Poller {
                 channel: channel.clone(),
                 source,
+                reader: channel.can_push().then(|| channel.target()).flatten(),
                 node: self.node,
                 cluster: self.member.clone(),
                 intake: self.intake.clone(),

@@ -27,6 +27,10 @@ pub(super) fn group(kind: AttentionKind) -> AttentionGroup {
         AttentionKind::NotUpdated => ("Shops that are not updated", "channel resume CHANNEL"),
         AttentionKind::NotBooked => ("Could not be booked", "queue dlq|redrive deliveries"),
         AttentionKind::Refused => ("Quantities that a shop refuses", "channel push CHANNEL SKU"),
+        AttentionKind::WrongQuantity => ("Wrong quantities in shops", "stock explain SKU CHANNEL"),
+        AttentionKind::Uncontrolled => ("Listings that sell unsynced", "channel listings CHANNEL --unlinked"),
+        AttentionKind::Mismatch => ("Orders and stock that do not add up", "audit"),
+        AttentionKind::Audit => ("Audits that are overdue or incomplete", "audit CHANNEL"),
         AttentionKind::Difference => ("Differences to decide", "drift accept|reject ID"),
         AttentionKind::FeedHeld => ("Files that are held", "feed accept|reject FEED"),
         AttentionKind::FeedFailing => ("Feeds that fail", "feed list"),
@@ -83,7 +87,7 @@ pub(super) fn version(condition: &Condition) -> u64 {
     hash(&pairs.collect::<Vec<_>>())
 }
 
-pub(super) fn item(condition: Condition) -> AttentionItem {
+pub(crate) fn item(condition: Condition) -> AttentionItem {
     let (id, version) = (id(condition.code, &condition.key()), version(&condition));
     let Condition { code, subject, since, mut parameters, reason, .. } = condition;
     let Subject { channel, sku, location, order, feed, change, drift } = subject;

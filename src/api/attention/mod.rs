@@ -38,7 +38,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::http::extract::{Json, Query};
 use crate::http::route::{Route, routes};
-use crate::{AdminApi, Problem};
+use crate::{AdminApi, Problem, audits};
 use findings::Findings;
 use model::attention::{AttentionItem, AttentionList, AttentionQuery, TestMessage};
 
@@ -74,11 +74,12 @@ struct SharedList {
     until: Instant,
 }
 
-/// Reports this node's faults, and sends messages while it leads, until `stop`.
+/// Reports this node's faults, and audits the ledger and sends messages while it leads, until `stop`.
 pub async fn run(admin: AdminApi, stop: CancellationToken) {
     tokio::join!(
         stop.run_until_cancelled(faults::report(&admin)),
         stop.run_until_cancelled(hiding::prune(&admin)),
+        stop.run_until_cancelled(audits::ledger::run(&admin)),
         notify::run(&admin, &stop)
     );
 }
@@ -110,6 +111,8 @@ pub(crate) async fn make(admin: &AdminApi, limit: usize) -> Result<AttentionList
         (found, short, orders::open_ranks(state), recipients, awaits_upgrade)
     };
     let live = admin.clone();
+    let views = audits::overview::views(&admin.config, admin.read().state());
+    let verification = Some(audits::overview::overview(&views).verification);
     let made = admin.look(move |frozen, history| {
         let data = &frozen.data;
         let traced = cache.oversold.lock().list(&mut found, &live, data, history, &short);
@@ -117,17 +120,21 @@ pub(crate) async fn make(admin: &AdminApi, limit: usize) -> Result<AttentionList
         let covered = covered.map_err(|error| Problem::internal(error.to_string()))?;
         cache.open_orders.lock().list(&mut found, data, &open);
         goods::list(&mut found, data);
+        audits::conditions::list(&mut found, data, &views);
         Ok((found, covered, letters::sort(data)))
     });
     let (mut found, covered, letters) = made.await?;
     letters::list(&mut found, admin.read().state(), &letters);
-    Ok(AttentionList { covered, recipients, awaits_upgrade, ..found.into_list() })
+    Ok(AttentionList { covered, recipients, awaits_upgrade, verification, ..found.into_list() })
 }
 
 /// The part of the list that is about a channel and its listings.
 pub(crate) fn of_channel(admin: &AdminApi, state: &state::State, name: &str) -> Vec<AttentionItem> {
     let mut found = Findings::new(ITEMS_USUAL, state.data());
     shops::list(&mut found, admin, &admin.raft.status(), state, name);
+    let mut views = audits::overview::views(&admin.config, state);
+    views.retain(|view| view.channel.as_deref() == Some(name));
+    audits::conditions::list(&mut found, state.data(), &views);
     found.take_items().into_iter().map(|(_, item)| item).collect()
 }
 

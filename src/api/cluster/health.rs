@@ -165,7 +165,9 @@ pub(crate) async fn metrics(
     let listed =
         tokio::time::timeout(LIST_TIMEOUT, attention::shared(&admin, attention::ITEMS_USUAL, true))
             .await;
+    let audits = crate::audits::overview::views(&admin.config, admin.read().state());
     let scrape = Scrape {
+        audits: audits.iter().filter_map(crate::audits::overview::AuditView::counts).collect(),
         status: admin.raft.status(),
         tls: &admin.tls,
         is_ready: obstacles(&admin, false).is_empty(),

@@ -152,6 +152,7 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
         Action::Count => vec![link("Count stock", "count", &[]), shop],
         Action::GoLive => vec![link("Go live", "channels/live", &[channel]), shop],
         Action::KeepLocation => vec![action("It is meant so", "location", &[location, yes]), goods],
+        Action::Audit => vec![Button { is_action: true, ..link("Audit again", "audit/start", &[channel]) }],
         Action::TestMessage => vec![action("Try again", "test", &[])],
         Action::OpenChannel | Action::Reopen => vec![shop],
         Action::Connect => vec![link("Open the connection", "channels/connect", &[channel]), shop],

@@ -16,6 +16,7 @@ macro_rules! routes {
 }
 
 mod attention;
+mod audit;
 mod changes;
 mod channels;
 mod count;
@@ -42,7 +43,7 @@ struct Route {
     view: View,
 }
 
-const ROUTES: [&[Route]; 10] = [
+const ROUTES: [&[Route]; 11] = [
     stock::ROUTES,
     attention::ROUTES,
     orders::ROUTES,
@@ -51,6 +52,7 @@ const ROUTES: [&[Route]; 10] = [
     reorder::ROUTES,
     changes::ROUTES,
     channels::ROUTES,
+    audit::ROUTES,
     rules::ROUTES,
     system::ROUTES,
 ];

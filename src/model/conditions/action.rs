@@ -14,7 +14,7 @@ named_enum! {
         Redrive = "redrive", DecideDrift = "decide_drift", DecideFeed = "decide_feed",
         CloseOrder = "close_order", ListDeliveries = "list_deliveries",
         DecideBackorders = "decide_backorders", ListBackorders = "list_backorders",
-        KeepLocation = "keep_location", TestMessage = "test_message",
+        KeepLocation = "keep_location", TestMessage = "test_message", Audit = "audit",
     }
 }
 
@@ -53,6 +53,7 @@ impl Action {
             Self::CloseOrder => "order close {channel} {order} --as shipped|cancelled",
             Self::ListDeliveries => "order list --waiting",
             Self::TestMessage => "attention test",
+            Self::Audit => "audit< {channel}>",
         })
     }
 }

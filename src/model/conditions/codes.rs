@@ -383,4 +383,77 @@ codes! {
     OtherSetupFault = other_setup_fault(server): Setup, Warning, None,
         "{server} reports a problem with its setup.",
         "Tell the person who runs the servers.";
+
+    // The findings of audits
+    QuantityTooHigh = quantity_too_high(channel, product, listing, found, expected, cause, advice): WrongQuantity, Critical, Explain,
+        "{channel} offers {found} of {product}, and should offer only {expected}.",
+        "{advice}";
+    QuantityTooLow = quantity_too_low(channel, product, listing, found, expected, cause, advice): WrongQuantity, Warning, Explain,
+        "{channel} offers only {found} of {product}, and should offer {expected}.",
+        "{advice}";
+    QuantityNotUpdated = quantity_not_updated(channel, product, listing, found, expected, cause, advice): WrongQuantity, Warning, Explain,
+        "{channel} offers {found} of {product}. By the stock here it would offer {expected}.",
+        "{advice}";
+    QuantityAwaitsOrder = quantity_awaits_order(channel, product, listing, found, expected, cause): WrongQuantity, Info, Explain,
+        "{channel} offers {found} of {product} instead of {expected}, because a shop shows a change without an order yet.",
+        "It is corrected automatically once that shop has listed its orders.";
+    QuantityUnreadable = quantity_unreadable(channel, product, listing): WrongQuantity, Warning, Explain,
+        "{channel} returns no quantity for {product}, so it cannot be verified.",
+        "Check the listing in the shop, and its link.";
+    ListingUnknown = listing_unknown(channel, product, listing): Uncontrolled, Critical, LinkListings,
+        "{channel} sells< {product} in> a listing that was not known here: {listing}.",
+        "Link the listing, or end it in the shop.";
+    ListingUnlinked = listing_unlinked(channel, product, listing): Uncontrolled, Warning, LinkListings,
+        "{channel} sells< {product} in> a listing that gets no quantity: {listing}.",
+        "Link the listing, or end it in the shop. Dismiss this if it has stock of its own.";
+    ListingUntracked = listing_untracked(channel, product, listing): Uncontrolled, Warning, LinkListings,
+        "{channel} sells {product} without tracking its stock, so it never sells out.",
+        "Switch on stock tracking for the listing in the shop.";
+    ListingOtherSku = listing_other_sku(channel, product, listing): Uncontrolled, Warning, LinkListings,
+        "At {channel}, the listing {listing} gets the quantity of {product}, and names another SKU.",
+        "Link it to the right SKU.";
+    ListingOtherLocation = listing_other_location(channel, product, listing): Uncontrolled, Warning, OpenSku,
+        "{channel} also stocks {product} at a location where it gets no quantity.",
+        "Add a listing for that location to the SKU, or stop stocking it there.";
+    ListingSellsAtZero = listing_sells_at_zero(channel, product, listing): Uncontrolled, Warning, OpenChannel,
+        "{channel} keeps selling {product} at 0.",
+        "Switch off its backorders in the shop, or say that they are intended.";
+    OrderMissing = order_missing(channel, number, product): Mismatch, Critical, Audit,
+        "{channel} lists order {number}< of {product}>, which was not recorded here.",
+        "Look for it among the messages that could not be booked, or adjust the stock for it.";
+    OrderDiffers = order_differs(channel, number, product, found, expected): Mismatch, Warning, OpenOrder,
+        "{channel} lists order {number} with other units< of {product}> than were recorded here: {found} open there, {expected} here.",
+        "Compare the order with the shop. Save it again there, or say here how it ended.";
+    CommittedDiffers = committed_differs(product, location, found, expected): Mismatch, Warning, OpenSku,
+        "{product} has {found:unit} committed at {location}, and its open orders have {expected}.",
+        "If an order was shipped or cancelled by hand, close it as booked. Otherwise record a sale or a cancellation of the difference.";
+    NegativeOnHand = negative_on_hand(product, location, found): Mismatch, Warning, OpenSku,
+        "{product} has {found} on hand at {location}: more was shipped than was there.",
+        "Count it, or record the missing receipt.";
+
+    // Audits that verify too little
+    AuditOverdue = audit_overdue(channel): Audit, Warning, Audit,
+        "The audit< of {channel}> is overdue, so wrong quantities may go unnoticed.",
+        "Check that the shop's home server runs and has its settings, and that its rate limit leaves calls.";
+    AuditLacksOrders = audit_lacks_orders(channel): Audit, Warning, Audit,
+        "The audit of {channel} is incomplete: its orders could not be read.",
+        "Check that the shop is up. It is tried again automatically.";
+    AuditLacksList = audit_lacks_list(channel): Audit, Warning, Audit,
+        "The audit of {channel} is incomplete: its list of listings could not be read in full.",
+        "Check that the shop is up, and allows its products to be read. It is tried again automatically.";
+    AuditLacksQuantities = audit_lacks_quantities(channel): Audit, Warning, Audit,
+        "The audit of {channel} is incomplete: some quantities could not be read.",
+        "Check that the shop is up. It is tried again automatically.";
+    AuditListShort = audit_list_short(channel, listings): Audit, Warning, Audit,
+        "The audit of {channel} is incomplete: its list leaves out {listings:listing} on sale, and may lack new ones too.",
+        "Check the paging of its API, and any cache in front of it.";
+    AuditListOutdated = audit_list_outdated(channel): Audit, Warning, Audit,
+        "The audit of {channel} is incomplete: its list is out of date, and may lack new listings.",
+        "Exclude the shop's API from any cache.";
+    AuditLimited = audit_limited(channel): Audit, Warning, OpenChannel,
+        "The audit of {channel} is incomplete: audits have used their tenth of today's calls.",
+        "Raise its calls a day if the shop allows more, or wait for midnight UTC.";
+    AuditOverflow = audit_overflow(channel, findings): Audit, Warning, Audit,
+        "The audit< of {channel}> is incomplete: it had no room for {findings:further finding}.",
+        "Fix the listed findings, and audit again.";
 }

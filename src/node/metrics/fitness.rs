@@ -77,6 +77,7 @@ impl StoreSyncs {
 /// The gauges, and the reason why the config file was not taken over.
 #[derive(Default)]
 pub struct Fitness {
+    audits: super::audits::AuditMetrics,
     ready: Gauge,
     reload_failed: Gauge,
     reload_failure: Mutex<Option<String>>,
@@ -153,6 +154,7 @@ impl Fitness {
             self.certificate_start.get_or_create(&label).set(validity.begins / SECOND_MS);
             self.certificate_end.get_or_create(&label).set(validity.ends / SECOND_MS);
         }
+        self.audits.set(&scrape.audits);
         if let Some(ConditionCounts { kinds, codes }) = &scrape.attention {
             self.conditions.clear();
             for (labels, count) in codes {
@@ -169,6 +171,7 @@ impl Fitness {
     }
 
     pub(super) fn register(&self, to: &mut Registry) {
+        self.audits.register(to);
         for (name, help, gauge) in [
             ("ready", "Whether /readyz answers 200", &self.ready),
             (

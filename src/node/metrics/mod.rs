@@ -28,6 +28,7 @@ use state::{Effects, State};
 use crate::sqs;
 use crate::tls::NodeTls;
 
+mod audits;
 mod backup;
 mod fitness;
 mod held;
@@ -37,6 +38,7 @@ mod process;
 mod topics;
 mod webhook_delays;
 
+pub use audits::AuditCounts;
 use backup::Backups;
 use fitness::Fitness;
 pub use fitness::{ConditionCounts, ConditionLabels};
@@ -91,6 +93,8 @@ pub struct Scrape<'a> {
     pub inbox: state::machine::tables::LimitUse,
     /// The numbers of conditions; `None` keeps the former numbers.
     pub attention: Option<ConditionCounts>,
+    /// The results of the audits, by channel.
+    pub audits: Vec<AuditCounts>,
 }
 
 /// Counters and histograms of one node since it started.

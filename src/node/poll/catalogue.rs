@@ -17,6 +17,7 @@ use state::machine::versions::Feature;
 use state::{Id, State};
 use tokio::time::Instant;
 
+use super::audit::list::{ListRequests, ListTap};
 use super::{IDLE, LOOK, PollPause, Poller, fault};
 use crate::inbox::RecordStore;
 use crate::inbox::accept::AcceptError;
@@ -53,11 +54,15 @@ struct Reading {
     idle_pages: u32,
     /// How many rows could not be read, and why the first could not.
     unreadable: Option<(usize, String)>,
+    /// Set if an audit has asked for it.
+    tap: Option<ListTap>,
 }
 
 /// The progress of the work.
 struct Progress {
     reading: Option<Reading>,
+    /// The audit that waits for the next reading.
+    tap: Option<ListTap>,
     /// When the last reading that this node has ended or given up began, in cluster time.
     began: Option<u64>,
     /// True if that reading was given up.
@@ -109,10 +114,11 @@ pub(super) fn news(state: &State, channel: &str, products: Vec<Product>) -> Vec<
 }
 
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
-    pub(super) async fn follow_catalogue(&self) {
+    pub(super) async fn follow_catalogue(&self, audit: &ListRequests) {
         let (mut changed, now) = (self.cluster.watch(), Instant::now());
         let mut progress = Progress {
             reading: None,
+            tap: None,
             began: None,
             has_failed: false,
             page_at: now,
@@ -134,8 +140,14 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 .cluster
                 .look(|state| (state.uses(Feature::Catalogue), state.urgent().count(name) > 0));
             quiet_at = if has_sales { quiet_at } else { now };
+            if let Some(tap) = audit.lock().take() {
+                // An audit waits neither for the pauses of a failing reading, nor for the listings that the last one left out.
+                let has_failures = std::mem::take(&mut progress.page_failures) > 0;
+                progress.reading.take_if(|_| has_failures);
+                (progress.tap, progress.left_out) = (Some(tap), Vec::new());
+            }
             if !(is_used && self.is_mine()) {
-                progress.reading = None;
+                (progress.reading, progress.tap) = (None, None);
                 self.measures.notes.set(name, ChannelWork::Catalogue, None);
             } else if self.call_next(&mut progress, !has_sales || quiet_at + GIVES_WAY <= now).await
             {
@@ -191,7 +203,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             .cluster
             .look(|state| (state.data().catalogues.of(&self.channel.name), state.data().now));
         let (last, every) = (known.read.max(progress.began), self.channel.poll.catalogue().0);
-        let is_asked = known.asked > last.unwrap_or(0);
+        let is_asked = known.asked > last.unwrap_or(0) || progress.tap.is_some();
         let is_old = last.is_none_or(|last| last.saturating_add(every) <= now.max((self.clock)()));
         let may_go_on = progress.page_at <= Instant::now();
         if progress.reading.is_none()
@@ -204,6 +216,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 seen: BTreeSet::new(),
                 idle_pages: 0,
                 unreadable: None,
+                tap: progress.tap.take(),
             });
             return true;
         }
@@ -213,7 +226,12 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     async fn read_page(&self, progress: &mut Progress) {
         let Some(mut reading) = progress.reading.take() else { return };
         let name = self.channel.name.as_str();
-        let outcome = match self.source.catalogue(reading.page.as_deref()).await {
+        let request = self.source.catalogue(reading.page.as_deref());
+        let page = match &reading.tap {
+            Some(tap) => tap.read(request).await,
+            None => request.await,
+        };
+        let outcome = match page {
             Ok(Some(page)) => self.keep_catalogue_page(progress, &mut reading, page).await,
             Ok(None) if self.stage() == Stage::Catalogue => {
                 self.keep_catalogue_page(progress, &mut reading, CataloguePage::default()).await
@@ -249,6 +267,9 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 if why.passes() && !progress.page_failures.is_multiple_of(TRIES_MAX) {
                     progress.reading = Some(reading);
                     return;
+                }
+                if let Some(tap) = &reading.tap {
+                    tap.fail(&why);
                 }
                 if reading.page.is_some() {
                     // A page that always fails must not have those before it read again and again.

@@ -20,8 +20,10 @@
 //! | `erp`, `deliveries` | report the stock and the kits of an ERP; make its deliveries |
 //! | `catalogue` | reads the catalogue, and fetches single listings |
 //! | `products` | polls changed products, and searches for the successors of deleted listings |
+//! | `audit` | compares the channel's lists with the ledger |
 //! | `fault` | says what to do about a failing API |
 
+pub mod audit;
 mod catalogue;
 mod deleted;
 mod deliveries;
@@ -63,9 +65,9 @@ use crate::push::home::home;
 use crate::queue::route::Router;
 use crate::replica::agreed::ClusterView;
 use config::ChannelConfig;
-use connectors::OrderSource;
 use connectors::api::{ApiError, OUTAGE_PAUSE_MS_MAX};
 use connectors::kind::WebhookDelay;
+use connectors::{OrderSource, QuantityApi};
 use full::{ClusterTime, FullPolls};
 pub use quick::without_webhooks;
 use quick::{AllowedCalls, QuickPolls};
@@ -93,6 +95,8 @@ pub struct Poller<A, S = Db> {
     pub channel: ChannelConfig,
     /// The channel's API.
     pub source: Box<dyn OrderSource>,
+    /// A client with which audits read quantities. It must not be the pusher's, whose readings are corrected for lag.
+    pub reader: Option<Box<dyn QuantityApi>>,
     /// The id of this node.
     pub node: u64,
     /// The cluster, which knows the orders to fetch and the channel's home.
@@ -152,11 +156,13 @@ impl PollPause {
 
 /// Asks until `stop`, while this node is the channel's home.
 pub async fn run<S: RecordStore>(poller: Poller<impl ClusterView, S>, stop: CancellationToken) {
-    let asked = futures::future::join4(
+    let lists = audit::list::ListRequests::default();
+    let asked = futures::future::join5(
         poller.ask(),
         Box::pin(poller.keep_up()),
         Box::pin(poller.deliver()),
-        Box::pin(futures::future::join(poller.follow_catalogue(), poller.poll_products())),
+        Box::pin(futures::future::join(poller.follow_catalogue(&lists), poller.poll_products())),
+        Box::pin(poller.audit(&lists)),
     );
     tokio::pin!(asked);
     tokio::select! {

@@ -160,6 +160,7 @@ fn bench() -> Bench {
     let (inbox, writer) = opened.unwrap();
     tokio::spawn(writer.write_all());
     let poller = Poller {
+        reader: None,
         channel: config.channel("shop").unwrap().clone(),
         source: Box::new(store()),
         node: 1,

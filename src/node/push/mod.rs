@@ -50,7 +50,7 @@ use futures::future::join;
 use parking_lot::Mutex;
 use state::command::origin::Lane;
 use state::command::reply::{Intended, PushStep};
-use state::command::{Outcome, Settled};
+use state::command::{ListingSpec, Outcome, Settled};
 use state::machine::versions::Feature;
 use state::{Command, Reply};
 use tokio::time::Instant;
@@ -67,6 +67,7 @@ use rate_limit::{RateLimiter, Urgency};
 use retry::RetrySchedule;
 use schedule::Tiers;
 use send::ListingTask;
+pub(crate) use send::NO_LOCATION;
 
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a node checks for changes that do not wake it, such as a change of the members.
@@ -109,6 +110,13 @@ struct Lost;
 
 /// The rows of one intent, each with the revision of its push.
 type Rows = Vec<(QuantityRow, u64)>;
+
+/// The address of a listing: at its own location, or at the channel's if it has none.
+pub(crate) fn address(channel: &ChannelConfig, name: &str, spec: ListingSpec) -> OfferAddress {
+    let own = || channel.api.as_ref().and_then(|api| api.location_id.clone());
+    let location = spec.settings.get("location_id").cloned().or_else(own).unwrap_or_default();
+    OfferAddress { sku: name.into(), listing: spec.id, location, settings: spec.settings }
+}
 
 /// Returns true if every row has an outcome.
 fn are_known(rows: &[(QuantityRow, u64)], outcomes: &[Outcome]) -> bool {
@@ -382,20 +390,10 @@ impl<A: ClusterView> Pusher<A> {
         })
     }
 
-    /// The address of a SKU on the channel: its listing, at the listing's location, or at the channel's if the listing
-    /// has none.
     fn ask(&self, sku: &str, revision: u64) -> ListingTask {
         let known = self.cluster.look(|state| state.data().listing(&self.channel.name, sku));
         let spec = known.map(|listing| listing.spec).unwrap_or_default();
-        let own = || self.channel.api.as_ref().and_then(|api| api.location_id.clone());
-        let location = spec.settings.get("location_id").cloned().or_else(own);
-        let place = OfferAddress {
-            sku: sku.into(),
-            listing: spec.id,
-            location: location.unwrap_or_default(),
-            settings: spec.settings,
-        };
-        ListingTask { place, revision }
+        ListingTask { place: address(&self.channel, sku, spec), revision }
     }
 
     /// Proposes a command. Returns its log index and reply once it is committed.

@@ -23,7 +23,7 @@ use connectors::settings::without_secrets;
 use connectors::{OfferAddress, PushError, QuantityRow, RowOutcome};
 
 /// The reason shown for a listing without a location.
-const NO_LOCATION: &str =
+pub(crate) const NO_LOCATION: &str =
     "no location: set location_id in the channel's api or in the SKU's listing";
 /// How often a push without an answer is sent, if the channel recognises repetitions.
 const SEND_TRIES: u32 = 3;

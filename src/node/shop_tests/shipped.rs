@@ -63,6 +63,7 @@ async fn what_walmart_shipped_is_not_sold_again() {
     let (inbox, writer) = opened.unwrap();
     let writing = tokio::spawn(writer.write_all());
     let poller = Poller {
+        reader: None,
         source: channel.source().unwrap(),
         channel,
         node: log.home.load(Ordering::SeqCst),

@@ -146,23 +146,29 @@ impl State {
                 && !listings.iter().any(is_there)
         };
         let is_automatic = link.as_ref().is_some_and(|link| link.source == NameSource::Linked);
+        let sells_at_zero = item.sells_at_zero == Some(true);
+        let is_intended = |entry| data.backorder_intent(channel, entry) == Some(true);
+        let finding = |defect| Finding {
+            sku: sku.or(text).map(Id::from),
+            label: item.spec.id.as_str().into(),
+            found: item.quantity.unwrap_or(0),
+            ..Finding::new(defect, data.now)
+        };
         let why = match item.tracking {
             Some(Tracking::Untracked) if sku.is_some() && !is_excluded => Uncontrolled::Untracked,
             Some(Tracking::Untracked | Tracking::Marketplace | Tracking::Parent(_)) => return None,
-            _ if item.quantity.is_some_and(|units| units <= 0) => return None,
+            _ if item.quantity.is_some_and(|units| units <= 0) && !sells_at_zero => return None,
             // A person has unlinked it. That matters only while it offers units of a SKU with stock.
             _ if is_excluded && (sku.is_none() || item.quantity.is_none()) => return None,
             _ if listings.is_empty() && entry.is_none() => Uncontrolled::Unknown,
             _ if listings.is_empty() => Uncontrolled::Unlinked,
             _ if is_automatic && named.is_some() && named != sku => Uncontrolled::OtherSku,
             _ if is_automatic && item.places.iter().any(lacks) => Uncontrolled::OtherLocation,
+            _ if sells_at_zero && !entry.as_ref().is_some_and(is_intended) => {
+                return Some(finding(Defect::SellsAtZero));
+            }
             _ => return None,
         };
-        Some(Finding {
-            sku: sku.or(text).map(Id::from),
-            label: item.spec.id.as_str().into(),
-            found: item.quantity.unwrap_or(0),
-            ..Finding::new(Defect::Uncontrolled(why), data.now)
-        })
+        Some(finding(Defect::Uncontrolled(why)))
     }
 }

@@ -222,6 +222,7 @@ impl SimProcess<'_> {
         let poller = Poller {
             channel: channel.clone(),
             source: Box::new(client.clone()),
+            reader: None,
             node: self.id,
             cluster: SimPeer::new(self.sim, self.n),
             intake: self.intake.clone(),

@@ -194,8 +194,16 @@ impl World {
         tokio::spawn(push::run(pusher, CancellationToken::new()));
         let intake = Intake::new(inbox.clone(), &IngestConfig::default(), watch::channel(false).1);
         let (source, cluster) = (Box::new(self.clone()), self.clone());
-        let poller =
-            Poller { channel, source, node: 1, cluster, intake, clock, measures: measures() };
+        let poller = Poller {
+            reader: None,
+            channel,
+            source,
+            node: 1,
+            cluster,
+            intake,
+            clock,
+            measures: measures(),
+        };
         tokio::spawn(run(poller, CancellationToken::new()));
         loop {
             tokio::time::sleep(Duration::from_millis(100)).await;

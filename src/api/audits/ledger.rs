@@ -1,0 +1,151 @@
+//! The audit of the ledger's own levels: none has fewer than 0 units on hand, and each commits the units of its open orders.
+//!
+//! The leader runs it. It is here and not in `node`, because it reads the history on a thread of its own, as requests do.
+
+use std::time::{Duration, Instant};
+
+use cluster::Role;
+use state::audit::{
+    AuditEvent, AuditReport, Defect, Finding, FindingSubject, Findings, bound_findings,
+};
+use state::channel::connections::Stage;
+use state::ledger::MovementKind;
+use state::limits::MINUTE_MS;
+use state::machine::versions::Feature;
+use state::order::OrderSet;
+use state::{Command, Data, Id};
+use tokio::time::sleep;
+
+use super::overview::EVERY_MS;
+use crate::stock::shortfalls::order_line;
+use crate::{AdminApi, Problem};
+use base::clock::now_ms;
+use node::poll::audit::due_at;
+use node::replica::history::{History, HistoryError};
+
+/// How often the leader checks whether an audit is due.
+const LOOK: Duration = Duration::from_millis(500);
+/// The time between the two looks of an audit, and the least between two looks at its open findings.
+const SECOND_LOOK: Duration = Duration::from_secs(3);
+/// Looks at open findings take one part in this many of a processor's time.
+const FOLLOW_UP_PARTS: u32 = 100;
+/// Movements of one SKU that are searched for sales without an order.
+const MOVEMENTS_MAX: usize = 10_000;
+
+/// Audits the ledger while this node leads.
+pub(crate) async fn run(admin: &AdminApi) {
+    let mut follow_up_at = Instant::now();
+    loop {
+        sleep(LOOK).await;
+        if admin.raft.status().role == Role::Leader
+            && admin.read().state().uses(Feature::Audits)
+            && let Err(problem) = step(admin, &mut follow_up_at).await
+        {
+            tracing::warn!(?problem, "the ledger could not be audited");
+            sleep(SECOND_LOOK * 10).await;
+        }
+    }
+}
+
+/// Runs an audit if one is due, or else looks at the open findings.
+async fn step(admin: &AdminApi, follow_up_at: &mut Instant) -> Result<(), Problem> {
+    let (audit, since) = {
+        let replica = admin.read();
+        let audits = &replica.state().data().audits;
+        (audits.of(None), audits.since)
+    };
+    let (now, began) = (now_ms(), Instant::now());
+    let is_due =
+        audit.is_requested() || due_at(&audit, EVERY_MS).unwrap_or(since + MINUTE_MS) <= now;
+    if !is_due && (began < *follow_up_at || audit.open().next().is_none()) {
+        return Ok(());
+    }
+    let mut findings = look(admin).await?;
+    *follow_up_at = Instant::now() + SECOND_LOOK.max(began.elapsed() * FOLLOW_UP_PARTS);
+    if !is_due {
+        findings.retain(|subject, _| audit.findings.contains_key(subject));
+    } else if !findings.is_empty() {
+        sleep(SECOND_LOOK).await;
+        let first = std::mem::replace(&mut findings, look(admin).await?);
+        findings.retain(|subject, _| first.contains_key(subject));
+    }
+    let gap = bound_findings(&mut findings);
+    let began = now.max(audit.report.as_ref().map_or(0, |last| last.began));
+    let report = AuditReport { request: audit.request, began, gap, ..AuditReport::default() };
+    let ended = is_due.then_some(AuditEvent::Ended(report));
+    for event in audit.replace_findings(findings).into_iter().chain(ended) {
+        admin.change(&Command::Audit { channel: None, event }).await?;
+    }
+    Ok(())
+}
+
+async fn look(admin: &AdminApi) -> Result<Findings, Problem> {
+    // The index of orders is no part of a frozen state, and must be of the same moment as the levels.
+    let (data, open, history) = {
+        let replica = admin.read();
+        let open: Vec<u64> = replica.state().order_index().ranks(OrderSet::Open, None).collect();
+        (replica.state().data().clone(), open, replica.history())
+    };
+    let found = base::task::blocking(move || compare(&data, &open, &history)).await?;
+    found.map_err(|error| Problem::internal(error.to_string()))
+}
+
+fn compare(data: &Data, open: &[u64], history: &History) -> Result<Findings, HistoryError> {
+    let (ordered, mut findings, now) = (data.ordered_units(open), Findings::new(), now_ms());
+    // The shipments of a new shop may come before its opening count.
+    let is_connecting = data.connections.known.values().any(|known| known.stage < Stage::Done);
+    for (sku, stock) in data.stock.iter().filter(|(sku, _)| !data.is_stockless(sku)) {
+        for (location, level) in stock.levels.iter() {
+            let finding = |defect, found, expected| Finding {
+                sku: Some(sku.clone()),
+                found,
+                expected,
+                ..Finding::new(defect, now)
+            };
+            if level.on_hand < 0 && (level.is_counted || !is_connecting) {
+                let subject = FindingSubject::OnHand(sku.clone(), location.clone());
+                findings.insert(subject, finding(Defect::NegativeOnHand, level.on_hand, 0));
+            }
+            let (place, committed) = ((sku.clone(), location), level.committed);
+            let ordered = ordered.get(&place).copied().unwrap_or(0);
+            if committed < ordered
+                || committed > ordered
+                    && !is_sold_directly(data, history, &place, committed, ordered)?
+            {
+                let subject = FindingSubject::Committed(place.0, place.1);
+                findings.insert(subject, finding(Defect::CommittedDiffers, committed, ordered));
+            }
+        }
+    }
+    Ok(findings)
+}
+
+/// Returns true if sales without an order, such as those through the API, can explain the units beyond the ordered ones.
+/// Only sales count since the level last had no committed unit.
+fn is_sold_directly(
+    data: &Data,
+    history: &History,
+    (sku, location): &(Id, Id),
+    mut committed: i64,
+    ordered: i64,
+) -> Result<bool, HistoryError> {
+    let mut unexplained = committed - ordered;
+    let newest = data.stock.get(sku).map_or(0, |stock| stock.newest);
+    for line in history.of_sku(sku, newest).take(MOVEMENTS_MAX) {
+        let (_, movement, _) = line?;
+        let units = if movement.location == *location { movement.quantity } else { 0 };
+        match movement.kind {
+            MovementKind::Sale => {
+                committed -= units;
+                unexplained -= if order_line(data, &movement).is_none() { units } else { 0 };
+            }
+            MovementKind::Cancellation | MovementKind::Fulfilment => committed += units,
+            _ => {}
+        }
+        if unexplained <= 0 || committed <= 0 {
+            return Ok(unexplained <= 0);
+        }
+    }
+    // Older movements may explain them.
+    Ok(true)
+}

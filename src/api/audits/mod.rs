@@ -1,0 +1,98 @@
+//! `/v1/audits`: comparisons of each channel's own lists with the ledger. The crate `node` audits the channels.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `overview` | the state of each audit, and the numbers of verified listings |
+//! | `conditions` | findings as conditions |
+//! | `ledger` | the audit of the ledger's own levels |
+
+pub(crate) mod conditions;
+pub(crate) mod ledger;
+pub(crate) mod overview;
+
+use axum::extract::State;
+use state::Command;
+use state::audit::AuditEvent;
+
+use crate::attention::items::item;
+use crate::http::extract::{Json, Query};
+use crate::http::route::{Route, routes};
+use crate::http::view;
+use crate::{AdminApi, Problem};
+use model::audits::{AuditFinding, AuditOverview, AuditQuery, AuditStatus};
+use model::page::{ListPage, Paging};
+use overview::{AuditView, overview, views};
+
+pub(crate) const ROUTES: &[Route] = routes! {
+    Read: list, findings;
+    Write: start;
+};
+
+fn selected(admin: &AdminApi, query: &AuditQuery) -> Result<Vec<AuditView>, Problem> {
+    query.channel.as_deref().map_or(Ok(()), |name| admin.check_channel(name))?;
+    let mut all = views(&admin.config, admin.read().state());
+    all.retain(|of| query.channel.is_none() || of.channel.is_none() || of.channel == query.channel);
+    Ok(all)
+}
+
+/// How many listings are verified, and the state of each audit.
+#[utoipa::path(get, path = "/v1/audits", operation_id = "list_audits", tag = "channels", params(AuditQuery),
+    responses((status = 200, body = AuditOverview), (status = 404, body = Problem)))]
+async fn list(
+    State(admin): State<AdminApi>,
+    Query(query): Query<AuditQuery>,
+) -> Result<Json<AuditOverview>, Problem> {
+    Ok(Json(overview(&selected(&admin, &query)?)))
+}
+
+/// Starts audits now. Each is `requested` until it has ended.
+///
+/// An audit records the orders that it finds missing, and has wrong quantities corrected.
+#[utoipa::path(post, path = "/v1/audits", operation_id = "start_audits", tag = "channels", params(AuditQuery),
+    responses((status = 200, body = AuditOverview), (status = 404, body = Problem),
+        (status = 409, description = "The channel has no API", body = Problem)))]
+async fn start(
+    State(admin): State<AdminApi>,
+    Query(query): Query<AuditQuery>,
+) -> Result<Json<AuditOverview>, Problem> {
+    for AuditView { channel, status, .. } in selected(&admin, &query)? {
+        if status != AuditStatus::NoApi {
+            admin.change(&Command::Audit { channel, event: AuditEvent::Requested }).await?;
+        } else if let Some(name) = &query.channel {
+            return Err(Problem::conflict(
+                "no_api",
+                format!("{name:?} has no api, so it cannot be audited"),
+            ));
+        }
+    }
+    Ok(Json(overview(&selected(&admin, &query)?)))
+}
+
+/// The findings of the last audits: first the reasons why one is incomplete or overdue, then the open ones, then the repaired.
+#[utoipa::path(get, path = "/v1/audits/findings", operation_id = "list_audit_findings", tag = "channels",
+    params(AuditQuery, Paging),
+    responses((status = 200, body = ListPage<AuditFinding>), (status = 404, body = Problem)))]
+async fn findings(
+    State(admin): State<AdminApi>,
+    Query(query): Query<AuditQuery>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<ListPage<AuditFinding>>, Problem> {
+    let cursor = paging.cursor.as_deref().map(str::parse::<usize>).transpose();
+    let (first, views) =
+        (cursor.map_err(|_| view::no_cursor())?.unwrap_or(0), selected(&admin, &query)?);
+    let page = admin.look(move |frozen, _| {
+        let faults: Vec<_> = views.iter().filter_map(conditions::of_audit).collect();
+        let mut found: Vec<_> = views.iter().flat_map(conditions::located).collect();
+        found.sort_by_cached_key(|of| (of.finding.is_repaired, of.code().spec().severity));
+        let (end, total) = (first.saturating_add(paging.limit()), faults.len() + found.len());
+        let found = found.iter().skip(first.saturating_sub(faults.len()));
+        let found = found.map(|of| (of.finding.is_repaired, of.condition(&frozen.data)));
+        let all = faults.into_iter().skip(first).map(|fault| (false, fault)).chain(found);
+        let items = all.map(|(repaired, of)| AuditFinding { repaired, condition: item(of) });
+        Ok(ListPage {
+            items: items.take(paging.limit()).collect(),
+            next: (end < total).then(|| end.to_string()),
+        })
+    });
+    page.await.map(Json)
+}

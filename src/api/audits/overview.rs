@@ -1,0 +1,242 @@
+//! The state of each audit, and the numbers of verified listings.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+use state::audit::{self, Audit, Defect, FindingSubject, Uncontrolled};
+use state::channel::connections::Stage;
+use state::limits::{HOUR_MS, MINUTE_MS};
+use state::machine::versions::Feature;
+use state::{Millis, State};
+
+use base::clock::{now_ms, rfc3339};
+use base::text::grouped;
+use config::Config;
+use model::audits::{
+    AuditDetails, AuditOverview, AuditProgress, AuditStatus, AuditStep, Verification,
+};
+use node::metrics::AuditCounts;
+use node::poll::audit::due_at;
+
+/// The time between two audits of the ledger, and of a channel whose settings this node lacks.
+pub(super) const EVERY_MS: Millis = HOUR_MS;
+/// How long a due audit may show no progress. A running one commits its progress every 2 minutes.
+const SILENT_MS_MAX: Millis = 5 * MINUTE_MS;
+/// How long a requested audit may take to begin.
+const START_MS_MAX: Millis = MINUTE_MS;
+/// How long an audit may run after it is due, beyond the time that the rate limit asks for.
+const RUNNING_MS_MAX: Millis = 12 * HOUR_MS;
+
+/// An audit, with the facts about its channel.
+pub(crate) struct AuditView {
+    /// `None` for the ledger.
+    pub(crate) channel: Option<String>,
+    pub(crate) audit: Audit,
+    pub(crate) status: AuditStatus,
+    pub(super) due_at: Option<Millis>,
+    pub(super) now: Millis,
+    /// The listings that the channel is known to have, apart from the findings.
+    known_listings: u64,
+}
+
+/// The audits of all channels, and last that of the ledger. Cheap.
+pub(crate) fn views(config: &Config, state: &State) -> Vec<AuditView> {
+    let (data, now) = (state.data(), now_ms());
+    let view = |channel: Option<&str>, every: Millis, since: Millis| {
+        let audit = data.audits.of(channel);
+        let is_scheduled = every > 0 && state.uses(Feature::Audits);
+        let due_at =
+            is_scheduled.then(|| due_at(&audit, every).unwrap_or(since.max(data.audits.since)));
+        let (status, channel) = (status(&audit, due_at, now), channel.map(Into::into));
+        AuditView { channel, audit, status, due_at, now, known_listings: 0 }
+    };
+    let channels = data.channels.iter().map(|(name, known)| {
+        let definition = &known.definition;
+        let is_ready = definition.fetches && data.connections.stage(name) == Stage::Done;
+        let every = config.channel(name).map_or(EVERY_MS, |of| of.poll.audit().0);
+        let mut view = view(Some(name), if is_ready { every } else { 0 }, known.since);
+        if !definition.fetches {
+            (view.audit, view.status) = (Audit::default(), AuditStatus::NoApi);
+        }
+        let (linked, catalogue) = (state.counts(name).listed, state.catalogue_counts(name));
+        view.known_listings = match (definition.pushes, definition.shows_on_hand()) {
+            (true, _) => linked,
+            (false, false) => linked.max(catalogue.listings),
+            // Nobody buys by the quantities of an ERP, and its polls compare them.
+            (false, true) => 0,
+        };
+        view
+    });
+    channels.chain([view(None, EVERY_MS, 0)]).collect()
+}
+
+fn status(audit: &Audit, due_at: Option<Millis>, now: Millis) -> AuditStatus {
+    let cost_ms = audit.report.as_ref().map_or(0, |report| report.cost_ms);
+    let is_late = |due: Millis| {
+        now.saturating_sub(due.max(audit.touched)) > SILENT_MS_MAX
+            || now.saturating_sub(due).saturating_sub(cost_ms) > RUNNING_MS_MAX
+                && !audit.is_requested()
+    };
+    let patience = if audit.progress.is_some() { SILENT_MS_MAX } else { START_MS_MAX };
+    match &audit.report {
+        _ if audit.is_requested() && audit.touched + patience < now => AuditStatus::Overdue,
+        _ if due_at.is_some_and(is_late) => AuditStatus::Overdue,
+        None => AuditStatus::Never,
+        Some(report) if report.gap.is_some() => AuditStatus::Incomplete,
+        Some(_) => AuditStatus::Complete,
+    }
+}
+
+pub(crate) fn overview(views: &[AuditView]) -> AuditOverview {
+    let (audits, mut sum): (Vec<_>, _) =
+        (views.iter().map(AuditView::details).collect(), Verification::default());
+    for AuditDetails { verification: one, .. } in &audits {
+        sum.listings += one.listings;
+        sum.verified += one.verified;
+        sum.not_synced += one.not_synced;
+        sum.within_hours = sum.within_hours.max(one.within_hours);
+    }
+    AuditOverview { verification: with_text(sum), audits }
+}
+
+impl AuditView {
+    /// The values of the gauges; `None` for the ledger.
+    pub(crate) fn counts(&self) -> Option<AuditCounts> {
+        let Verification { listings, verified, not_synced, .. } = self.verification();
+        Some(AuditCounts {
+            channel: self.channel.clone()?,
+            verified,
+            not_synced,
+            not_checked: listings - verified - not_synced,
+            ended: self.audit.report.as_ref().map_or(0, |report| report.ended),
+            is_failing: matches!(self.status, AuditStatus::Overdue | AuditStatus::Incomplete),
+        })
+    }
+
+    fn verification(&self) -> Verification {
+        let (mut wrong, mut unlinked, mut ids) = (0, 0, BTreeSet::new());
+        // Findings about quantities come first. A listing with two findings counts once.
+        for (subject, finding) in self.audit.open() {
+            let is_unlinked = matches!(
+                finding.defect,
+                Defect::Uncontrolled(
+                    Uncontrolled::Unknown | Uncontrolled::Unlinked | Uncontrolled::Untracked
+                )
+            );
+            match subject {
+                FindingSubject::Quantity(_) => {
+                    ids.insert(&finding.label);
+                    wrong += 1;
+                }
+                FindingSubject::Listing(id) if !ids.contains(id) => {
+                    *if is_unlinked { &mut unlinked } else { &mut wrong } += 1;
+                }
+                _ => {}
+            }
+        }
+        let report = self.audit.report.as_ref().filter(|_| self.status != AuditStatus::Overdue);
+        let (compared, ended) =
+            report.and_then(|of| Some((of.compared?, of.ended))).unwrap_or_default();
+        let hours = self.now.saturating_sub(ended).div_ceil(HOUR_MS).max(1);
+        with_text(Verification {
+            listings: self.known_listings.max(wrong) + unlinked,
+            verified: compared.min(self.known_listings).saturating_sub(wrong),
+            not_synced: wrong + unlinked,
+            within_hours: if compared > 0 { hours } else { 0 },
+            text: String::new(),
+        })
+    }
+
+    fn details(&self) -> AuditDetails {
+        let (audit, report) = (&self.audit, self.audit.report.as_ref());
+        let repaired = audit.findings.values().map(|finding| u64::from(finding.is_repaired)).sum();
+        AuditDetails {
+            channel: self.channel.clone(),
+            status: self.status.into(),
+            requested: audit.is_requested(),
+            progress: audit
+                .progress
+                .filter(|_| self.now < audit.touched + SILENT_MS_MAX)
+                .map(progress),
+            ended_at: report.map(|report| rfc3339(report.ended)),
+            due_at: self.due_at.map(rfc3339),
+            verification: self.verification(),
+            orders: report.map_or(0, |report| report.orders),
+            open: audit.open().map(|_| 1).sum(),
+            repaired,
+        }
+    }
+}
+
+fn progress(audit::AuditProgress { step, done, total }: audit::AuditProgress) -> AuditProgress {
+    let step = match step {
+        audit::AuditStep::Orders => AuditStep::Orders,
+        audit::AuditStep::List => AuditStep::List,
+        audit::AuditStep::Quantities => AuditStep::Quantities,
+        audit::AuditStep::SecondLook => AuditStep::SecondLook,
+        audit::AuditStep::Repair => AuditStep::Repair,
+    };
+    AuditProgress { step: step.into(), done, total: if total == 0 { 0 } else { total.max(done) } }
+}
+
+fn with_text(of: Verification) -> Verification {
+    if of.listings == 0 {
+        return Verification { text: "There are no listings to verify.".into(), ..of };
+    }
+    let noun = if of.listings == 1 { "listing" } else { "listings" };
+    let mut text = format!("{} of {} {noun} verified", grouped(of.verified), grouped(of.listings));
+    // Writing to a `String` cannot fail.
+    let _ = match of.within_hours {
+        0 => Ok(()),
+        1 => write!(text, " in the last hour"),
+        hours => write!(text, " in the last {hours} hours"),
+    };
+    let unchecked = of.listings - of.verified - of.not_synced;
+    for (count, state) in [(of.not_synced, "synced"), (unchecked, "checked")] {
+        if count > 0 {
+            let _ = write!(
+                text,
+                "; {} {} not {state}",
+                grouped(count),
+                if count == 1 { "is" } else { "are" }
+            );
+        }
+    }
+    Verification { text: text + ".", ..of }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // A listing that nobody has checked must not pass for a verified one.
+    #[test]
+    fn the_sentence_accounts_for_each_listing() {
+        let text = |listings, verified, not_synced, within_hours| {
+            let text = String::new();
+            with_text(Verification { listings, verified, not_synced, within_hours, text }).text
+        };
+        assert_eq!(
+            text(1_210, 1_204, 6, 1),
+            "1,204 of 1,210 listings verified in the last hour; 6 are not synced."
+        );
+        assert_eq!(
+            text(9, 8, 0, 3),
+            "8 of 9 listings verified in the last 3 hours; 1 is not checked."
+        );
+        assert_eq!(text(2, 0, 0, 0), "0 of 2 listings verified; 2 are not checked.");
+    }
+
+    // A stuck audit would leave the last result standing. A slow one is no cause for an alarm.
+    #[test]
+    fn an_audit_is_overdue_unless_it_runs_and_ends() {
+        let is_overdue = |touched, now| {
+            let audit = Audit { touched, ..Audit::default() };
+            status(&audit, Some(HOUR_MS), now) == AuditStatus::Overdue
+        };
+        assert!(!is_overdue(0, HOUR_MS + MINUTE_MS));
+        assert!(is_overdue(0, 2 * HOUR_MS));
+        assert!(!is_overdue(2 * HOUR_MS - MINUTE_MS, 2 * HOUR_MS));
+        assert!(is_overdue(20 * HOUR_MS - MINUTE_MS, 20 * HOUR_MS));
+    }
+}

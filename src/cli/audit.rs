@@ -1,0 +1,127 @@
+//! `stockraft audit`
+
+use std::io::IsTerminal as _;
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use serde::Serialize;
+
+use super::ask::{ask, ask_all};
+use super::attention::item_lines;
+use super::output::{Rows, line, progress, show};
+use super::{CommandError, NodeAddress};
+use base::text::counted;
+use client::{Answer, ApiCall};
+use model::audits::{AuditDetails, AuditFinding, AuditOverview, AuditQuery, AuditStatus};
+
+/// The time between two requests for the progress.
+const LOOK: Duration = Duration::from_millis(300);
+/// How long the nodes may fail to respond meanwhile, as during a restart.
+const OUTAGE_MAX: Duration = Duration::from_secs(30);
+/// The least time between two lines of progress, if they do not go to a terminal.
+const LOGGED_EVERY: Duration = Duration::from_secs(10);
+/// Findings that the table shows.
+const SHOWN_MAX: usize = 100;
+
+#[derive(Args)]
+pub(super) struct AuditArgs {
+    /// One channel; all if not given.
+    channel: Option<String>,
+    /// Show the last audit, and start none.
+    #[arg(long)]
+    last: bool,
+    #[command(flatten)]
+    target: NodeAddress,
+}
+
+#[derive(Serialize)]
+struct AuditResult {
+    #[serde(flatten)]
+    overview: AuditOverview,
+    findings: Vec<Answer<AuditFinding>>,
+}
+
+pub(super) async fn run(args: AuditArgs) -> Result<(), CommandError> {
+    let AuditArgs { channel, last, target } = args;
+    let (path, query) = (["v1", "audits"], AuditQuery { channel });
+    let call = if last { ApiCall::get(&path) } else { ApiCall::post(&path) };
+    let mut overview =
+        AuditOverview::clone(&*ask::<AuditOverview>(&target, call.query(&query)).await?);
+    if !last {
+        overview = wait(&target, &query, overview).await?;
+    }
+    let call = ApiCall::get(&["v1", "audits", "findings"]).query(&query);
+    let result = AuditResult { overview, findings: ask_all(&target, call).await?.items };
+    show(&target, &result, rows);
+    let repaired = result.findings.iter().filter(|finding| finding.repaired).count();
+    match u64::try_from(result.findings.len()).unwrap_or(u64::MAX) {
+        0 => Ok(()),
+        all => Err(CommandError::Operation(format!(
+            "the audit found {}; {repaired} repaired",
+            counted(all, "problem")
+        ))),
+    }
+}
+
+/// Shows the progress until each requested audit has ended, or is overdue.
+async fn wait(
+    target: &NodeAddress,
+    query: &AuditQuery,
+    mut overview: AuditOverview,
+) -> Result<AuditOverview, CommandError> {
+    let (bar, mut answered, mut logged) = (progress(0), Instant::now(), Instant::now());
+    let outcome = loop {
+        let running =
+            overview.audits.iter().filter(|of| of.requested && of.status != AuditStatus::Overdue);
+        let running: Vec<_> =
+            running.map(|of| format!("{}: {}", name(of), of.activity())).collect();
+        if running.is_empty() {
+            break Ok(overview);
+        }
+        let message = line(&running.join("; "));
+        if !std::io::stderr().is_terminal() && logged.elapsed() >= LOGGED_EVERY {
+            logged = Instant::now();
+            eprintln!("{message}");
+        }
+        bar.set_message(message);
+        tokio::time::sleep(LOOK).await;
+        match ask::<AuditOverview>(target, ApiCall::get(&["v1", "audits"]).query(query)).await {
+            Ok(newer) => (overview, answered) = (AuditOverview::clone(&newer), Instant::now()),
+            Err(error) if answered.elapsed() > OUTAGE_MAX => break Err(error),
+            Err(_) => {}
+        }
+    };
+    bar.finish_and_clear();
+    outcome
+}
+
+fn name(audit: &AuditDetails) -> &str {
+    audit.channel.as_deref().unwrap_or("(ledger)")
+}
+
+fn rows(AuditResult { overview, findings }: &AuditResult) -> Rows {
+    let header =
+        ["channel", "audit", "listings", "verified", "not_synced", "orders", "open", "repaired"];
+    let mut rows = vec![super::output::headings(&header)];
+    for audit @ AuditDetails { verification: of, .. } in &overview.audits {
+        let numbers =
+            [of.listings, of.verified, of.not_synced, audit.orders, audit.open, audit.repaired];
+        let texts = [name(audit), audit.status.name()].map(line);
+        rows.push(texts.into_iter().chain(numbers.map(|number| number.to_string())).collect());
+    }
+    let mut lines = Vec::new();
+    for finding in findings.iter().take(SHOWN_MAX) {
+        if finding.repaired {
+            lines.push(format!("  Repaired: {}", finding.condition.text));
+        } else {
+            lines.extend(item_lines(&finding.condition));
+        }
+    }
+    if let more @ 1.. = findings.len().saturating_sub(SHOWN_MAX) {
+        lines.push(format!("  And {more} more: stockraft audit --last --output json"));
+    }
+    lines.push(overview.verification.text.clone());
+    rows.push(Vec::new());
+    rows.extend(lines.iter().map(|text| vec![line(text)]));
+    rows
+}

@@ -1,0 +1,150 @@
+//! Counts and paces the calls of audits. Sales come first, and audits take a tenth of a channel's rate limit.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use base::Backoff;
+use connectors::api::ApiError;
+use connectors::api::gate::{Gate, through};
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use state::Millis;
+use state::audit::AuditGap;
+use state::limits::DAY_MS;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::{Auditor, Occasion};
+use crate::inbox::RecordStore;
+use crate::poll::LOOK;
+use crate::replica::agreed::ClusterView;
+
+/// Audits make one call for this many that the channel allows: on average, and while one runs.
+const AVERAGE_PARTS: u64 = 10;
+const RUNNING_PARTS: u64 = 4;
+/// How long a call gives way to sales at most, so that a channel that takes no pushes is still audited.
+const GIVES_WAY: Duration = Duration::from_secs(1);
+/// Tries of a call that fails for a passing reason, and the pauses between them.
+const TRIES_MAX: u32 = 3;
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(4));
+/// The longest pause that a channel may ask for. After a longer one, the call has failed.
+const LIMITED_MAX: Duration = Duration::from_secs(120);
+
+/// The calls of a channel's audits on this node.
+pub(super) struct CallBudget {
+    /// All HTTP calls so far.
+    calls: AtomicU64,
+    /// The day, and `calls` when it began.
+    day: Mutex<(u64, u64)>,
+    /// When the next call may be made.
+    next: Mutex<Instant>,
+    /// True if the last request had no response at any try.
+    is_down: AtomicBool,
+}
+
+impl CallBudget {
+    pub(super) fn new() -> Self {
+        Self {
+            calls: AtomicU64::new(0),
+            day: Mutex::default(),
+            next: Mutex::new(Instant::now()),
+            is_down: AtomicBool::new(false),
+        }
+    }
+
+    pub(super) fn calls(&self) -> u64 {
+        self.calls.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn is_down(&self) -> bool {
+        self.is_down.load(Ordering::Relaxed)
+    }
+
+    /// Allows no call for this long.
+    pub(super) fn rest(&self, pause: Duration) {
+        let mut next = self.next.lock();
+        *next = (Instant::now() + pause).max(*next);
+    }
+
+    fn calls_on(&self, today: u64) -> u64 {
+        let mut day = self.day.lock();
+        if day.0 != today {
+            *day = (today, self.calls());
+        }
+        self.calls() - day.1
+    }
+}
+
+impl Gate for CallBudget {
+    fn pass(&self) -> BoxFuture<'_, Result<Option<u64>, String>> {
+        self.calls.fetch_add(1, Ordering::Relaxed);
+        Box::pin(std::future::ready(Ok(None)))
+    }
+}
+
+impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
+    /// The time in which the audits' part of the rate limit pays for so many calls.
+    pub(super) fn cost_ms(&self, calls: u64) -> Millis {
+        let (allowed, calls) = (self.poller.allowed_calls(), calls.saturating_mul(AVERAGE_PARTS));
+        let by_day = |per_day: u64| calls.saturating_mul(DAY_MS).checked_div(per_day);
+        // The service's own limit may hold for only some of the calls.
+        let by_service =
+            || Some(by_day(self.poller.channel.kind.polls.calls_per_day?)?.min(DAY_MS));
+        let by_rate = calls.saturating_mul(1_000_000) / allowed.rate_milli.max(1);
+        by_rate.max(by_day(allowed.per_day).or_else(by_service).unwrap_or(0))
+    }
+
+    /// Returns once the daily limit allows a call. A person does not wait for the next day.
+    pub(super) async fn afford(&self, occasion: Occasion) -> Result<(), AuditGap> {
+        loop {
+            let per_day = self.poller.allowed_calls().per_day;
+            if self.budget.calls_on(self.now() / DAY_MS) <= per_day / AVERAGE_PARTS || per_day == 0
+            {
+                return Ok(());
+            } else if occasion == Occasion::Request {
+                return Err(AuditGap::RateLimit);
+            }
+            sleep(super::SETTLE).await;
+        }
+    }
+
+    /// Makes a request in its turn, and repeats it after a passing failure.
+    pub(super) async fn call<'a, T>(
+        &self,
+        request: impl Fn() -> BoxFuture<'a, Result<T, ApiError>>,
+    ) -> Result<T, ApiError> {
+        let mut failures = 0;
+        loop {
+            self.turn().await;
+            let (before, began) = (self.budget.calls(), Instant::now());
+            let response = through(Arc::<CallBudget>::clone(&self.budget), request()).await;
+            let calls = self.budget.calls() - before;
+            let paid_ms =
+                calls * RUNNING_PARTS * 1_000_000 / self.poller.allowed_calls().rate_milli.max(1);
+            // A slow shop rests as long as it has worked.
+            self.budget.rest(Duration::from_millis(paid_ms).max(began.elapsed()));
+            let is_down =
+                matches!(response, Err(ApiError::Unreachable(_) | ApiError::Unavailable { .. }));
+            self.budget.is_down.store(is_down, Ordering::Relaxed);
+            let pause = match &response {
+                Err(ApiError::Limited { wait_ms }) => Duration::from_millis(*wait_ms),
+                Err(error) if error.passes() => Duration::ZERO,
+                _ => return response,
+            };
+            self.budget.rest(pause.clamp(BACKOFF.delay(failures), LIMITED_MAX));
+            failures += 1;
+            if failures == TRIES_MAX || pause > LIMITED_MAX {
+                return response;
+            }
+        }
+    }
+
+    async fn turn(&self) {
+        let next = *self.budget.next.lock();
+        sleep_until(next).await;
+        let latest = Instant::now() + GIVES_WAY;
+        while self.look(|state| state.urgent().count(self.name) > 0) && Instant::now() < latest {
+            sleep(LOOK).await;
+        }
+    }
+}

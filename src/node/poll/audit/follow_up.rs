@@ -1,0 +1,141 @@
+//! Looks at open findings between two audits, so that a condition ends soon after its cause.
+//!
+//! The pusher's beliefs only say where a look is worth a call: at a listing that has changed, or whose push never ends.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use state::allocation::Exposures;
+use state::audit::{Defect, FindingSubject, Findings, TargetRange, Uncontrolled};
+use state::limits::{AUDIT_BATCH_MAX, MINUTE_MS};
+use state::links::catalogue::Presence;
+use state::{Id, Millis, State};
+use tokio::time::Instant;
+
+use super::run::AuditRun;
+use super::suspect::{Suspect, Suspects};
+use super::{Auditor, Occasion, count};
+use crate::inbox::RecordStore;
+use crate::replica::agreed::ClusterView;
+
+/// The least time between two follow-ups. Each finding adds a millisecond.
+const PAUSE_MS_MIN: Millis = 3_000;
+/// The bounds of the time between two looks at all findings. It grows with their age.
+const ALL_MIN: Duration = Duration::from_secs(30);
+const ALL_MAX: Duration = Duration::from_secs(900);
+/// How long a single push may be overdue before its listing is audited.
+const OVERDUE_MS: Millis = 3 * MINUTE_MS;
+
+/// The things whose change may end a finding.
+#[derive(PartialEq, Eq)]
+enum Fingerprint {
+    /// The target, the pusher's quantity, and when it last had news of the listing.
+    Listing(TargetRange, Option<i64>, Millis),
+    /// The time of the order's last fact.
+    Order(Millis),
+}
+
+/// The schedule of the follow-ups since the last audit.
+pub(super) struct FollowUp {
+    since: Instant,
+    next: Instant,
+    all_at: Instant,
+    known: BTreeMap<FindingSubject, Option<Fingerprint>>,
+}
+
+impl FollowUp {
+    pub(super) fn new() -> Self {
+        let since = Instant::now();
+        Self { since, next: since, all_at: since + ALL_MIN, known: BTreeMap::new() }
+    }
+}
+
+impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
+    pub(super) async fn follow_up(&self, schedule: &mut FollowUp) {
+        if Instant::now() < schedule.next {
+            return;
+        }
+        let (audit, calls) = (self.committed(), self.budget.calls());
+        let is_of_all = schedule.all_at <= Instant::now();
+        let mut run =
+            AuditRun::new(Occasion::Request, Findings::clone(&audit.findings), self.now());
+        let (mut names, mut fetches) = (Vec::new(), 0..super::orders::REFETCHED_MAX);
+        for (subject, finding) in run.findings.iter_mut().filter(|(_, of)| !of.is_repaired) {
+            let fingerprint = self.look(|state| self.fingerprint(state, subject));
+            let is_due =
+                is_of_all || schedule.known.get(subject).is_some_and(|of| *of != fingerprint);
+            schedule.known.insert(subject.clone(), fingerprint);
+            match subject {
+                FindingSubject::Quantity(name) if is_due => names.push(name.clone()),
+                FindingSubject::Listing(id) => {
+                    finding.is_repaired =
+                        self.look(|state| self.is_controlled(state, id, &finding.defect));
+                }
+                FindingSubject::Order(id) if is_due && fetches.next().is_some() => {
+                    if let Ok(Some(record)) = self.fetch_order(Occasion::Request, id).await {
+                        finding.is_repaired = self.order_finding(&record).is_none();
+                    }
+                }
+                _ => {}
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+        self.recheck_quantities(&mut run, names).await;
+        if is_of_all {
+            let mut overdue = self.overdue(&run.findings);
+            self.read(&mut run, &mut overdue).await;
+            overdue.retain(|_, suspect| !suspect.is_right());
+            self.look_again(&mut run, overdue).await;
+            let age =
+                if audit.open().next().is_some() { schedule.since.elapsed() } else { ALL_MIN };
+            schedule.all_at = Instant::now() + (age / 2).clamp(ALL_MIN, ALL_MAX);
+        }
+        let pause =
+            PAUSE_MS_MIN + count(run.findings.len()) + self.cost_ms(self.budget.calls() - calls);
+        schedule.next = Instant::now() + Duration::from_millis(pause);
+        for event in audit.replace_findings(run.findings) {
+            self.commit(event).await;
+        }
+    }
+
+    fn fingerprint(&self, state: &State, subject: &FindingSubject) -> Option<Fingerprint> {
+        let data = state.data();
+        match subject {
+            FindingSubject::Quantity(name) => {
+                let target = data.audit_target(self.name, name, &mut Exposures::default())?;
+                let listing = data.listing(self.name, name)?;
+                Some(Fingerprint::Listing(target, listing.shown, listing.known_at()))
+            }
+            FindingSubject::Order(id) => Some(Fingerprint::Order(
+                data.orders.get(&(self.name.into(), id.clone()))?.get().touched,
+            )),
+            _ => None,
+        }
+    }
+
+    /// Returns true if a listing with this defect was linked, corrected or deleted since.
+    fn is_controlled(&self, state: &State, id: &Id, defect: &Defect) -> bool {
+        let Some(entry) = state.entry_named(self.name, id) else { return false };
+        match entry.presence {
+            Presence::Listed => state.audit_control(self.name, &entry.item).is_none(),
+            Presence::Deleted(_) => *defect != Defect::Uncontrolled(Uncontrolled::Unknown),
+            Presence::Unreported => false,
+        }
+    }
+
+    /// The listings whose single push is long overdue, and that have no open finding. The pusher will take it for applied.
+    fn overdue(&self, findings: &Findings) -> Suspects {
+        let (now, is_on) = (self.now(), self.poller.channel.poll.audit().0 > 0);
+        self.look(|state| {
+            let flights = state.flights().of(self.name).take(AUDIT_BATCH_MAX);
+            let overdue = flights.take_while(|(deadline, _)| is_on && deadline + OVERDUE_MS < now);
+            let is_new = |name: &Id| {
+                let push = state.data().listing(self.name, name).and_then(|of| of.in_flight);
+                let known = findings.get(&FindingSubject::Quantity(name.clone()));
+                push.is_some_and(|push| !push.fed) && known.is_none_or(|of| of.is_repaired)
+            };
+            let names = overdue.map(|(_, name)| Id::from(name)).filter(is_new);
+            names.map(|name| (name, Suspect::default())).collect()
+        })
+    }
+}

@@ -1,0 +1,209 @@
+//! Audits a channel: compares its own lists with the ledger, and trusts nothing that the pusher believes.
+//!
+//! The audit has a client of its own, so no reading is cached or corrected for lag. The channel's home runs it. Requests and
+//! findings are committed, so another node starts an interrupted audit again, and follows its findings up.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `run` | the steps of one audit |
+//! | `orders` | compares the channel's orders |
+//! | `list` | compares the pages of a catalogue reading |
+//! | `quantities`, `suspect` | read single listings; decide whether a difference is lasting |
+//! | `follow_up` | looks at open findings between two audits |
+//! | `budget` | counts and paces the calls |
+
+mod budget;
+mod follow_up;
+pub(super) mod list;
+mod orders;
+mod quantities;
+mod run;
+mod suspect;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use state::audit::{Audit, AuditEvent, AuditProgress, AuditStep};
+use state::channel::connections::Stage;
+use state::limits::MINUTE_MS;
+use state::machine::versions::Feature;
+use state::{Command, Millis};
+use tokio::time::{Instant, sleep};
+
+use super::{IDLE, LOOK, PROPOSE_TIMEOUT, Poller};
+use crate::inbox::RecordStore;
+use crate::replica::agreed::ClusterView;
+use budget::CallBudget;
+use follow_up::FollowUp;
+use list::ListRequests;
+
+/// The time for the first pushes of a channel, before its first audit. Also the least pause after an incomplete audit.
+const SETTLE: Duration = Duration::from_secs(60);
+/// The longest pause after an incomplete audit, if the rate limit allows it.
+const RETRY_MS: Millis = 5 * MINUTE_MS;
+/// The times between two commits of the progress: while a person waits, and at most.
+const PROGRESS_MIN: Duration = Duration::from_secs(1);
+const PROGRESS_MAX: Duration = Duration::from_secs(120);
+
+/// When the next scheduled audit is due, if audits run at most `every` milliseconds apart. `None` before the first.
+#[must_use]
+pub fn due_at(audit: &Audit, every: Millis) -> Option<Millis> {
+    let report = audit.report.as_ref()?;
+    let every = if report.gap.is_some() { every.min(RETRY_MS) } else { every };
+    Some(report.began.saturating_add(every.max(report.cost_ms)))
+}
+
+/// The reason for an audit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Occasion {
+    /// A person waits for the result.
+    Request,
+    /// Nobody waits, so the audit can outwait slow pushes and readings.
+    Schedule,
+}
+
+/// The audits of one channel.
+struct Auditor<'a, A, S> {
+    poller: &'a Poller<A, S>,
+    name: &'a str,
+    lists: &'a ListRequests,
+    budget: Arc<CallBudget>,
+    progress: Mutex<AuditProgress>,
+}
+
+impl<A: ClusterView, S: RecordStore> Poller<A, S> {
+    /// Runs the audits that are requested or due, while this node is the channel's home.
+    pub(super) async fn audit(&self, lists: &ListRequests) {
+        let (budget, progress) = (Arc::new(CallBudget::new()), Mutex::default());
+        let auditor = Auditor { poller: self, name: &self.channel.name, lists, budget, progress };
+        auditor.work().await;
+    }
+}
+
+impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
+    async fn work(&self) {
+        let every = self.poller.channel.poll.audit();
+        let settle = SETTLE.min(every.duration());
+        let (mut changed, mut follow_up) = (self.poller.cluster.watch(), FollowUp::new());
+        let (mut rests_until, mut was_live) = (Instant::now() + settle, false);
+        let mut has_failed = false;
+        loop {
+            changed.borrow_and_update();
+            let (audit, is_live) = (self.committed(), self.is_live());
+            if std::mem::replace(&mut was_live, is_live) != is_live
+                || self.poller.stage() != Stage::Done
+            {
+                rests_until = Instant::now() + settle;
+            }
+            let lacks_quantities = audit.report.as_ref().is_some_and(|of| of.compared.is_none());
+            let is_due = due_at(&audit, every.0).is_none_or(|at| at <= self.now())
+                || audit.progress.is_some()
+                || is_live && lacks_quantities && self.poller.reader.is_some();
+            let occasion = if audit.is_requested() {
+                Some(Occasion::Request)
+            } else {
+                (every.0 > 0 && is_due && rests_until <= Instant::now())
+                    .then_some(Occasion::Schedule)
+            };
+            if self.is_mine() {
+                let work = async {
+                    let Some(occasion) = occasion else {
+                        return Box::pin(self.follow_up(&mut follow_up)).await;
+                    };
+                    // One failed attempt is no reason to alarm anybody.
+                    let may_retry = occasion == Occasion::Schedule && !has_failed;
+                    has_failed = !Box::pin(self.run(occasion, &audit, may_retry)).await;
+                    (rests_until, follow_up) = (Instant::now() + settle, FollowUp::new());
+                };
+                tokio::select! {
+                    biased;
+                    () = work => {}
+                    () = self.interrupted(occasion) => {}
+                }
+            }
+            sleep(LOOK).await;
+            // Both a change and the timeout lead to another look.
+            let _ = tokio::time::timeout(IDLE, changed.changed()).await;
+        }
+    }
+
+    /// Returns once another node must audit, or a request displaces work for which nobody waits.
+    async fn interrupted(&self, occasion: Option<Occasion>) {
+        let is_requested = occasion == Some(Occasion::Request);
+        while self.is_mine() && (is_requested || !self.committed().is_requested()) {
+            sleep(PROGRESS_MIN).await;
+        }
+    }
+
+    /// Commits the progress now and then, so that each node can show it.
+    async fn publish_progress(&self, occasion: Occasion) -> std::convert::Infallible {
+        let (mut published, mut at) = (AuditProgress::default(), Instant::now());
+        loop {
+            sleep(PROGRESS_MIN).await;
+            let progress = *self.progress.lock();
+            let is_news = match occasion {
+                Occasion::Request => progress != published,
+                Occasion::Schedule => progress.step != published.step,
+            };
+            if is_news || at.elapsed() >= PROGRESS_MAX {
+                self.commit(AuditEvent::Progress(progress)).await;
+                (published, at) = (progress, Instant::now());
+            }
+        }
+    }
+
+    fn begin_step(&self, step: AuditStep, total: usize) {
+        *self.progress.lock() = AuditProgress { step, done: 0, total: count(total) };
+    }
+
+    fn advance(&self, done: usize) {
+        self.progress.lock().done += count(done);
+    }
+
+    /// Commits an event, and returns once this node has applied it. Each event is safe to repeat.
+    async fn commit(&self, event: AuditEvent) {
+        let command = Command::Audit { channel: Some(self.name.into()), event };
+        loop {
+            match self.poller.cluster.propose(&command, PROPOSE_TIMEOUT).await {
+                Ok(reply) => return self.poller.cluster.applied(reply.index).await,
+                Err(error) => tracing::debug!(%error, "an audit waits for the cluster"),
+            }
+            sleep(PROGRESS_MIN).await;
+        }
+    }
+
+    fn look<T>(&self, look: impl FnOnce(&state::State) -> T) -> T {
+        self.poller.cluster.look(look)
+    }
+
+    fn committed(&self) -> Audit {
+        self.look(|state| state.data().audits.of(Some(self.name)))
+    }
+
+    fn is_mine(&self) -> bool {
+        self.look(|state| state.uses(Feature::Audits)) && self.poller.is_mine()
+    }
+
+    /// Returns true if the channel gets quantities, unless it is paused.
+    fn is_live(&self) -> bool {
+        self.look(|state| {
+            state.data().channels.get(self.name).is_some_and(|of| of.definition.is_told())
+        })
+    }
+
+    fn now(&self) -> Millis {
+        (self.poller.clock)().max(self.look(|state| state.data().now))
+    }
+
+    /// An error of the channel, as it may be committed.
+    fn reason(&self, error: &dyn std::fmt::Display) -> String {
+        state::notices::attention::shortened(
+            &self.poller.channel.without_secrets(&error.to_string()),
+        )
+    }
+}
+
+fn count(number: usize) -> u64 {
+    u64::try_from(number).unwrap_or(u64::MAX)
+}

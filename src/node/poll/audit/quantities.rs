@@ -1,0 +1,241 @@
+//! Reads the quantities of single listings, and looks again at those that differ from their targets.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use channels::catalogue::LookedUp;
+use connectors::api::ApiError;
+use connectors::lagging::LAG;
+use connectors::outcome::{ListingReading, NOT_KNOWN};
+use connectors::{OfferAddress, PushError, QuantityApi};
+use state::Id;
+use state::allocation::Exposures;
+use state::audit::{AuditGap, AuditStep, Defect, Finding, FindingSubject, Obstacle, TargetRange};
+use state::listing::sku_of;
+use tokio::time::{Instant, sleep};
+
+use super::list::ListResult;
+use super::run::AuditRun;
+use super::suspect::{Look, Suspect, Suspects};
+use super::{Auditor, Occasion};
+use crate::inbox::RecordStore;
+use crate::push::{NO_LOCATION, address};
+use crate::replica::agreed::ClusterView;
+
+/// Listings that are examined while the replica is locked.
+pub(super) const AT_ONCE_MAX: usize = 200;
+/// Listings whose first looks are kept in memory together.
+const FIRST_LOOKS_MAX: usize = 5_000;
+/// Failed readings in a row, after which the other listings are not tried.
+const FAILURES_MAX: u32 = 3;
+/// The time in which a sale reaches the other channels, and a second more.
+pub(super) const SALE_WINDOW: Duration =
+    Duration::from_millis(state::limits::WINDOW_SALE_MS + 1_000);
+/// The least time between two samples of a target, and the time that each further listing adds.
+const SAMPLE_MIN: Duration = Duration::from_millis(500);
+const SAMPLE_EACH: Duration = Duration::from_micros(500);
+
+/// The readings of some listings; `None` if the channel refuses one of several, and does not say which.
+type Readings = Option<Vec<ListingReading>>;
+
+impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
+    /// Reads each linked listing that has no verdict yet. Returns those that differ.
+    pub(super) async fn first_look(&self, run: &mut AuditRun, list: &mut ListResult) -> Suspects {
+        let (stock, mut names) = (self.look(|state| state.data().stock.clone()), Vec::new());
+        for (sku, stock) in stock.iter() {
+            let own = stock.listings.keys().filter(|key| key.channel() == self.name);
+            names.extend(own.map(|key| key.name(sku)).filter(|name| !run.compared.contains(name)));
+            tokio::task::coop::consume_budget().await;
+        }
+        drop(stock);
+        // A listing without a target cannot be wrong.
+        for name in names.extract_if(.., |name| self.target(name).is_none()) {
+            run.verify(name);
+        }
+        run.findings.retain(|subject, _| {
+            !matches!(subject, FindingSubject::Quantity(name) if self.target(name).is_none())
+        });
+        self.begin_step(AuditStep::Quantities, names.len());
+        let mut suspects = Suspects::new();
+        for some in names.chunks(FIRST_LOOKS_MAX) {
+            let mut read = some.iter().map(|name| (name.clone(), Suspect::default())).collect();
+            self.read(run, &mut read).await;
+            if read.is_empty() {
+                break;
+            }
+            for (name, suspect) in read {
+                self.note_omitted(list, &name, &suspect);
+                if suspect.is_right() {
+                    run.verify(name);
+                } else {
+                    suspects.insert(name, suspect);
+                }
+            }
+        }
+        suspects
+    }
+
+    /// Looks at listings until each is right or has stayed wrong. One that keeps changing gets no verdict.
+    pub(super) async fn look_again(&self, run: &mut AuditRun, mut suspects: Suspects) {
+        let patience = if run.occasion == Occasion::Request { SALE_WINDOW } else { LAG };
+        for pause in [SALE_WINDOW, patience, patience] {
+            if suspects.is_empty() {
+                return;
+            }
+            self.begin_step(AuditStep::SecondLook, suspects.len());
+            self.follow_targets(&mut suspects, pause / 2).await;
+            self.fetch_new_orders(run).await;
+            self.follow_targets(&mut suspects, pause / 2).await;
+            self.read(run, &mut suspects).await;
+            for (name, suspect) in std::mem::take(&mut suspects) {
+                if suspect.is_right() {
+                    run.verify(name);
+                } else if !suspect.is_wrong_for(patience) {
+                    suspects.insert(name, suspect);
+                } else if let Some(finding) = self.finding(&name, &suspect) {
+                    run.findings.insert(FindingSubject::Quantity(name.clone()), finding);
+                    run.compared.insert(name);
+                }
+            }
+        }
+    }
+
+    /// Samples the targets of listings for a time.
+    async fn follow_targets(&self, suspects: &mut Suspects, time: Duration) {
+        let until = Instant::now() + time;
+        let pause = SAMPLE_MIN + SAMPLE_EACH * u32::try_from(suspects.len()).unwrap_or(u32::MAX);
+        while Instant::now() < until {
+            sleep(pause.min(until - Instant::now())).await;
+            for (name, suspect) in &mut *suspects {
+                if let Some(target) = self.target(name) {
+                    suspect.follow(target);
+                }
+                tokio::task::coop::consume_budget().await;
+            }
+        }
+    }
+
+    pub(super) fn target(&self, name: &str) -> Option<TargetRange> {
+        self.look(|state| state.data().audit_target(self.name, name, &mut Exposures::default()))
+    }
+
+    /// The finding by the last look at a listing; `None` if the listing is gone.
+    pub(super) fn finding(&self, name: &str, suspect: &Suspect) -> Option<Finding> {
+        let (look, now) = (suspect.last.as_ref()?, self.now());
+        self.look(|state| {
+            let data = state.data();
+            let defect = match &look.shown {
+                Ok(_) if suspect.is_read_by_list => Defect::Quantity(Obstacle::ListDiffers),
+                Ok(shown) => Defect::Quantity(data.obstacle(self.name, name, *shown)?),
+                Err(why) => Defect::Unreadable(self.reason(why)),
+            };
+            Some(Finding {
+                sku: Some(sku_of(name).into()),
+                label: data.listing(self.name, name)?.spec.id.into(),
+                found: look.shown.as_ref().map_or(0, |shown| *shown),
+                expected: look.target.most,
+                ..Finding::new(defect, now)
+            })
+        })
+    }
+
+    /// Gives each listing another look, and drops those that get none.
+    pub(super) async fn read(&self, run: &mut AuditRun, suspects: &mut Suspects) {
+        let mut unread = std::mem::take(suspects);
+        let Some(reader) = self.poller.reader.as_deref() else { return };
+        let (mut parts, mut failures) = (self.calls_for(reader, &unread), 0);
+        while let Some((mut part, is_by_list)) = parts.pop().filter(|_| failures < FAILURES_MAX) {
+            if let Err(gap) = self.afford(run.occasion).await {
+                return run.note_gap(gap);
+            }
+            let request = async || {
+                let before: Vec<_> = part.iter().map(|place| self.target(&place.sku)).collect();
+                let shown = match part.first().filter(|_| is_by_list) {
+                    Some(place) => Some(vec![self.read_listed(place).await?]),
+                    None => self.read_places(reader, &part).await?,
+                };
+                Ok(shown.map(|shown| shown.into_iter().zip(before)))
+            };
+            match self.call(|| Box::pin(request())).await {
+                Ok(Some(readings)) => {
+                    failures = 0;
+                    self.advance(part.len());
+                    for (place, (shown, before)) in part.iter().zip(readings) {
+                        let target = before.zip(self.target(&place.sku)).map(|(a, b)| a.join(b));
+                        let known = unread.remove_entry(place.sku.as_str()).zip(target);
+                        let Some(((name, mut suspect), target)) = known else { continue };
+                        suspect.see(Look { shown, target, at: Instant::now() });
+                        suspects.insert(name, suspect);
+                    }
+                }
+                Ok(None) => parts.extend([(part.split_off(part.len() / 2), false), (part, false)]),
+                Err(error) => {
+                    failures += 1;
+                    run.note_gap(AuditGap::Quantities(self.reason(&error)));
+                }
+            }
+        }
+    }
+
+    /// Divides listings into requests. The flag is [`Suspect::is_read_by_list`].
+    fn calls_for(
+        &self,
+        reader: &dyn QuantityApi,
+        all: &Suspects,
+    ) -> Vec<(Vec<OfferAddress>, bool)> {
+        let (mut parts, mut by_location) = (Vec::new(), BTreeMap::<Id, Vec<_>>::new());
+        for (name, suspect) in all {
+            let Some(listing) = self.look(|state| state.data().listing(self.name, name)) else {
+                continue;
+            };
+            let place = address(&self.poller.channel, name, listing.spec);
+            if suspect.is_read_by_list {
+                parts.push((vec![place], true));
+                continue;
+            }
+            let part = by_location.entry(Id::from(&place.location)).or_default();
+            part.push(place);
+            if part.len() >= reader.calls().reads_max {
+                parts.push((std::mem::take(part), false));
+            }
+        }
+        parts.extend(by_location.into_values().filter(|of| !of.is_empty()).map(|of| (of, false)));
+        parts
+    }
+
+    /// Reads the units on sale at one channel location.
+    async fn read_places(
+        &self,
+        reader: &dyn QuantityApi,
+        places: &[OfferAddress],
+    ) -> Result<Readings, ApiError> {
+        if reader.calls().located && places.iter().any(|place| place.location.is_empty()) {
+            return Ok(Some(vec![Err(NO_LOCATION.into()); places.len()]));
+        }
+        match reader.read_each(places).await {
+            Ok(answer) => {
+                self.budget.rest(answer.wait);
+                let on_sale = |(shown, place): (ListingReading, _)| {
+                    Ok(shown?.saturating_sub(reader.set_aside(place).unwrap_or(0)))
+                };
+                Ok(Some(answer.value.into_iter().zip(places).map(on_sale).collect()))
+            }
+            Err(PushError::Suspect(why)) => Ok((places.len() == 1).then(|| vec![Err(why)])),
+            Err(PushError::Limited { wait_ms }) => Err(ApiError::Limited { wait_ms }),
+            Err(PushError::Unavailable { wait_ms }) => Err(ApiError::Unavailable { wait_ms }),
+            Err(PushError::Unauthorised(why)) => Err(ApiError::Unauthorised(why)),
+            Err(PushError::Refused(why) | PushError::Unknown(why)) => {
+                Err(ApiError::Unreachable(why))
+            }
+        }
+    }
+
+    /// Reads the quantity that the channel's catalogue has for a listing.
+    async fn read_listed(&self, place: &OfferAddress) -> Result<ListingReading, ApiError> {
+        let LookedUp::Found(product) = self.poller.source.look_up(&place.listing).await? else {
+            return Ok(Err(NOT_KNOWN.into()));
+        };
+        let item = product.items.iter().find(|item| item.spec.id == place.listing);
+        Ok(item.and_then(|item| item.quantity).ok_or_else(|| NOT_KNOWN.into()))
+    }
+}

@@ -1,0 +1,185 @@
+//! The steps of one audit. Orders come first, because a missing one makes the targets wrong.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use state::audit::{
+    Audit, AuditEvent, AuditGap, AuditProgress, AuditReport, AuditStep, Defect, FindingSubject,
+    Findings, Obstacle, bound_findings,
+};
+use state::limits::AUDIT_BATCH_MAX;
+use state::listing::Class;
+use state::{Id, Millis};
+use tokio::time::sleep;
+
+use super::suspect::{Suspect, Suspects};
+use super::{Auditor, Occasion, count};
+use crate::inbox::RecordStore;
+use crate::replica::agreed::ClusterView;
+
+/// The results of an audit so far.
+pub(super) struct AuditRun {
+    pub(super) occasion: Occasion,
+    pub(super) report: AuditReport,
+    /// Begins with the open findings of the last audit. Each stays unless this audit has examined its subject.
+    pub(super) findings: Findings,
+    /// The names of the listings with a verdict on their quantity.
+    pub(super) compared: BTreeSet<Id>,
+}
+
+impl AuditRun {
+    pub(super) fn new(occasion: Occasion, findings: Findings, began: Millis) -> Self {
+        let report = AuditReport { began, ..AuditReport::default() };
+        Self { occasion, report, findings, compared: BTreeSet::new() }
+    }
+
+    pub(super) fn note_gap(&mut self, gap: AuditGap) {
+        self.report.gap.get_or_insert(gap);
+    }
+
+    /// Records that a listing shows its target.
+    pub(super) fn verify(&mut self, name: Id) {
+        self.findings.remove(&FindingSubject::Quantity(name.clone()));
+        self.compared.insert(name);
+    }
+}
+
+impl Occasion {
+    /// The pauses before each look at the repairs.
+    fn repair_pauses(self) -> [Duration; 3] {
+        match self {
+            Self::Request => [2, 4, 9],
+            Self::Schedule => [10, 50, 140],
+        }
+        .map(Duration::from_secs)
+    }
+}
+
+impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
+    /// Audits the channel, and commits the findings. Returns true if the audit was complete. If it was not, and `may_retry`,
+    /// it stays in progress.
+    pub(super) async fn run(&self, occasion: Occasion, last: &Audit, may_retry: bool) -> bool {
+        self.commit(AuditEvent::Progress(AuditProgress::default())).await;
+        let open = last.open().map(|(subject, finding)| (subject.clone(), finding.clone()));
+        let mut run = AuditRun::new(occasion, open.collect(), self.look(|state| state.data().now));
+        run.report.request = last.request;
+        run.report.orders_until = last.report.as_ref().and_then(|report| report.orders_until);
+        let calls = self.budget.calls();
+        tokio::select! {
+            biased;
+            () = self.examine(&mut run) => {}
+            never = self.publish_progress(occasion) => match never {},
+        }
+        if let Some(gap) = bound_findings(&mut run.findings) {
+            run.note_gap(gap);
+        }
+        let AuditRun { mut report, findings, .. } = run;
+        report.cost_ms = self.cost_ms(self.budget.calls() - calls);
+        let is_complete = report.gap.is_none();
+        tracing::info!(
+            channel = self.name,
+            findings = findings.len(),
+            is_complete,
+            "an audit has ended"
+        );
+        for event in self.committed().replace_findings(findings) {
+            self.commit(event).await;
+        }
+        if is_complete || !may_retry || report.cost_ms > super::RETRY_MS {
+            self.commit(AuditEvent::Ended(report)).await;
+        }
+        is_complete
+    }
+
+    async fn examine(&self, run: &mut AuditRun) {
+        if let Err(gap) = Box::pin(self.compare_orders(run)).await {
+            run.note_gap(gap);
+        }
+        let pushes = self.look(|state| {
+            state.data().channels.get(self.name).is_some_and(|known| known.definition.pushes)
+        });
+        let is_wanted = self.is_live() || pushes && run.occasion == Occasion::Request;
+        if is_wanted && self.poller.reader.is_some() {
+            Box::pin(self.compare_listings(run)).await;
+            Box::pin(self.repair(run)).await;
+            run.report.compared = Some(count(run.compared.len()));
+        } else {
+            run.findings.retain(|subject, _| matches!(subject, FindingSubject::Order(_)));
+        }
+    }
+
+    async fn compare_listings(&self, run: &mut AuditRun) {
+        let mut list = self.read_list(run).await;
+        let mut suspects = self.first_look(run, &mut list).await;
+        if self.is_outdated(run, &list, &mut suspects).await {
+            run.note_gap(AuditGap::ListOutdated);
+            run.compared.clear();
+            suspects = self.first_look(run, &mut list).await;
+        }
+        self.look_again(run, suspects).await;
+        self.confirm_list(run, list).await;
+    }
+
+    /// Has the pusher correct the wrong quantities, and waits a while for the results.
+    async fn repair(&self, run: &mut AuditRun) {
+        let repairs = run.findings.iter().filter_map(|(subject, finding)| {
+            let FindingSubject::Quantity(name) = subject else { return None };
+            let needs_person = matches!(
+                finding.defect,
+                Defect::Quantity(Obstacle::NotUpdated | Obstacle::Undecided)
+            );
+            // Thousands of repairs must not delay the sales.
+            let class =
+                if finding.found > finding.expected { Class::Return } else { Class::Adjustment };
+            (!needs_person && run.compared.contains(name)).then(|| (name.clone(), class))
+        });
+        let mut repairs: Vec<_> = repairs.collect();
+        for some in repairs.chunks(AUDIT_BATCH_MAX) {
+            self.commit(AuditEvent::Repair(some.to_vec())).await;
+        }
+        for pause in run.occasion.repair_pauses() {
+            if repairs.is_empty() {
+                return;
+            }
+            self.begin_step(AuditStep::Repair, repairs.len());
+            sleep(pause).await;
+            let names = repairs.iter().map(|(name, _)| name.clone());
+            self.recheck_quantities(run, names.collect()).await;
+            repairs.retain(|(name, _)| {
+                let finding = run.findings.get(&FindingSubject::Quantity(name.clone()));
+                finding.is_some_and(|finding| !finding.is_repaired)
+            });
+        }
+    }
+
+    /// Reads listings with an open finding once, and brings each finding up to date. No call is spent on a listing whose
+    /// update still waits to be sent.
+    pub(super) async fn recheck_quantities(&self, run: &mut AuditRun, names: Vec<Id>) {
+        let mut suspects = Suspects::new();
+        for name in names {
+            let subject = FindingSubject::Quantity(name.clone());
+            let Some(finding) = run.findings.get_mut(&subject) else { continue };
+            let obstacle =
+                self.look(|state| state.data().obstacle(self.name, &name, finding.found));
+            match (obstacle, &mut finding.defect) {
+                (None, _) => finding.is_repaired = true,
+                (_, Defect::Quantity(Obstacle::ListDiffers)) => {
+                    suspects.insert(name, Suspect::by_list());
+                }
+                (Some(Obstacle::Queued), Defect::Quantity(known)) => *known = Obstacle::Queued,
+                _ => drop(suspects.insert(name, Suspect::default())),
+            }
+        }
+        self.read(run, &mut suspects).await;
+        for (name, suspect) in suspects {
+            let newer = self.finding(&name, &suspect);
+            let Some(finding) = run.findings.get_mut(&FindingSubject::Quantity(name)) else {
+                continue;
+            };
+            match newer.filter(|_| !suspect.is_right()) {
+                Some(newer) => *finding = newer,
+                None => finding.is_repaired = true,
+            }
+        }
+    }
+}

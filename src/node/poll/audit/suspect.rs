@@ -1,0 +1,106 @@
+//! Decides whether the difference between a listing and its target is lasting.
+//!
+//! While customers buy, a listing is often one push behind its target, or one order ahead of it. Then its quantity is a
+//! target of a little earlier or later. So a listing is wrong only if two readings, some time apart, are both above or both
+//! below every target that it had between them.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use connectors::outcome::ListingReading;
+use state::Id;
+use state::audit::TargetRange;
+use tokio::time::Instant;
+
+/// Listings by name.
+pub(super) type Suspects = BTreeMap<Id, Suspect>;
+
+/// One reading of a listing.
+#[derive(Clone, Debug)]
+pub(super) struct Look {
+    pub(super) shown: ListingReading,
+    /// Its targets during the call.
+    pub(super) target: TargetRange,
+    pub(super) at: Instant,
+}
+
+/// A listing whose quantity is not verified yet.
+#[derive(Debug, Default)]
+pub(super) struct Suspect {
+    /// True if it is read from the channel's catalogue, and not where the pusher reads it.
+    pub(super) is_read_by_list: bool,
+    /// The first look, whose target has since been widened by each later one.
+    first: Option<Look>,
+    pub(super) last: Option<Look>,
+}
+
+impl Suspect {
+    pub(super) fn by_list() -> Self {
+        Self { is_read_by_list: true, ..Self::default() }
+    }
+
+    /// Records a target between two looks.
+    pub(super) fn follow(&mut self, target: TargetRange) {
+        if let Some(first) = &mut self.first {
+            first.target = first.target.join(target);
+        }
+    }
+
+    /// Records a look. It becomes the first one if the targets since then explain either reading.
+    pub(super) fn see(&mut self, look: Look) {
+        self.follow(look.target);
+        let is_alike = |first: &Look| {
+            let side = |of: &Look| of.shown.as_ref().ok().map(|n| first.target.excess(*n).signum());
+            side(first) == side(&look) && side(first) != Some(0)
+        };
+        if !self.first.as_ref().is_some_and(is_alike) {
+            self.first = Some(look.clone());
+        }
+        self.last = Some(look);
+    }
+
+    /// Returns true if it showed its target at the last look.
+    pub(super) fn is_right(&self) -> bool {
+        let last = self.last.as_ref();
+        last.is_some_and(|look| look.shown.as_ref().is_ok_and(|n| look.target.excess(*n) == 0))
+    }
+
+    /// Returns true if it has been wrong in the same direction for this long.
+    pub(super) fn is_wrong_for(&self, patience: Duration) -> bool {
+        let looks = self.first.as_ref().zip(self.last.as_ref());
+        looks.is_some_and(|(first, last)| last.at >= first.at + patience)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Looks a second apart, each a quantity and a target.
+    fn is_wrong(looks: &[(i64, i64)]) -> bool {
+        let (mut suspect, mut at) = (Suspect::default(), Instant::now());
+        for &(shown, target) in looks {
+            at += Duration::from_secs(1);
+            let target = TargetRange { least: target, most: target };
+            suspect.see(Look { shown: Ok(shown), target, at });
+        }
+        suspect.is_wrong_for(Duration::from_secs(1))
+    }
+
+    // Each audit of a busy shop would raise an alarm.
+    #[test]
+    fn a_listing_that_follows_or_leads_its_target_is_not_wrong() {
+        assert!(!is_wrong(&[(10, 9)]));
+        assert!(!is_wrong(&[(10, 9), (8, 7), (6, 5)]));
+        assert!(!is_wrong(&[(9, 10), (7, 8), (5, 6)]));
+        assert!(!is_wrong(&[(10, 9), (8, 9)]));
+    }
+
+    // Sales must not hide a listing that is stuck.
+    #[test]
+    fn a_listing_beyond_all_its_targets_is_wrong() {
+        assert!(is_wrong(&[(5, 3), (5, 0)]));
+        assert!(is_wrong(&[(0, 30), (0, 25)]));
+        assert!(is_wrong(&[(10, 9), (8, 7), (8, 7)]));
+    }
+}
