@@ -46,7 +46,7 @@ pub(crate) fn views(config: &Config, state: &State) -> Vec<AuditView> {
         let audit = data.audits.of(channel);
         let is_scheduled = every > 0 && state.uses(Feature::Audits);
         let due_at =
-            is_scheduled.then(|| due_at(&audit, every).unwrap_or(since.max(data.audits.since)));
+            is_scheduled.then(|| due_at(&audit, every).unwrap_or(data.audits.since).max(since));
         let (status, channel) = (status(&audit, due_at, now), channel.map(Into::into));
         AuditView { channel, audit, status, due_at, now, known_listings: 0 }
     };
@@ -54,7 +54,8 @@ pub(crate) fn views(config: &Config, state: &State) -> Vec<AuditView> {
         let definition = &known.definition;
         let is_ready = definition.fetches && data.connections.stage(name) == Stage::Done;
         let every = config.channel(name).map_or(EVERY_MS, |of| of.poll.audit().0);
-        let mut view = view(Some(name), if is_ready { every } else { 0 }, known.since);
+        let opened = data.connections.known.get(name).map_or(0, |of| of.opened);
+        let mut view = view(Some(name), if is_ready { every } else { 0 }, known.since.max(opened));
         if !definition.fetches {
             (view.audit, view.status) = (Audit::default(), AuditStatus::NoApi);
         }

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::channel::{Definition, Reading};
 use crate::limits::CHANNELS_MAX;
 use crate::links::catalogue::{CatalogueRequest, LinkMode};
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
 use crate::stock::Stock;
@@ -68,6 +69,9 @@ pub struct Connection {
     pub version: u64,
     /// Its current stage.
     pub stage: Stage,
+    /// When it reached its last stage; 0 if that is unknown. No audit was due before.
+    #[serde(with = "formats::since_4")]
+    pub opened: Millis,
 }
 
 /// The stages of a new connection, in order. The order keeps a sale from counting twice.
@@ -236,7 +240,10 @@ impl State {
                 return Reply::Rejected(format!("there is no channel {channel:?}"));
             }
             ConnectionEvent::Opened => {
-                all.known.get_mut(channel).into_iter().for_each(|known| known.stage = Stage::Done);
+                let opened = if self.uses(Feature::Audits) { work.stamp.now } else { 0 };
+                if let Some(known) = self.data.connections.known.get_mut(channel) {
+                    (known.stage, known.opened) = (Stage::Done, opened);
+                }
             }
             ConnectionEvent::Subscribed { check, made } => {
                 notices = self.subscribed(work, channel, check, &made);
@@ -285,6 +292,7 @@ impl State {
         definition.shadow = !is_same_shop || former.is_none_or(|of| of.definition.shadow);
         let first = if definition.shadow { Stage::Catalogue } else { Stage::Done };
         let stage = known.filter(|_| is_same_shop).map_or(first, |known| known.stage);
+        let opened = known.map_or(0, |known| known.opened);
         let linking = linking.or(former.is_none().then_some(LinkMode::Create));
         if let Reply::Rejected(why) = self.put_channel(work, channel, definition) {
             return Reply::Rejected(why);
@@ -315,6 +323,7 @@ impl State {
                 is_secret_given,
                 version: work.stamp.index,
                 stage,
+                opened,
             },
         );
         Reply::Done
