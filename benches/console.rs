@@ -63,6 +63,7 @@ const PAGES: [&str; 35] = [
     "channels/link?channel=north",
     "channels/live?channel=north",
     "channels/connect",
+    "audit",
     "rules",
     "system",
     "system/topic?topic=labels",

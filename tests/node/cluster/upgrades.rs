@@ -5,6 +5,9 @@ use testkit::http::Answer;
 use testkit::issuer::Issuer;
 use testkit::{Cluster, Node, TOKEN, orders, senders, stockraft, until_true};
 
+/// The version of commands of this release.
+const THIS: u64 = 3;
+
 /// Makes a node behave like the next release, in which the order of the locations is a newer command, and a
 /// movement that a channel reports is a newer kind of fact.
 fn upgrade(node: &mut Node) {
@@ -44,7 +47,7 @@ async fn a_newer_command_waits_until_the_last_member_is_upgraded() {
         cluster.nodes[n].start().await;
     }
     until_true("the upgrades are reported", async || {
-        versions(&cluster.nodes[2].get("/cluster/status").await) == [3, 3, 2]
+        versions(&cluster.nodes[2].get("/cluster/status").await) == [THIS + 1, THIS + 1, THIS]
     })
     .await;
     // This does not depend on the leader: a proposal of an upgraded node may be forwarded to the older one.
@@ -80,7 +83,10 @@ async fn a_newer_command_waits_until_the_last_member_is_upgraded() {
     .await;
     cluster.settle().await;
     let status = cluster.nodes[1].get("/cluster/status").await;
-    assert_eq!((&status["command_version"], versions(&status)), (&3.into(), vec![3; 3]));
+    assert_eq!(
+        (&status["command_version"], versions(&status)),
+        (&(THIS + 1).into(), vec![THIS + 1; 3])
+    );
 
     // From now on, neither a member nor a new node can run the older release.
     cluster.nodes[2].kill();
