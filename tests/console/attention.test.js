@@ -34,6 +34,11 @@ after(stop);
 test("each thing that waits is listed with its cause, the most urgent first", async () => {
   await listed();
   await page.goto("attention");
+  await page.getByRole("link", { name: "See the audit" }).click();
+  await page.getByRole("button", { name: "Audit now" }).click();
+  await page.getByText("2 of 2 listings verified in the last hour.").waitFor();
+  await inspect(page, "audit");
+  await page.goto("attention");
   await page.getByRole("heading", { name: "All is well" }).waitFor();
 
   shop.type("set SIM-002 25");
