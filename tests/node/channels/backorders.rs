@@ -23,7 +23,7 @@ async fn is_short(node: &Node, oversold: i64, backordered: i64) {
     assert_eq!(node.get("/v1/stock/LAMP").await["backordered"], backordered);
     assert_eq!(node.get("/v1/stock?only=oversold").await["items"] == json!([]), oversold == 0);
     until_true("the gauges agree", async || {
-        let metrics = crate::support::api::send(node, "GET", "/metrics", &json!({})).await.text();
+        let metrics = node.send("GET", "/metrics", None).await.unwrap().text();
         metrics.contains(&format!("stockraft_units_short {oversold}\n"))
             && metrics.contains(&format!("stockraft_units_backordered {backordered}\n"))
     })
@@ -44,6 +44,8 @@ async fn backorders_are_asked_about_and_are_no_oversells() {
     seller.book("adjustment", &["LAMP"], 1).await;
     for shop in &seller.shops {
         shows(shop, &[("LAMP", 2)]).await;
+        // A simulated product has no time before its first change, so a reading in progress would undo that change.
+        run(node, &["channel", "catalogue", &shop.options().name, "--read"]).await.unwrap();
         shop.set_backorders("LAMP", true).unwrap();
     }
     until_true("each shop is asked about", async || {

@@ -20,8 +20,7 @@ async fn new_and_edited_listings_are_found_without_webhooks() {
         options
     };
     let kinds = [ShopKind::WooCommerce, ShopKind::Shopify, ShopKind::Odoo, ShopKind::Ebay];
-    let fast =
-        "[[channel]]\nrate = { per_second = 100, burst = 100 }\npoll = { products = \"1s\" }";
+    let fast = "[[channel]]\nrate = { per_second = 100, burst = 100 }\npoll = { products = \"1s\", audit = \"0s\" }";
     let mut seller = Seller::start(kinds.map(silent).into(), |node| {
         node.more = node.more.replace("[[channel]]", fast);
     })

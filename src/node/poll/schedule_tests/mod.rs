@@ -188,6 +188,9 @@ impl World {
         let measures = || Arc::clone(&self.measures);
         let (inbox, writer) =
             Inbox::over(db, origin, bounds, Arc::clone(&clock), measures()).unwrap();
+        if self.shop.lock().catalogue.is_some() {
+            inbox.use_version(state::machine::versions::KNOWN);
+        }
         tokio::spawn(writer.write_all());
         let pusher =
             Pusher::new(channel.clone(), Box::new(self.clone()), 1, self.clone(), measures());

@@ -60,7 +60,7 @@ impl World {
         let catalogue = Some(Catalogue { has_outlines: kind == "ebay", ..Catalogue::default() });
         let world = Self::start(
             kind,
-            "poll = { every = \"1d\" }",
+            "poll = { every = \"1d\", audit = \"0s\" }",
             Shop { catalogue, clock_behind_ms, ..Shop::default() },
         );
         world.apply(Command::UseVersion(state::machine::versions::KNOWN));
