@@ -133,7 +133,9 @@ fn listing(state: &state::State, channel: &str, entry: &CatalogueEntry) -> Catal
         places: item.places.clone(),
         quantity: item.quantity,
         tracking: tracking.map(Into::into),
-        backorders: entry.sells_at_zero().then(|| intent(state.backorder_intent(channel, entry))),
+        backorders: entry
+            .sells_at_zero()
+            .then(|| intent(state.data().backorder_intent(channel, entry))),
         sku: name.map(|name| name.sku.to_string()),
         status: status.into(),
         reason: why.map(|why| reason(why, !suggestions.is_empty())),

@@ -79,12 +79,6 @@ impl State {
         entry.parent().and_then(|parent| self.entry_named(channel, parent)).or(Some(entry))
     }
 
-    /// See [`Data::backorder_intent`].
-    #[must_use]
-    pub fn backorder_intent(&self, channel: &str, entry: &CatalogueEntry) -> Option<bool> {
-        self.data.backorder_intent(channel, entry)
-    }
-
     /// The linked listings of a channel that sell at 0, and have this [intent](Data::backorder_intent).
     pub fn selling_at_zero<'a>(
         &'a self,
@@ -97,15 +91,7 @@ impl State {
         answers
             .flat_map(move |own| self.entries_in(EntrySet::SellingAtZero(channel, own), None))
             .map(|(key, entry)| (key, entry.get()))
-            .filter(move |(_, entry)| self.backorder_intent(channel, entry) == intent)
-    }
-
-    /// The linked listings of a channel that sell at 0 against a person's answer, or without one.
-    pub fn questionable_backorders<'a>(
-        &'a self,
-        channel: &'a str,
-    ) -> impl Iterator<Item = (&'a Listed, CatalogueEntry)> {
-        self.selling_at_zero(channel, Some(false)).chain(self.selling_at_zero(channel, None))
+            .filter(move |(_, entry)| self.data.backorder_intent(channel, entry) == intent)
     }
 
     /// Returns true if a line of an order that was placed at this time may wait for its goods.
@@ -119,7 +105,7 @@ impl State {
         id.and_then(|id| self.stock_keeper(channel, id)).is_some_and(|entry| {
             (entry.item.sells_at_zero.is_some() || placed < entry.sold_at_zero_until)
                 && entry.has_quantity()
-                && self.backorder_intent(channel, &entry) != Some(false)
+                && self.data.backorder_intent(channel, &entry) != Some(false)
         })
     }
 

@@ -95,7 +95,8 @@ pub fn show(state: &State, channel: &str) -> String {
 
 /// The oversold units of a SKU, and the listings of a channel that sell at 0 without a yes.
 pub fn show_oversold(state: &State, sku: &str, channel: &str) -> String {
-    let listings = state.questionable_backorders(channel);
+    let listings =
+        state.selling_at_zero(channel, Some(false)).chain(state.selling_at_zero(channel, None));
     let mut ids: Vec<_> = listings.map(|((_, id), _)| id.as_str()).collect();
     ids.sort_unstable();
     format!("oversold {}, questionable {ids:?}\n", state.oversold(sku).values().sum::<i64>())
