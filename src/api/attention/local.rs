@@ -17,7 +17,7 @@ use super::servers::{LAG_MAX, server};
 use crate::AdminApi;
 use crate::cluster::health::{self, Obstacle, ObstacleCause};
 use base::clock::now_ms;
-use model::conditions::{Condition, Severity};
+use model::conditions::{Code, Condition, Severity};
 use node::metrics::notes::{ChannelWork, ListingNote, Note, NoteKind};
 
 /// The time of a sync and the free disk that give a warning. `deploy/monitoring/alerts.yml` has the same.
@@ -117,7 +117,7 @@ pub(super) fn intermittent_of_node(admin: &AdminApi) -> Vec<Condition> {
 
 /// The standing conditions of a channel, and its progress.
 pub(super) fn standing_of_channel(admin: &AdminApi, data: &Data, name: &str) -> Vec<Condition> {
-    let mut all: Vec<_> = notes(admin, name).filter(is_info).collect();
+    let mut all: Vec<_> = notes(admin, name).filter(is_standing).collect();
     if admin.measures.fitness.wrongly_signed().iter().any(|channel| channel == name) {
         all.push(Condition::webhooks_rejected(name));
     }
@@ -166,7 +166,7 @@ pub(super) fn intermittent_of_channel(admin: &AdminApi, data: &Data, name: &str)
     let more = all.len().saturating_sub(LISTINGS_MAX);
     all.truncate(LISTINGS_MAX);
     all.extend((more > 0).then(|| Condition::more_pushes_deferred(name, more)));
-    all.extend(notes(admin, name).filter(|condition| !is_info(condition)));
+    all.extend(notes(admin, name).filter(|condition| !is_standing(condition)));
     all
 }
 
@@ -202,6 +202,11 @@ fn of_listing(data: &Data, name: &str, known_as: &str, note: ListingNote) -> Opt
         }
     };
     Some(condition.keyed(format!("{name}/{known_as}")).sku(sku))
+}
+
+/// Returns true for a note that the next call does not take back.
+fn is_standing(condition: &Condition) -> bool {
+    is_info(condition) || matches!(condition.code, Code::WebhooksForeign | Code::WebhooksDisabled)
 }
 
 pub(super) fn is_info(condition: &Condition) -> bool {

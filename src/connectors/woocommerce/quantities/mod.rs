@@ -316,7 +316,7 @@ fn refusal(answer: &ApiAnswer) -> Option<PushError> {
             Some(PushError::Refused("403, and not by the store: a firewall may be in front".into()))
         }
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
-            Some(PushError::Unauthorised(fault.words()))
+            Some(PushError::Unauthorised(if own { fault.words() } else { answer.complaint() }))
         }
         // One row makes the batch fail, or the batch is too large for this store.
         StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE if own => {
