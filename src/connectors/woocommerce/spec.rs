@@ -91,8 +91,8 @@ fn advice(error: &ApiError) -> Option<&'static str> {
         ApiError::NotFound => {
             Some("Check api.base_url, and that the site's permalinks are not \"Plain\"")
         }
-        ApiError::Refused(why) if why.contains("redirects") => Some(
-            "Set api.base_url to the address that the site redirects to, and check that its permalinks are not \"Plain\"",
+        ApiError::Refused(_) => Some(
+            "If the site redirects, set api.base_url to the address that it redirects to, and check that its permalinks are not \"Plain\"",
         ),
         _ => None,
     }

@@ -415,7 +415,7 @@ codes! {
     ListingOtherLocation = listing_other_location(channel, product, listing): Uncontrolled, Warning, OpenSku,
         "{channel} also stocks {product} at a location where it gets no quantity.",
         "Add a listing for that location to the SKU, or stop stocking it there.";
-    ListingSellsAtZero = listing_sells_at_zero(channel, product, listing): Uncontrolled, Warning, OpenChannel,
+    ListingSellsAtZero = listing_sells_at_zero(channel, product, listing): Uncontrolled, Warning, ListBackorders,
         "{channel} keeps selling {product} at 0.",
         "Switch off its backorders in the shop, or say that they are intended.";
     OrderMissing = order_missing(channel, number, product): Mismatch, Critical, Audit,
