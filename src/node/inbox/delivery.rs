@@ -65,6 +65,7 @@ pub fn deliver(
         facts,
         publish: Vec::new(),
     };
+    crate::planted::spoil_delivery(&mut delivery);
     delivery.publish = router.publish(&delivery, raw);
     if cluster::codec::size(&delivery) > DELIVERY_BYTES_MAX {
         // It could never be committed, and would block everything behind it.

@@ -178,7 +178,8 @@ impl<A: ClusterView> Pusher<A> {
         urgency: Urgency,
     ) -> Result<Vec<RowOutcome>, Lost> {
         let key = idempotency_key(&self.channel.name, rows);
-        let plain: Vec<QuantityRow> = rows.iter().map(|(row, _)| row.clone()).collect();
+        let mut plain: Vec<QuantityRow> = rows.iter().map(|(row, _)| row.clone()).collect();
+        planted::spoil_rows(&mut plain);
         let all = |outcome: RowOutcome| Ok(vec![outcome; rows.len()]);
         let tries = if self.compares() { SEND_TRIES } else { 1 };
         let mut unknown = false;

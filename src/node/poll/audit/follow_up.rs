@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use channels::catalogue::LookedUp;
 use state::allocation::Exposures;
 use state::audit::{Defect, FindingSubject, Findings, TargetRange, Uncontrolled};
 use state::limits::{AUDIT_BATCH_MAX, MINUTE_MS};
@@ -33,6 +34,8 @@ enum Fingerprint {
     Listing(TargetRange, Option<i64>, Millis),
     /// The time of the order's last fact.
     Order(Millis),
+    /// Whether the ledger controls the listing as the stored catalogue has it.
+    Control(bool),
 }
 
 /// The schedule of the follow-ups since the last audit.
@@ -68,8 +71,17 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
             match subject {
                 FindingSubject::Quantity(name) if is_due => names.push(name.clone()),
                 FindingSubject::Listing(id) => {
-                    finding.is_repaired =
-                        self.look(|state| self.is_controlled(state, id, &finding.defect));
+                    // The stored catalogue may be the cause of a wrong link, so only the channel can end that finding.
+                    let is_wrong_link = matches!(
+                        finding.defect,
+                        Defect::Uncontrolled(Uncontrolled::OtherSku | Uncontrolled::OtherLocation)
+                    );
+                    finding.is_repaired = self
+                        .look(|state| self.is_controlled(state, id, &finding.defect))
+                        && (!is_wrong_link
+                            || is_due
+                                && fetches.next().is_some()
+                                && self.confirms_control(id).await);
                 }
                 FindingSubject::Order(id) if is_due && fetches.next().is_some() => {
                     if let Ok(Some(record)) = self.fetch_order(Occasion::Request, id).await {
@@ -109,6 +121,10 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
             FindingSubject::Order(id) => Some(Fingerprint::Order(
                 data.orders.get(&(self.name.into(), id.clone()))?.get().touched,
             )),
+            FindingSubject::Listing(id) => {
+                let entry = state.entry_named(self.name, id)?;
+                Some(Fingerprint::Control(state.audit_control(self.name, &entry.item).is_none()))
+            }
             _ => None,
         }
     }
@@ -120,6 +136,19 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
             Presence::Listed => state.audit_control(self.name, &entry.item).is_none(),
             Presence::Deleted(_) => *defect != Defect::Uncontrolled(Uncontrolled::Unknown),
             Presence::Unreported => false,
+        }
+    }
+
+    /// Fetches a listing. Returns false if that fails, or if the ledger does not control it.
+    async fn confirms_control(&self, id: &str) -> bool {
+        match self.call(|| self.poller.source.look_up(id)).await {
+            Ok(LookedUp::Found(product)) => {
+                let item = product.items.iter().find(|item| item.spec.id == id);
+                item.is_none_or(|item| {
+                    self.look(|state| state.audit_control(self.name, item).is_none())
+                })
+            }
+            response => response.is_ok(),
         }
     }
 

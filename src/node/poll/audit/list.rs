@@ -35,6 +35,8 @@ const PAGE_WAIT_MAX: Duration = Duration::from_secs(600);
 const LINK_WAIT_MAX: Duration = Duration::from_secs(120);
 /// Listings that are fetched one by one, to check the list.
 const FETCHED_MAX: usize = 20;
+/// Listings that are read although the list has verified them.
+const SAMPLE_MAX: usize = 10;
 /// A report may lack one in this many listings, because they are newer than it.
 const NEWER_PARTS: usize = 10;
 
@@ -234,6 +236,59 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         }
     }
 
+    /// Returns true if a listing still has this target, and has had neither a push nor a movement since the list began.
+    fn is_unchanged(
+        &self,
+        run: &AuditRun,
+        list: &ListResult,
+        name: &str,
+        target: TargetRange,
+    ) -> bool {
+        let listing = self.look(|state| state.data().listing(self.name, name));
+        let is_quiet = listing.is_some_and(|listing| {
+            listing.in_flight.is_none()
+                && listing.stale.is_none()
+                && listing.confirmed.is_none_or(|(_, at)| at < run.report.began)
+        });
+        let has_moved = self.look(|state| {
+            let data = state.data();
+            let parts = data.stocked_parts(state::listing::sku_of(name));
+            parts
+                .iter()
+                .filter_map(|(sku, _)| data.stock.get(sku.as_str()))
+                .any(|of| of.newest > list.index)
+        });
+        is_quiet && !has_moved && self.target(name) == Some(target)
+    }
+
+    /// Takes some listings out of those that the list has verified, so that they are read too. Each audit takes others.
+    pub(super) fn take_sample(&self, run: &mut AuditRun) -> Vec<(Id, TargetRange)> {
+        let first = run.report.began.checked_rem(count(run.compared.len()));
+        let first = first.and_then(|first| usize::try_from(first).ok()).unwrap_or(0);
+        let names =
+            run.compared.iter().cycle().skip(first).take(SAMPLE_MAX.min(run.compared.len()));
+        let sample: Vec<_> =
+            names.filter_map(|name| Some((name.clone(), self.target(name)?))).collect();
+        for (name, _) in &sample {
+            run.compared.remove(name);
+        }
+        sample
+    }
+
+    /// Returns true if the list had the target of a listing whose readings are wrong, with no change in between.
+    pub(super) fn is_refuted(
+        &self,
+        run: &AuditRun,
+        list: &ListResult,
+        sample: &[(Id, TargetRange)],
+    ) -> bool {
+        sample.iter().any(|(name, target)| {
+            let finding = run.findings.get(&FindingSubject::Quantity(name.clone()));
+            finding.is_some_and(|finding| matches!(finding.defect, Defect::Quantity(_)))
+                && self.is_unchanged(run, list, name, *target)
+        })
+    }
+
     /// Fetches listings that were wrong in the list and right when read, with no change in between. Returns true if the list
     /// was wrong. Otherwise the pusher reads another quantity than customers see, and these listings are suspects.
     pub(super) async fn is_outdated(
@@ -243,24 +298,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         suspects: &mut Suspects,
     ) -> bool {
         let is_contradicted = |(name, target): &(&Id, &TargetRange)| {
-            let listing = self.look(|state| state.data().listing(self.name, name));
-            let is_quiet = listing.is_some_and(|listing| {
-                listing.in_flight.is_none()
-                    && listing.stale.is_none()
-                    && listing.confirmed.is_none_or(|(_, at)| at < run.report.began)
-            });
-            let has_moved = self.look(|state| {
-                let data = state.data();
-                let parts = data.stocked_parts(state::listing::sku_of(name));
-                parts
-                    .iter()
-                    .filter_map(|(sku, _)| data.stock.get(sku.as_str()))
-                    .any(|of| of.newest > list.index)
-            });
-            is_quiet
-                && !has_moved
-                && run.compared.contains(*name)
-                && self.target(name) == Some(**target)
+            run.compared.contains(*name) && self.is_unchanged(run, list, name, **target)
         };
         let names: Vec<_> = list.differing.iter().filter(is_contradicted).map(|of| of.0).collect();
         for some in names.chunks(FETCHED_MAX) {

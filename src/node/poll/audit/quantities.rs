@@ -38,6 +38,14 @@ const SAMPLE_EACH: Duration = Duration::from_micros(500);
 /// The readings of some listings; `None` if the channel refuses one of several, and does not say which.
 type Readings = Option<Vec<ListingReading>>;
 
+/// Returns true unless the difference may be a push or a sale on its way.
+const fn is_obstructed(finding: &Finding) -> bool {
+    !matches!(
+        finding.defect,
+        Defect::Quantity(Obstacle::Queued | Obstacle::NotApplied | Obstacle::ListDiffers)
+    )
+}
+
 impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
     /// Reads each linked listing that has no verdict yet. Returns those that differ.
     pub(super) async fn first_look(&self, run: &mut AuditRun, list: &mut ListResult) -> Suspects {
@@ -75,10 +83,11 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         suspects
     }
 
-    /// Looks at listings until each is right or has stayed wrong. One that keeps changing gets no verdict.
+    /// Looks at listings until each is right or has stayed wrong. One that keeps changing gets no verdict, unless it
+    /// differs at each look and the engine admits an obstacle at most of them: sales hide a small, lasting difference.
     pub(super) async fn look_again(&self, run: &mut AuditRun, mut suspects: Suspects) {
         let patience = if run.occasion == Occasion::Request { SALE_WINDOW } else { LAG };
-        for pause in [SALE_WINDOW, patience, patience] {
+        for (pause, is_last) in [(SALE_WINDOW, false), (patience, false), (patience, true)] {
             if suspects.is_empty() {
                 return;
             }
@@ -87,12 +96,16 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
             self.fetch_new_orders(run).await;
             self.follow_targets(&mut suspects, pause / 2).await;
             self.read(run, &mut suspects).await;
-            for (name, suspect) in std::mem::take(&mut suspects) {
+            for (name, mut suspect) in std::mem::take(&mut suspects) {
+                let finding = self.finding(&name, &suspect);
+                suspect.obstructed_looks += u32::from(finding.as_ref().is_some_and(is_obstructed));
+                let is_wrong =
+                    suspect.is_wrong_for(patience) || is_last && suspect.obstructed_looks > 1;
                 if suspect.is_right() {
                     run.verify(name);
-                } else if !suspect.is_wrong_for(patience) {
+                } else if !is_wrong {
                     suspects.insert(name, suspect);
-                } else if let Some(finding) = self.finding(&name, &suspect) {
+                } else if let Some(finding) = finding {
                     run.findings.insert(FindingSubject::Quantity(name.clone()), finding);
                     run.compared.insert(name);
                 }

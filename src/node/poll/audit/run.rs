@@ -15,6 +15,7 @@ use tokio::time::sleep;
 use super::suspect::{Suspect, Suspects};
 use super::{Auditor, Occasion, count};
 use crate::inbox::RecordStore;
+use crate::planted::{self, Bug};
 use crate::replica::agreed::ClusterView;
 
 /// The results of an audit so far.
@@ -73,6 +74,9 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         if let Some(gap) = bound_findings(&mut run.findings) {
             run.note_gap(gap);
         }
+        if planted::has(Bug::FindingsAreDropped) {
+            run.findings.clear();
+        }
         let AuditRun { mut report, findings, .. } = run;
         report.cost_ms = self.cost_ms(self.budget.calls() - calls);
         let is_complete = report.gap.is_none();
@@ -110,13 +114,19 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
 
     async fn compare_listings(&self, run: &mut AuditRun) {
         let mut list = self.read_list(run).await;
+        let sample = self.take_sample(run);
         let mut suspects = self.first_look(run, &mut list).await;
-        if self.is_outdated(run, &list, &mut suspects).await {
+        let mut is_outdated = self.is_outdated(run, &list, &mut suspects).await;
+        if !is_outdated {
+            self.look_again(run, suspects).await;
+            is_outdated = self.is_refuted(run, &list, &sample);
+        }
+        if is_outdated {
             run.note_gap(AuditGap::ListOutdated);
             run.compared.clear();
-            suspects = self.first_look(run, &mut list).await;
+            let suspects = self.first_look(run, &mut list).await;
+            self.look_again(run, suspects).await;
         }
-        self.look_again(run, suspects).await;
         self.confirm_list(run, list).await;
     }
 

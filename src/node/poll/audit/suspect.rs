@@ -32,6 +32,8 @@ pub(super) struct Suspect {
     /// The first look, whose target has since been widened by each later one.
     first: Option<Look>,
     pub(super) last: Option<Look>,
+    /// The later looks at which the engine had a reason to leave it wrong.
+    pub(super) obstructed_looks: u32,
 }
 
 impl Suspect {
