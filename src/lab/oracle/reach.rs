@@ -47,6 +47,21 @@ pub struct Conditions {
 pub fn misses(verdict: &Verdict, of: Conditions) -> Vec<String> {
     let mut misses = at_rest(verdict, of.has_faults);
     misses.extend(on_the_way(verdict, of));
+    let Verdict { unreported, findings, .. } = verdict;
+    if !unreported.is_empty() {
+        misses.push(format!(
+            "{} offers are wrong and unreported: {}",
+            unreported.len(),
+            examples(unreported)
+        ));
+    }
+    if !of.has_faults && !findings.is_empty() {
+        misses.push(format!(
+            "audits raised {} false alarms: {}",
+            findings.len(),
+            examples(findings)
+        ));
+    }
     if of.policy.is_split() {
         misses.extend(fill("all shops", &verdict.whole, FILL_SPLIT_PPM, of.has_faults));
     } else {

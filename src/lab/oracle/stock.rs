@@ -51,6 +51,17 @@ pub(crate) struct Offer {
     pub(crate) above_cause: Option<OversellCause>,
     /// The times and quantities of recent pushes that got no answer, oldest first.
     unanswered: Vec<(Millis, Units)>,
+    /// Set if it has been wrong ever since an audit began.
+    pub(crate) audited: Option<AuditedOffer>,
+}
+
+/// An offer that was wrong when an audit began.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AuditedOffer {
+    /// 1 if it shows too much, and -1 if too little.
+    pub(crate) side: Units,
+    /// True once that audit has ended.
+    pub(crate) has_ended: bool,
 }
 
 impl Offer {
@@ -162,13 +173,10 @@ impl TrueStock {
         }
         let mut sum = 0;
         while from < to {
-            let sales = self.on_the_way.iter().map(|(at, _, units)| (at + SALE_MS, -units));
-            let returns = self.cancellations.iter().map(|(at, units)| (at + RETURN_MS, *units));
-            let due = sales.chain(returns).map(|(until, units)| (until, Leeway::of_change(units)));
             let untold =
                 self.untold.reaching(from, channel).map(|event| (event.until, event.leeway));
             let (mut next, mut leeway) = (to, Leeway::default());
-            for (until, units) in due.chain(untold).filter(|(until, _)| from < *until) {
+            for (until, units) in self.due().chain(untold).filter(|(until, _)| from < *until) {
                 (next, leeway) = (next.min(until), leeway.plus(units));
             }
             let units = difference.abs() - leeway.excused(difference);
@@ -176,6 +184,20 @@ impl TrueStock {
             from = next;
         }
         sum
+    }
+
+    /// The recent sales and cancellations, each with the end of its time window.
+    fn due(&self) -> impl Iterator<Item = (Millis, Leeway)> {
+        let sales = self.on_the_way.iter().map(|(at, _, units)| (at + SALE_MS, -units));
+        let returns = self.cancellations.iter().map(|(at, units)| (at + RETURN_MS, *units));
+        sales.chain(returns).map(|(until, units)| (until, Leeway::of_change(units)))
+    }
+
+    /// The units of orders and confirmations that may still be on their way to the hub.
+    pub(crate) fn in_transit(&self, at: Millis) -> Leeway {
+        let due = self.due().filter(|(until, _)| at < *until).map(|(_, leeway)| leeway);
+        let untold = self.untold.at(at).filter(|event| event.excuse >= Excuse::WebhookLost);
+        due.chain(untold.map(|event| event.leeway)).fold(Leeway::default(), Leeway::plus)
     }
 
     pub(crate) fn sold(&mut self, at: Millis, channel: &str, units: Units) {

@@ -6,7 +6,7 @@ use crate::{Verdict, WrongAtRest, percent};
 #[must_use]
 pub fn heading(kinds: &[&str]) -> String {
     format!(
-        "{:<28} {:<7} {:>6} {:>7} {:>11} {:<26} {:>16} {:>9} {:>6} | {}",
+        "{:<28} {:<7} {:>6} {:>7} {:>11} {:<26} {:>16} {:>9} {:>6} {:>10} {:>8} | {}",
         "run",
         "hub",
         "fill %",
@@ -16,6 +16,8 @@ pub fn heading(kinds: &[&str]) -> String {
         "late",
         "oversold",
         "turned",
+        "unreported",
+        "findings",
         columns(kinds, str::to_string)
     )
 }
@@ -23,7 +25,8 @@ pub fn heading(kinds: &[&str]) -> String {
 impl Verdict {
     /// The results of one hub in one run: fill; units above the target; units below and above it without an excuse;
     /// wrong offers by seconds after the last event; changes that were late, late with an excuse, and all; units
-    /// oversold and sold; units turned away; fill by kind.
+    /// oversold and sold; units turned away; unreported offers, of all that stayed wrong through an audit; findings;
+    /// fill by kind.
     #[must_use]
     pub fn row(&self, run: &str, hub: &str, kinds: &[&str]) -> String {
         let whole = &self.whole;
@@ -35,7 +38,7 @@ impl Verdict {
         let causes = whole.oversold.iter().map(|(cause, units)| format!("  {units} {cause}"));
         let causes: Vec<String> = causes.collect();
         format!(
-            "{run:<28} {hub:<7} {:>6} {:>7} {:>11} {:<26} {:>16} {:>9} {:>6} | {}{}",
+            "{run:<28} {hub:<7} {:>6} {:>7} {:>11} {:<26} {:>16} {:>9} {:>6} {:>10} {:>8} | {}{}",
             percent(whole.fill_ppm()),
             percent(whole.excess_ppm()),
             format!(
@@ -47,6 +50,8 @@ impl Verdict {
             format!("{}+{}/{}", whole.late, whole.late_excused, whole.changes),
             format!("{}/{}", whole.oversold_units(), whole.sold),
             whole.turned_away,
+            format!("{}/{}", self.unreported.len(), self.unreported.len() + self.reported),
+            self.findings.len(),
             columns(kinds, fill),
             causes.concat(),
         )

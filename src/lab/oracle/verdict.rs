@@ -273,6 +273,12 @@ pub struct Verdict {
     pub late: Vec<LateChange>,
     /// The first raises above the stock, and the first oversells that are the hub's fault, in words.
     pub faults: Vec<String>,
+    /// The offers that stayed wrong through an audit, and that no condition named. Each audit counts them again.
+    pub unreported: Vec<WrongOffer>,
+    /// The number of such offers that a condition did name.
+    pub reported: usize,
+    /// All findings of the hub's audits and their reasons for being incomplete, in words.
+    pub findings: Vec<String>,
 }
 
 impl Verdict {
@@ -295,6 +301,9 @@ impl Verdict {
         self.late.truncate(LATE_MAX);
         self.faults.extend(other.faults);
         self.faults.truncate(LATE_MAX);
+        self.unreported.extend(other.unreported);
+        self.reported += other.reported;
+        self.findings.extend(other.findings);
         for (kind, figures) in &other.kinds {
             self.kinds.entry(kind.clone()).or_default().add(figures);
         }

@@ -1,5 +1,6 @@
 //! Takes events in order of time, and compares the offers with their targets.
 
+mod audits;
 mod untold;
 mod warehouses;
 
@@ -22,6 +23,8 @@ pub struct Judge {
     channels: BTreeMap<String, SellingChannel>,
     /// Channels whose API does not answer at the moment, and since when.
     down: BTreeMap<String, Millis>,
+    /// Channels that were down since their last audit began.
+    down_in_audit: BTreeSet<String>,
     /// The time until which the hub cannot push to each channel: a call hangs, or the hub waits to try again.
     stalled_until: BTreeMap<String, Millis>,
     /// The time within which polls find the order of a lost webhook, while its channel is up.
@@ -53,6 +56,7 @@ impl Judge {
             policy,
             channels: channels.collect(),
             down: BTreeMap::new(),
+            down_in_audit: BTreeSet::new(),
             stalled_until: BTreeMap::new(),
             polled_within: FOUND_MS,
             listed_within: BTreeMap::new(),
@@ -105,6 +109,7 @@ impl Judge {
     pub fn down(&mut self, at: Millis, channel: &str) {
         self.count_all(at);
         self.down.entry(channel.into()).or_insert(at);
+        self.down_in_audit.insert(channel.into());
         self.excuse_changes(channel);
         self.poll_from(at, channel, Millis::MAX);
     }
@@ -212,6 +217,7 @@ impl Judge {
         if let Some(stock) = self.stocks.get_mut(item) {
             stock.note_above(at, self.policy);
         }
+        self.follow_audited(at, item);
     }
 
     fn note_receipt(&mut self, at: Millis, item: &JudgedItem) {

@@ -471,3 +471,76 @@ fn excused_oversells_have_a_ceiling() {
         }
     }
 }
+
+impl Run {
+    /// Ends an audit of a channel, while a condition names the offer on `named`. Returns the unreported offers so far.
+    fn audited(&mut self, channel: &str, is_complete: bool, named: &str) -> usize {
+        self.judge.audit_ends(channel, is_complete, |name, _| name == named);
+        self.judge.verdict.unreported.len()
+    }
+
+    fn edits(&mut self, at: Millis, channel: &str, quantity: Units) -> &mut Self {
+        self.take(at, &StockEvent::Edited { channel: channel.into(), quantity })
+    }
+}
+
+// An edit excuses the offer for minutes. If it excused the audit too, an audit that finds nothing would pass.
+#[test]
+fn an_offer_that_stays_wrong_through_an_audit_must_be_named() {
+    let mut run = Run::shared(10);
+    run.edits(0, "a", 15).judge.audit_begins(SECOND, "a");
+    assert_eq!(run.audited("a", true, "a"), 0);
+    run.judge.audit_begins(2 * SECOND, "a");
+    assert_eq!(run.sells(3 * SECOND, "a", 1).audited("a", true, "b"), 1);
+    assert!(
+        run.missed_with_faults(MINUTE).contains("1 offers are wrong and unreported: a shows 14")
+    );
+}
+
+// No audit can find an edit that follows its reading, nor a sale of which only another channel knows.
+#[test]
+fn an_audit_need_not_name_a_passing_difference() {
+    let mut run = Run::shared(10);
+    run.edits(0, "a", 15).judge.audit_begins(SECOND, "a");
+    run.is_set(2 * SECOND, "a", 10).edits(3 * SECOND, "a", 15);
+    assert_eq!(run.audited("a", true, ""), 0);
+    run.sells_untold(4 * SECOND, "a", 2, Webhook::Lost).judge.audit_begins(MINUTE, "b");
+    assert_eq!(run.audited("b", true, ""), 0);
+    run.judge.audit_begins(20 * MINUTE, "b");
+    assert_eq!(run.audited("b", true, ""), 1);
+}
+
+// A hub could call each audit incomplete.
+#[test]
+fn only_an_outage_lets_an_incomplete_audit_report_an_offer() {
+    let mut run = Run::shared(10);
+    run.edits(0, "a", 15).judge.audit_begins(SECOND, "a");
+    run.judge.down(2 * SECOND, "a");
+    run.judge.up(3 * SECOND, "a");
+    assert_eq!(run.audited("a", false, ""), 0);
+    run.judge.audit_begins(4 * SECOND, "a");
+    assert_eq!(run.audited("a", false, ""), 1);
+}
+
+// Several distributions are right, so the judge cannot tell which share is the wrong one.
+#[test]
+fn split_offers_are_audited_together() {
+    for (named, unreported) in [("a", 0), ("", 1)] {
+        let mut run =
+            Run::new(SharingPolicy::Split { low_share_ppm: LOW }, 10, &[("a", 1, 9), ("b", 1, 5)]);
+        run.judge.audit_begins(0, "b");
+        assert_eq!(run.audited("b", true, ""), 0);
+        run.judge.audit_begins(SECOND, "a");
+        assert_eq!(run.audited("a", true, named), unreported);
+    }
+}
+
+// An audit that names every offer would never leave one unreported.
+#[test]
+fn a_finding_without_a_fault_is_a_false_alarm() {
+    let verdict = Verdict { findings: vec!["a shows 9".into()], ..Verdict::default() };
+    let missed =
+        |has_faults| misses(&verdict, Conditions { policy: SharingPolicy::Shared, has_faults });
+    assert_eq!(missed(false), ["audits raised 1 false alarms: a shows 9"]);
+    assert_eq!(missed(true), [""; 0]);
+}

@@ -197,6 +197,9 @@ impl World {
             return ProposalReply { index, bytes: Vec::new() };
         };
         self.tally.reach(names::of_command(&meant));
+        if let Some(fronts) = &mut self.storefronts {
+            fronts.note_audit(self.now, &meant, self.log.head.state.data());
+        }
         let known = match meant {
             Command::Intend { .. } | Command::Request { .. } | Command::Settle { .. } => {
                 Some(meant.clone())

@@ -205,9 +205,14 @@ impl SimProcess<'_> {
         let is_judged = sim.with(|world| world.storefronts.is_some());
         for (market, channel) in with_api.enumerate() {
             tasks.extend(if is_judged {
-                self.connect(channel, StorefrontApi::new(sim, market))
+                self.connect(
+                    channel,
+                    StorefrontApi::new(sim, market),
+                    StorefrontApi::for_audits(sim, market),
+                )
             } else {
-                self.connect(channel, SimShopApi { sim: sim.clone(), market })
+                let client = SimShopApi { sim: sim.clone(), market };
+                self.connect(channel, client.clone(), client)
             });
         }
         tasks
@@ -218,11 +223,12 @@ impl SimProcess<'_> {
         &self,
         channel: &ChannelConfig,
         client: impl QuantityApi + OrderSource + Clone,
+        reader: impl QuantityApi,
     ) -> [AbortHandle; 2] {
         let poller = Poller {
             channel: channel.clone(),
             source: Box::new(client.clone()),
-            reader: None,
+            reader: Some(Box::new(reader)),
             node: self.id,
             cluster: SimPeer::new(self.sim, self.n),
             intake: self.intake.clone(),

@@ -48,6 +48,8 @@ pub(crate) struct StorefrontApi {
     /// The correction that the product's clients of Amazon and Walmart make. Walmart's is used only in runs whose readings
     /// lag: the real one tells sales and settings apart, and this one cannot.
     recent: Option<Arc<RecentSettings>>,
+    /// True if its readings do not reach the pusher. They neither give nor end an excuse.
+    is_for_audits: bool,
 }
 
 impl StorefrontApi {
@@ -59,7 +61,12 @@ impl StorefrontApi {
         };
         let recent = (is_corrected && sim.first_version() > FIRST)
             .then(|| Arc::new(RecentSettings::new(LAG)));
-        Self { sim: sim.clone(), shop, compared: Arc::default(), recent }
+        Self { sim: sim.clone(), shop, compared: Arc::default(), recent, is_for_audits: false }
+    }
+
+    /// A client that only reads, and corrects nothing.
+    pub(crate) fn for_audits(sim: &Sim, shop: usize) -> Self {
+        Self { recent: None, is_for_audits: true, ..Self::new(sim, shop) }
     }
 
     fn manner(&self) -> SettingManner {
@@ -172,17 +179,21 @@ impl ReadFirst for StorefrontApi {
     }
 
     async fn shown(&self, places: &[OfferAddress]) -> Result<Vec<Shown>, PushError> {
-        let shop = self.shop;
+        let Self { shop, is_for_audits, .. } = *self;
         let offers: Vec<(String, bool)> = self.sim.with(|world| {
             places.iter().map(|place| (offer_at(place), omits(world, shop))).collect()
         });
         let read = move |fronts: &mut Storefronts, now| {
             let shown = |(offer, is_omitted): &(String, bool)| {
-                if *is_omitted {
+                if *is_omitted && !is_for_audits {
                     fronts.refused(now, shop, offer);
                 }
-                let shown = fronts.read(now, shop, offer).filter(|_| !is_omitted);
-                shown.ok_or(NotShown::Never(UNKNOWN.into()))
+                let shown = if is_for_audits {
+                    fronts.shop(shop).reading(offer, now)
+                } else {
+                    fronts.read(now, shop, offer)
+                };
+                shown.filter(|_| !is_omitted).ok_or(NotShown::Never(UNKNOWN.into()))
             };
             offers.iter().map(shown).collect()
         };

@@ -127,6 +127,12 @@ pub(super) fn spec_of(offer: &str) -> ListingSpec {
     ListingSpec { id: listing_of(offer).into(), settings: place.into_iter().collect() }
 }
 
+/// The id of the offer of a mapping.
+pub(super) fn offer_of(spec: &ListingSpec) -> String {
+    let place = if spec.settings.is_empty() { "" } else { AT_COUNTER };
+    format!("{}{place}", spec.id)
+}
+
 /// The id of an offer that a node addresses.
 pub(super) fn offer_at(address: &OfferAddress) -> String {
     let place = if address.location == COUNTER { AT_COUNTER } else { "" };

@@ -11,6 +11,7 @@
 //! | `order` | their orders as a hub learns of them |
 //! | `judges` | the judge of the units on sale, and the one of the stock on hand |
 //! | `api` | their APIs as the nodes reach them |
+//! | `audits` | the nodes' audits as the judges learn of them |
 //! | `telling` | webhooks on their way |
 //! | `troubles` | what goes wrong in a run |
 //! | `warehouses` | several warehouses, and goods that are on their way |
@@ -18,6 +19,7 @@
 //! | `table` | the printed table |
 
 mod api;
+mod audits;
 mod judges;
 mod kinds;
 mod order;
@@ -87,6 +89,8 @@ struct Scene {
     layout: Layout,
     /// The version of commands, which decides the nodes' rules.
     version: u32,
+    /// The seconds between two scheduled audits.
+    audit_every: u32,
     /// True if the yardstick replaces the nodes.
     is_plain: bool,
 }
@@ -143,12 +147,13 @@ fn policy(is_split: bool) -> SharingPolicy {
 }
 
 /// The nodes' config.
-fn config(is_split: bool, layout: Layout) -> Result<Config, String> {
+fn config(scene: Scene) -> Result<Config, String> {
+    let Scene { policy, layout, audit_every, .. } = scene;
     let mut text = String::from(
         "node = { id = 1, region = \"sim\", data_dir = \"sim\" }\n\
          allocation = { reconcile_every = \"10m\" }\n",
     );
-    let mode = if is_split { table::SPLIT } else { table::SHARED };
+    let mode = if policy.is_split() { table::SPLIT } else { table::SHARED };
     // Writing to a `String` cannot fail.
     let weights: Vec<String> =
         KINDS.iter().map(|kind| format!("{} = {}", kind.name, kind.weight)).collect();
@@ -160,7 +165,7 @@ fn config(is_split: bool, layout: Layout) -> Result<Config, String> {
         let _ = write!(
             text,
             "[[channel]]\nname = \"{name}\"\nkind = \"{name}\"\nlocation = \"{LOCATION}\"\n\
-             home = {home}\npush = true\npoll = {{ every = \"1m\" }}\n\
+             home = {home}\npush = true\npoll = {{ every = \"1m\", audit = \"{audit_every}s\" }}\n\
              rate = {{ per_second = 100, burst = 100 }}\n\
              api = {{ base_url = \"https://{name}.invalid\", refresh_token = \"unused\", \
              location_id = \"{WAREHOUSE}\" }}\n"
@@ -173,7 +178,7 @@ fn config(is_split: bool, layout: Layout) -> Result<Config, String> {
 }
 
 fn simulate(scene: Scene, is_telling: bool) -> Result<Finding, String> {
-    let config = config(scene.policy.is_split(), scene.layout)?;
+    let config = config(scene)?;
     let run = async move || whole(scene, config, is_telling).await;
     let (found, processor_time) = in_virtual_time(run)?;
     let (verdict, story) = found?;
@@ -229,11 +234,13 @@ async fn whole(
         }
         look(&sim, Instant::now(), &[RECEIPT_SHOWN_S]).await;
     }
+    audits::request(&sim).await?;
     let (broken, story) = sim.with(|world| (world.broken.take(), story(world)));
     broken.map_or(Ok(()), |broken| Err(format!("{}: {}", broken.invariant, broken.how)))?;
     let verdict = sim.with(|world| {
         let (now, fronts) = (world.now, world.fronts());
-        fronts.judges.verdict(now - fronts.began)
+        let findings = std::mem::take(&mut fronts.findings);
+        Verdict { findings, ..fronts.judges.verdict(now - fronts.began) }
     });
     Ok((verdict, story))
 }
@@ -448,6 +455,7 @@ mod tests {
                 troubles,
                 layout: Layout::default(),
                 version: 1,
+                audit_every: 0,
                 is_plain: true,
             };
             let found = simulate(scene, false).unwrap();

@@ -56,6 +56,8 @@ pub(crate) struct Storefronts {
     pub(super) is_stocked: bool,
     /// The yardstick, if it replaces the nodes.
     pub(super) plain: Option<PlainHub>,
+    /// The findings of the nodes' audits, in words.
+    pub(super) findings: Vec<String>,
     orders: u64,
 }
 
@@ -128,6 +130,12 @@ impl Storefront {
         self.book.item_of(offer).ok().map(|item| self.book.on_sale(item) + self.book.unpaid(item))
     }
 
+    /// The quantity that its API reports for an offer.
+    pub(super) fn reading(&self, offer: &str, now: u64) -> Option<i64> {
+        let item = self.book.item_of(offer).ok()?;
+        Some(self.book.reading(item, self.clock(now)))
+    }
+
     /// Sets the quantity of an offer. Returns false if there is no such offer.
     fn show(&mut self, offer: &str, quantity: i64, now: u64) -> bool {
         let Ok(item) = self.book.item_of(offer) else { return false };
@@ -183,6 +191,7 @@ impl Storefronts {
             layout: Layout::default(),
             is_stocked: false,
             plain: None,
+            findings: Vec::new(),
             orders: 0,
         }
     }
@@ -308,14 +317,12 @@ impl Storefronts {
         self.shop(shop).order(id)
     }
 
-    /// A client of the API reads a quantity.
+    /// The pusher reads a quantity.
     pub(super) fn read(&mut self, now: u64, shop: usize, offer: &str) -> Option<i64> {
         if self.shop(shop).overwritten.remove(offer) {
             self.judge_offer(now, shop, offer, |channel| StockEvent::Noticed { channel });
         }
-        let storefront = self.shop(shop);
-        let item = storefront.book.item_of(offer).ok()?;
-        Some(storefront.book.reading(item, storefront.clock(now)))
+        self.shop(shop).reading(offer, now)
     }
 
     /// Returns true if a quantity is above the marketplace's selling limit.

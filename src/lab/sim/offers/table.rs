@@ -39,6 +39,9 @@ pub(crate) struct OfferOptions {
     /// With --offers: the release whose rules the nodes follow, such as 0.2. By default this one.
     #[arg(long = "rules", value_name = "RELEASE", value_parser = version_of, requires = "offers")]
     version: Option<u32>,
+    /// With --offers: the seconds between two scheduled audits. Each run also ends with a requested one.
+    #[arg(long, value_name = "SECONDS", default_value_t = 3_600, requires = "offers")]
+    audit_every: u32,
     /// With --offers: print the events of a SKU, and of its offer on a channel: `SKU-03`, `SKU-03,ebay`.
     #[arg(long, value_delimiter = ',', requires = "offers")]
     story: Vec<String>,
@@ -65,6 +68,7 @@ impl OfferOptions {
                         troubles,
                         layout: self.layout,
                         version,
+                        audit_every: self.audit_every,
                         is_plain: false,
                     };
                     scenes.push(scene);
@@ -104,8 +108,10 @@ pub(crate) fn run(
             if is_telling {
                 let late = found.verdict.late.iter().map(|late| format!("late: {late}"));
                 let faults = found.verdict.faults.iter().map(|fault| format!("fault: {fault}"));
+                let findings =
+                    found.verdict.findings.iter().map(|finding| format!("finding: {finding}"));
                 let is_about = |line: &String| options.story.iter().all(|word| line.contains(word));
-                let lines = found.story.into_iter().chain(late).chain(faults);
+                let lines = found.story.into_iter().chain(late).chain(faults).chain(findings);
                 lines.filter(is_about).for_each(|line| say(&line));
             }
             verdict.add(found.verdict);
