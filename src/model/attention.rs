@@ -54,7 +54,8 @@ impl AttentionList {
     /// The headline of an empty list. Only a measurement can say that all is well.
     #[must_use]
     pub fn all_clear(&self) -> Option<&'static str> {
-        let is_verified = self.verification.as_ref().is_some_and(|of| of.verified == of.listings);
+        let is_verified =
+            self.verification.as_ref().is_some_and(|of| of.verified == of.listings.max(1));
         let words = if is_verified && self.hidden.is_empty() {
             "All is well"
         } else {
@@ -83,7 +84,7 @@ pub struct AttentionGroup {
     /// `no_majority`, `oversold`, `shop_down`, `credentials`, `not_updated`, `not_booked`, `refused`, `difference`,
     /// `feed_held`, `feed_failing`, `unfinished_change`, `open_order`, `erp_delivery`, `unlinked`, `uncounted`,
     /// `second_writer`, `watching`, `unsold_location`, `shop_warning`, `server`, `setup`, `table`, `backup`,
-    /// `notification`, `topic`, `wrong_quantity`, `uncontrolled`, `mismatch` or `audit`.
+    /// `notification`, `topic`, `wrong_quantity`, `uncontrolled`, `mismatch`, `backorders` or `audit`.
     #[schema(value_type = String)]
     pub kind: OpenEnum<AttentionKind>,
     pub title: String,

@@ -27,7 +27,7 @@ pub(super) fn group(kind: AttentionKind) -> AttentionGroup {
         AttentionKind::NotUpdated => ("Shops that are not updated", "channel resume CHANNEL"),
         AttentionKind::NotBooked => ("Could not be booked", "queue dlq|redrive deliveries"),
         AttentionKind::Refused => ("Quantities that a shop refuses", "channel push CHANNEL SKU"),
-        AttentionKind::WrongQuantity => ("Wrong quantities in shops", "stock explain SKU CHANNEL"),
+        AttentionKind::WrongQuantity => ("Wrong quantities in shops", "stock explain CHANNEL SKU"),
         AttentionKind::Uncontrolled => ("Listings that sell unsynced", "channel listings CHANNEL --unlinked"),
         AttentionKind::Mismatch => ("Orders and stock that do not add up", "audit"),
         AttentionKind::Audit => ("Audits that are overdue or incomplete", "audit CHANNEL"),

@@ -47,10 +47,10 @@ pub(super) fn standing_of_node(admin: &AdminApi) -> Vec<Condition> {
     for Obstacle { cause, why } in health::obstacles(admin, true) {
         match cause {
             ObstacleCause::Inbox => {
-                add(Condition::inbox_refuses(server), "it-refuses-webhooks", &why)
+                add(Condition::inbox_refuses(server), "it-refuses-webhooks", &why);
             }
             ObstacleCause::Behind => {
-                add(Condition::node_overloaded(server), "log-entries-wait", &why)
+                add(Condition::node_overloaded(server), "log-entries-wait", &why);
             }
             ObstacleCause::Disk => add(Condition::disk_hangs(server), "disk-hangs", &why),
             ObstacleCause::Stopping => add(Condition::node_stopping(server), "stopping", ""),

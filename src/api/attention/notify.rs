@@ -114,9 +114,11 @@ pub(super) async fn test(admin: &AdminApi) -> Vec<RecipientDetails> {
     join_all(sends).await
 }
 
-/// The key under which an item counts as sent. Another order of an oversold SKU is news too.
+/// The key under which an item counts as sent. Another order of an oversold SKU is news too, and so is a quantity that
+/// was too low and is now too high.
 fn key(item: &AttentionItem) -> u64 {
-    hash(&[&item.id, item.order.as_deref().unwrap_or_default()])
+    let code = item.is_of(model::attention::AttentionKind::WrongQuantity).then(|| item.code.name());
+    hash(&[&item.id, code.or(item.order.as_deref()).unwrap_or_default()])
 }
 
 /// Sends messages until `stop`. A message that is on its way is finished and committed first.

@@ -97,7 +97,7 @@ pub(crate) fn overview(views: &[AuditView]) -> AuditOverview {
         sum.not_synced += one.not_synced;
         sum.within_hours = sum.within_hours.max(one.within_hours);
     }
-    AuditOverview { verification: with_text(sum), audits }
+    AuditOverview { verification: with_text(&sum), audits }
 }
 
 impl AuditView {
@@ -139,7 +139,7 @@ impl AuditView {
         let (compared, ended) =
             report.and_then(|of| Some((of.compared?, of.ended))).unwrap_or_default();
         let hours = self.now.saturating_sub(ended).div_ceil(HOUR_MS).max(1);
-        with_text(Verification {
+        with_text(&Verification {
             listings: self.known_listings.max(wrong) + unlinked,
             verified: compared.min(self.known_listings).saturating_sub(wrong),
             not_synced: wrong + unlinked,
@@ -180,9 +180,9 @@ fn progress(audit::AuditProgress { step, done, total }: audit::AuditProgress) ->
     AuditProgress { step: step.into(), done, total: if total == 0 { 0 } else { total.max(done) } }
 }
 
-fn with_text(of: Verification) -> Verification {
+fn with_text(of: &Verification) -> Verification {
     if of.listings == 0 {
-        return Verification { text: "There are no listings to verify.".into(), ..of };
+        return Verification { text: "There are no listings to verify.".into(), ..*of };
     }
     let noun = if of.listings == 1 { "listing" } else { "listings" };
     let mut text = format!("{} of {} {noun} verified", grouped(of.verified), grouped(of.listings));
@@ -203,7 +203,7 @@ fn with_text(of: Verification) -> Verification {
             );
         }
     }
-    Verification { text: text + ".", ..of }
+    Verification { text: text + ".", ..*of }
 }
 
 #[cfg(test)]
@@ -215,7 +215,7 @@ mod tests {
     fn the_sentence_accounts_for_each_listing() {
         let text = |listings, verified, not_synced, within_hours| {
             let text = String::new();
-            with_text(Verification { listings, verified, not_synced, within_hours, text }).text
+            with_text(&Verification { listings, verified, not_synced, within_hours, text }).text
         };
         assert_eq!(
             text(1_210, 1_204, 6, 1),

@@ -128,12 +128,14 @@ async fn read(target: &NodeAddress, channel: &str) -> Result<(), CommandError> {
             reading.or(failure).map(model::attention::AttentionItem::note),
             reading.is_none() && failure.is_some(),
         );
-        // A node of release 0.3 has no codes, so any of its notes may be progress.
+        // A node of release 0.3 has no codes, so only a note that changes is progress.
         let note = note.as_ref().or(known.notes.last().filter(|_| known.conditions.is_empty()));
         // The note may be that of an earlier reading.
         failed = if is_failed { failed + 1 } else { 0 };
-        silent = if note.is_some() { 0 } else { silent + 1 };
-        bar.set_message(note.map(cell).unwrap_or_default());
+        let message = note.map(cell).unwrap_or_default();
+        let has_news = reading.or(failure).is_some() || message != bar.message();
+        silent = if has_news { 0 } else { silent + 1 };
+        bar.set_message(message);
         if known.catalogue.as_ref().is_none_or(|of| !of.requested) {
             break Ok(());
         } else if let Some(note) = note.filter(|_| failed > SILENT_LOOKS_MAX / 10) {

@@ -328,7 +328,7 @@ codes! {
     BackordersUndecided = backorders_undecided(channel, listings, more, products): Backorders, Warning, DecideBackorders,
         "{channel} keeps selling {listings:listing}< {more}> at a quantity of 0: {products}. Are these backorders intended?",
         "Answer for the whole shop, or for each listing. Unless you say no, their sales below 0 do not count as oversold.";
-    BackordersUnintended = backorders_unintended(channel, listings, more, products, advice): Backorders, Error, ListBackorders,
+    BackordersUnintended = backorders_unintended(channel, listings, more, products, advice): Backorders, Critical, ListBackorders,
         "{channel} keeps selling {listings:listing}< {more}> at a quantity of 0, which is not intended: {products}.",
         "<{advice}. >Until then, no update stops their sales.";
     CatalogueReading = catalogue_reading(channel, listings): ShopWarning, Info, None,

@@ -141,9 +141,8 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 .look(|state| (state.uses(Feature::Catalogue), state.urgent().count(name) > 0));
             quiet_at = if has_sales { quiet_at } else { now };
             if let Some(tap) = audit.lock().take() {
-                // An audit waits neither for the pauses of a failing reading, nor for the listings that the last one left out.
-                let has_failures = std::mem::take(&mut progress.page_failures) > 0;
-                progress.reading.take_if(|_| has_failures);
+                // An audit needs all pages, and waits neither for another reading nor for the listings that the last one left out.
+                (progress.reading, progress.page_failures) = (None, 0);
                 (progress.tap, progress.left_out) = (Some(tap), Vec::new());
             }
             if !(is_used && self.is_mine()) {
