@@ -332,7 +332,7 @@ impl<A: ClusterView> Pusher<A> {
         self.count_failure();
         match error {
             PushError::Limited { wait_ms } | PushError::Unavailable { wait_ms } => {
-                self.pace.limited(Duration::from_millis(*wait_ms))
+                self.pace.limited(Duration::from_millis(*wait_ms));
             }
             PushError::Refused(_) | PushError::Suspect(_) | PushError::Unknown(_) => {
                 self.pace.failed();

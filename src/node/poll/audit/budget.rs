@@ -97,7 +97,10 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
     /// Returns once the daily limit allows a call. A person does not wait for the next day.
     pub(super) async fn afford(&self, occasion: Occasion) -> Result<(), AuditGap> {
         loop {
-            let per_day = self.poller.allowed_calls().per_day;
+            let per_day = match self.poller.allowed_calls().per_day {
+                0 => self.poller.channel.kind.polls.calls_per_day.unwrap_or(0),
+                configured => configured,
+            };
             if self.budget.calls_on(self.now() / DAY_MS) <= per_day / AVERAGE_PARTS || per_day == 0
             {
                 return Ok(());

@@ -29,7 +29,7 @@ use crate::inbox::RecordStore;
 use crate::poll::LOOK;
 use crate::replica::agreed::ClusterView;
 
-/// The longest wait for a page while a person waits. Only the daily rate limit delays one further.
+/// The longest wait for a page. Only a scheduled audit under a daily rate limit waits longer.
 const PAGE_WAIT_MAX: Duration = Duration::from_secs(600);
 /// The longest wait for the links of a list.
 const LINK_WAIT_MAX: Duration = Duration::from_secs(120);
@@ -133,6 +133,9 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
         while !list.is_complete {
             let page = match timeout(PAGE_WAIT_MAX, pages.recv()).await {
                 Ok(page) => page.unwrap_or_else(|| Err(String::new())),
+                Err(_) if self.poller.allowed_calls().per_day == 0 => {
+                    Err("no page came for 10 minutes".into())
+                }
                 Err(_) if run.occasion == Occasion::Request => return Err(AuditGap::RateLimit),
                 Err(_) => continue,
             };

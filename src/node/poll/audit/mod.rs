@@ -23,8 +23,9 @@ mod suspect;
 use std::sync::Arc;
 use std::time::Duration;
 
+use connectors::settings::without_secrets;
 use parking_lot::Mutex;
-use state::audit::{Audit, AuditEvent, AuditProgress, AuditStep};
+use state::audit::{Audit, AuditEvent, AuditGap, AuditProgress, AuditStep};
 use state::channel::connections::Stage;
 use state::limits::MINUTE_MS;
 use state::machine::versions::Feature;
@@ -40,7 +41,7 @@ use list::ListRequests;
 
 /// The time for the first pushes of a channel, before its first audit. Also the least pause after an incomplete audit.
 const SETTLE: Duration = Duration::from_secs(60);
-/// The longest pause after an incomplete audit, if the rate limit allows it.
+/// The longest pause after an audit whose calls failed, if the rate limit allows it.
 const RETRY_MS: Millis = 5 * MINUTE_MS;
 /// The times between two commits of the progress: while a person waits, and at most.
 const PROGRESS_MIN: Duration = Duration::from_secs(1);
@@ -50,7 +51,8 @@ const PROGRESS_MAX: Duration = Duration::from_secs(120);
 #[must_use]
 pub fn due_at(audit: &Audit, every: Millis) -> Option<Millis> {
     let report = audit.report.as_ref()?;
-    let every = if report.gap.is_some() { every.min(RETRY_MS) } else { every };
+    let may_pass = matches!(report.gap, Some(AuditGap::Orders(_) | AuditGap::Quantities(_)));
+    let every = if may_pass { every.min(RETRY_MS) } else { every };
     Some(report.began.saturating_add(every.max(report.cost_ms)))
 }
 
@@ -198,9 +200,9 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
 
     /// An error of the channel, as it may be committed.
     fn reason(&self, error: &dyn std::fmt::Display) -> String {
-        state::notices::attention::shortened(
+        state::notices::attention::shortened(&without_secrets(
             &self.poller.channel.without_secrets(&error.to_string()),
-        )
+        ))
     }
 }
 
