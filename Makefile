@@ -10,7 +10,7 @@ FUZZ_DIR = $(or $(CARGO_TARGET_DIR),target)/fuzz
 # Most tests wait for sockets and clocks: more of them at once than there are processors.
 test test-fresh: export RUST_TEST_THREADS ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 
-.PHONY: run package test test-long test-fresh test-planted test-upgrade chaos check doc lint conventions fix bench bench-catalogue bench-paths bench-console bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
+.PHONY: run package test test-long test-fresh test-planted test-upgrade chaos check doc lint conventions fix bench bench-audit bench-catalogue bench-paths bench-console bench-import bench-offers bench-raft bench-regions bench-scale cluster fuzz fuzz-build fuzz-corpus
 
 run: ## a whole cluster on loopback with simulated stores; Ctrl-C ends it with a verdict
 	$(CARGO) run --locked -- demo
@@ -100,6 +100,10 @@ bench-scale: ## what fits, and who waits for it; SIZE=20000 is a look of some se
 bench-catalogue: ## the intake of two catalogues, searches and sorted pages
 	$(BENCH) -p stockraft-state --bench catalogue -- 100000
 	$(BENCH) -p stockraft-state --bench catalogue -- $(SIZE)
+
+bench-audit: SIZE = 100000
+bench-audit: ## the processor time and the memory of an audit of SIZE listings, and the delay of sales meanwhile
+	$(BENCH) --bench audit -- $(SIZE)
 
 bench-console: SIZE = 100000
 bench-console: ## the time and the size of each page of the console, with SIZE SKUs and as many orders

@@ -110,18 +110,10 @@ async fn cost(node: &Node, skus: u64) -> Fallible<f64> {
     let numbers = (first..first + u64::from(BURST)).map(|n| n * 7_919 % skus);
     let requests = load::prebuild(&store(numbers), usize::try_from(BURST)?)?;
     let requests = load::sign_all(&requests, &url, SECRET)?;
-    let before = processor_seconds(node)?;
+    let before = node.processor_seconds();
     load::send(&url, requests, LoadPlan { connections: 64, per_second: None }).await?;
     sleep(Duration::from_secs(1)).await;
-    Ok((processor_seconds(node)? - before) * 1e6 / f64::from(BURST))
-}
-
-fn processor_seconds(node: &Node) -> Fallible<f64> {
-    let process = node.process().ok_or("the node does not run")?;
-    let stat = std::fs::read_to_string(format!("/proc/{process}/stat"))?;
-    // The times in user space and in the kernel, in hundredths of a second.
-    let ticks = stat.split(' ').skip(13).take(2).map(str::parse::<f64>);
-    Ok(ticks.sum::<Result<f64, _>>()? / 100.0)
+    Ok((node.processor_seconds() - before) * 1e6 / f64::from(BURST))
 }
 
 /// Makes the state and writes a snapshot of it.

@@ -121,6 +121,14 @@ impl Node {
         value.unwrap().trim().trim_end_matches(" kB").parse().unwrap()
     }
 
+    /// The processor time of its process so far.
+    pub fn processor_seconds(&self) -> f64 {
+        let stat = fs::read_to_string(format!("/proc/{}/stat", self.process().unwrap())).unwrap();
+        // The times in user space and in the kernel, in hundredths of a second.
+        let ticks = stat.split(' ').skip(13).take(2).map(|ticks| ticks.parse::<f64>().unwrap());
+        ticks.sum::<f64>() / 100.0
+    }
+
     /// Writes another config, and has it read: SIGHUP.
     pub fn reload(&self, config: &str) {
         write_private(&self.dir.join("node.toml"), config);
