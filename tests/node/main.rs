@@ -6,6 +6,7 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
 mod attacks;
+mod audit;
 mod channels;
 mod cluster;
 mod console;

@@ -109,3 +109,10 @@ fn shares_cover_the_deficit_of_a_warehouse() {
     let (is_reached, said) = sell(1_798_576_669, row);
     assert!(is_reached, "{said}");
 }
+
+// Hourly audits meet no customer in a short run. Sales must neither hide a wrong offer from an audit, nor alarm it.
+#[test]
+fn audits_among_sales_report_the_wrong_offers_and_no_others() {
+    let troubles = "calm,queue+unpaid+limit+omitted+lag+writer+copies+flash";
+    assert_reached(1, &format!("--sales 1 --audit-every 100 --troubles {troubles}"));
+}

@@ -94,3 +94,15 @@ fn the_oracle_finds_a_raise_over_sales_whose_webhooks_are_lost() {
     let (code, said) = run(None, options);
     assert_eq!(code, Some(0), "{said}");
 }
+
+// eBay's selling limit keeps offers too low for good. That is excused, so only this figure misses a silent audit.
+#[test]
+#[ignore = "`make test-planted` runs it"]
+fn the_oracle_finds_wrong_offers_that_no_finding_names() {
+    let options =
+        "--offers --seed 1 --minutes 3 --sales 1 --modes shared --troubles limit --no-yardstick";
+    let said = simulated("findings-are-dropped", options);
+    assert!(said.contains("wrong and unreported: ebay shows"), "{said}");
+    let (code, said) = run(None, options);
+    assert_eq!(code, Some(0), "{said}");
+}
