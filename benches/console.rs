@@ -30,7 +30,7 @@ const ORDERS_TIME: Duration = Duration::from_secs(90);
 const PATIENCE: Duration = Duration::from_secs(600);
 
 /// The pages below `/console/`.
-const PAGES: [&str; 35] = [
+const PAGES: [&str; 36] = [
     "stock",
     "stock?filter=out",
     "stock?filter=low",

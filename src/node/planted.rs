@@ -138,7 +138,7 @@ pub(crate) fn spoil_delivery(delivery: &mut Delivery) {
                 (delivery.key, delivery.body) = (key, key);
             }
             (_, Fact::Catalogue(CatalogueFact::Page(products))) => {
-                products.iter_mut().for_each(spoil_product)
+                products.iter_mut().for_each(spoil_product);
             }
             (
                 _,
@@ -156,7 +156,7 @@ fn spoil_product(product: &mut Product) {
     for item in &mut product.items {
         match (planted(), &mut item.sku) {
             (Some(Bug::SkuSuffixIsCut), Some(sku)) => {
-                sku.truncate(sku.find('-').unwrap_or(sku.len()))
+                sku.truncate(sku.find('-').unwrap_or(sku.len()));
             }
             (Some(Bug::LocationsAreForgotten), _) => item.places.clear(),
             _ => {}

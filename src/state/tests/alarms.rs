@@ -195,7 +195,7 @@ impl World {
                 return self.call.is_some();
             }
             Some(Call::Intended(intent, step)) => {
-                let (revision, result) = self.make_call(step, is_answered);
+                let (revision, result) = self.make_call(&step, is_answered);
                 self.call = Some(Call::Made { intent, revision, result });
             }
             Some(Call::Made { intent, revision, result }) => {
@@ -205,9 +205,9 @@ impl World {
         true
     }
 
-    fn make_call(&mut self, step: PushStep, is_answered: bool) -> (u64, Settled) {
+    fn make_call(&mut self, step: &PushStep, is_answered: bool) -> (u64, Settled) {
         let read = *self.shown();
-        let PushStep::Push { quantity, from, revision } = step else {
+        let PushStep::Push { quantity, from, revision } = *step else {
             return (0, Settled::Observed(read));
         };
         if self.kind == "shopify" && read != from {

@@ -122,7 +122,8 @@ fn ebay(input: &[u8]) {
     };
     twice(&body, listings, |page, _| sound::catalogue(page));
     let outlines = |body: &[u8]| {
-        ebay::parser::trading::TradingAnswer::parse(body).map(|of| of.outlines().collect::<Vec<_>>())
+        ebay::parser::trading::TradingAnswer::parse(body)
+            .map(|of| of.outlines().collect::<Vec<_>>())
     };
     twice(&body, outlines, |_, _| ());
     twice(&body, ebay::parser::catalogue::total, |_, _| ());

@@ -59,7 +59,7 @@ impl Proxy {
                 Flaw::ShortList => body.as_array_mut().unwrap().truncate(1),
                 Flaw::CachedList => body.clone_from(&self.last_list.lock().unwrap()),
                 Flaw::None | Flaw::IgnoredPushes => {
-                    self.last_list.lock().unwrap().clone_from(&body)
+                    self.last_list.lock().unwrap().clone_from(&body);
                 }
             }
         }

@@ -226,16 +226,14 @@ impl World {
         self.jobs.kept(index, &effects);
         self.desk.kept(index, &effects);
         if let state::Reply::Queue(answers) = &reply {
-            let parts = workers::reached(&asks, answers);
-            for part in &parts {
+            for part in &workers::reached(&asks, answers) {
                 self.tally.reach(part);
             }
         }
         if self.story.is_some()
             && let Ok(command) = codec::decode::<Command>(&command)
         {
-            let told = names::in_words(&command, &reply);
-            for line in told {
+            for line in names::in_words(&command, &reply) {
                 self.tell(|| format!("agreed {index}: {line}"));
             }
             self.tell_movements(index, &effects);

@@ -61,7 +61,7 @@ impl World {
         let world = Self::start(
             kind,
             "poll = { every = \"1d\", audit = \"0s\" }",
-            Shop { catalogue, clock_behind_ms, ..Shop::default() },
+            Shop { clock_behind_ms, catalogue, ..Shop::default() },
         );
         world.apply(Command::UseVersion(state::machine::versions::KNOWN));
         world.save("old", 1);
