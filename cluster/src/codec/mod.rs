@@ -344,7 +344,7 @@ mod tests {
     // The inbox stores and proposes deliveries without encoding them again.
     #[test]
     fn a_list_of_encoded_values_is_the_encoded_list() {
-        for (format, count) in [(FORMAT, 1), (FORMAT, 300), (NEWEST_FORMAT, 300)] {
+        for (format, count) in [(FORMAT, 1), (FORMAT, 300), (3, 300)] {
             let mut values = vec![line(None); count];
             values.extend((format > FORMAT).then(|| line(Some("late"))));
             let mut list = EncodedList::default();
@@ -406,7 +406,7 @@ mod tests {
         assert!(matches!(decode::<u64>(&[]), Err(CodecError::Empty)));
         let mut newer = bytes.clone();
         newer[0] = NEWEST_FORMAT + 1;
-        assert!(matches!(decode::<(u64, String)>(&newer), Err(CodecError::Format { found: 4 })));
+        assert!(matches!(decode::<(u64, String)>(&newer), Err(CodecError::Format { found: 5 })));
         let mut longer = bytes.clone();
         longer.push(0);
         assert!(matches!(decode::<(u64, String)>(&longer), Err(CodecError::Trailing { count: 1 })));

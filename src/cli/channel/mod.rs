@@ -225,7 +225,7 @@ pub(super) enum ChannelCommand {
     Unlink(catalogue::UnlinkArgs),
     /// Lists the listings that keep selling at 0, or says whether that is intended.
     #[command(
-        after_help = "Examples:\n  stockraft channel backorders woo\n  stockraft channel backorders woo intended --all\n  stockraft channel backorders woo unintended 101"
+        after_help = "Example:\n  stockraft channel backorders woo\n  stockraft channel backorders woo intended --all\n  stockraft channel backorders woo unintended 101"
     )]
     Backorders(backorders::BackordersArgs),
     /// Maps listings to SKUs from a file with sku, channel, id, and any setting of a listing. Rows with the same SKU and
