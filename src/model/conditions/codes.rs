@@ -451,7 +451,7 @@ codes! {
         "The audit of {channel} is incomplete: its list is out of date, and may lack new listings.",
         "Exclude the shop's API from any cache.";
     AuditLimited = audit_limited(channel): Audit, Warning, OpenChannel,
-        "The audit of {channel} is incomplete: audits have used their tenth of today's calls.",
+        "The audit of {channel} is incomplete: today's rate limit leaves it no calls.",
         "Raise its calls a day if the shop allows more, or wait for midnight UTC.";
     AuditOverflow = audit_overflow(channel, findings): Audit, Warning, Audit,
         "The audit< of {channel}> is incomplete: it had no room for {findings:further finding}.",

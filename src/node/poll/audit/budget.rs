@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use state::Millis;
 use state::audit::AuditGap;
 use state::limits::DAY_MS;
+use state::listing::Class;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{Auditor, Occasion};
@@ -101,8 +102,15 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
                 0 => self.poller.channel.kind.polls.calls_per_day.unwrap_or(0),
                 configured => configured,
             };
-            if self.budget.calls_on(self.now() / DAY_MS) <= per_day / AVERAGE_PARTS || per_day == 0
-            {
+            let has_share = self.budget.calls_on(self.now() / DAY_MS) <= per_day / AVERAGE_PARTS;
+            // Pushes may have used up the day. Its last calls are kept for sales.
+            let has_calls = self.look(|state| {
+                let data = state.data();
+                data.channels
+                    .get(self.name)
+                    .is_some_and(|of| of.has_calls_for(Class::Adjustment, data.now))
+            });
+            if has_share && has_calls || per_day == 0 {
                 return Ok(());
             } else if occasion == Occasion::Request {
                 return Err(AuditGap::RateLimit);
