@@ -165,7 +165,7 @@ async fn act(
     }
     drama.finish(nodes, story).await?;
     story.close();
-    let unsettled = rest::settle(nodes, shops, &mut offers, &machine).await;
+    let unsettled = rest::settle(nodes, shops, &mut offers, &machine, options.late_webhooks).await;
     let findings = verdict::find(nodes, shops, &mut offers, alarms).await?;
     if machine.is_busy() {
         say("This machine was busy with other work. On an idle one everything takes less time.");

@@ -17,7 +17,7 @@ use super::{SKUS, books, receive, sku};
 use base::terminal::say;
 use testkit::Node;
 
-/// The longest wait, usually and on a busy machine.
+/// The longest wait, usually, and on a busy machine or with late webhooks.
 const MOST: Duration = Duration::from_secs(90);
 const MOST_BUSY: Duration = Duration::from_secs(360);
 /// Time between two reports.
@@ -43,6 +43,7 @@ pub(super) async fn settle(
     shops: &DemoShops,
     offers: &mut Offers,
     machine: &LatenessMeter,
+    has_late_webhooks: bool,
 ) -> Option<String> {
     let awaited = Awaited::default();
     let rest = come_to_rest_for_good(nodes, shops, offers, &awaited);
@@ -54,7 +55,7 @@ pub(super) async fn settle(
             () = sleep(SAY_EVERY) => {}
         }
         let what = awaited.0.borrow().clone();
-        let most = if machine.is_busy() { MOST_BUSY } else { MOST };
+        let most = if machine.is_busy() || has_late_webhooks { MOST_BUSY } else { MOST };
         if began.elapsed() >= most {
             return Some(what);
         }
