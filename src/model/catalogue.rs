@@ -20,7 +20,7 @@ pub struct CatalogueDetails {
     pub listings: u64,
     /// Those that need a person: they get no quantity, or their link is in doubt.
     pub unlinked: u64,
-    /// Whether its listings are meant to keep selling at 0: `undecided`, `intended` or `unintended`.
+    /// The decision on backorders for all its listings: `undecided`, `intended` or `unintended`.
     #[schema(value_type = Option<String>)]
     pub backorders: Option<OpenEnum<BackorderIntent>>,
 }
@@ -77,7 +77,7 @@ pub struct CatalogueListing {
     /// The way its stock is tracked: `own`, `parent`, `untracked` or `marketplace`. Null if the channel has not said.
     #[schema(value_type = Option<String>)]
     pub tracking: Option<OpenEnum<StockTracking>>,
-    /// Whether it is meant to keep selling at 0: `undecided`, `intended` or `unintended`. Null unless it is linked and does so.
+    /// The decision on its backorders: `undecided`, `intended` or `unintended`. Null unless it is linked and sells at 0.
     #[schema(value_type = Option<String>)]
     pub backorders: Option<OpenEnum<BackorderIntent>>,
     /// The SKU to which it is linked.
@@ -122,7 +122,7 @@ pub struct Unlinks {
     pub abandon: bool,
 }
 
-/// Whether listings are meant to keep selling at 0.
+/// A person's decision on listings that keep selling at 0.
 #[derive(Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BackorderAnswer {

@@ -34,7 +34,7 @@ enum Fingerprint {
     Listing(TargetRange, Option<i64>, Millis),
     /// The time of the order's last fact.
     Order(Millis),
-    /// Whether the ledger controls the listing as the stored catalogue has it.
+    /// The result of the control check on the listing's stored catalogue entry.
     Control(bool),
 }
 

@@ -36,7 +36,7 @@ impl Data {
             .map_or_else(|| allows(sku), |parts| parts.iter().all(|(part, _)| allows(part)))
     }
 
-    /// Whether a listing is meant to sell at 0: by its own answer, by that for its channel, or by the settings of its SKU.
+    /// The decision on a listing's backorders: its own, else its channel's, else that of its SKU's settings.
     /// `None` if a person must be asked.
     #[must_use]
     pub fn backorder_intent(&self, channel: &str, entry: &CatalogueEntry) -> Option<bool> {
