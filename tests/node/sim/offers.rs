@@ -110,6 +110,19 @@ fn shares_cover_the_deficit_of_a_warehouse() {
     assert!(is_reached, "{said}");
 }
 
+// A judge that blames a right wait fails runs by chance. The first run is judged as a rebalance begins. In the second,
+// Amazon sells out before a reading has proven its last raise.
+#[test]
+fn raises_may_wait_for_lowerings() {
+    for run in [
+        "--seed 1 --minutes 2 --sales 1 --troubles calm",
+        "--seed 1798592732 --minutes 3 --sales 2 --troubles scarce+lag",
+    ] {
+        let (is_reached, said) = sim(&format!("--offers --no-yardstick --modes split {run}"));
+        assert!(is_reached, "{said}");
+    }
+}
+
 // Hourly audits meet no customer in a short run. Sales must neither hide a wrong offer from an audit, nor alarm it.
 #[test]
 fn audits_among_sales_report_the_wrong_offers_and_no_others() {

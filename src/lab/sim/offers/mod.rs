@@ -67,6 +67,8 @@ const LAST_RECEIPT: i64 = 25;
 const RECEIPT_SHOWN_S: u64 = 310;
 /// The number of the first of these receipts, above those of all events.
 const LAST_RECEIPTS: usize = usize::MAX / 2;
+/// The time for a periodic rebalance: a sale's window for its lowerings, and one for the raises that wait for them.
+const REBALANCE_SHOWN: Duration = Duration::from_secs(10);
 /// One in so many units of received stock goes to the counter.
 const AT_COUNTER: i64 = 8;
 /// Below this part of its target a share is low.
@@ -267,10 +269,17 @@ fn story(world: &mut World) -> Vec<String> {
     lines
 }
 
-/// Judges all offers at each of these times after `since`.
+/// Judges all offers at each of these times after `since`. Offers are not at rest while a rebalance moves their shares.
 async fn look(sim: &Sim, since: Instant, seconds: &[u64]) {
+    let rebalanced = || sim.with(|world| world.log.head.state.data().rebalanced);
     for after in seconds {
-        sleep_until(since + Duration::from_secs(*after)).await;
+        let due = since + Duration::from_secs(*after);
+        sleep_until(due - REBALANCE_SHOWN).await;
+        let before = rebalanced();
+        sleep_until(due).await;
+        if rebalanced() != before {
+            sleep(REBALANCE_SHOWN).await;
+        }
         judged(sim, |judge, now| judge.rest(now, after * 1_000));
     }
 }

@@ -82,6 +82,8 @@ struct LaggedSetting {
     at: u64,
     before: i64,
     quantity: i64,
+    /// True once the pusher has had a reading that can only be newer.
+    is_proven: bool,
 }
 
 impl Storefront {
@@ -110,14 +112,25 @@ impl Storefront {
         let before = self.shows(offer)?;
         let recent = self.unconfirmed.as_mut()?.entry(offer.into()).or_default();
         recent.retain(|old| now < old.at + READING_LAG_MS_MAX);
-        // A setting that no reading has shown may still be applied over the sales since.
-        let unread = recent.last().filter(|old| now < old.at + READING_LAG_MS);
+        // A setting that no reading has proven may still be applied over the sales since.
+        let unread = recent.last().filter(|old| !old.is_proven);
         let units = unread.map_or(before, |old| old.quantity.max(before)) - quantity;
         // A reading of a quantity that the offer had before may be an old one.
         let is_ambiguous = recent.iter().any(|old| old.before == quantity);
-        recent.push(LaggedSetting { at: now, before, quantity });
+        recent.push(LaggedSetting { at: now, before, quantity, is_proven: false });
         (units > 0)
             .then_some((units, if is_ambiguous { READING_LAG_MS_MAX } else { READING_LAG_MS }))
+    }
+
+    /// Notes that a reading proves the newest setting, unless it is early or the offer had its quantity before.
+    fn note_reading(&mut self, offer: &str, read: i64, now: u64) {
+        let Some(recent) = self.unconfirmed.as_mut().and_then(|all| all.get_mut(offer)) else {
+            return;
+        };
+        let is_ambiguous = recent.iter().any(|old| old.before == read);
+        if let Some(last) = recent.last_mut() {
+            last.is_proven |= !is_ambiguous && last.at + READING_LAG_MS <= now;
+        }
     }
 
     /// The time that its clock shows.
@@ -322,7 +335,9 @@ impl Storefronts {
         if self.shop(shop).overwritten.remove(offer) {
             self.judge_offer(now, shop, offer, |channel| StockEvent::Noticed { channel });
         }
-        self.shop(shop).reading(offer, now)
+        let read = self.shop(shop).reading(offer, now)?;
+        self.shop(shop).note_reading(offer, read, now);
+        Some(read)
     }
 
     /// Returns true if a quantity is above the marketplace's selling limit.
