@@ -75,10 +75,20 @@ async fn read_again(admin: &AdminApi, key: &ListingKey, sku: &Id) -> Result<(), 
     if !is_read(admin.read().state()) {
         return Ok(());
     }
+    // The next result may be that of a call from before this request.
+    let listing = admin.read().state().data().listing(&channel, &name);
+    if listing.is_some_and(|listing| listing.in_flight.is_some() || listing.stale.is_some()) {
+        await_next_result(admin, &channel, &name).await?;
+    }
+    await_next_result(admin, &channel, &name).await
+}
+
+/// Requests a reading of a listing, and returns at the next result of a reading or a push.
+async fn await_next_result(admin: &AdminApi, channel: &str, name: &str) -> Result<(), Problem> {
     let mut changed = admin.read().watch();
-    let listing = || admin.read().state().data().listing(&channel, &name);
+    let listing = || admin.read().state().data().listing(channel, name);
     let known_at = listing().map(|listing| listing.known_at());
-    admin.propose(&Command::Read { channel: channel.clone(), listing: name.clone() }).await?;
+    admin.propose(&Command::Read { channel: channel.into(), listing: name.into() }).await?;
     let read = async {
         while listing().is_some_and(|listing| Some(listing.known_at()) == known_at) {
             changed.changed().await.ok()?;
