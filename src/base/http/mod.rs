@@ -2,10 +2,12 @@
 //!
 //! | module | decides |
 //! | --- | --- |
+//! | `handshake` | what a failed TLS handshake means |
 //! | `route` | whether a request goes through a proxy |
 //! | `trust` | which authorities are trusted |
 
 mod caller;
+mod handshake;
 mod retry_after;
 mod route;
 mod trust;
@@ -18,6 +20,7 @@ use hyper_util::client::legacy::{Client, ResponseFuture};
 use hyper_util::rt::TokioExecutor;
 
 pub use caller::Caller;
+pub use handshake::is_untrusted;
 pub use retry_after::{millis, retry_after_ms, retry_after_within_ms};
 pub use route::is_loopback;
 pub use trust::{Authorities, trusted};

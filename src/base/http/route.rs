@@ -18,7 +18,7 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 use tower_service::Service;
 
-use super::{root, trust};
+use super::{handshake, root, trust};
 
 static PROXIES: LazyLock<Matcher> = LazyLock::new(Matcher::from_env);
 
@@ -79,20 +79,8 @@ impl Service<Uri> for Connector {
                 return Ok(MaybeHttpsStream::Http(link(uri).await?));
             }
             let mut tls = HttpsConnector::from((Linker, trust::client_config()?));
-            tls.call(uri).await.map_err(|error| with_cure(root(&*error)).into())
+            tls.call(uri).await.map_err(|error| handshake::explained(&*error))
         })
-    }
-}
-
-/// Adds the cure to the faults of TLS that a setting mends.
-fn with_cure(why: String) -> String {
-    if why.contains("UnknownIssuer") || why.contains("BadSignature") {
-        let cure = "Name its certificate in outgoing.ca of the node's config, or for a command in --ca or SSL_CERT_FILE";
-        format!("its certificate is of an authority that is not trusted ({why}). {cure}")
-    } else if why.contains("InvalidContentType") {
-        format!("it does not speak TLS on this port ({why})")
-    } else {
-        why
     }
 }
 

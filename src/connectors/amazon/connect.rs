@@ -137,9 +137,11 @@ pub(crate) async fn examine(Examined { name, settings, .. }: Examined<'_>) -> Ex
         other => other.map(drop),
     };
     if let Err(error) = checked {
-        // The issuer answers 400 to a wrong grant, and 401 to a wrong client.
-        let is_grant = matches!(&error, ApiError::Unauthorised(why) if !why.starts_with("401"));
-        result.failed("calling Amazon", &error, if is_grant { WRONG_GRANT } else { WRONG_CLIENT });
+        result.failed(
+            "calling Amazon",
+            &error,
+            if error.refuses_grant() { WRONG_GRANT } else { WRONG_CLIENT },
+        );
     }
     result
 }

@@ -9,7 +9,7 @@ use serde_json::json;
 use super::orders::AmazonOrders;
 use super::{AmazonSettings, account_with};
 use crate::account::Account;
-use crate::api::{ApiCall, ApiError};
+use crate::api::{ApiCall, ApiError, Denial};
 use crate::connect::{Subscribing, Subscriptions};
 use crate::report::parsed;
 use crate::settings::ChannelConfig;
@@ -120,7 +120,7 @@ impl AmazonOrders {
             let body = json!({ "name": destination_name(&arn), "resourceSpecification": queue });
             let answer = application.send(|| ApiCall::post(DESTINATIONS).json(&body)).await?;
             match parsed::<Answered<Destination>>(answer) {
-                Err(ApiError::Refused(why) | ApiError::Unauthorised(why)) => {
+                Err(ApiError::Refused(why) | ApiError::Unauthorised(Denial { why, .. })) => {
                     return missing(format!("Amazon refuses the queue ({why}). {POLICY}"));
                 }
                 made => made?.payload,

@@ -38,7 +38,10 @@ impl ApiAnswer {
         }
         Err(match status {
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
-                ApiError::Unauthorised(self.complaint())
+                ApiError::Unauthorised(super::Denial {
+                    status: Some(status),
+                    why: self.complaint(),
+                })
             }
             StatusCode::NOT_FOUND | StatusCode::GONE => ApiError::NotFound,
             StatusCode::TOO_MANY_REQUESTS => ApiError::Limited { wait_ms: self.wait_ms() },

@@ -21,7 +21,9 @@ impl ApiAnswer {
 impl From<NoAnswer> for PushError {
     fn from(broken: NoAnswer) -> Self {
         match broken {
-            NoAnswer::Invalid(why) | NoAnswer::Unsent(why) => Self::Refused(why),
+            NoAnswer::Invalid(why) | NoAnswer::Unsent(why) | NoAnswer::Untrusted(why) => {
+                Self::Refused(why)
+            }
             broken => Self::Unknown(broken.to_string()),
         }
     }
@@ -31,7 +33,7 @@ impl From<NoAnswer> for PushError {
 impl From<ApiError> for PushError {
     fn from(error: ApiError) -> Self {
         match error {
-            ApiError::Unauthorised(why) => Self::Unauthorised(why),
+            ApiError::Unauthorised(denial) => Self::Unauthorised(denial.why),
             ApiError::Limited { wait_ms } => Self::Limited { wait_ms },
             ApiError::Unavailable { wait_ms } => Self::Unavailable { wait_ms },
             ApiError::Refused(why) | ApiError::Unreachable(why) | ApiError::Unusable(why) => {

@@ -21,7 +21,7 @@ mod timeout;
 
 use std::time::Duration;
 
-use base::http::{Https, https, root};
+use base::http::{Https, https, is_untrusted, root};
 use bytes::Bytes;
 use channels::json;
 use http_body_util::BodyExt as _;
@@ -54,7 +54,7 @@ const EPOCH: HeaderName = HeaderName::from_static("stockraft-epoch");
 pub enum ApiError {
     /// The credentials are invalid, or do not allow this. An operator must fix it, so an early retry is useless.
     #[error("not authorised: {0}")]
-    Unauthorised(String),
+    Unauthorised(Denial),
     /// Nothing is at this URL, and it was not the API that said so: the base URL is wrong, or the API is switched off.
     /// Retry slowly.
     #[error("nothing is found at this address")]
@@ -85,7 +85,28 @@ pub enum ApiError {
     Unreadable(String),
 }
 
+/// The reason why credentials were not accepted.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{why}")]
+pub struct Denial {
+    /// 401 or 403, if the status of a response is the cause.
+    pub status: Option<StatusCode>,
+    /// The reason in words.
+    pub why: String,
+}
+
 impl ApiError {
+    /// A denial that does not follow from a status.
+    #[must_use]
+    pub const fn unauthorised(why: String) -> Self {
+        Self::Unauthorised(Denial { status: None, why })
+    }
+
+    /// Returns true if a grant was refused, and not the client. An OAuth issuer responds to a wrong client with 401.
+    pub(crate) fn refuses_grant(&self) -> bool {
+        matches!(self, Self::Unauthorised(denial) if denial.status != Some(StatusCode::UNAUTHORIZED))
+    }
+
     /// Returns true if the same call is expected to succeed later.
     #[must_use]
     pub const fn passes(&self) -> bool {
@@ -120,6 +141,9 @@ pub enum NoAnswer {
     /// There was no connection, so nothing was sent.
     #[error("{0}")]
     Unsent(String),
+    /// The server's certificate is not valid, so nothing was sent.
+    #[error("{0}")]
+    Untrusted(String),
     /// The call was sent, perhaps in part, and no answer came.
     #[error("{0}")]
     Unanswered(String),
@@ -141,7 +165,9 @@ impl From<NoAnswer> for ApiError {
     fn from(broken: NoAnswer) -> Self {
         match broken {
             NoAnswer::Invalid(why) => Self::Refused(why),
-            NoAnswer::Unsent(why) | NoAnswer::Unanswered(why) => Self::Unreachable(why),
+            NoAnswer::Unsent(why) | NoAnswer::Untrusted(why) | NoAnswer::Unanswered(why) => {
+                Self::Unreachable(why)
+            }
             NoAnswer::TooLong(_) | NoAnswer::TooLarge(_) => Self::Unreadable(broken.to_string()),
             NoAnswer::NoJson(_) => Self::Unusable(broken.to_string()),
         }
@@ -254,7 +280,13 @@ impl ChannelApi {
     async fn exchange(&self, request: Request<call::Body>) -> Result<ApiAnswer, NoAnswer> {
         let response = self.http.request(request).await.map_err(|error| {
             let why = root(&error);
-            if error.is_connect() { NoAnswer::Unsent(why) } else { NoAnswer::Unanswered(why) }
+            if is_untrusted(&error) {
+                NoAnswer::Untrusted(why)
+            } else if error.is_connect() {
+                NoAnswer::Unsent(why)
+            } else {
+                NoAnswer::Unanswered(why)
+            }
         })?;
         let (head, mut body) = response.into_parts();
         // Each piece is copied at once. A list of pieces of one byte each would take many times the limit.

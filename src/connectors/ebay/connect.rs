@@ -179,9 +179,11 @@ pub(crate) async fn examine(Examined { name, settings, .. }: Examined<'_>) -> Ex
         return result;
     };
     if let Err(error) = ebay.check(&channel, settings, &mut result).await {
-        // The issuer answers 400 to a wrong grant, and 401 to a wrong client.
-        let is_grant = matches!(&error, ApiError::Unauthorised(why) if !why.starts_with("401"));
-        result.failed("calling eBay", &error, if is_grant { CONSENT_AGAIN } else { WRONG_KEYSET });
+        result.failed(
+            "calling eBay",
+            &error,
+            if error.refuses_grant() { CONSENT_AGAIN } else { WRONG_KEYSET },
+        );
     }
     result.account = result.account.take().map(|user| format!("{user} at {base}"));
     result

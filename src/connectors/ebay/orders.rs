@@ -134,7 +134,7 @@ impl Ebay {
     }
 
     pub(super) fn seller(&self) -> Result<&ApiToken, ApiError> {
-        let missing = || ApiError::Unauthorised("no seller granted a refresh token".into());
+        let missing = || ApiError::unauthorised("no seller granted a refresh token".into());
         self.seller.as_ref().ok_or_else(missing)
     }
 }

@@ -80,7 +80,9 @@ impl Ebay {
         let missing = |why: String| Ok(Subscriptions { missing: Some(why), ..Default::default() });
         let destination = self.destination(endpoint).await?;
         let subscription = match self.listed(Caller::Seller, SUBSCRIPTIONS).await {
-            Err(ApiError::Unauthorised(why)) if why.starts_with("403") => {
+            Err(ApiError::Unauthorised(denial))
+                if denial.status == Some(hyper::StatusCode::FORBIDDEN) =>
+            {
                 return missing(NO_SCOPE.into());
             }
             listed => listed?.subscriptions.into_iter().find(|one| one.topic_id == TOPIC),

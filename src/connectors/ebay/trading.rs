@@ -108,7 +108,7 @@ fn is_token_refused(answer: &ApiAnswer) -> bool {
 fn parsed(body: &[u8]) -> Result<TradingAnswer, ApiError> {
     let answer = TradingAnswer::parse(body).map_err(ApiError::Unreadable)?;
     match answer.faults.iter().find(|fault| BAD_TOKEN.contains(&fault.code)) {
-        Some(fault) => Err(ApiError::Unauthorised(words(fault))),
+        Some(fault) => Err(ApiError::unauthorised(words(fault))),
         None => Ok(answer),
     }
 }

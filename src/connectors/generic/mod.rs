@@ -96,7 +96,7 @@ fn refusal(answer: &ApiAnswer) -> Option<ApiError> {
         }
         _ => return None,
     };
-    Some(ApiError::Unauthorised(format!("{}: {why}", answer.complaint())))
+    Some(ApiError::unauthorised(format!("{}: {why}", answer.complaint())))
 }
 
 /// The difference between the adapter's clock and this node's, if it alone makes signatures invalid.

@@ -71,7 +71,7 @@ impl Odoo {
         let check = match self.search("stock.location", &asked).await {
             // A key without the right to read locations may still read moves.
             Err(ApiError::Unauthorised(why)) => {
-                tracing::warn!(why, "the locations of Odoo cannot be checked");
+                tracing::warn!(%why, "the locations of Odoo cannot be checked");
                 known.tree.set(None);
                 Check::Denied
             }

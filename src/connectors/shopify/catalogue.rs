@@ -159,7 +159,7 @@ fn waiting(cursor: String) -> CataloguePage {
 
 fn failure(why: &str) -> ApiError {
     if why == "ACCESS_DENIED" {
-        return ApiError::Unauthorised(
+        return ApiError::unauthorised(
             "the catalogue needs the rights read_products and read_inventory".into(),
         );
     }

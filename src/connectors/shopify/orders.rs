@@ -182,7 +182,7 @@ fn failed(answer: &GraphQl) -> Result<(), ApiError> {
         None => return Ok(()),
         Some(PushError::Limited { wait_ms }) => ApiError::Limited { wait_ms },
         Some(PushError::Unavailable { wait_ms }) => ApiError::Unavailable { wait_ms },
-        Some(PushError::Unauthorised(why)) => ApiError::Unauthorised(why),
+        Some(PushError::Unauthorised(why)) => ApiError::unauthorised(why),
         Some(PushError::Unknown(why)) => ApiError::Unreachable(why),
         Some(PushError::Refused(why) | PushError::Suspect(why)) => ApiError::Refused(why),
     })

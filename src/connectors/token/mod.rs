@@ -261,7 +261,7 @@ impl TokenIssuer {
         })?;
         let body = answer.success().map_err(|error| match error {
             // RFC 6749 answers 400 to an invalid grant or client.
-            ApiError::Refused(why) => ApiError::Unauthorised(format!("no token: {why}")),
+            ApiError::Refused(why) => ApiError::unauthorised(format!("no token: {why}")),
             error => error,
         })?;
         // The parser's error could repeat the token.
@@ -299,7 +299,7 @@ impl TokenCache {
                     return TokenStep::Use(held.token.clone());
                 }
             } else if !held.is_adopted && now < held.since + YOUNG {
-                return TokenStep::Fail(ApiError::Unauthorised(
+                return TokenStep::Fail(ApiError::unauthorised(
                     "a new token is refused too".into(),
                 ));
             }

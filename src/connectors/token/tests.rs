@@ -104,7 +104,7 @@ async fn a_failure_is_shared_for_a_while() {
     let token = ApiToken::new(settings(&fake, ClientIn::Form, client_credentials())).unwrap();
     for _ in 0..5 {
         let error = token.current(None).await.unwrap_err();
-        assert!(matches!(&error, ApiError::Unauthorised(why) if why.contains("invalid_grant")));
+        assert!(matches!(&error, ApiError::Unauthorised(of) if of.why.contains("invalid_grant")));
     }
     assert_eq!(fake.asked().len(), 1);
 }

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::orders::WalmartOrders;
-use crate::api::{ApiCall, ApiError};
+use crate::api::{ApiCall, ApiError, Denial};
 use crate::connect::{Subscribing, Subscriptions};
 use crate::settings::ChannelConfig;
 
@@ -70,7 +70,9 @@ impl WalmartOrders {
                     None => ApiCall::post(PATH).json(&json!({ "events": [wanted] })),
                 };
                 if let Err(error) = self.send(call).await?.success() {
-                    let (ApiError::Refused(why) | ApiError::Unauthorised(why)) = error else {
+                    let (ApiError::Refused(why) | ApiError::Unauthorised(Denial { why, .. })) =
+                        error
+                    else {
                         return Err(error);
                     };
                     let why = channel.without_secrets(&why);

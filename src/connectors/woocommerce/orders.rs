@@ -136,7 +136,7 @@ impl WoocommerceOrders {
 
     pub(super) async fn send(&self, call: ApiCall) -> Result<ApiAnswer, ApiError> {
         let answer = self.api.send(self.settings.authorised(uncached(call))).await?;
-        unread_key(&answer).map_or(Ok(answer), |why| Err(ApiError::Unauthorised(why)))
+        unread_key(&answer).map_or(Ok(answer), |why| Err(ApiError::unauthorised(why)))
     }
 }
 
@@ -245,7 +245,7 @@ mod tests {
         let answer = r#"{"code":"woocommerce_rest_cannot_view","message":"Sorry, you cannot list resources.","data":{"status":401}}"#;
         let denied = orders(&Fake::always(401, answer).await).changes(0, None).await;
         assert!(
-            matches!(&denied, Err(ApiError::Unauthorised(why)) if why.contains("https")),
+            matches!(&denied, Err(ApiError::Unauthorised(of)) if of.why.contains("https")),
             "{denied:?}"
         );
     }

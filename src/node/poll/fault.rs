@@ -57,7 +57,7 @@ mod tests {
         assert!(!words(connectors::ebay::KIND, &gone, 1).unwrap().contains("permalinks"));
         let moved = ApiError::Refused("301 Moved Permanently: redirects are not followed".into());
         assert!(words(connectors::woocommerce::KIND, &moved, 1).unwrap().contains("permalinks"));
-        let denied = ApiError::Unauthorised("Required access: `read_products`".into());
+        let denied = ApiError::unauthorised("Required access: `read_products`".into());
         assert!(words(connectors::shopify::KIND, &denied, 0).unwrap().contains("read_products"));
         let renamed = ApiError::Unreadable("missing field `orders`".into());
         assert!(words(connectors::ebay::KIND, &renamed, 0).unwrap().contains("newer release"));

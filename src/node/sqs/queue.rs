@@ -208,7 +208,7 @@ fn judged(answer: ApiAnswer) -> Result<Bytes, ApiError> {
     };
     let denied = is(&["AccessDenied", "Token", "Signature", "UnrecognizedClient", "OptInRequired"]);
     if denied || matches!(answer.status.as_u16(), 401 | 403) {
-        Err(ApiError::Unauthorised(reason))
+        Err(ApiError::unauthorised(reason))
     } else if answer.status.is_client_error() {
         Err(ApiError::Refused(reason))
     } else {

@@ -259,7 +259,7 @@ async fn the_name_of_an_error_says_what_it_is() {
         SqsQueue::new(&settings(&fake.url)).unwrap().receive().await.err().unwrap()
     };
     let denied = of(400, "com.amazon.coral.service#AccessDeniedException").await;
-    assert_eq!(denied, ApiError::Unauthorised("AccessDeniedException: as it is".into()));
+    assert_eq!(denied, ApiError::unauthorised("AccessDeniedException: as it is".into()));
     assert!(matches!(of(403, "InvalidClientTokenId").await, ApiError::Unauthorised(_)));
     assert!(matches!(of(400, "ExpiredToken").await, ApiError::Unauthorised(_)));
     let throttled = of(400, "com.amazonaws.sqs#RequestThrottled").await;

@@ -155,7 +155,7 @@ impl Odoo {
         let user: Value = serde_json::from_slice(&answer.success()?)
             .map_err(|_| ApiError::Unreadable("it is no user".into()))?;
         user.as_u64().ok_or_else(|| {
-            ApiError::Unauthorised(format!(
+            ApiError::unauthorised(format!(
                 "api.token is no API key of the user {login:?} of api.login"
             ))
         })

@@ -127,17 +127,11 @@ impl ShopifyClient {
         Some(Self { store, reads_max: AtomicUsize::new(ARRAY_MAX), aside: Mutex::default() })
     }
 
-    async fn call(&self, query: &str, variables: &Value) -> Result<TimedAnswer<Value>, PushError> {
+    async fn call(&self, query: &str, variables: &Value) -> Result<GraphQl, PushError> {
         let answer = self.store.change(query, variables).await?;
         check_status(&answer)?;
-        let answer: GraphQl = channels::json::read(&answer.body)
-            .map_err(|error| PushError::Unknown(format!("the answer is no GraphQL: {error}")))?;
-        if let Some(error) = answer.error() {
-            return Err(error);
-        }
-        let cost = answer.extensions.and_then(|extensions| extensions.cost);
-        let value = answer.data.ok_or_else(|| PushError::Unknown("the answer is empty".into()))?;
-        Ok(TimedAnswer { value, wait: wait(cost.as_ref(), MUTATION_COST) })
+        channels::json::read(&answer.body)
+            .map_err(|error| PushError::Unknown(format!("the answer is no GraphQL: {error}")))
     }
 }
 
@@ -179,7 +173,7 @@ impl QuantityApi for ShopifyClient {
             .collect();
         let input =
             json!({ "name": "available", "reason": "correction", "quantities": quantities });
-        let answered = self.call(SET, &json!({ "input": input, "key": key })).await?;
+        let answered = self.call(SET, &json!({ "input": input, "key": key })).await?.into_data()?;
         let errors = answered.value.pointer("/inventorySetQuantities/userErrors").cloned();
         let errors: Vec<UserError> = errors
             .and_then(|errors| channels::json::shaped(&errors).ok())
@@ -208,19 +202,18 @@ impl QuantityApi for ShopifyClient {
         let listings: Vec<&str> = places.iter().map(|place| place.listing.as_str()).collect();
         let location = places.first().map_or("", |place| &place.location);
         let variables = json!({ "ids": listings, "locationId": location });
-        let answered = match self.call(READ, &variables).await {
-            // The cost of a reading depends on the store's plan, and fewer listings cost less.
-            Err(PushError::Suspect(why)) if why.starts_with(TOO_DEAR) => {
-                self.reads_max.fetch_min((places.len() / 2).max(1), Ordering::Relaxed);
-                let is_alone = places.len() == 1;
-                return Err(if is_alone {
-                    PushError::Refused(why)
-                } else {
-                    PushError::Suspect(why)
-                });
+        let answer = self.call(READ, &variables).await?;
+        // The cost of a reading depends on the store's plan, and fewer listings cost less.
+        let costs_too_much = answer.costs_too_much();
+        if costs_too_much {
+            self.reads_max.fetch_min((places.len() / 2).max(1), Ordering::Relaxed);
+        }
+        let answered = answer.into_data().map_err(|error| match error {
+            PushError::Suspect(why) if costs_too_much && places.len() == 1 => {
+                PushError::Refused(why)
             }
-            answered => answered?,
-        };
+            error => error,
+        })?;
         let nodes = answered.value.get("nodes").and_then(Value::as_array);
         let nodes = nodes.ok_or_else(|| PushError::Unknown("the answer has no nodes".into()))?;
         let mut known = self.aside.lock();
@@ -265,6 +258,16 @@ fn level(node: &Value) -> Option<(i64, i64)> {
 }
 
 impl GraphQl {
+    /// The data of a call that succeeded.
+    fn into_data(self) -> Result<TimedAnswer<Value>, PushError> {
+        if let Some(error) = self.error() {
+            return Err(error);
+        }
+        let cost = self.extensions.and_then(|extensions| extensions.cost);
+        let value = self.data.ok_or_else(|| PushError::Unknown("the answer is empty".into()))?;
+        Ok(TimedAnswer { value, wait: wait(cost.as_ref(), MUTATION_COST) })
+    }
+
     /// The error of the call, if there is one.
     pub(super) fn error(&self) -> Option<PushError> {
         let cost = self.extensions.as_ref().and_then(|extensions| extensions.cost.as_ref());

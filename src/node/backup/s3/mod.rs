@@ -24,7 +24,7 @@ use super::BackupName;
 use crate::sigv4::{self, Signer};
 use base::{Backoff, clock};
 use config::S3;
-use connectors::api::{ApiAnswer, ApiCall, ApiError, ChannelApi, quoted};
+use connectors::api::{ApiAnswer, ApiCall, ApiError, ChannelApi, NoAnswer, quoted};
 use credentials::CredentialSource;
 
 use base::text::url_encoded;
@@ -217,8 +217,7 @@ impl S3Bucket {
     async fn patiently(&self, request: &S3Request<'_>) -> Result<ApiAnswer, String> {
         for retries in 0..TRIES - 1 {
             match self.ask(request).await {
-                // A certificate does not mend itself.
-                Err(ApiError::Unreachable(why)) if !why.contains("certificate") => {
+                Err(ApiError::Unreachable(_)) => {
                     tokio::time::sleep(BACKOFF.delay(retries)).await;
                 }
                 done => return done.map_err(|error| error.to_string()),
@@ -228,7 +227,12 @@ impl S3Bucket {
     }
 
     async fn ask(&self, request: &S3Request<'_>) -> Result<ApiAnswer, ApiError> {
-        let answer = self.api.send(self.signed(request).await?).await?;
+        let answer =
+            self.api.send(self.signed(request).await?).await.map_err(|error| match error {
+                // A retry would meet the same certificate.
+                NoAnswer::Untrusted(why) => ApiError::Unusable(why),
+                error => error.into(),
+            })?;
         let (status, code) = (answer.status, || element(&answer.body, "Code"));
         // The end of an upload may fail after its status 200 was sent.
         if status.is_success() && (request.method != "POST" || code().is_none()) {

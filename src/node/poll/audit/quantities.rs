@@ -236,7 +236,7 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
             Err(PushError::Suspect(why)) => Ok((places.len() == 1).then(|| vec![Err(why)])),
             Err(PushError::Limited { wait_ms }) => Err(ApiError::Limited { wait_ms }),
             Err(PushError::Unavailable { wait_ms }) => Err(ApiError::Unavailable { wait_ms }),
-            Err(PushError::Unauthorised(why)) => Err(ApiError::Unauthorised(why)),
+            Err(PushError::Unauthorised(why)) => Err(ApiError::unauthorised(why)),
             Err(PushError::Refused(why) | PushError::Unknown(why)) => {
                 Err(ApiError::Unreachable(why))
             }
