@@ -128,6 +128,8 @@ impl LocatedFinding<'_> {
             Defect::OrderDiffers => Code::OrderDiffers,
             Defect::CommittedDiffers => Code::CommittedDiffers,
             Defect::NegativeOnHand => Code::NegativeOnHand,
+            Defect::SharesDiffer => Code::SharesDiffer,
+            Defect::HoldDiffers => Code::HoldDiffers,
         }
     }
 
@@ -140,6 +142,7 @@ impl LocatedFinding<'_> {
             FindingSubject::Listing(id) | FindingSubject::Order(id) => format!("{channel}/{id}"),
             FindingSubject::OnHand(sku, location) => format!("/on_hand/{sku}/{location}"),
             FindingSubject::Committed(sku, location) => format!("/committed/{sku}/{location}"),
+            FindingSubject::Shares(sku) => format!("/shares/{sku}"),
         }
     }
 
@@ -154,7 +157,9 @@ impl LocatedFinding<'_> {
         let (goods, location) = match self.subject {
             FindingSubject::Listing(_) => (goods.or_else(title), None),
             FindingSubject::OnHand(_, at) | FindingSubject::Committed(_, at) => (goods, Some(at)),
-            FindingSubject::Quantity(_) | FindingSubject::Order(_) => (goods, None),
+            FindingSubject::Quantity(_) | FindingSubject::Order(_) | FindingSubject::Shares(_) => {
+                (goods, None)
+            }
         };
         let (cause, advice) =
             if let Defect::Quantity(why) = defect { advice(*why) } else { ("", "") };

@@ -1,4 +1,5 @@
-//! The audit of the ledger's own levels: none has fewer than 0 units on hand, and each commits the units of its open orders.
+//! The audit of the ledger's own levels: none has fewer than 0 units on hand, each commits the units of its open orders,
+//! and the shares of a split SKU add up.
 //!
 //! The leader runs it. It is here and not in `node`, because it reads the history on a thread of its own, as requests do.
 
@@ -10,7 +11,7 @@ use state::audit::{
 };
 use state::channel::connections::Stage;
 use state::ledger::MovementKind;
-use state::limits::MINUTE_MS;
+use state::limits::{MINUTE_MS, WALKED_SKUS_MAX};
 use state::machine::versions::Feature;
 use state::order::OrderSet;
 use state::{Command, Data, Id};
@@ -64,10 +65,14 @@ async fn step(admin: &AdminApi, follow_up_at: &mut Instant) -> Result<(), Proble
     *follow_up_at = Instant::now() + SECOND_LOOK.max(began.elapsed() * FOLLOW_UP_PARTS);
     if !is_due {
         findings.retain(|subject, _| audit.findings.contains_key(subject));
+        for (subject, finding) in audit.findings.iter().filter(|(_, of)| of.is_repaired) {
+            findings.entry(subject.clone()).or_insert_with(|| finding.clone());
+        }
     } else if !findings.is_empty() {
         sleep(SECOND_LOOK).await;
         let first = std::mem::replace(&mut findings, look(admin).await?);
         findings.retain(|subject, _| first.contains_key(subject));
+        repair_shares(admin, &mut findings).await?;
     }
     let gap = bound_findings(&mut findings);
     let began = now.max(audit.report.as_ref().map_or(0, |last| last.began));
@@ -75,6 +80,25 @@ async fn step(admin: &AdminApi, follow_up_at: &mut Instant) -> Result<(), Proble
     let ended = is_due.then_some(AuditEvent::Ended(report));
     for event in audit.replace_findings(findings).into_iter().chain(ended) {
         admin.change(&Command::Audit { channel: None, event }).await?;
+    }
+    Ok(())
+}
+
+/// Rebalances the SKUs with wrong shares. That is safe, because raises still wait for the lowerings.
+async fn repair_shares(admin: &AdminApi, findings: &mut Findings) -> Result<(), Problem> {
+    let mut wrong: Vec<(&Id, &mut Finding)> = Vec::new();
+    for (subject, finding) in findings {
+        if let FindingSubject::Shares(sku) = subject {
+            wrong.push((sku, finding));
+        }
+    }
+    for some in wrong.chunks_mut(WALKED_SKUS_MAX) {
+        let skus = some.iter().map(|(sku, _)| sku.to_string()).collect();
+        admin.change(&Command::Rebalance(Some(skus))).await?;
+        admin.barrier().await?;
+        for (sku, finding) in some {
+            finding.is_repaired = admin.read().state().data().audit_shares(sku).is_none();
+        }
     }
     Ok(())
 }
@@ -95,6 +119,11 @@ fn compare(data: &Data, open: &[u64], history: &History) -> Result<Findings, His
     // The shipments of a new shop may come before its opening count.
     let is_connecting = data.connections.known.values().any(|known| known.stage < Stage::Done);
     for (sku, stock) in data.stock.iter().filter(|(sku, _)| !data.is_stockless(sku)) {
+        if data.is_split(sku)
+            && let Some(finding) = data.audit_shares(sku)
+        {
+            findings.insert(FindingSubject::Shares(sku.clone()), finding);
+        }
         for (location, level) in stock.levels.iter() {
             let finding = |defect, found, expected| Finding {
                 sku: Some(sku.clone()),

@@ -424,6 +424,12 @@ codes! {
     OrderDiffers = order_differs(channel, number, product, found, expected): Mismatch, Warning, OpenOrder,
         "{channel} lists order {number} with other units< of {product}> than were recorded here: {found} open there, {expected} here.",
         "Compare the order with the shop. Save it again there, or say here how it ended.";
+    HoldDiffers = hold_differs(channel, number, product, found, expected): Mismatch, Warning, OpenSku,
+        "{channel} holds {found:unit} of {product} for order {number} until it is paid. The other shops are lowered by {expected}.",
+        "Save the order again in the shop. The difference also ends when the hold expires.";
+    SharesDiffer = shares_differ(product, found, expected): Mismatch, Warning, OpenSku,
+        "The shops' shares of {product} do not match its stock: they add up to {found:unit}, with {expected} to share.",
+        "Switch the product to shared stock until this ends, and report it as a bug.";
     CommittedDiffers = committed_differs(product, location, found, expected): Mismatch, Warning, OpenSku,
         "{product} has {found:unit} committed at {location}, and its open orders have {expected}.",
         "If an order was shipped or cancelled by hand, close it as booked. Otherwise record a sale or a cancellation of the difference.";

@@ -596,7 +596,8 @@ impl Data {
     }
 
     /// Returns true if the policy of a SKU is `split`.
-    pub(crate) fn is_split(&self, sku: &str) -> bool {
+    #[must_use]
+    pub fn is_split(&self, sku: &str) -> bool {
         policy_of(&self.policies, sku).is_some_and(|policy| policy.mode == Mode::Split)
     }
 

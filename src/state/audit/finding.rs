@@ -19,6 +19,8 @@ pub enum FindingSubject {
     OnHand(Id, Id),
     /// The committed units of a SKU at a location.
     Committed(Id, Id),
+    /// The shares of a split SKU.
+    Shares(Id),
 }
 
 /// A difference that an audit saw twice.
@@ -68,6 +70,10 @@ pub enum Defect {
     CommittedDiffers,
     /// A level has fewer than 0 units on hand.
     NegativeOnHand,
+    /// The shares of a split SKU do not match its free units.
+    SharesDiffer,
+    /// The channel holds other units for an unpaid order than are off sale elsewhere.
+    HoldDiffers,
 }
 
 /// The sync engine's reason for a wrong quantity. It chooses the advice, and never hides a finding.

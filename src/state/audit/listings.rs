@@ -5,7 +5,9 @@
 use alloc::vec::Vec;
 
 use super::{Defect, Finding, Obstacle, Uncontrolled};
-use crate::allocation::{Exposures, RaiseLimit, policy_of};
+use crate::allocation::shares::{have_same_locations, targets_in};
+use crate::allocation::sums::fitted;
+use crate::allocation::{Exposures, Mode, RaiseLimit, policy_of};
 use crate::command::ListingSpec;
 use crate::links::catalogue::{CatalogueItem, LinkState, Presence, Tracking};
 use crate::links::names::NameSource;
@@ -73,6 +75,32 @@ impl Data {
         let overlaps =
             is_split && (self.kits.is_component(sku) || self.kits.components(sku).is_some());
         Some(TargetRange { least: if overlaps { most / OVERLAPPING_PARTS } else { most }, most })
+    }
+
+    /// The finding about a SKU whose shares cannot be shipped together, or lack some of its free units. A walk over all
+    /// SKUs may not have reached it, so there is none meanwhile.
+    #[must_use]
+    pub fn audit_shares(&self, sku: &str) -> Option<Finding> {
+        if self.walk.is_some() {
+            return None;
+        }
+        let split = policy_of(&self.policies, sku).filter(|policy| policy.mode == Mode::Split);
+        self.sharing(sku, split).into_iter().find_map(|parts| {
+            let supplies = self.supplies_of(sku, &parts);
+            let shares: Vec<i64> = parts.iter().map(|part| part.allocated).collect();
+            let wanted: Vec<_> =
+                parts.iter().map(|part| (part.sources, [part.allocated])).collect();
+            let found: i64 = shares.iter().sum();
+            let expected: i64 = targets_in(&supplies, &parts).iter().sum();
+            // Without a weight, a listing may keep units at a location that no other sells from.
+            let adds_up = found == expected || found > expected && !have_same_locations(&parts);
+            (!adds_up || fitted(&supplies, &wanted) != shares).then(|| Finding {
+                sku: Some(sku.into()),
+                found,
+                expected,
+                ..Finding::new(Defect::SharesDiffer, self.now)
+            })
+        })
     }
 
     /// The sync engine's reason why a listing shows `shown`, which is not its target.

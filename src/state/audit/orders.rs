@@ -4,8 +4,10 @@ use alloc::collections::BTreeMap;
 
 use super::{Defect, Finding, FindingSubject};
 use crate::command::Fact;
-use crate::limits::{ORDER_KEEP_MS, QUANTITY_MAX};
+use crate::limits::{CLOCKS_APART_MS, ORDER_KEEP_MS, QUANTITY_MAX, RESERVATION_TTL_MAX_MS};
+use crate::listing::Place;
 use crate::order::{LineImage, Order, OrderLine, OrderTraits};
+use crate::sync::held::UnpaidOrder;
 use crate::{Data, Id, State};
 
 /// Lets a listed fact replace what an order has. Unlike the intake, it wins against a stored image of the same version.
@@ -45,6 +47,56 @@ impl State {
     /// The finding about an order whose listed facts would change the stock.
     #[must_use]
     pub fn audit_order(&self, channel: &str, facts: &[Fact]) -> Option<(FindingSubject, Finding)> {
+        self.audit_lines(channel, facts).or_else(|| self.audit_hold(channel, facts))
+    }
+
+    /// Compares the units that the channel holds for an unpaid order with those that its listings count as held.
+    fn audit_hold(&self, channel: &str, facts: &[Fact]) -> Option<(FindingSubject, Finding)> {
+        let data = &self.data;
+        let (id, version) = facts.iter().find_map(|fact| match fact {
+            Fact::Image { order, version, .. } => Some((Id::from(order), *version)),
+            _ => None,
+        })?;
+        let unpaid =
+            facts.iter().find_map(|fact| if let Fact::Held(of) = fact { Some(of) } else { None });
+        let key = (channel.into(), id.clone());
+        let hold = data.held.get(&key);
+        // A hold ends by the channel's clock, so near its end it may or may not exist.
+        let may_have_ended = |unpaid: &UnpaidOrder| {
+            version.saturating_add(unpaid.for_ms.min(RESERVATION_TTL_MAX_MS))
+                <= data.now + CLOCKS_APART_MS
+        };
+        if unpaid.map_or_else(|| hold.is_none_or(|hold| hold.version >= version), may_have_ended) {
+            return None;
+        }
+        let order = self.order(&key).unwrap_or_default();
+        if order.version() > version {
+            return None;
+        }
+        // The listed and the stored units of each listing.
+        let mut units = BTreeMap::<Place, (i64, i64)>::new();
+        for (place, listed) in unpaid.into_iter().flat_map(|of| self.unpaid_units(channel, of)) {
+            units.entry(place).or_default().0 += listed;
+        }
+        for (place, stored) in hold.into_iter().flat_map(|hold| &hold.units) {
+            let counted = data.listing_at(place).map_or(0, |listing| listing.unpaid);
+            units.entry(place.clone()).or_default().1 += counted.min(*stored);
+        }
+        let ((_, sku), (found, expected)) =
+            units.into_iter().find(|(_, (listed, stored))| listed != stored)?;
+        let label = order.name.as_ref().map_or_else(|| id.clone(), Id::from);
+        let finding = Finding {
+            sku: Some(sku),
+            label,
+            found,
+            expected,
+            ..Finding::new(Defect::HoldDiffers, data.now)
+        };
+        Some((FindingSubject::Order(id), finding))
+    }
+
+    /// Compares the units that an order has sold, shipped and returned.
+    fn audit_lines(&self, channel: &str, facts: &[Fact]) -> Option<(FindingSubject, Finding)> {
         let data = &self.data;
         let (id, images, is_of_erp) = facts.iter().find_map(|fact| match fact {
             Fact::Image { order, lines, traits, .. } => {

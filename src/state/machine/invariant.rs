@@ -4,8 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::allocation::shares::{have_same_locations, targets_in};
-use crate::allocation::sums::{fitted, is_sum};
+use crate::allocation::sums::is_sum;
 use crate::allocation::{self, Mode};
 use crate::ledger::{Level, Movement, MovementKind};
 use crate::links::catalogue::{LinkState, Presence};
@@ -235,29 +234,9 @@ pub fn exposure_is_covered(data: &Data, sku: &str) -> Result<(), String> {
 /// The shares of a split SKU can be shipped together, have all its free units, and none is below zero. Not checked during
 /// a walk over all SKUs, which may not have reached some of them.
 pub fn shares_add_up(data: &Data) -> Result<(), String> {
-    if data.walk.is_some() {
-        return Ok(());
-    }
-    for (sku, _) in data.stock.iter() {
-        let policy = allocation::policy_of(&data.policies, sku);
-        let split = policy.filter(|policy| policy.mode == Mode::Split);
-        for parts in data.sharing(sku, split) {
-            let supplies = data.supplies_of(sku, &parts);
-            let shares: Vec<i64> = parts.iter().map(|part| part.allocated).collect();
-            let wanted: Vec<_> =
-                parts.iter().map(|part| (part.sources, [part.allocated])).collect();
-            let (all, least) =
-                (shares.iter().sum::<i64>(), targets_in(&supplies, &parts).iter().sum());
-            // Without a weight, a listing may keep units at a location that no other sells from.
-            let is_right = all == least || all > least && !have_same_locations(&parts);
-            if fitted(&supplies, &wanted) != shares || !is_right {
-                return Err(alloc::format!(
-                    "{sku}: {supplies:?} to share, the shares are {shares:?}"
-                ));
-            }
-        }
-    }
-    Ok(())
+    data.stock.iter().try_for_each(|(sku, _)| {
+        data.audit_shares(sku).map_or(Ok(()), |finding| Err(alloc::format!("{finding:?}")))
+    })
 }
 
 /// A listing that the catalogue calls linked stands for a SKU that exists.

@@ -41,7 +41,7 @@ pub struct UnpaidLine {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChannelHold {
     /// The version of the order that is unpaid.
-    version: Millis,
+    pub(crate) version: Millis,
     /// When the hold ends at the latest.
     pub(crate) until: Millis,
     pub(crate) units: Vec<(Place, i64)>,
@@ -69,10 +69,7 @@ impl State {
         if self.data.held.len() >= limits::UNPAID_ORDERS_MAX {
             return Err("too many unpaid orders hold units; this one counts when it is paid");
         }
-        let lines = unpaid.lines.iter().take(limits::ORDER_LINES_MAX);
-        let lines = lines.filter(|line| (1..=limits::QUANTITY_MAX).contains(&line.quantity));
-        let units = lines.filter_map(|line| Some((self.holder(channel, line)?, line.quantity)));
-        let units: Vec<(Place, i64)> = units.collect();
+        let units = self.unpaid_units(channel, unpaid);
         if units.is_empty() {
             return Ok(());
         }
@@ -84,6 +81,13 @@ impl State {
         self.held_ends.insert((until, key.clone()));
         self.data.held.insert(key, ChannelHold { version, until, units });
         Ok(())
+    }
+
+    /// The units of an unpaid order's lines, each with its listing.
+    pub(crate) fn unpaid_units(&self, channel: &str, unpaid: &UnpaidOrder) -> Vec<(Place, i64)> {
+        let lines = unpaid.lines.iter().take(limits::ORDER_LINES_MAX);
+        let lines = lines.filter(|line| (1..=limits::QUANTITY_MAX).contains(&line.quantity));
+        lines.filter_map(|line| Some((self.holder(channel, line)?, line.quantity))).collect()
     }
 
     /// The listing that a line names. If it names none of several, the first one.

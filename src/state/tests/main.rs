@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
 mod alarms;
+mod audits;
 mod changes;
 mod common;
 mod connected;

@@ -77,6 +77,18 @@ async fn policies_kits_locations_and_holds_are_no_finding() {
     audit(node, &[]).await.verifies(3 * skus.len());
 }
 
+// Both shops show the ledger's quantity, and both can sell the units of the unpaid order.
+#[tokio::test]
+async fn a_lost_hold_is_found_and_lowers_the_other_shops() {
+    let shops = [ShopKind::Shopify, ShopKind::WooCommerce].map(|kind| shop(kind, &["MUG"]));
+    let seller = connect(shops.into(), |_| ()).await;
+    stock(&seller, &["MUG"]).await;
+    silence(&seller.shops[1]);
+    seller.shops[1].check_out(&[("MUG", 3)]).unwrap();
+    audit(seller.node(), &["woocommerce"]).await.names(&["hold_differs woocommerce MUG"]);
+    shows(&seller.shops[0], &[("MUG", 7)]).await;
+}
+
 // No webhook tells of either, and the engine believes that all is well.
 #[tokio::test]
 async fn a_silent_edit_and_a_lost_order_are_found_at_every_kind() {

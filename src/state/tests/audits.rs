@@ -1,0 +1,67 @@
+//! Promise: an audit checks the stored shares and holds, from which it computes targets.
+
+use state::allocation::Mode;
+use state::audit::{Defect, Finding};
+use state::command::{Command, Fact};
+use state::limits::HOUR_MS;
+use state::sync::held::{UnpaidLine, UnpaidOrder};
+use state::{Millis, State};
+
+use crate::common::{self, Node, START, delivery, image, policy, segment};
+
+/// Two channels that sell 10 units.
+fn seller() -> Node {
+    let mut node = Node { now: START, ..Node::default() };
+    for name in ["a", "b"] {
+        node.apply(Command::PutChannel {
+            name: name.into(),
+            definition: common::definition("main"),
+        });
+    }
+    node.apply(common::counted("MUG", 10));
+    node.apply(common::map("MUG", &["a", "b"]));
+    node
+}
+
+fn figures(finding: Finding) -> (Defect, i64, i64) {
+    (finding.defect, finding.found, finding.expected)
+}
+
+// Each listing would show its share, and pass as verified beside a full shelf.
+#[test]
+fn shares_that_miss_units_are_found_and_a_rebalance_repairs_them() {
+    let (mut right, mut wrong) = (seller(), seller());
+    right.apply(common::put_policies(vec![policy(Mode::Split, &[], &[])]));
+    assert_eq!(right.state.data().audit_shares("MUG"), None);
+    let mut data = wrong.state.data().clone();
+    data.policies.clone_from(&right.state.data().policies);
+    assert_eq!(data.audit_shares("MUG").map(figures), Some((Defect::SharesDiffer, 0, 10)));
+    wrong.state = State::new(data);
+    wrong.apply(Command::Rebalance(Some(vec!["MUG".into()])));
+    assert_eq!(wrong.state.data().audit_shares("MUG"), None);
+}
+
+/// An order that has sold nothing, and holds so many units.
+fn listed(version: Millis, quantity: i64) -> Vec<Fact> {
+    let lines = vec![UnpaidLine { listing: None, sku: Some("MUG".into()), quantity }];
+    let mut facts = vec![image("1", version, &[("1", Some("MUG"), 0)])];
+    let hold = UnpaidOrder { order: "1".into(), version, for_ms: HOUR_MS, lines };
+    facts.extend((quantity > 0).then_some(Fact::Held(hold)));
+    facts
+}
+
+// An unpaid order changes no stock, so the comparison of its lines finds nothing.
+#[test]
+fn lost_changed_and_ended_holds_are_found() {
+    let mut node = seller();
+    let audit = |node: &Node, facts: &[Fact]| Some(figures(node.state.audit_order("a", facts)?.1));
+    assert_eq!(audit(&node, &listed(START - HOUR_MS, 3)), None, "it has expired");
+    for (n, held, before) in [(1, 3, 0), (2, 1, 3), (3, 0, 1)] {
+        let facts = listed(START + n, held);
+        assert_eq!(audit(&node, &facts), Some((Defect::HoldDiffers, held, before)));
+        let deliveries = vec![delivery(&n.to_string(), "a", START, facts.clone())];
+        node.apply(Command::Segment(segment(1, n, deliveries)));
+        assert_eq!(audit(&node, &facts), None);
+        assert_eq!(audit(&node, &listed(START, 7)), None, "the list is out of date");
+    }
+}
