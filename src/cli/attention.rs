@@ -82,7 +82,8 @@ async fn list(
     limit: Option<usize>,
     hidden: bool,
 ) -> Result<(), CommandError> {
-    let call = ApiCall::get(&["v1", "attention"]).query(&AttentionQuery { limit, recent: false });
+    let call = ApiCall::get(&["v1", "attention"])
+        .query(&AttentionQuery { limit, ..AttentionQuery::default() });
     show(target, &ask::<AttentionList>(target, call).await?, |list| {
         if hidden { hidden_rows(list) } else { rows(list) }
     });

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::audits::Verification;
+use crate::channels::ChannelDetails;
 use crate::conditions::template::fill;
 use crate::conditions::{Action, Code, Severity};
 use crate::{OpenEnum, named_enum};
@@ -19,6 +20,8 @@ pub struct AttentionQuery {
     /// Accepts a list that was made for another request, at most 2 seconds ago. Set it if you ask again and again.
     #[serde(default)]
     pub recent: bool,
+    /// Lists only the items about this channel, its listings and its orders.
+    pub channel: Option<String>,
 }
 
 /// Everything that waits for a person.
@@ -51,6 +54,16 @@ pub struct AttentionList {
 }
 
 impl AttentionList {
+    /// The waiting items about a channel that are not among its own conditions, such as oversells and drifts.
+    #[must_use]
+    pub fn further_items(&self, channel: &ChannelDetails) -> Vec<AttentionItem> {
+        let is_further = |item: &&AttentionItem| {
+            item.channel.as_ref() == Some(&channel.name)
+                && channel.conditions.iter().all(|own| own.code.name() != item.code.name())
+        };
+        self.groups.iter().flat_map(|group| &group.items).filter(is_further).cloned().collect()
+    }
+
     /// The headline of an empty list. Only a measurement can say that all is well.
     #[must_use]
     pub fn all_clear(&self) -> Option<&'static str> {

@@ -30,6 +30,8 @@ struct Tally {
 pub(crate) struct Findings {
     pub(crate) now: Millis,
     limit: usize,
+    /// If set, conditions with another subject than this channel are left out.
+    pub(super) channel: Option<String>,
     codes: BTreeMap<Code, Tally>,
     kept: Vec<(Condition, Option<HiddenUntil>)>,
 }
@@ -42,11 +44,14 @@ impl Findings {
                 codes.entry(code).or_default().hidings.insert(id.clone(), *until);
             }
         }
-        Self { now: now_ms(), limit, codes, kept: Vec::new() }
+        Self { now: now_ms(), limit, channel: None, codes, kept: Vec::new() }
     }
 
     /// Adds a condition, unless one with its code and key was added.
     pub(crate) fn add(&mut self, condition: Condition) {
+        if self.channel.is_some() && self.channel != condition.subject.channel {
+            return;
+        }
         let (tally, key) = (self.codes.entry(condition.code).or_default(), condition.key());
         let hiding = tally.hidings.get(&items::id(condition.code, &key)).copied();
         let hiding = hiding.filter(|until| match *until {
@@ -80,7 +85,11 @@ impl Findings {
         let mut unmade = total;
         for source in sources {
             let (tally, key) = (self.codes.entry(code).or_default(), key(&source));
-            if tally.kept < self.limit || tally.hidings.contains_key(&items::id(code, &key)) {
+            // Only the condition names its channel.
+            if self.channel.is_some()
+                || tally.kept < self.limit
+                || tally.hidings.contains_key(&items::id(code, &key))
+            {
                 unmade = unmade.saturating_sub(1);
                 if let Some(condition) = make(source) {
                     debug_assert!(condition.code == code, "it is counted under another code");
@@ -90,7 +99,9 @@ impl Findings {
                 break;
             }
         }
-        self.codes.entry(code).or_default().total += unmade;
+        if self.channel.is_none() {
+            self.codes.entry(code).or_default().total += unmade;
+        }
     }
 
     /// The items, hidden ones too. Those about listings come last.

@@ -40,7 +40,7 @@ pub(super) async fn hide(
         ));
     }
     admin.barrier().await?;
-    let list = super::make(&admin, ITEMS_MAX).await?;
+    let list = super::make(&admin, ITEMS_MAX, None).await?;
     let mut all = list.groups.into_iter().flat_map(|group| group.items).chain(list.hidden);
     let item = all.find(|item| item.id == id && item.may_hide());
     let item = item.ok_or_else(|| Problem::missing(format!("no item {id:?} needs attention")))?;
@@ -64,7 +64,8 @@ pub(super) async fn unhide(
 ) -> Result<Json<AttentionItem>, Problem> {
     let UnhideRequest { id } = body.json()?;
     admin.barrier().await?;
-    let item = super::make(&admin, ITEMS_MAX).await?.hidden.into_iter().find(|item| item.id == id);
+    let item =
+        super::make(&admin, ITEMS_MAX, None).await?.hidden.into_iter().find(|item| item.id == id);
     let item = item.ok_or_else(|| Problem::missing(format!("no item {id:?} is hidden")))?;
     commit(&admin, AttentionEvent::Unhide(vec![items::key(&item)])).await?;
     Ok(Json(AttentionItem { hidden: None, ..item }))
@@ -84,7 +85,7 @@ pub(super) async fn prune(admin: &AdminApi) {
         let entries = admin.read().state().data().attention.hidden.clone();
         if entries.is_empty() || admin.raft.status().role != Role::Leader {
             unused.0.clear();
-        } else if let Ok(list) = super::make(admin, 1).await {
+        } else if let Ok(list) = super::make(admin, 1, None).await {
             let ended =
                 unused.ended(entries, &list.hidden.iter().map(items::key).collect(), now_ms());
             if !ended.is_empty() {

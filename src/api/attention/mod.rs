@@ -84,8 +84,12 @@ pub async fn run(admin: AdminApi, stop: CancellationToken) {
     );
 }
 
-/// Makes the list, with up to `limit` items of each kind.
-pub(crate) async fn make(admin: &AdminApi, limit: usize) -> Result<AttentionList, Problem> {
+/// Makes the list, with up to `limit` items of each kind: about one channel, or about everything.
+pub(crate) async fn make(
+    admin: &AdminApi,
+    limit: usize,
+    channel: Option<&str>,
+) -> Result<AttentionList, Problem> {
     let (status, cache) = (admin.raft.status(), Arc::clone(&admin.attention.0));
     let standing = local::standing_of_node(admin);
     // The derived lists are no part of a frozen state, so they are read under the lock.
@@ -94,6 +98,7 @@ pub(crate) async fn make(admin: &AdminApi, limit: usize) -> Result<AttentionList
         let (state, data) = (replica.state(), replica.state().data());
         let recipients = notify::details(&admin.config.notify, &data.attention);
         let mut found = Findings::new(limit, data);
+        found.channel = channel.map(Into::into);
         servers::alarm(&mut found, &status, data);
         servers::members(&mut found, &status, data);
         servers::topics(&mut found, state);
@@ -102,7 +107,7 @@ pub(crate) async fn make(admin: &AdminApi, limit: usize) -> Result<AttentionList
         for condition in faults::reported(admin, &status, data, None, standing) {
             found.add(condition);
         }
-        for name in data.channels.keys() {
+        for name in data.channels.keys().filter(|name| channel.is_none_or(|only| only == *name)) {
             shops::list(&mut found, admin, &status, state, name);
         }
         orders::deliveries(&mut found, state);
@@ -111,7 +116,8 @@ pub(crate) async fn make(admin: &AdminApi, limit: usize) -> Result<AttentionList
         (found, short, orders::open_ranks(state), recipients, awaits_upgrade)
     };
     let live = admin.clone();
-    let views = audits::overview::views(&admin.config, admin.read().state());
+    let mut views = audits::overview::views(&admin.config, admin.read().state());
+    views.retain(|view| channel.is_none() || view.channel.as_deref() == channel);
     let verification = Some(audits::overview::overview(&views).verification);
     let made = admin.look(move |frozen, history| {
         let data = &frozen.data;
@@ -128,7 +134,7 @@ pub(crate) async fn make(admin: &AdminApi, limit: usize) -> Result<AttentionList
     Ok(AttentionList { covered, recipients, awaits_upgrade, verification, ..found.into_list() })
 }
 
-/// The part of the list that is about a channel and its listings.
+/// The part of the list that is about the sync of a channel. It is cheap enough for each request for the channel.
 pub(crate) fn of_channel(admin: &AdminApi, state: &state::State, name: &str) -> Vec<AttentionItem> {
     let mut found = Findings::new(ITEMS_USUAL, state.data());
     shops::list(&mut found, admin, &admin.raft.status(), state, name);
@@ -142,13 +148,19 @@ pub(crate) fn of_channel(admin: &AdminApi, state: &state::State, name: &str) -> 
 ///
 /// Each item has a code, a sentence and a cure. The node answers from its own replica, also without a majority.
 #[utoipa::path(get, path = "/v1/attention", operation_id = "list_attention", tag = "stock",
-    params(AttentionQuery), responses((status = 200, body = AttentionList)))]
+    params(AttentionQuery), responses((status = 200, body = AttentionList), (status = 404, body = Problem)))]
 pub(super) async fn list(
     State(admin): State<AdminApi>,
     Query(query): Query<AttentionQuery>,
 ) -> Result<Json<AttentionList>, Problem> {
     let limit = query.limit.unwrap_or(ITEMS_USUAL).clamp(1, ITEMS_MAX);
-    shared(&admin, limit, query.recent).await.map(Json)
+    let Some(name) = query.channel else {
+        return shared(&admin, limit, query.recent).await.map(Json);
+    };
+    if !admin.read().state().data().channels.contains_key(&name) {
+        return Err(Problem::missing(format!("there is no channel {name:?}")));
+    }
+    make(&admin, limit, Some(&name)).await.map(Json)
 }
 
 /// Makes the list, or takes one that was made for another request if a `recent` one will do.
@@ -163,7 +175,7 @@ pub(crate) async fn shared(
     if let Some(shared) = shared.as_ref().filter(serves) {
         return Ok(shared.list.clone());
     }
-    let list = make(admin, limit).await?;
+    let list = make(admin, limit, None).await?;
     let until = Instant::now() + (began.elapsed() * SHARED_FACTOR).min(SHARED_MAX);
     *shared = Some(SharedList { list: list.clone(), limit, until });
     Ok(list)

@@ -157,7 +157,7 @@ async fn tell_outage(
 ) -> Result<(), Problem> {
     let first = status.members.iter().find(|known| known.reachable).map(|known| known.member.id);
     if is_lasting && first == Some(status.id) && senders.iter().any(|of| !of.has_told_outage) {
-        let list = super::make(admin, 1).await?;
+        let list = super::make(admin, 1, None).await?;
         let is_alarm = |item: &AttentionItem| item.is_of(AttentionKind::NoMajority);
         if list.alarm.is_some() {
             let message = Message::of(&admin.config.notify, &list, is_alarm);
@@ -189,7 +189,7 @@ async fn lead(
     // A new leader may not have applied what the former one sent.
     admin.barrier().await?;
     let mut recipients = admin.read().state().data().attention.recipients.clone();
-    let list = super::make(admin, ITEMS_MAX).await?;
+    let list = super::make(admin, ITEMS_MAX, None).await?;
     let mut rounds = Vec::new();
     for sender in senders {
         let known = recipients.remove(sender.target.name()).unwrap_or_default();

@@ -17,7 +17,7 @@ const ITEMS_MAX: usize = 3;
 #[utoipa::path(get, path = "/cluster/health", operation_id = "cluster_health", tag = "cluster",
     responses((status = 200, body = NodeHealth)))]
 pub(crate) async fn health(State(admin): State<AdminApi>) -> Result<Json<NodeHealth>, Problem> {
-    let list = attention::make(&admin, attention::ITEMS_USUAL).await?;
+    let list = attention::make(&admin, attention::ITEMS_USUAL, None).await?;
     let mut findings = findings(&list, admin.config.node.id);
     findings.sort_by_key(|finding| !finding.is_fault);
     let status = admin.raft.status();

@@ -21,6 +21,7 @@ use super::{CommandError, NodeAddress, import};
 use crate::cli::import::change::Consent;
 use base::terminal::say_error;
 use client::{Answer, ApiCall};
+use model::attention::{AttentionItem, AttentionList, AttentionQuery};
 use model::channels::{
     ChannelDetails, ChannelPlaces, PauseRequestBody, PlacesQuery, Polls, PushRequest, PushSwitch,
     RefusedListing,
@@ -387,17 +388,25 @@ struct ChannelStatus {
     #[serde(flatten)]
     channel: Answer<ChannelDetails>,
     failures: Vec<Answer<RefusedListing>>,
+    /// The further items about it, such as oversells, drifts and dead letters.
+    attention: Vec<AttentionItem>,
 }
 
 async fn status(target: &NodeAddress, name: &str) -> Result<(), CommandError> {
-    let channel = ask(target, ApiCall::get(&["v1", "channels", name])).await?;
+    let channel = ask::<ChannelDetails>(target, ApiCall::get(&["v1", "channels", name])).await?;
+    let query = AttentionQuery { channel: Some(name.into()), ..AttentionQuery::default() };
+    let call = ApiCall::get(&["v1", "attention"]).query(&query);
+    // A node of an earlier release has no such list, or one without codes and without a verification.
+    let list =
+        ask::<AttentionList>(target, call).await.ok().filter(|list| list.verification.is_some());
+    let attention = list.map(|list| list.further_items(&channel)).unwrap_or_default();
     let failures =
         ask_all(target, ApiCall::get(&["v1", "channels", name, "failures"])).await?.items;
-    show(target, &ChannelStatus { channel, failures }, status_rows);
+    show(target, &ChannelStatus { channel, failures, attention }, status_rows);
     Ok(())
 }
 
-fn status_rows(ChannelStatus { channel, failures }: &ChannelStatus) -> Rows {
+fn status_rows(ChannelStatus { channel, failures, attention }: &ChannelStatus) -> Rows {
     let mut rows = line(channel);
     rows.push(Vec::new());
     for class in ["sale", "return", "adjustment"] {
@@ -423,7 +432,8 @@ fn status_rows(ChannelStatus { channel, failures }: &ChannelStatus) -> Rows {
     let notes = channel.notes.iter().skip(channel.conditions.len()).cloned();
     rows.extend(
         conditions
-            .map(model::attention::AttentionItem::note)
+            .chain(attention)
+            .map(AttentionItem::note)
             .chain(notes)
             .map(|note| vec![crate::cli::output::line(&note)]),
     );

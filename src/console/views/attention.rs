@@ -166,13 +166,13 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
 }
 
 async fn fetch(visit: &Visit, limit: usize, recent: bool) -> Result<AttentionList, Refusal> {
-    let query = AttentionQuery { limit: Some(limit), recent };
+    let query = AttentionQuery { limit: Some(limit), recent, channel: None };
     visit.fetch(ApiCall::get(&["v1", "attention"]).query(&query)).await
 }
 
 /// The locations that items name, for other pages.
 pub(super) async fn locations(visit: &Visit) -> Result<Vec<String>, Refusal> {
-    let query = AttentionQuery { limit: None, recent: true };
+    let query = AttentionQuery { limit: None, recent: true, channel: None };
     let list: AttentionList = visit.fetch(ApiCall::get(&["v1", "attention"]).query(&query)).await?;
     let items = list.groups.into_iter().flat_map(|group| group.items).chain(list.hidden);
     Ok(items.filter_map(|item| item.location).collect())

@@ -245,6 +245,11 @@ async fn a_sale_without_a_sku_names_its_product_and_its_order() {
     );
     assert_eq!([&item["id"], &item["action"]], ["not_booked/shopify", "link_listings"]);
     assert_eq!(find(seller.node(), "dead_letters").await, None);
+    for (channel, times) in [("shopify", 1), (CHANNEL, 0)] {
+        let words = ["channel", "status", channel];
+        let status = crate::orders::search::run(seller.node(), &words).await.unwrap();
+        assert_eq!(status.matches("Blue mug in order").count(), times, "{status}");
+    }
 }
 
 // The time of a later push would make the earlier sale look minutes late.

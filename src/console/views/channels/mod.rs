@@ -15,7 +15,7 @@ use crate::filters::{self, address};
 use crate::reply::{self, Done, Outcome, Refusal};
 use crate::visit::Visit;
 use client::ApiCall;
-use model::attention::{AttentionItem, AttentionKind};
+use model::attention::{AttentionItem, AttentionKind, AttentionList, AttentionQuery};
 use model::channels::{ChannelDetails, PauseRequestBody, RefusedListing};
 use model::conditions::{Code, Severity};
 use model::connect::ConnectionDetails;
@@ -145,18 +145,27 @@ struct ShopPage<'a> {
     shop: &'a ChannelDetails,
     /// False for a channel of a config file.
     is_connected: bool,
+    /// The items about its orders and its stock.
+    further: Vec<AttentionItem>,
     failures: Vec<RefusedListing>,
     locations: Vec<String>,
 }
 
 async fn one(visit: &Visit) -> Outcome {
     let shop = named(visit).await?;
+    // The page refreshes itself, so it takes the list that all open pages share.
+    let query = AttentionQuery { recent: true, ..AttentionQuery::default() };
+    let call = ApiCall::get(&["v1", "attention"]).query(&query);
+    let further = visit.fetch::<AttentionList>(call).await?.further_items(&shop);
     let path = |last| ApiCall::get(&["v1", "channels", &shop.name, last]);
     let is_connected = visit.find::<ConnectionDetails>(path("connection")).await?.is_some();
     let failures = path("failures").query(&Paging { limit: Some(FAILURES), cursor: None });
     let failures = visit.fetch::<ListPage<RefusedListing>>(failures).await?.items;
     let locations = super::files::locations(visit).await?;
-    reply::page(&shop.name, &ShopPage { visit, shop: &shop, is_connected, failures, locations })
+    reply::page(
+        &shop.name,
+        &ShopPage { visit, shop: &shop, is_connected, further, failures, locations },
+    )
 }
 
 /// The locations that a form has chosen, in their order.
