@@ -3,6 +3,7 @@
 //! Neither depends on a reading, a confirmed push or missing units. Only an [`Obstacle`] does.
 
 use alloc::vec::Vec;
+use core::ops::RangeInclusive;
 
 use super::{Defect, Finding, Obstacle, Uncontrolled};
 use crate::allocation::shares::{have_same_locations, targets_in};
@@ -11,7 +12,7 @@ use crate::allocation::{Exposures, Mode, RaiseLimit, policy_of};
 use crate::command::ListingSpec;
 use crate::links::catalogue::{CatalogueItem, LinkState, Presence, Tracking};
 use crate::links::names::NameSource;
-use crate::listing::{Listing, ListingKey};
+use crate::listing::{Listing, ListingKey, Suspect};
 use crate::{Data, Id, Millis, State};
 
 /// The shares of split kits and of their components overlap, so such a listing is right with one in this many units of its share.
@@ -128,6 +129,20 @@ impl Data {
             Obstacle::Queued
         } else {
             Obstacle::NotApplied
+        })
+    }
+
+    /// Returns true if units of a SKU are held back until the next poll, by a reading or a push within `times`. That is
+    /// usual after a cancellation that the channel does not restock.
+    #[must_use]
+    pub fn awaits_poll(&self, sku: &str, times: &RangeInclusive<Millis>) -> bool {
+        self.kits.related(sku).into_iter().any(|sku| {
+            let mut listings =
+                self.stock.get(sku.as_str()).into_iter().flat_map(|of| of.listings.iter());
+            listings.any(|(_, listing)| {
+                let mut found = listing.unexplained.found().iter();
+                found.any(|of| of.suspect == Suspect::Hidden && times.contains(&of.since))
+            })
         })
     }
 

@@ -47,6 +47,21 @@ async fn ordinary_orders_of_every_kind_are_no_finding() {
     }
 }
 
+// Amazon does not restock, so the units are held back until a poll shows that no further order has taken them.
+#[tokio::test]
+async fn a_fresh_cancellation_is_no_finding() {
+    let shops = vec![shop(ShopKind::Amazon, &["MUG"])];
+    let seller = connect(shops, |node| node.more = node.more.replace("\"1h\"", "\"2s\"")).await;
+    stock(&seller, &["MUG"]).await;
+    let order = sell(&seller.shops[0], "MUG", 2);
+    seller.has("MUG", "committed", 2).await;
+    pushed(seller.node()).await;
+    seller.shops[0].cancel(order).unwrap();
+    seller.has("MUG", "committed", 0).await;
+    pushed(seller.node()).await;
+    audit(seller.node(), &[]).await.verifies(1);
+}
+
 // None of these listings shows the available stock, and each is right.
 #[tokio::test]
 async fn policies_kits_locations_and_holds_are_no_finding() {

@@ -11,6 +11,7 @@ use connectors::{OfferAddress, PushError, QuantityApi};
 use state::Id;
 use state::allocation::Exposures;
 use state::audit::{AuditGap, AuditStep, Defect, Finding, FindingSubject, Obstacle, TargetRange};
+use state::limits::WINDOW_RETURN_MS;
 use state::listing::sku_of;
 use tokio::time::{Instant, sleep};
 
@@ -87,6 +88,9 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
     /// differs at each look and the engine admits an obstacle at most of them: sales hide a small, lasting difference.
     pub(super) async fn look_again(&self, run: &mut AuditRun, mut suspects: Suspects) {
         let patience = if run.occasion == Occasion::Request { SALE_WINDOW } else { LAG };
+        if run.occasion == Occasion::Request {
+            self.await_polls(&mut suspects).await;
+        }
         for (pause, is_last) in [(SALE_WINDOW, false), (patience, false), (patience, true)] {
             if suspects.is_empty() {
                 return;
@@ -110,6 +114,21 @@ impl<A: ClusterView, S: RecordStore> Auditor<'_, A, S> {
                     run.compared.insert(name);
                 }
             }
+        }
+    }
+
+    /// Waits while a poll is about to free cancelled units, for the time window of a return at most.
+    async fn await_polls(&self, suspects: &mut Suspects) {
+        let (began, names) = (self.now(), suspects.keys().cloned().collect::<Vec<_>>());
+        for name in names {
+            let awaits_poll = || {
+                let times = self.now().saturating_sub(WINDOW_RETURN_MS)..=began;
+                self.look(|state| state.data().awaits_poll(sku_of(&name), &times))
+            };
+            while awaits_poll() {
+                self.follow_targets(suspects, SALE_WINDOW / 2).await;
+            }
+            tokio::task::coop::consume_budget().await;
         }
     }
 
