@@ -3,6 +3,7 @@
 use marketplace::ShopKind;
 use testkit::until_true;
 
+use crate::orders::search::run;
 use crate::support::seller::{Seller, shop, shows};
 
 const SKUS: [&str; 3] = ["MUG", "TEE-S", "TEE-M"];
@@ -25,6 +26,8 @@ async fn new_and_edited_listings_are_found_without_webhooks() {
         node.more = node.more.replace("[[channel]]", fast);
     })
     .await;
+    // Stock that an ERP lacks before its product is linked would wait for a person's decision.
+    run(seller.node(), &["channel", "catalogue", "odoo", "--read"]).await.unwrap();
     seller.book("receipt", &SKUS, 4).await;
     seller.book("adjustment", &SKUS, 1).await;
     for shop in &seller.shops {
