@@ -110,13 +110,14 @@ fn shares_cover_the_deficit_of_a_warehouse() {
     assert!(is_reached, "{said}");
 }
 
-// A judge that blames a right wait fails runs by chance. The first run is judged as a rebalance begins. In the second,
-// Amazon sells out before a reading has proven its last raise.
+// A judge that blames a right wait fails runs by chance. The first run is judged as a rebalance begins. In the others,
+// Amazon sells out before a reading has proven its recent settings.
 #[test]
 fn raises_may_wait_for_lowerings() {
     for run in [
         "--seed 1 --minutes 2 --sales 1 --troubles calm",
         "--seed 1798592732 --minutes 3 --sales 2 --troubles scarce+lag",
+        "--seed 1798597516 --minutes 3 --sales 2 --troubles scarce+lag",
     ] {
         let (is_reached, said) = sim(&format!("--offers --no-yardstick --modes split {run}"));
         assert!(is_reached, "{said}");

@@ -86,6 +86,13 @@ struct LaggedSetting {
     is_proven: bool,
 }
 
+impl LaggedSetting {
+    /// Returns true if the offer may have had this quantity around the setting, with the sales before and after it.
+    fn spans(&self, quantity: i64) -> bool {
+        (self.before.min(self.quantity)..=self.before.max(self.quantity)).contains(&quantity)
+    }
+}
+
 impl Storefront {
     fn new(
         kind: &'static StorefrontKind,
@@ -113,10 +120,10 @@ impl Storefront {
         let recent = self.unconfirmed.as_mut()?.entry(offer.into()).or_default();
         recent.retain(|old| now < old.at + READING_LAG_MS_MAX);
         // A setting that no reading has proven may still be applied over the sales since.
-        let unread = recent.last().filter(|old| !old.is_proven);
-        let units = unread.map_or(before, |old| old.quantity.max(before)) - quantity;
+        let unproven = recent.iter().rev().take_while(|old| !old.is_proven);
+        let units = unproven.map(|old| old.quantity).fold(before, i64::max) - quantity;
         // A reading of a quantity that the offer had before may be an old one.
-        let is_ambiguous = recent.iter().any(|old| old.before == quantity);
+        let is_ambiguous = recent.iter().any(|old| old.spans(quantity));
         recent.push(LaggedSetting { at: now, before, quantity, is_proven: false });
         (units > 0)
             .then_some((units, if is_ambiguous { READING_LAG_MS_MAX } else { READING_LAG_MS }))
