@@ -23,6 +23,7 @@ use crate::channel::Channel;
 use crate::ledger::{Level, LevelUnits};
 use crate::listing::{Listing, ListingKey};
 use crate::machine::data::Data;
+use crate::machine::versions::Feature;
 use crate::{Id, PackedMap, PackedRef};
 
 /// The allocation of one listing.
@@ -454,7 +455,7 @@ impl Data {
     ) -> Option<i64> {
         let sources = channel.sources_of(listing);
         let is_counted = channel.leaving.is_none_or(|leaving| !leaving.is_abandoned);
-        let own = if is_counted { Self::exposure_of(channel, listing) } else { Some(0) };
+        let own = if is_counted { self.exposure_of(channel, listing) } else { Some(0) };
         let mut room = i64::MAX;
         for (part, units) in self.stocked_parts(sku) {
             for location in sources {
@@ -491,8 +492,8 @@ impl Data {
 
     /// The most units that a listing may still sell. Nobody controls what a channel without pushes shows, so its share
     /// is held back.
-    pub(crate) fn exposure_of(channel: &Channel, listing: &Listing) -> Option<i64> {
-        let exposure = listing.exposure();
+    pub(crate) fn exposure_of(&self, channel: &Channel, listing: &Listing) -> Option<i64> {
+        let exposure = self.shown_exposure(listing);
         if channel.definition.pushes {
             exposure
         } else {
@@ -504,7 +505,17 @@ impl Data {
     /// reading.
     #[must_use]
     pub fn exposure(&self, channel: &str, listing: &Listing) -> Option<i64> {
-        if self.shows_on_hand(channel) { Some(0) } else { listing.exposure() }
+        if self.shows_on_hand(channel) { Some(0) } else { self.shown_exposure(listing) }
+    }
+
+    /// A listing's exposure, with the restocks that may have come on top of its push in flight.
+    fn shown_exposure(&self, listing: &Listing) -> Option<i64> {
+        let push =
+            listing.in_flight.filter(|_| self.versions.in_use() >= Feature::LateEvents.since());
+        let restocked = push.map_or(0, |push| {
+            push.quantity + listing.since_request.restocked + listing.missing() + listing.doubtful()
+        });
+        Some(listing.exposure()?.max(restocked))
     }
 
     /// The listings at a location that sell a SKU, alone or as a part of a kit, except one.
@@ -541,7 +552,7 @@ impl Data {
                 if Some((holder.as_str(), &key)) != except
                     && sources.iter().any(|at| at == location)
                 {
-                    let ([held, missing], exposure) = (gone, Self::exposure_of(known, &listing));
+                    let ([held, missing], exposure) = (gone, self.exposure_of(known, &listing));
                     others.push(Other {
                         sku: holder.as_str().into(),
                         key,

@@ -124,6 +124,13 @@ fn raises_may_wait_for_lowerings() {
     }
 }
 
+// Amazon restocks a unit on top of a raise that it has not confirmed yet. That unit was also given to another shop.
+#[test]
+fn a_restock_during_a_raise_is_offered_once() {
+    let (is_reached, said) = sell(118, "--sales 2 --modes split --troubles scarce+lag");
+    assert!(is_reached, "{said}");
+}
+
 // Hourly audits meet no customer in a short run. Sales must neither hide a wrong offer from an audit, nor alarm it.
 #[test]
 fn audits_among_sales_report_the_wrong_offers_and_no_others() {

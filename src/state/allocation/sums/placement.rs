@@ -110,7 +110,7 @@ impl Data {
 
     fn demand_of(&self, seller: &Seller<'_>, demand: Demand) -> i64 {
         let Seller { sku, key, channel, listing, .. } = seller;
-        let exposure = Self::exposure_of(channel, listing);
+        let exposure = self.exposure_of(channel, listing);
         match demand {
             Demand::Exposure => exposure.unwrap_or(LEVEL_MAX),
             // A listing of shared stock shows all of it, and has no claim to any.
@@ -172,7 +172,7 @@ impl Data {
         let lists = sellers.iter().map(|seller| seller.sources);
         let mut network = Network::new(supplies(lists, |at, _| self.covered_at(part, at)));
         for Seller { sku, channel, listing, sources, .. } in &sellers {
-            let exposure = i128::from(Self::exposure_of(channel, listing).unwrap_or(0));
+            let exposure = i128::from(self.exposure_of(channel, listing).unwrap_or(0));
             network.take(sources, exposure * i128::from(self.kits.units_of(sku, part)));
         }
         narrow(network.lacking())
