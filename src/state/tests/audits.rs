@@ -3,6 +3,7 @@
 use state::allocation::Mode;
 use state::audit::{Defect, Finding};
 use state::command::{Command, Fact};
+use state::ledger::MovementKind;
 use state::limits::HOUR_MS;
 use state::sync::held::{UnpaidLine, UnpaidOrder};
 use state::{Millis, State};
@@ -18,7 +19,12 @@ fn seller() -> Node {
             definition: common::definition("main"),
         });
     }
-    node.apply(common::counted("MUG", 10));
+    node.apply(common::movements(vec![common::request(
+        "opening",
+        MovementKind::Receipt,
+        "MUG",
+        10,
+    )]));
     node.apply(common::map("MUG", &["a", "b"]));
     node
 }
