@@ -111,3 +111,43 @@ fn units_in_doubt_free_the_others_once_all_orders_are_in() {
     }
     world.calm_down().unwrap();
 }
+
+/// Runs the operations, and returns the quantities that the channels show.
+fn shown_after(mut world: World, ops: Vec<Op>) -> [i64; 3] {
+    for op in ops {
+        world.run(op).unwrap();
+    }
+    [0, 1, 2].map(|at| world.markets[at].shown)
+}
+
+#[test]
+fn a_raise_leaves_room_for_a_push_that_may_still_land() {
+    // A new owner gives the push up, and the share moves on. The push is applied after that.
+    let ops = vec![
+        Op::Push { at: 0, fate: Fate::Late },
+        Op::Claim { at: 0 },
+        Op::Weigh([0, 1, 0]),
+        Op::Push { at: 1, fate: Fate::Answered },
+        Op::Land { at: 0 },
+    ];
+    assert_eq!(shown_after(World::new(3, [0; 3], [1; 3], [true; 3]), ops), [1, 2, 0]);
+}
+
+#[test]
+fn a_raise_leaves_room_for_a_kit() {
+    // The kit on sale takes both units.
+    let ops = vec![Op::Push { at: 1, fate: Fate::Answered }];
+    assert_eq!(shown_after(World::new(2, [1, 0, 0], [2, 1, 1], [false; 3]), ops), [1, 0, 0]);
+}
+
+#[test]
+fn a_raise_leaves_room_for_a_sale_whose_order_is_late() {
+    // One unit is sold, and the third channel is not lowered yet.
+    let ops = vec![
+        Op::Sell { at: 0, quantity: 1 },
+        Op::Read { at: 0 },
+        Op::Weigh([0, 1, 0]),
+        Op::Push { at: 1, fate: Fate::Answered },
+    ];
+    assert_eq!(shown_after(World::new(3, [1; 3], [1; 3], [false; 3]), ops), [0, 1, 1]);
+}
