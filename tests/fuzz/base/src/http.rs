@@ -72,6 +72,11 @@ pub const fn https() -> Https {
     Https
 }
 
+/// Returns true if a certificate was refused. These connections have none.
+pub const fn is_untrusted(_: &Ended) -> bool {
+    false
+}
+
 /// The text of an error.
 pub fn root(error: &dyn Error) -> String {
     error.to_string()
