@@ -24,6 +24,7 @@ use crate::log::Recovery;
 use crate::machine::files::{self, Files, SnapshotHeader, StoredSnapshot};
 use crate::machine::{Halt, SnapshotTransfer, StateMachine};
 use crate::status::wait_for;
+use crate::transport::dial::NO_CLUSTER;
 use crate::transport::message::{PeerReply, PeerRequest};
 use crate::transport::peers::Peers;
 use crate::transport::snapshot::Installer;
@@ -86,6 +87,15 @@ impl Backup {
     }
 }
 
+/// The relation of a restored cluster to the one that was backed up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestoreAs {
+    /// It replaces that cluster, whose nodes must be stopped and their data deleted.
+    Successor,
+    /// It may run beside that cluster, but not at the address of a member.
+    Copy,
+}
+
 /// A node that is about to found a cluster of its own: from a backup, or as the last one of its cluster.
 pub(crate) struct Founder<'a> {
     pub(crate) config: &'a ClusterConfig,
@@ -100,13 +110,17 @@ impl Founder<'_> {
     pub(crate) async fn restore(
         &self,
         pieces: impl Stream<Item = io::Result<Bytes>> + Unpin,
-        plan: Vec<u8>,
+        role: RestoreAs,
+        plan: impl FnOnce(&[Member]) -> Vec<u8>,
     ) -> Result<(), RestoreError> {
         self.is_free()?;
         let backup = self.installer.take_in(pieces).await?;
         // Install one snapshot at a time, as with snapshots from peers.
         let _turn = self.installer.turn().await;
-        let members = &backup.header.members.members.members.clone();
+        let all: Vec<_> = backup.header.members.members.members.values().cloned().collect();
+        let plan = plan(&all);
+        let is_beside = role == RestoreAs::Copy && !self.has_place_of(&all).await;
+        let members = if is_beside { &[] } else { all.as_slice() };
         self.are_gone(members).await?;
         let header = self.alone(&backup.header)?;
         let term = header.last.map_or(0, |id| id.term);
@@ -146,31 +160,63 @@ impl Founder<'_> {
 
     /// Returns an error if a node of the backed-up cluster still belongs to a cluster. It would sell the same stock a
     /// second time. It might also take this node for its peer and make it follow the old log.
-    async fn are_gone(&self, members: &BTreeMap<u64, Member>) -> Result<(), RestoreError> {
-        self.survivor(members).await.map_or(Ok(()), |id| Err(RestoreError::StillThere(id)))
+    async fn are_gone(&self, members: &[Member]) -> Result<(), RestoreError> {
+        self.still_running(members).await.map_or(Ok(()), |id| Err(RestoreError::StillThere(id)))
     }
 
-    /// Returns another of these members that still belongs to a cluster.
-    pub(crate) async fn survivor(&self, members: &BTreeMap<u64, Member>) -> Option<u64> {
-        // These nodes are not peers of the new cluster, so their connections end with this function.
-        let peers = &self.peers.apart();
+    pub(crate) async fn still_running(&self, members: &[Member]) -> Option<u64> {
         let ask = |member| async move {
-            let peer = peers.get(member);
-            let asked =
-                tokio::time::timeout(ANSWER, peer.control.call(PeerRequest::Membership)).await;
-            let belongs = if let Ok(Ok(PeerReply::Membership { agreed, yours, .. })) = asked {
-                yours || agreed.is_some()
-            } else {
-                // A node that is starting already listens, but answers only once it has read its log.
-                let connected = tokio::time::timeout(ANSWER, TcpStream::connect(&member.peer));
-                matches!(connected.await, Ok(Ok(_)))
+            let runs = match self.is_foreign(member).await {
+                Some(is_foreign) => is_foreign,
+                None => self.belongs(member).await,
             };
-            belongs.then_some(member.id)
+            runs.then_some(member.id)
         };
-        // A new node may have the address of a former member.
-        let own = &self.config.member;
-        let others =
-            members.values().filter(|member| member.id != own.id && member.peer != own.peer);
+        join_all(members.iter().map(ask)).await.into_iter().flatten().next()
+    }
+
+    /// Returns true if the members would reach this node when they call the one with its id.
+    async fn has_place_of(&self, members: &[Member]) -> bool {
+        match members.iter().find(|member| member.id == self.config.member.id) {
+            Some(member) => self.is_foreign(member).await == Some(false),
+            None => false,
+        }
+    }
+
+    /// Returns true if the node at a former member's address names another cluster than this one; `None` if it names
+    /// nothing. Equal ids or names prove nothing: each first node has the id 1, and a config may be a copy too.
+    async fn is_foreign(&self, former: &Member) -> Option<bool> {
+        if former.peer.parse() == Ok(self.config.listen) {
+            return Some(false);
+        }
+        // The certificate there names the former member, or a node that has taken over its address.
+        let mut ids = BTreeSet::from([former.id, self.config.member.id]);
+        ids.extend(
+            self.core.metrics().borrow_watched().membership_config.nodes().map(|(id, _)| *id),
+        );
+        let asked = ids.into_iter().map(|id| self.peers.dialer.cluster_at(id, &former.peer));
+        let theirs = join_all(asked).await.into_iter().flatten().next()?;
+        Some(theirs != NO_CLUSTER && Some(theirs) != (self.config.cluster_id)())
+    }
+
+    /// Returns true if a member runs, unless it says that it belongs to no cluster.
+    async fn belongs(&self, member: &Member) -> bool {
+        // The node is no peer of the new cluster, so its connections end with this function.
+        let peer = self.peers.apart().get(member);
+        let asked = tokio::time::timeout(ANSWER, peer.control.call(PeerRequest::Membership)).await;
+        if let Ok(Ok(PeerReply::Membership { agreed, yours, .. })) = asked {
+            return yours || agreed.is_some();
+        }
+        // A node that is starting, or that has another CA, accepts connections and does not answer.
+        let connected = tokio::time::timeout(ANSWER, TcpStream::connect(&member.peer));
+        matches!(connected.await, Ok(Ok(_)))
+    }
+
+    /// Returns one of these other members that still belongs to a cluster.
+    pub(crate) async fn survivor(&self, members: &BTreeMap<u64, Member>) -> Option<u64> {
+        let ask = |member| async move { self.belongs(member).await.then_some(member.id) };
+        // This node may have the address of a former member.
+        let others = members.values().filter(|member| member.peer != self.config.member.peer);
         join_all(others.map(ask)).await.into_iter().flatten().next()
     }
 

@@ -15,7 +15,7 @@ pub const COMMAND_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// The most milliseconds that a leader's clock may differ from the median of the voters' clocks.
 ///
-/// Cluster time cannot be turned back: one stamp from a clock that is an hour ahead stops time for an hour. Clocks
+/// Cluster time cannot be turned back: one stamp from a clock that is an hour ahead slows time for two hours. Clocks
 /// that are kept by NTP agree within tens of milliseconds, so a difference of seconds means that something is broken.
 /// And 5 s is still far below any deadline that is measured in cluster time.
 pub const CLOCK_SKEW_MS_MAX: u64 = 5_000;
@@ -25,6 +25,9 @@ pub(crate) const ENTRIES_MAX: u64 = 4096;
 
 /// Returns the wall clock time in milliseconds since 1970. This crate reads no other clock.
 pub type Clock = Arc<dyn Fn() -> u64 + Send + Sync>;
+
+/// Returns the id of the node's cluster, if the state machine has one. Nodes with different ids refuse each other.
+pub type ClusterId = Arc<dyn Fn() -> Option<String> + Send + Sync>;
 
 /// The configuration of a node.
 #[derive(Clone)]
@@ -49,6 +52,8 @@ pub struct ClusterConfig {
     pub append_window_bytes: usize,
     /// The wall clock.
     pub clock: Clock,
+    /// The id of the cluster.
+    pub cluster_id: ClusterId,
     /// Receives the duration of each sync of the log.
     pub on_sync: Option<SyncObserver>,
     /// Answers a member's [`Raft::exchange_keys`](crate::Raft::exchange_keys).
@@ -107,6 +112,7 @@ impl ClusterConfig {
             keep_log: 10_000,
             append_window_bytes: 16 * 1024 * 1024,
             clock,
+            cluster_id: Arc::new(|| None),
             on_sync: None,
             on_keys: None,
             routes: BTreeMap::new(),

@@ -85,7 +85,7 @@ pub enum RestoreError {
     /// Another node of the backed-up cluster still belongs to a cluster.
     #[error(
         "node {0} runs still, and would sell the same stock: stop all nodes of the cluster that this backup is of, and \
-         empty their data directories"
+         empty their data directories. A drill can run beside them: restore with `--shadow`, at an address of its own"
     )]
     StillThere(u64),
     /// The upload ended early.

@@ -60,7 +60,7 @@ impl Leader {
         peers: Arc<Peers>,
     ) -> Self {
         let (proposals, waiting) = mpsc::channel(WAITING_MAX);
-        let last = StampClock { last_ms: 0, clock, progress };
+        let last = StampClock { base: (0, Instant::now()), clock, progress };
         let known = Arc::clone(&peers);
         let proposer = Proposer { core: core.clone(), stamp: last, peers: known, resigned: None };
         tokio::spawn(proposer.run(waiting));
@@ -278,18 +278,25 @@ fn refusal(error: &ClientWriteError<TypeConfig>) -> LeaderRefusal {
     }
 }
 
-/// Computes the time that the next batch is stamped with. Cluster time never goes back.
+/// Computes the time that the next batch is stamped with. Cluster time never goes back. While it is ahead of the
+/// clock, it runs at half speed: so leases and reservations still end, and the clock catches up.
 struct StampClock {
-    last_ms: u64,
+    /// The newest time that came from the clock or the log, and when it came.
+    base: (u64, Instant),
     clock: Clock,
     progress: watch::Receiver<AppliedProgress>,
 }
 
 impl StampClock {
     fn next(&mut self, now_ms: u64) -> u64 {
-        let agreed = self.progress.borrow().at_ms;
-        self.last_ms = self.last_ms.max(agreed).max(now_ms);
-        self.last_ms
+        let known_ms = self.progress.borrow().at_ms.max(now_ms);
+        let (base_ms, since) = self.base;
+        let slowed_ms =
+            base_ms.saturating_add(u64::try_from(since.elapsed().as_millis() / 2).unwrap_or(0));
+        if known_ms > slowed_ms {
+            self.base = (known_ms, Instant::now());
+        }
+        known_ms.max(slowed_ms)
     }
 }
 

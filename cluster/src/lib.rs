@@ -103,9 +103,10 @@ mod survivor;
 mod transport;
 mod types;
 
-pub use backup::Backup;
+pub use backup::{Backup, RestoreAs};
 pub use config::{
-    CLOCK_SKEW_MS_MAX, COMMAND_BYTES_MAX, Clock, ClusterConfig, KeyExchange, PeerTls, Timing,
+    CLOCK_SKEW_MS_MAX, COMMAND_BYTES_MAX, Clock, ClusterConfig, ClusterId, KeyExchange, PeerTls,
+    Timing,
 };
 pub use error::{ChangeError, InitError, NodeStartError, ProposeError, RestoreError};
 pub use machine::{

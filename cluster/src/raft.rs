@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::backup::{Backup, Founder};
+use crate::backup::{Backup, Founder, RestoreAs};
 use crate::config::{COMMAND_BYTES_MAX, ClusterConfig, PeerTls};
 use crate::election;
 use crate::error::{ChangeError, InitError, NodeStartError, ProposeError, RestoreError};
@@ -131,13 +131,13 @@ impl Raft {
             .map_err(|error| NodeStartError::Restore(error.to_string()))?;
 
         let (clock, known) = (Arc::clone(&config.clock), Arc::clone(&peers));
-        let leader =
-            Arc::new(Leader::new(core.clone(), Arc::clone(&clock), applied.clone(), known));
+        let leader = Arc::new(Leader::new(core.clone(), clock, applied.clone(), known));
         let services = Services {
             core: core.clone(),
             leader: Arc::clone(&leader),
             installer: installer.clone(),
-            clock,
+            clock: Arc::clone(&config.clock),
+            cluster_id: Arc::clone(&config.cluster_id),
             heard: Heard::new(),
             recovery: recovery.clone(),
             outcasts: outcasts.clone(),
@@ -390,14 +390,32 @@ impl Raft {
         Ok(Backup { stored, transfer: Arc::clone(transfer) })
     }
 
-    /// Founds a cluster of this node alone that continues from a backup. All other nodes of the backed-up cluster
-    /// must be stopped and their data deleted. `plan` goes to [`SnapshotTransfer::found`](crate::SnapshotTransfer::found).
+    /// Founds a cluster of this node alone that continues from a backup. `plan` receives the members of the backed-up
+    /// cluster, and its result goes to [`SnapshotTransfer::found`](crate::SnapshotTransfer::found).
     pub async fn restore(
         &self,
         pieces: impl Stream<Item = io::Result<Bytes>> + Unpin,
-        plan: Vec<u8>,
+        role: RestoreAs,
+        plan: impl FnOnce(&[Member]) -> Vec<u8>,
     ) -> Result<(), RestoreError> {
-        self.founder().restore(pieces, plan).await
+        self.founder().restore(pieces, role, plan).await
+    }
+
+    /// Returns one of these members of a backed-up cluster that still runs, and not as a node of this cluster.
+    pub async fn still_running(&self, members: &[Member]) -> Option<u64> {
+        self.founder().still_running(members).await
+    }
+
+    /// The clocks of the other members in reach, in milliseconds since 1970.
+    #[must_use]
+    pub fn peer_clocks(&self) -> Vec<u64> {
+        let health = self
+            .status()
+            .members
+            .into_iter()
+            .map(|known| self.0.view.peers.health(known.member.id));
+        let readings = health.filter(|health| health.reachable).filter_map(|health| health.clock);
+        readings.filter_map(|reading| u64::try_from(reading.ahead_ms(0)).ok()).collect()
     }
 
     /// Makes this node the only member, without a majority, and returns the ids of the former others. They must never
@@ -501,7 +519,12 @@ fn beside(
 
 fn peers(config: &ClusterConfig, tls: Option<Tls>, stop: &CancellationToken) -> Peers {
     let heartbeat = Duration::from_millis(config.timing.heartbeat_ms);
-    let dialer = Dialer { id: config.member.id, tls, routes: config.routes.clone() };
+    let dialer = Dialer {
+        id: config.member.id,
+        tls,
+        routes: config.routes.clone(),
+        cluster_id: Arc::clone(&config.cluster_id),
+    };
     Peers::new(Arc::new(dialer), heartbeat, stop.clone())
 }
 

@@ -50,6 +50,7 @@ use utoipa_axum::router::OpenApiRouter;
 
 use config::{Config, Scope};
 use http::problem::Problem;
+use node::clock::ClockWatch;
 use node::credentials::Vault;
 use node::escrow::Escrow;
 use node::inbox::Inbox;
@@ -116,6 +117,8 @@ pub struct AdminParts {
     pub vault: Vault,
     /// The node's certificates.
     pub tls: NodeTls,
+    /// Judges jumps of the machine's clock.
+    pub clock_watch: Arc<ClockWatch>,
     /// Limits on requests that run at once.
     pub turns: Turns,
     /// The means to sort orders.

@@ -10,6 +10,15 @@ use crate::{OpenEnum, named_enum};
 pub struct ClusterStatus {
     pub id: u64,
     pub region: String,
+    /// The random id of the cluster. Each restore makes a new one. Null until all members run release 0.4.
+    pub cluster_id: Option<String>,
+    /// The id of the cluster from whose backup this one was restored.
+    pub restored_from: Option<String>,
+    /// True for a restored copy, which changes nothing outside until it is activated.
+    #[serde(default)]
+    pub is_copy: bool,
+    /// The time by the clock of this node's machine. Releases before 0.4 do not send it.
+    pub machine_time: Option<String>,
     /// `leader`, `follower`, `candidate`, `learner` or `uninitialised`.
     #[schema(value_type = String)]
     pub role: OpenEnum<NodeRole>,
@@ -234,11 +243,20 @@ pub struct BackupStatus {
     pub failure: Option<String>,
 }
 
+/// The query that activates a restored copy.
+#[derive(Clone, Copy, Default, Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct Activation {
+    /// Skips the check for the original's nodes, because another program answers at one of their addresses.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub original_destroyed: bool,
+}
+
 /// The query of a restore.
 #[derive(Deserialize, Serialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct RestoreQuery {
-    /// Begins with all channels in shadow mode: they are read and polled, and nothing is sent to them.
+    /// Makes a copy that changes nothing outside, and may run beside its original. Its channels are in shadow mode.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shadow: bool,
 }

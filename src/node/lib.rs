@@ -22,6 +22,8 @@
 //! | backups on a schedule | [`backup`] |
 //! | **shared** | |
 //! | the cluster's key, and the credentials of connected channels | [`credentials`] |
+//! | the cluster's id, and the limits of a restored copy | [`identity`] |
+//! | jumps of the machine's clock | [`clock`] |
 //! | certificates, their renewal, and the cluster's authority | [`tls`] |
 //! | signatures of Amazon's services | `sigv4` |
 //! | bugs that tests plant, to see whether they are caught | [`planted`] |
@@ -30,8 +32,10 @@
 #![forbid(unsafe_code)]
 
 pub mod backup;
+pub mod clock;
 pub mod credentials;
 pub mod escrow;
+pub mod identity;
 pub mod inbox;
 pub mod leader;
 pub mod listen;

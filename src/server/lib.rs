@@ -22,8 +22,10 @@ use base::http::Authorities;
 use base::task;
 use config::{ChannelConfig, Config, Millis};
 use connectors::source::{self, CountedSince, HasPlaces, LedgerView};
+use node::clock::ClockWatch;
 use node::credentials::{ClusterKeys, Vault};
 use node::escrow::{self, Escrow};
+use node::identity;
 use node::inbox::accept::Intake;
 use node::inbox::delivery::{WebhookAction, deliver};
 use node::inbox::submit;
@@ -124,6 +126,7 @@ impl Node {
         let config = Arc::new(config);
         let dir = &config.node.data_dir;
         let data_dir = DataDir::claim(&config)?;
+        let clock_watch = ClockWatch::open(dir);
         follow_outgoing(&config).map_err(StartError::Certificate)?;
         let tls = NodeTls::open(&config).map_err(StartError::Certificate)?;
         let public = listen("webhooks", config.listen.public, &tls.public)?;
@@ -146,13 +149,11 @@ impl Node {
         };
         let clock: Clock = Arc::new(clock::now_ms);
         task::spawn_in(&tasks, submit::run(inbox.clone(), member.clone(), outstanding, stop()));
-        task::spawn_in(&tasks, audit::run(id, member.clone(), stop()));
-        task::spawn_in(&tasks, versions::run(id, member.clone(), stop()));
+        start_upkeep(&member, &clock_watch, &tasks, &stopping);
         let follow = data_dir.follow_version(member.clone(), inbox.clone());
         task::spawn_in(&tasks, stop().run_until_cancelled_owned(follow));
         task::spawn_in(&tasks, inbox::deferred::run(inbox.clone(), member.clone(), stop()));
         task::spawn_in(&tasks, members::run(raft.clone(), Arc::clone(&measures), stop()));
-        task::spawn_in(&tasks, escrow::grants::run(member.clone(), stop()));
         let first = FirstStart::take(dir.clone(), raft.clone(), config.member());
         task::spawn_in(&tasks, stop().run_until_cancelled_owned(first));
         let (on_time, counts) = (Arc::clone(&clock), Arc::clone(&measures));
@@ -169,6 +170,7 @@ impl Node {
             vault: Vault::new(keys, member.clone()),
             topics: TopicsClient::start(member, &tasks, stop()),
             tls,
+            clock_watch,
             turns: api::Turns::default(),
             order_directory: Arc::default(),
             attention: api::attention::AttentionCache::default(),
@@ -226,6 +228,24 @@ impl Node {
     }
 }
 
+/// Starts the tasks of a member that need neither the config nor the inbox.
+fn start_upkeep(
+    member: &agreed::ClusterMember,
+    clock_watch: &Arc<ClockWatch>,
+    tasks: &TaskTracker,
+    stopping: &CancellationToken,
+) {
+    let (id, stop) = (member.status().id, || stopping.child_token());
+    task::spawn_in(tasks, audit::run(id, member.clone(), stop()));
+    task::spawn_in(tasks, versions::run(id, member.clone(), stop()));
+    task::spawn_in(tasks, escrow::grants::run(member.clone(), stop()));
+    task::spawn_in(tasks, stop().run_until_cancelled_owned(identity::name_cluster(member.clone())));
+    task::spawn_in(
+        tasks,
+        stop().run_until_cancelled_owned(Arc::clone(clock_watch).run(member.clone())),
+    );
+}
+
 /// The shared parts of all tasks that talk to a channel.
 struct Sources<'a> {
     node: u64,
@@ -270,8 +290,12 @@ impl Sources<'_> {
             let settings = sqs::SqsSettings::of(&channel.name, sqs);
             match Consumer::new(settings, keeper, self.measures.queue(&channel.name)) {
                 Ok(consumer) => {
-                    let stop = stop();
-                    task::spawn_in(tasks, async move { consumer.run(&stop).await });
+                    let ends = stop();
+                    let consume = Box::pin(async move { consumer.run(&ends).await });
+                    task::spawn_in(
+                        tasks,
+                        identity::when_active(self.member.clone(), stop(), consume),
+                    );
                 }
                 Err(why) => {
                     tracing::error!(channel = channel.name, why, "its queue cannot be used");
@@ -369,8 +393,15 @@ async fn take_part(
     let on_keys: Option<cluster::KeyExchange> = Some(Arc::new(move |theirs| {
         keys.import(&String::from_utf8_lossy(theirs)).map(|()| keys.export().into_bytes())
     }));
-    let cluster_config =
-        cluster::ClusterConfig { on_sync, on_keys, tls: tls.peer(), ..cluster_config(config) };
+    identity::restrict_effects(replica);
+    let cluster_id = identity::cluster_id(replica);
+    let cluster_config = cluster::ClusterConfig {
+        cluster_id,
+        on_sync,
+        on_keys,
+        tls: tls.peer(),
+        ..cluster_config(config)
+    };
     let raft = Raft::start(cluster_config, Arc::clone(replica)).await?;
     let replica = Arc::clone(replica);
     // The first reader of data of release 0.1 converts them, which takes seconds for a million SKUs.

@@ -17,6 +17,7 @@ use api::{AdminApi, AdminParts};
 use base::task;
 use config::{ChannelConfig, Config, SettingScope, WrittenSettings};
 use node::backup;
+use node::identity;
 use node::inbox::accept::Intake;
 use node::leader::chores;
 use node::leader::velocity;
@@ -319,7 +320,8 @@ impl NodeParts {
                 let Some(endpoint) = known else { return };
                 let (config, topics) = (endpoint.clone(), topics.clone());
                 let endpoint = Endpoint { config, node, cluster: member, topics, clock, measures };
-                task::spawn_in(tasks, endpoint::run(endpoint, stop()));
+                let send = Box::pin(endpoint::run(endpoint, stop()));
+                task::spawn_in(tasks, identity::when_active(self.admin.member(), stop(), send));
             }
             PartName::Chores => {
                 let (config, version) = (Arc::clone(config), versions::known());
@@ -342,11 +344,32 @@ impl NodeParts {
             PartName::Backups => {
                 task::spawn_in(
                     tasks,
-                    backup::run(Arc::clone(config), raft.clone(), clock, measures, stop()),
+                    back_up(self.admin.with_config(Arc::clone(config)), clock, stop()),
                 );
             }
         }
     }
+}
+
+/// Makes the scheduled backups, but none of a copy: they would push out those of its original.
+async fn back_up(admin: AdminApi, clock: Clock, stop: CancellationToken) {
+    let run = || {
+        let (config, measures) = (Arc::clone(&admin.config), Arc::clone(&admin.measures));
+        Box::pin(backup::run(
+            config,
+            admin.raft.clone(),
+            Arc::clone(&clock),
+            measures,
+            stop.clone(),
+        ))
+    };
+    let member = admin.member();
+    tokio::select! {
+        biased;
+        () = identity::becomes_copy(&member) => admin.measures.backup.expected_at(None),
+        () = run() => return,
+    }
+    identity::when_active(member, stop.clone(), run()).await;
 }
 
 /// The time from which a changed key applies. A node decides only at its start whether it uses TLS between peers.

@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::Empty;
+use hyper::body::Incoming;
 use hyper::header::{CONNECTION, HOST, UPGRADE};
-use hyper::{Request, StatusCode};
+use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
@@ -16,17 +17,26 @@ use tokio::net::TcpStream;
 use super::message::{Hello, PROTOCOL, Purpose, Welcome};
 use super::wire::{self, Io, Wire};
 use super::{dns_name, tls::Tls};
+use crate::config::ClusterId;
 
 /// Timeout for connecting and greeting. That takes a few round trips on any link on earth.
 pub(crate) const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
 /// The protocol that the HTTP connection is upgraded to.
 pub(crate) const UPGRADE_TO: &str = "stockraft-peer";
+/// The header in which each side names its cluster. Releases before 0.4 neither send nor read it.
+pub(crate) const CLUSTER: &str = "stockraft-cluster";
+/// Its value in the response of a node that belongs to no cluster.
+pub(crate) const NO_CLUSTER: &str = "none";
+/// The reason for the status 409.
+pub(crate) const OTHER_CLUSTER: &str =
+    "it belongs to another cluster, such as a restored copy or its original";
 
 /// Opens connections to peers.
 pub(crate) struct Dialer {
     pub(crate) id: u64,
     pub(crate) tls: Option<Tls>,
     pub(crate) routes: BTreeMap<u64, String>,
+    pub(crate) cluster_id: ClusterId,
 }
 
 impl Dialer {
@@ -38,7 +48,14 @@ impl Dialer {
         )?
     }
 
-    async fn try_dial(&self, to: u64, address: &str, purpose: Purpose) -> io::Result<Wire> {
+    /// Asks node `to` for the id of its cluster, or [`NO_CLUSTER`]. Its other connections stay as they are.
+    pub(crate) async fn cluster_at(&self, to: u64, address: &str) -> Option<String> {
+        let ask = async { send(self.secured(to, address).await?, Request::get("/healthz")).await };
+        let response = tokio::time::timeout(DIAL_TIMEOUT, ask).await.ok()?.ok()?;
+        Some(response.headers().get(CLUSTER)?.to_str().ok()?.to_owned())
+    }
+
+    async fn secured(&self, to: u64, address: &str) -> io::Result<Box<dyn Io>> {
         let tcp = self.connect(address).await?;
         tcp.set_nodelay(true)?;
         let io: Box<dyn Io> = match &self.tls {
@@ -48,7 +65,12 @@ impl Dialer {
                 Box::new(tls.connector().connect(name, tcp).await?)
             }
         };
-        let mut wire = wire::greeting(upgrade(io).await?);
+        Ok(io)
+    }
+
+    async fn try_dial(&self, to: u64, address: &str, purpose: Purpose) -> io::Result<Wire> {
+        let io = self.secured(to, address).await?;
+        let mut wire = wire::greeting(upgrade(io, (self.cluster_id)()).await?);
         let hello = Hello { protocol: PROTOCOL, from: self.id, to, purpose };
         wire::greet(&mut wire, &hello).await?;
         match wire::receive(&mut wire).await? {
@@ -78,19 +100,29 @@ fn refuse(address: SocketAddr) -> io::Error {
     io::Error::new(io::ErrorKind::PermissionDenied, why)
 }
 
-async fn upgrade(io: Box<dyn Io>) -> io::Result<Box<dyn Io>> {
+async fn send(
+    io: Box<dyn Io>,
+    request: hyper::http::request::Builder,
+) -> io::Result<Response<Incoming>> {
     let (mut client, connection) =
         hyper::client::conn::http1::handshake(TokioIo::new(io)).await.map_err(io::Error::other)?;
     // This task ends by itself, with the upgrade or when the client is dropped.
     tokio::spawn(connection.with_upgrades());
-    let request = Request::get("/peer")
-        .header(HOST, "peer")
-        .header(CONNECTION, "upgrade")
-        .header(UPGRADE, UPGRADE_TO)
-        .body(Empty::<Bytes>::new())
-        .map_err(io::Error::other)?;
-    let response = client.send_request(request).await.map_err(io::Error::other)?;
-    if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+    let request =
+        request.header(HOST, "peer").body(Empty::<Bytes>::new()).map_err(io::Error::other)?;
+    client.send_request(request).await.map_err(io::Error::other)
+}
+
+async fn upgrade(io: Box<dyn Io>, cluster_id: Option<String>) -> io::Result<Box<dyn Io>> {
+    let mut request =
+        Request::get("/peer").header(CONNECTION, "upgrade").header(UPGRADE, UPGRADE_TO);
+    if let Some(id) = cluster_id {
+        request = request.header(CLUSTER, id);
+    }
+    let response = send(io, request).await?;
+    if response.status() == StatusCode::CONFLICT {
+        return Err(io::Error::new(io::ErrorKind::PermissionDenied, OTHER_CLUSTER));
+    } else if response.status() != StatusCode::SWITCHING_PROTOCOLS {
         return Err(io::Error::other(format!("no upgrade: {}", response.status())));
     }
     let upgraded = hyper::upgrade::on(response).await.map_err(io::Error::other)?;

@@ -14,13 +14,14 @@ use hyper::service::service_fn;
 use hyper::upgrade::OnUpgrade;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use openraft::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
 use rustls::pki_types::CertificateDer;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::dial::{DIAL_TIMEOUT, UPGRADE_TO};
+use super::dial::{CLUSTER, DIAL_TIMEOUT, NO_CLUSTER, OTHER_CLUSTER, UPGRADE_TO};
 use super::message::{Hello, PROTOCOL, Purpose, Welcome};
 use super::room::{ConnectionPlace, ConnectionSet};
 use super::session::Services;
@@ -137,7 +138,13 @@ impl Server {
     ) -> Response<Full<Bytes>> {
         let wants = request.headers().get(UPGRADE).is_some_and(|to| to == UPGRADE_TO);
         match (request.method(), request.uri().path()) {
-            (&Method::GET, "/healthz") => answer(StatusCode::OK, "ok\n"),
+            (&Method::GET, "/healthz") => self.health(),
+            (&Method::GET, "/peer") if self.is_foreign(&request) => {
+                if is_due(&self.refused, REFUSED_EVERY) {
+                    tracing::warn!(why = OTHER_CLUSTER, "a peer's connection was refused");
+                }
+                answer(StatusCode::CONFLICT, OTHER_CLUSTER)
+            }
             (&Method::GET, "/peer") if wants => {
                 let upgrade = hyper::upgrade::on(&mut request);
                 let (tasks, stop) = (self.tasks.clone(), self.stop.clone());
@@ -162,6 +169,31 @@ impl Server {
             (&Method::GET, "/peer") => answer(StatusCode::UPGRADE_REQUIRED, "for peers only\n"),
             _ => answer(StatusCode::NOT_FOUND, "nothing here\n"),
         }
+    }
+
+    /// Says that this node runs, and names its cluster.
+    fn health(&self) -> Response<Full<Bytes>> {
+        let is_vacant = self
+            .services
+            .core
+            .metrics()
+            .borrow_watched()
+            .membership_config
+            .nodes()
+            .next()
+            .is_none();
+        let id = (self.services.cluster_id)().or_else(|| is_vacant.then(|| NO_CLUSTER.to_owned()));
+        let mut response = answer(StatusCode::OK, "ok\n");
+        if let Some(id) = id.and_then(|id| id.parse().ok()) {
+            response.headers_mut().insert(CLUSTER, id);
+        }
+        response
+    }
+
+    /// Returns true if the caller names another cluster. A copy may have the certificates and node ids of its original.
+    fn is_foreign(&self, request: &Request<Incoming>) -> bool {
+        let both = request.headers().get(CLUSTER).zip((self.services.cluster_id)());
+        both.is_some_and(|(theirs, own)| *theirs != own)
     }
 
     /// Reads which node has connected, and answers whether it is served.

@@ -15,7 +15,7 @@ use super::message::{
 };
 use super::snapshot::{Installer, WORKING_EVERY};
 use super::wire::{self, Wire};
-use crate::config::{Clock, KeyExchange};
+use crate::config::{Clock, ClusterId, KeyExchange};
 use crate::form::LogId;
 use crate::leader::Leader;
 use crate::log::Recovery;
@@ -39,6 +39,7 @@ pub(crate) struct Services {
     pub(crate) leader: Arc<Leader>,
     pub(crate) installer: Installer,
     pub(crate) clock: Clock,
+    pub(crate) cluster_id: ClusterId,
     pub(crate) heard: Heard,
     pub(crate) recovery: Recovery,
     pub(crate) outcasts: Outcasts,

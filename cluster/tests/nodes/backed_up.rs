@@ -5,7 +5,7 @@ use std::io;
 use std::net::TcpListener;
 
 use bytes::Bytes;
-use cluster::{Raft, RestoreError, Role, codec};
+use cluster::{Raft, RestoreAs, RestoreError, Role, codec};
 use futures::stream;
 
 use crate::common::{FIRST_MS, Node, Root, Seat, assert_equal, found, heavy, seats};
@@ -22,7 +22,8 @@ async fn backup(node: &Node) -> Vec<u8> {
 
 async fn restore(raft: &Raft, backup: &[u8]) -> Result<(), RestoreError> {
     let pieces = backup.chunks(1000).map(|piece| Ok::<_, io::Error>(Bytes::copy_from_slice(piece)));
-    raft.restore(stream::iter(pieces.collect::<Vec<_>>()), Vec::new()).await
+    raft.restore(stream::iter(pieces.collect::<Vec<_>>()), RestoreAs::Successor, |_| Vec::new())
+        .await
 }
 
 /// Starts the node again with an empty disk.

@@ -10,6 +10,7 @@ use connectors::kind::Role;
 use connectors::lagging::LAG;
 use connectors::settings::without_secrets;
 use state::Data;
+use state::limits::{DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS};
 use state::listing::sku_of;
 
 use super::items::{hash, named, product};
@@ -70,6 +71,9 @@ pub(super) fn standing_of_node(admin: &AdminApi) -> Vec<Condition> {
             &fault.text,
         );
     }
+    if let Some(condition) = of_clock(admin, server) {
+        add(condition, "clock", "");
+    }
     if let Some(why) = fitness.reload_failure() {
         add(Condition::config_refused(server), "its-config-file", &why);
     }
@@ -97,6 +101,27 @@ pub(super) fn standing_of_node(admin: &AdminApi) -> Vec<Condition> {
         all.push(failed.reason(without_secrets(&why).to_string()));
     }
     all
+}
+
+/// The condition of a clock that has jumped, or that is behind cluster time.
+fn of_clock(admin: &AdminApi, server: &str) -> Option<Condition> {
+    if let Some(jump) = admin.clock_watch.doubted() {
+        let direction = if jump.machine_ms > jump.kept_ms { "ahead" } else { "back" };
+        let size = rounded(jump.machine_ms.abs_diff(jump.kept_ms));
+        return Some(Condition::clock_jumped(server, format!("{size} {direction}")));
+    }
+    let cluster_ms = admin.read().state().data().now;
+    let ahead_ms = cluster_ms.saturating_sub(base::clock::read().ok()?);
+    (ahead_ms > state::limits::CLOCKS_APART_MS)
+        .then(|| Condition::cluster_time_ahead(server, rounded(ahead_ms)))
+}
+
+/// A duration in the largest unit of which it has several.
+fn rounded(ms: u64) -> String {
+    let mut units = [(DAY_MS, "days"), (HOUR_MS, "hours"), (MINUTE_MS, "minutes")].into_iter();
+    let (unit_ms, name) =
+        units.find(|(unit_ms, _)| ms > unit_ms * 7 / 4).unwrap_or((SECOND_MS, "seconds"));
+    format!("{} {name}", (ms + unit_ms / 2) / unit_ms)
 }
 
 /// The intermittent conditions of this node.

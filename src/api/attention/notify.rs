@@ -68,7 +68,10 @@ impl<'a> Target<'a> {
         }
     }
 
-    async fn send(self, message: &Message<'_>) -> Result<(), String> {
+    async fn send(self, admin: &AdminApi, message: &Message<'_>) -> Result<(), String> {
+        if admin.read().state().is_copy() {
+            return Err(node::identity::IS_COPY.into());
+        }
         let delivery = async {
             match self {
                 Self::Mail(config) => {
@@ -101,7 +104,7 @@ pub(super) async fn test(admin: &AdminApi) -> Vec<RecipientDetails> {
     let mut sends = Vec::new();
     for target in Target::all(&admin.config.notify) {
         sends.push(async move {
-            let failure = target.send(message).await.err();
+            let failure = target.send(admin, message).await.err();
             let event =
                 failure.clone().map_or(RecipientEvent::Sent(Vec::new()), RecipientEvent::Failed);
             // The result is in the answer, also if it cannot be committed.
@@ -131,7 +134,9 @@ pub(super) async fn run(admin: &AdminApi, stop: &CancellationToken) {
     while !senders.is_empty() && stop.run_until_cancelled(tokio::time::sleep(look)).await.is_some()
     {
         let status = admin.raft.status();
-        let done = if is_cut_off(&status) {
+        let done = if admin.read().state().is_copy() {
+            Ok(())
+        } else if is_cut_off(&status) {
             let is_lasting = now_ms() >= had_majority_at + config.gather.0.max(OUTAGE_MS_MIN);
             tell_outage(admin, &status, &mut senders, is_lasting).await
         } else {
@@ -233,7 +238,7 @@ impl<'a> Sender<'a> {
         if now_ms() < self.retry_at {
             return None;
         }
-        let sent = self.target.send(message).await;
+        let sent = self.target.send(self.admin, message).await;
         (self.retry_at, self.pause) = match sent {
             Ok(()) => (0, BACKOFF.first),
             Err(_) => (

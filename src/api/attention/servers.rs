@@ -38,8 +38,11 @@ pub(super) fn alarm(found: &mut Findings, status: &NodeStatus, data: &Data) {
     found.add(condition.keyed(status.id));
 }
 
-/// Lists the members that are gone, far behind, or not upgraded.
+/// Lists the members that are gone, far behind, or not upgraded, and says if they form a copy.
 pub(super) fn members(found: &mut Findings, status: &NodeStatus, data: &Data) {
+    if data.identity.copy_of.is_some() {
+        found.add(Condition::restored_copy());
+    }
     let (reached, voters) = status.voters_reached();
     for known in &status.members {
         let (id, server) = (known.member.id, server(known.member.id, &known.member.region));

@@ -136,7 +136,7 @@ impl Comparison {
 /// Ends the shadow mode of a channel, so that it is told its quantities.
 ///
 /// That is a change. It keeps the quantities that the channel showed for `…/export`, and its undo puts the channel back
-/// into shadow mode.
+/// into shadow mode. A restored copy is activated first, as by `/cluster/activate`.
 #[utoipa::path(post, path = "/v1/channels/{channel}/live", operation_id = "make_channel_live",
     tag = "channels", params(("channel" = String, Path), DryRun),
     responses((status = 200, body = LiveChannel), (status = 404, body = Problem), (status = 409, body = Problem)))]
@@ -173,7 +173,9 @@ async fn go_live(
     let Comparison { preview, quantities, .. } = compared.await?;
     if dry_run {
         return Ok(Some((None, preview)));
-    } else if !admin.read().state().uses(Feature::Closing) {
+    }
+    admin.activate(model::cluster::Activation::default()).await?;
+    if !admin.read().state().uses(Feature::Closing) {
         admin.change(&command).await?;
         return Ok(Some((None, preview)));
     }

@@ -7,9 +7,11 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
-use cluster::{RestoreError, codec};
+use cluster::{Member, RestoreAs, RestoreError, codec};
 use config::ChannelConfig;
 use futures::StreamExt as _;
+use state::Command;
+use state::machine::identity::IdentityEvent;
 use state::machine::restore::RestorePlan;
 
 use crate::http::extract::{Json, Query};
@@ -17,7 +19,7 @@ use crate::http::view::DONE;
 use crate::stock::export;
 use crate::{AdminApi, Problem};
 use base::clock::rfc3339;
-use model::cluster::{BackupStatus, Confirmation, RestoreQuery};
+use model::cluster::{Activation, BackupStatus, Confirmation, RestoreQuery};
 
 /// The scheduled backups of this node: the newest one, the next one, and the last failure.
 #[utoipa::path(get, path = "/cluster/backup-status", operation_id = "backup_status", tag = "cluster",
@@ -67,7 +69,7 @@ pub(crate) async fn backup(State(admin): State<AdminApi>) -> Result<Response, Pr
 ///
 /// The backup lacks everything that was sold, set or counted after it. No listing is raised until the channels have
 /// listed their orders. Channels with `shadow = true` in this node's config file begin in shadow mode. All nodes of the
-/// old cluster must be gone, with their data directories.
+/// old cluster must be gone, with their data directories, unless `shadow` makes the new one a copy.
 #[utoipa::path(post, path = "/cluster/restore", operation_id = "restore", tag = "cluster", params(RestoreQuery),
     request_body(content = Vec<u8>, content_type = "application/octet-stream",
         description = "What `GET /cluster/backup` gave"),
@@ -88,20 +90,60 @@ pub(crate) async fn restore(
     let restored = base::task::detached(async move {
         let _turn = turn;
         let pieces = body.into_data_stream().map(|piece| piece.map_err(io::Error::other));
-        admin.raft.restore(pieces, codec::encode(&admin.restore_plan(shadow))).await
+        let role = if shadow { RestoreAs::Copy } else { RestoreAs::Successor };
+        let plan = |members: &[Member]| codec::encode(&admin.restore_plan(shadow, members));
+        admin.raft.restore(pieces, role, plan).await
     });
     restored.await.map_err(|error| Problem::internal(error.to_string()))??;
     Ok(DONE)
 }
 
+/// Lets a restored copy take the place of its original.
+///
+/// It then reads queues, keeps subscriptions, sends messages and makes backups. Its channels stay in shadow mode. Nothing
+/// changes in a cluster that is no copy.
+#[utoipa::path(post, path = "/cluster/activate", operation_id = "activate_cluster", tag = "cluster", params(Activation),
+    responses((status = 200, body = Confirmation),
+        (status = 409, description = "A node of the original still runs", body = Problem),
+        (status = 503, body = Problem)))]
+pub(crate) async fn activate(
+    State(admin): State<AdminApi>,
+    Query(activation): Query<Activation>,
+) -> Result<Json<Confirmation>, Problem> {
+    admin.barrier().await?;
+    admin.activate(activation).await?;
+    Ok(DONE)
+}
+
 impl AdminApi {
+    /// Ends the limits of a copy, unless its original answers.
+    pub(crate) async fn activate(&self, activation: Activation) -> Result<(), Problem> {
+        let original = self.read().state().data().identity.copy_of.clone();
+        let Some(original) = original else { return Ok(()) };
+        let member = |(id, peer)| Member { id, peer, region: String::new(), admin: String::new() };
+        let members: Vec<_> = original.members.into_iter().map(member).collect();
+        if !activation.original_destroyed
+            && let Some(id) = Box::pin(self.raft.still_running(&members)).await
+        {
+            let why = format!(
+                "this cluster is a restored copy, and node {id} of its original still answers. Both would sell the same \
+                 stock: stop all nodes of the original first"
+            );
+            return Err(Problem::conflict("still_there", why));
+        }
+        self.change(&Command::Identity(IdentityEvent::Activated)).await
+    }
+
     /// The plan for a restore, by this node's config file.
-    fn restore_plan(&self, shadow: bool) -> RestorePlan {
+    fn restore_plan(&self, shadow: bool, members: &[Member]) -> RestorePlan {
         let named = |is_meant: fn(&ChannelConfig) -> bool| {
             let meant = self.config.channels.iter().filter(|channel| is_meant(channel));
             meant.map(|channel| channel.name.clone()).collect()
         };
         RestorePlan {
+            id: node::identity::new_id(),
+            copy_of: shadow
+                .then(|| members.iter().map(|member| (member.id, member.peer.clone())).collect()),
             now: base::clock::now_ms(),
             polled: named(|channel| channel.api.is_some() && channel.poll.every().0 > 0),
             shadow: (!shadow).then(|| named(|channel| channel.shadow)),

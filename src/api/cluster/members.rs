@@ -39,6 +39,7 @@ pub(crate) async fn status(State(admin): State<AdminApi>) -> Result<Json<Cluster
     });
     let (index, digest, versions) = look.await?;
     let dead_deliveries = admin.read().state().data().dead.entries().len();
+    let identity = admin.read().state().data().identity.clone();
     let status = admin.raft.status();
     let members = status.members.into_iter().map(|known| MemberView {
         command_version: versions.of(known.member.id),
@@ -55,6 +56,10 @@ pub(crate) async fn status(State(admin): State<AdminApi>) -> Result<Json<Cluster
     Ok(Json(ClusterStatus {
         id: status.id,
         region: status.region,
+        cluster_id: identity.id.map(hex::encode),
+        restored_from: identity.restored_from.map(hex::encode),
+        is_copy: identity.copy_of.is_some(),
+        machine_time: Some(rfc3339(base::clock::machine_ms())),
         role: node_role(status.role).into(),
         leader: status.leader,
         term: status.term,

@@ -1,6 +1,7 @@
 //! The cluster: its members, its health and its backups.
 
 pub(crate) mod backup;
+pub(crate) mod clock;
 pub(crate) mod doctor;
 pub(crate) mod health;
 pub(crate) mod joining;
@@ -13,6 +14,7 @@ pub(crate) const ROUTES: &[Route] = routes! {
     Read: members::status, doctor::health, backup::status, health::metrics;
     Admin: verify::verify, members::init, members::add, joining::invite, members::recover,
         members::promote, members::demote, members::remove, members::former_disk_destroyed,
-        members::transfer, members::snapshot, backup::backup, backup::restore;
+        members::transfer, members::snapshot, backup::backup, backup::restore, backup::activate,
+        clock::confirm;
     Open: health::healthz, health::readyz, joining::join;
 };

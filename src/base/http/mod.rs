@@ -3,20 +3,23 @@
 //! | module | decides |
 //! | --- | --- |
 //! | `handshake` | what a failed TLS handshake means |
+//! | `date` | whether a response confirms a jump of the clock |
 //! | `route` | whether a request goes through a proxy |
 //! | `trust` | which authorities are trusted |
 
 mod caller;
+mod date;
 mod handshake;
 mod retry_after;
 mod route;
 mod trust;
 
 use bytes::Bytes;
+use futures::TryFutureExt as _;
 use http_body_util::Full;
-use hyper::Request;
-use hyper::body::Body;
-use hyper_util::client::legacy::{Client, ResponseFuture};
+use hyper::body::{Body, Incoming};
+use hyper::{Request, Response};
+use hyper_util::client::legacy::{Client, Error};
 use hyper_util::rt::TokioExecutor;
 
 pub use caller::Caller;
@@ -41,9 +44,12 @@ where
     B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
 {
     /// Sends a request. No redirect is followed.
-    pub fn request(&self, mut request: Request<B>) -> ResponseFuture {
+    pub fn request(
+        &self,
+        mut request: Request<B>,
+    ) -> impl Future<Output = Result<Response<Incoming>, Error>> + Send + use<B> {
         route::authorise(&mut request);
-        self.0.request(request)
+        self.0.request(request).inspect_ok(date::compare)
     }
 }
 

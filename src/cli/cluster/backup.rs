@@ -315,7 +315,10 @@ pub(crate) async fn restore(
             let name = cell(&channel.name);
             format!("nothing is sent to {name}: book what happened since the backup, then `stockraft channel live {name}`")
         });
-        std::iter::once("done".into()).chain(in_shadow).map(|line| vec![line]).collect()
+        let copy = shadow.then(|| {
+            "this is a copy: it changes nothing outside until `stockraft cluster activate`".into()
+        });
+        std::iter::once("done".into()).chain(copy).chain(in_shadow).map(|line| vec![line]).collect()
     });
     Ok(())
 }

@@ -19,8 +19,8 @@ use crate::cli::cluster::backup::BackupSource;
 use base::terminal::say_error;
 use client::{Answer, ApiCall};
 use model::cluster::{
-    CheckVerdict, ClusterStatus, Confirmation, Founding, LeadershipTransfer, MemberSpec,
-    MemberView, NodeRemoval, Recovered, Recovery, VerifyQuery,
+    Activation, CheckVerdict, ClusterStatus, Confirmation, Founding, LeadershipTransfer,
+    MemberSpec, MemberView, NodeRemoval, Recovered, Recovery, VerifyQuery,
 };
 use model::joining::{InvitationRequest, NewInvitation};
 
@@ -128,16 +128,33 @@ pub(super) enum ClusterCommand {
         target: NodeAddress,
     },
     /// Creates a cluster from a backup, on a node that belongs to none. All nodes of the old cluster must be gone, with
-    /// their data directories.
+    /// their data directories, unless you give --shadow.
     #[command(
         after_help = "Example:\n  stockraft cluster restore monday.stockraft\n  stockraft cluster restore --config /etc/stockraft/node.toml"
     )]
     Restore {
         #[command(flatten)]
         source: BackupSource,
-        /// Sends nothing to any channel until `channel live`. Book what happened since the backup before that.
+        /// Makes a copy that changes nothing outside until `cluster activate` or `channel live`. It may run beside the
+        /// original, as a drill.
         #[arg(long)]
         shadow: bool,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Lets a copy from `restore --shadow` take the place of its original. Its channels stay in shadow mode.
+    #[command(after_help = "Example:\n  stockraft cluster activate")]
+    Activate {
+        /// Skips the check for the original's nodes, because another program answers at one of their addresses.
+        #[arg(long)]
+        original_destroyed: bool,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Has the node follow its machine's clock after a jump or a long downtime. Cluster time cannot go back, so check the
+    /// clock in `cluster status` first.
+    #[command(after_help = "Example:\n  stockraft cluster confirm-clock")]
+    ConfirmClock {
         #[command(flatten)]
         target: NodeAddress,
     },
@@ -232,6 +249,16 @@ pub(super) async fn run(command: ClusterCommand) -> Result<(), CommandError> {
                 vec![vec![next]]
             });
             return Ok(());
+        }
+        ClusterCommand::Activate { original_destroyed, target } => {
+            let call =
+                ApiCall::post(&["cluster", "activate"]).query(&Activation { original_destroyed });
+            show_done(&target, &ask_patiently(&target, call, RECOVERY_MAX).await?);
+            return Ok(());
+        }
+        ClusterCommand::ConfirmClock { target } => {
+            one_node(&target)?;
+            (target, ApiCall::post(&["cluster", "confirm-clock"]))
         }
         ClusterCommand::Promote { id, target } => (target, change(id, "promote")),
         ClusterCommand::Demote { id, target } => (target, change(id, "demote")),
@@ -396,6 +423,12 @@ fn status_rows(status: &ClusterStatus) -> Rows {
         vec!["applied".into(), cell(&status.applied)],
         vec!["digest".into(), format!("{} at {}", cell(&status.digest), status.index)],
     ];
+    let copy = if status.is_copy { " (a restored copy)" } else { "" };
+    rows.extend(
+        status.cluster_id.iter().map(|id| vec!["cluster".into(), format!("{}{copy}", cell(id))]),
+    );
+    rows.extend(status.restored_from.iter().map(|id| vec!["restored from".into(), cell(id)]));
+    rows.extend(status.machine_time.iter().map(|time| vec!["clock".into(), cell(time)]));
     rows.extend(to_upgrade(status));
     rows.extend(status.not_ready.iter().map(|why| vec!["not ready".into(), line(why)]));
     for certificate in &status.certificates {

@@ -26,6 +26,7 @@ pub struct ApiCall {
     headers: HeaderMap,
     body: Bytes,
     fault: Option<&'static str>,
+    pub(super) is_harmless: bool,
 }
 
 impl ApiCall {
@@ -61,7 +62,14 @@ impl ApiCall {
 
     fn new(method: Method, path: &str) -> Self {
         let (headers, body) = (HeaderMap::new(), Bytes::new());
-        Self { method, target: path.into(), headers, body, fault: None }
+        let is_harmless = method == Method::GET;
+        Self { method, target: path.into(), headers, body, fault: None, is_harmless }
+    }
+
+    /// Marks a call that changes nothing although it is no `GET`. A copy of a cluster makes only such calls.
+    #[must_use]
+    pub fn harmless_if(self, is_harmless: bool) -> Self {
+        Self { is_harmless, ..self }
     }
 
     /// The path, as it is encoded.

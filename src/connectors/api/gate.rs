@@ -5,13 +5,30 @@
 //! and the lease were checked only at the start, a process that was paused between two calls would continue after
 //! another node has claimed the channel. Each call names the epoch of its owner (`stockraft-epoch`). No channel needs
 //! it, but a record of calls then shows that no call of a former owner came after one of the next.
+//!
+//! A restored copy of a cluster must change nothing outside. So each call that is no `GET` and is not
+//! [marked as harmless](super::ApiCall::harmless_if) needs the consent of [`restrict_effects`].
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use futures::future::BoxFuture;
 
 use super::NoAnswer;
 use crate::QuantityRow;
+
+type EffectsCheck = Box<dyn Fn() -> Result<(), &'static str> + Send + Sync>;
+
+static EFFECTS: OnceLock<EffectsCheck> = OnceLock::new();
+
+/// Sets the check for all calls of this process that may change something. Its error says why none may be made.
+pub fn restrict_effects(check: EffectsCheck) {
+    EFFECTS.get_or_init(|| check);
+}
+
+/// Returns an error while this process must change nothing outside.
+pub(super) fn allow_effect() -> Result<(), NoAnswer> {
+    EFFECTS.get().map_or(Ok(()), |check| check()).map_err(|why| NoAnswer::Unsent(why.into()))
+}
 
 /// Allows calls one by one.
 pub trait Gate: Send + Sync {

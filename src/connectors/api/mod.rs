@@ -270,6 +270,9 @@ impl ChannelApi {
 
     /// The request of a call, once the [`gate`] allows it.
     async fn permitted(&self, call: ApiCall) -> Result<Request<call::Body>, NoAnswer> {
+        if !call.is_harmless {
+            gate::allow_effect()?;
+        }
         let mut request = call.request(&self.base)?;
         if let Some(epoch) = gate::pass().await? {
             request.headers_mut().insert(EPOCH, epoch.into());

@@ -269,7 +269,8 @@ impl Ebay {
         while let Some(part) = parts.pop().filter(|part| !part.is_empty()) {
             let requests: Vec<Value> = part.iter().map(|sku| json!({ "sku": sku })).collect();
             let body = json!({ "requests": requests });
-            let answer = self.of_seller(|| ApiCall::post(GET).json(&body)).await?;
+            let answer =
+                self.of_seller(|| ApiCall::post(GET).harmless_if(true).json(&body)).await?;
             // If no SKU is known, the results may come with an error's status.
             let is_refused =
                 matches!(answer.status, StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND);

@@ -137,6 +137,7 @@ impl Ebay {
         );
         let call = |token: &str| {
             ApiCall::post(PATH)
+                .harmless_if(name.starts_with("Get"))
                 .header("X-EBAY-API-IAF-TOKEN", token)
                 .header("X-EBAY-API-CALL-NAME", name)
                 .header("X-EBAY-API-COMPATIBILITY-LEVEL", VERSION)

@@ -61,7 +61,15 @@ impl Adapter {
         let now_ms = clock::now_ms();
         let at = clock::rfc3339(now_ms);
         let body = json!({ "type": kind, "version": VERSION, "timestamp": at, "data": data });
-        self.api.send(ApiCall::post(self.path).json(&body).signed(&self.keys, id, now_ms)).await
+        let reads = matches!(kind.rsplit_once('.'), Some((_, "get" | "list")));
+        self.api
+            .send(
+                ApiCall::post(self.path)
+                    .harmless_if(reads)
+                    .json(&body)
+                    .signed(&self.keys, id, now_ms),
+            )
+            .await
     }
 }
 

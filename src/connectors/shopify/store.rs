@@ -49,7 +49,7 @@ impl ShopifySettings {
                 token_url: api.token_url("/admin/oauth/access_token"),
                 id: id.clone(),
                 secret: secret.into(),
-                refresh: token::RefreshToken::of(api),
+                refresh: token::RefreshToken::of(api).map(token::RefreshToken::single_use),
             },
             _ => return None,
         };
@@ -118,6 +118,7 @@ impl ShopifyStore {
 
     fn call(&self, token: &str, query: &str, variables: &Value) -> ApiCall {
         ApiCall::post(&self.path)
+            .harmless_if(query.starts_with("query"))
             .header("X-Shopify-Access-Token", token)
             .json(&json!({ "query": query, "variables": variables }))
     }

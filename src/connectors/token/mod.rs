@@ -184,7 +184,7 @@ impl ApiToken {
         }
         let renewed = match &self.issuer.settings.grant {
             TokenGrant::ClientCredentials { .. } => {
-                self.issuer.ask(None).await.map(|given| HeldToken::new(given, asked))
+                self.issuer.ask(None, false).await.map(|given| HeldToken::new(given, asked))
             }
             TokenGrant::RefreshToken { token, .. } => {
                 let spent = refused.or(kept.held.as_ref().map(|held| &held.token)).cloned();
@@ -214,6 +214,7 @@ impl TokenIssuer {
         let _turn = token.store.turn().await;
         let newest = token.store.newest().await;
         let (asked, now_ms) = (Instant::now(), clock::now_ms());
+        let is_single_use = token.is_single_use || newest.is_some();
         let refresh = newest.as_ref().map_or(token.first, |of| of.refresh.as_str().into());
         if let Some(IssuedTokens { access, access_ends_ms, .. }) = newest
             && let left_s @ 1.. = access_ends_ms.saturating_sub(now_ms) / 1_000
@@ -226,7 +227,7 @@ impl TokenIssuer {
             };
             return Ok(HeldToken { is_adopted: true, ..HeldToken::new(stored, asked) });
         }
-        let mut given = self.ask(Some(&refresh)).await?;
+        let mut given = self.ask(Some(&refresh), is_single_use).await?;
         let next = given.refresh_token.take();
         if let Some(refresh) = next.filter(|next| !next.is_empty() && next != refresh.expose()) {
             let (access, access_ends_ms) =
@@ -236,7 +237,12 @@ impl TokenIssuer {
         Ok(HeldToken::new(given, asked))
     }
 
-    async fn ask(&self, refresh: Option<&Credential>) -> Result<TokenResponse, ApiError> {
+    /// Asks for an access token. A copy of a cluster must not spend a single-use refresh token of its original.
+    async fn ask(
+        &self,
+        refresh: Option<&Credential>,
+        is_single_use: bool,
+    ) -> Result<TokenResponse, ApiError> {
         let of = &self.settings;
         let (kind, scope) = match &of.grant {
             TokenGrant::ClientCredentials { scope } => ("client_credentials", scope),
@@ -254,7 +260,8 @@ impl TokenIssuer {
                 call
             }
         };
-        let answer = self.api.send(call.form(&form)).await.map_err(|error| match error {
+        let call = call.form(&form).harmless_if(!is_single_use);
+        let answer = self.api.send(call).await.map_err(|error| match error {
             // The start of the answer could be a token in another format.
             NoAnswer::NoJson(_) => ApiError::Unusable(NO_JSON.into()),
             error => error.into(),

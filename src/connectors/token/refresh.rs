@@ -14,6 +14,7 @@ use crate::settings::{IssuedTokens, Stored, TokenStore};
 pub struct RefreshToken {
     pub(super) first: Credential,
     pub(super) store: Arc<dyn TokenStore>,
+    pub(super) is_single_use: bool,
 }
 
 impl RefreshToken {
@@ -21,13 +22,19 @@ impl RefreshToken {
     #[must_use]
     pub fn of(api: &crate::settings::ApiConfig) -> Option<Self> {
         let store = api.tokens.clone().unwrap_or_else(|| Arc::new(MemoryTokens::default()));
-        Some(Self { first: api.refresh_token.as_ref()?.into(), store })
+        Some(Self { first: api.refresh_token.as_ref()?.into(), store, is_single_use: false })
+    }
+
+    /// Marks the token of an issuer that is known to replace it at each use.
+    #[must_use]
+    pub fn single_use(self) -> Self {
+        Self { is_single_use: true, ..self }
     }
 }
 
 impl From<&str> for RefreshToken {
     fn from(text: &str) -> Self {
-        Self { first: text.into(), store: Arc::new(MemoryTokens::default()) }
+        Self { first: text.into(), store: Arc::new(MemoryTokens::default()), is_single_use: false }
     }
 }
 

@@ -101,7 +101,16 @@ pub(super) fn shop_link(item: &AttentionItem) -> Option<Button> {
 
 /// Returns true for an action that only the command line has.
 pub(super) fn needs_command(item: &AttentionItem) -> bool {
-    matches!(item.action.known(), Some(Action::UseAdapter | Action::StopPushes | Action::SetPlace))
+    matches!(
+        item.action.known(),
+        Some(
+            Action::UseAdapter
+                | Action::StopPushes
+                | Action::SetPlace
+                | Action::ActivateCopy
+                | Action::ConfirmClock
+        )
+    )
 }
 
 #[rustfmt::skip]
@@ -160,7 +169,7 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
         Action::OpenTopic => {
             vec![link("Open the topic", "system/topic", &[("topic", item.parameters.get("topic").map_or("", String::as_str))])]
         }
-        Action::OpenSystem => vec![link("Open System", "system", &[])],
+        Action::OpenSystem | Action::ActivateCopy | Action::ConfirmClock => vec![link("Open System", "system", &[])],
         Action::None | Action::UseAdapter | Action::StopPushes | Action::SetPlace => Vec::new(),
     }
 }

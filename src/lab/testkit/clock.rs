@@ -2,8 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use super::Node;
+use base::clock::{now_ms, parse_rfc3339};
+
 use super::skip::skipped;
+use super::{Node, until_true};
 
 /// The path of libfaketime below the directory of some architecture.
 const FAKETIME: &str = "faketime/libfaketime.so.1";
@@ -20,8 +22,14 @@ pub fn faketime() -> Option<PathBuf> {
 }
 
 impl Node {
-    /// Makes it possible to set the clock of this node's next processes.
+    /// Makes it possible to set the clock of this node's next processes, which take each jump for time that has passed.
     pub fn with_clock(&mut self, faketime: &Path) {
+        self.with_guarded_clock(faketime);
+        self.env.push(("STOCKRAFT_TRUST_CLOCK".into(), "1".into()));
+    }
+
+    /// The same for processes that doubt a jump, as they do by default.
+    pub fn with_guarded_clock(&mut self, faketime: &Path) {
         self.set_clock(0);
         let set = [
             ("LD_PRELOAD", faketime.display().to_string()),
@@ -36,6 +44,28 @@ impl Node {
     /// Sets the node's clock ahead by so many seconds, or back if they are negative.
     pub fn set_clock(&self, seconds: i64) {
         self.write_clock(&format!("{seconds:+}"));
+    }
+
+    /// Sets the clock of a running node, and waits until the node reads it.
+    pub async fn jump_clock(&self, seconds: i64) {
+        self.set_clock(seconds);
+        let expected = || now_ms().saturating_add_signed(seconds * 1_000);
+        until_true("the clock is set", async || {
+            let earliest = expected();
+            let Some(status) = self.status().await else { return false };
+            let time = parse_rfc3339(status["machine_time"].as_str().unwrap()).unwrap();
+            (earliest..=expected()).contains(&time)
+        })
+        .await;
+    }
+
+    /// Sets the clock of a running node, and confirms the jump.
+    pub async fn move_clock(&self, seconds: i64) {
+        self.jump_clock(seconds).await;
+        until_true("the clock is confirmed", async || {
+            self.call("POST", "/cluster/confirm-clock", None).await.is_ok()
+        })
+        .await;
     }
 
     /// Makes the node's clock run so many times as fast from now on.

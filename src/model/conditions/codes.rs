@@ -110,6 +110,9 @@ codes! {
     DeadMessages = dead_messages(topic, group, messages): Topic, Warning, OpenTopic,
         "The workers {group} have given up {messages:message} of {topic}.",
         "Fix the cause, then redrive or delete the dead letters.";
+    RestoredCopy = restored_copy(): Setup, Warning, ActivateCopy,
+        "This cluster is a restored copy. It updates no shop, reads no queue, sends no message and makes no backup.",
+        "After a drill, delete it. If it replaces the original, stop all servers of the original and activate it.";
     Restored = restored(channels, until): ShopWarning, Warning, None,
         "A backup was restored. No quantity is raised until the orders of {channels} are read again, or until {until}.",
         "Check that these shops can be reached.";
@@ -133,6 +136,13 @@ codes! {
     DiskLow = disk_low(server): Server, Warning, None,
         "{server} is running out of disk space.",
         "Make the disk larger.";
+    ClockJumped = clock_jumped(server, difference): Setup, Error, ConfirmClock,
+        "{server} does not follow its clock, which has jumped {difference}. It counts on from its last known time.",
+        "If the clock is wrong, correct it. Confirm it only if it is right, as after a long downtime.";
+    ClusterTimeAhead = cluster_time_ahead(server, difference): Setup, Error, None,
+        "{server} has a clock that is {difference} behind cluster time.",
+        "If the clock is wrong, correct it. Otherwise cluster time runs at half speed until they agree. If that takes too \
+         long, restore a backup from before the wrong time.";
     CertificateRefused = certificate_refused(server, advice): Setup, Error, None,
         "{server} has a certificate that is refused.",
         "{advice}";

@@ -66,7 +66,8 @@ pub async fn run(
     let to = &maker.settings.to;
     let work = async {
         let began = clock();
-        let mut last = maker.last_done();
+        // A time that a wrong clock has left would put all backups off until then.
+        let mut last = maker.last_done().filter(|last| *last <= began);
         metrics.made_at(last);
         loop {
             let due = cron::next(&maker.settings.schedule, last.unwrap_or(began));

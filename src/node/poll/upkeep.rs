@@ -63,8 +63,11 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
             let known = self.cluster.look(|state| {
                 let (data, all) = (state.data(), &state.data().connections);
                 let stays = data.channels.get(name)?.leaving.is_none();
-                let is_due =
-                    stays && state.uses(Feature::Connections) && all.stage(name) > Stage::Catalogue;
+                // The subscriptions belong to the original.
+                let is_own = stays && !state.is_copy();
+                let is_due = is_own
+                    && state.uses(Feature::Connections)
+                    && all.stage(name) > Stage::Catalogue;
                 is_due.then(|| all.watches.get(name).cloned().unwrap_or_default())
             });
             if let Some(known) = known.filter(|_| self.is_mine()) {

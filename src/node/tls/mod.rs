@@ -26,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 
 use acme::OrderFailure;
 pub use authority::{Authority, PemPair};
-use base::clock::{now_ms, rfc3339};
+use base::clock::{machine_ms, rfc3339};
 use config::{AcmeConfig, Config};
 pub use identity::Validity;
 pub use listener::ListenerTls;
@@ -76,7 +76,7 @@ pub struct TlsFault {
 impl NodeTls {
     /// Loads the certificates of a config. One that has ended is no error: the other listeners can still work.
     pub fn open(config: &Config) -> Result<Self, String> {
-        let in_use = Certificates::load(config, None, now_ms()).whole()?;
+        let in_use = Certificates::load(config, None, machine_ms()).whole()?;
         let this = Self {
             admin: ListenerTls::default(),
             public: ListenerTls::default(),
@@ -103,7 +103,7 @@ impl NodeTls {
     /// Takes the certificates of another config, for new connections. An error changes nothing.
     pub fn reload(&self, config: &Config, raft: &Raft) -> Result<(), String> {
         let mut state = self.state.lock();
-        let new = Certificates::load(config, Some(&state.in_use), now_ms()).whole()?;
+        let new = Certificates::load(config, Some(&state.in_use), machine_ms()).whole()?;
         self.switch(&mut state, new, raft)
     }
 
@@ -111,7 +111,7 @@ impl NodeTls {
     fn refresh(&self, config: &Config, raft: &Raft) {
         let mut state = self.state.lock();
         let Loaded { certificates, mut errors } =
-            Certificates::load(config, Some(&state.in_use), now_ms());
+            Certificates::load(config, Some(&state.in_use), machine_ms());
         errors.extend(self.switch(&mut state, certificates, raft).err());
         state.unusable = (!errors.is_empty()).then(|| errors.join("; "));
     }
@@ -124,8 +124,8 @@ impl NodeTls {
             raft.renew_certificates(&peer).map_err(|error| error.to_string())?;
         }
         self.show(&new)?;
-        let before = std::mem::replace(&mut state.in_use, new).statuses(now_ms());
-        for CertificateStatus { purpose, validity, .. } in state.in_use.statuses(now_ms()) {
+        let before = std::mem::replace(&mut state.in_use, new).statuses(machine_ms());
+        for CertificateStatus { purpose, validity, .. } in state.in_use.statuses(machine_ms()) {
             let is_new =
                 before.iter().all(|old| (old.purpose, old.validity) != (purpose, validity));
             if let Some(validity) = validity.filter(|_| is_new) {
@@ -143,7 +143,7 @@ impl NodeTls {
     #[must_use]
     pub fn statuses(&self) -> Vec<CertificateStatus> {
         let state = self.state.lock();
-        let mut all = state.in_use.statuses(now_ms());
+        let mut all = state.in_use.statuses(machine_ms());
         let ordered =
             all.iter_mut().find(|status| status.purpose == Purpose::Public && status.renews);
         if let Some((status, why)) = ordered.zip(state.order_failure.as_ref()) {
@@ -222,7 +222,7 @@ impl NodeTls {
 
     async fn order(&self, config: &Config, acme: &AcmeConfig, raft: &Raft) {
         let (dir, mut pause) = (&config.node.data_dir, PAUSE_MIN);
-        let is_due = || acme::kept(dir, acme).is_none_or(|kept| kept.validity.is_due(now_ms()));
+        let is_due = || acme::kept(dir, acme).is_none_or(|kept| kept.validity.is_due(machine_ms()));
         loop {
             while !is_due() {
                 tokio::time::sleep(LOOK).await;

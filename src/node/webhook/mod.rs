@@ -135,7 +135,7 @@ impl WebhookServer {
             target: head.uri.path_and_query().map_or("/", |target| target.as_str()),
             headers: &head.headers,
             body,
-            now_ms: received_ms,
+            now_ms: clock::machine_ms(),
         };
         let parsed = match self.judge(channel, &request).await? {
             SignatureVerdict::Ping => return Ok(ignored("an activation ping")),

@@ -29,6 +29,7 @@ use crate::channel::connections::ConnectionEvent;
 use crate::command::origin::{Lane, Origin};
 use crate::erp::ErpFact;
 use crate::links::catalogue::{CatalogueFact, CatalogueRequest};
+use crate::machine::identity::IdentityEvent;
 use crate::notices::attention::AttentionEvent;
 use crate::order::{CloseAs, LineImage, OrderTraits, RemainingUnits, RemovalLine};
 use crate::queue::ask::{Publish, QueueRequest};
@@ -315,6 +316,9 @@ pub enum Command {
         /// The event.
         event: AuditEvent,
     },
+    /// A change of the cluster's [identity](crate::machine::identity).
+    #[serde(rename = "since 4: Identity")]
+    Identity(IdentityEvent),
 }
 
 /// A dead letter by its log index and number, and the facts to apply now; `None` forgets the letter.

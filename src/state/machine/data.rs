@@ -22,6 +22,7 @@ use crate::links::catalogue::Catalogues;
 use crate::links::names::Names;
 use crate::listing::{Listing, ListingKey, Place};
 use crate::machine::answers::FirstAnswers;
+use crate::machine::identity::ClusterIdentity;
 use crate::machine::restore::Restored;
 use crate::machine::summaries::Summaries;
 use crate::machine::versions::Versions;
@@ -130,6 +131,9 @@ pub struct Data {
     /// The results of audits.
     #[serde(with = "formats::since_4")]
     pub audits: Audits,
+    /// The identity of the cluster.
+    #[serde(with = "formats::since_4")]
+    pub identity: ClusterIdentity,
 }
 
 /// An order that must be fetched.
@@ -273,6 +277,9 @@ impl Data {
         }
         if !self.names.spaced().is_empty() {
             visitor.part("spaced", self.names.spaced());
+        }
+        if self.identity != ClusterIdentity::default() {
+            visitor.part("identity", &self.identity);
         }
         if self.audits != Audits::default() {
             visitor.part("audits", &self.audits);

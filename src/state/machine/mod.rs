@@ -8,11 +8,13 @@
 //! | `topics` | the connection to the queue |
 //! | `tables`, `summaries` | how full the tables are, and what remains of evicted entries |
 //! | `restore` | the changes that a restore from a backup makes |
+//! | `identity` | the id of the cluster, and the mark of a copy |
 //! | `versions` | versions of commands, for rolling upgrades |
 //! | `invariant` | the invariants, as functions |
 
 pub mod answers;
 pub mod data;
+pub mod identity;
 pub mod invariant;
 mod jobs;
 pub mod pieces;
@@ -415,11 +417,10 @@ impl State {
             Command::Change { step, token } => {
                 work.with_token(token, |work| self.change_step(work, step))
             }
-            Command::Catalogue { channel, request } => {
-                self.catalogue_request(work, &channel, request)
-            }
+            Command::Catalogue { channel: c, request } => self.catalogue_request(work, &c, request),
             Command::Connection { channel, event } => self.connection_event(work, &channel, event),
             Command::Attention(event) => self.data.attention.apply(now, event),
+            Command::Identity(event) => self.identity_event(work, event),
             Command::NodeIdUsed(node) => self.note_node_id(node),
             Command::Audit { channel, event } => self.audit_event(work, channel.as_deref(), event),
         }

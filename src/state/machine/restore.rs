@@ -5,6 +5,7 @@
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
+use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
@@ -13,9 +14,10 @@ use crate::audit::Audits;
 use crate::channel::Reading;
 use crate::listing::Listing;
 use crate::machine::data::Data;
+use crate::machine::identity::{ClusterIdentity, Original};
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
-use crate::{Millis, limits};
+use crate::{Millis, NodeId, limits};
 
 /// How a backup is restored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +28,10 @@ pub struct RestorePlan {
     pub polled: BTreeSet<String>,
     /// The channels that begin in shadow mode; `None` for all.
     pub shadow: Option<BTreeSet<String>>,
+    /// The id of the new cluster.
+    pub id: Option<[u8; 16]>,
+    /// The members of the original with their peer addresses, if the new cluster begins as a copy.
+    pub copy_of: Option<Vec<(NodeId, String)>>,
 }
 
 /// The last restore.
@@ -43,24 +49,40 @@ impl Data {
         self.now = plan.now.max(self.now + 1).min(limits::TIME_MAX);
         // The new cluster has one member, which knows these rules.
         self.versions.switch(Feature::Offers.since());
-        let mut awaited = BTreeSet::new();
+        if plan.copy_of.is_some() {
+            self.versions.switch(Feature::Identity.since());
+        }
+        if self.versions.in_use() >= Feature::Identity.since() {
+            let original = |members| Original { members, polled: plan.polled.clone() };
+            let copy_of = plan.copy_of.clone().map(original);
+            self.identity =
+                ClusterIdentity { id: plan.id, restored_from: self.identity.id, copy_of };
+        }
         for (name, channel) in &mut self.channels {
             let (definition, delivers) = (&mut channel.definition, channel.erp.delivers);
             definition.shadow |= (definition.pushes || delivers)
                 && plan.shadow.as_ref().is_none_or(|all| all.contains(name));
-            let is_polled = plan.polled.contains(name)
-                || self.connections.known.get(name).is_some_and(|of| of.is_polled);
-            if definition.fetches && is_polled {
-                awaited.insert(name.clone());
-            }
-            channel.reading = definition.pushes.then(Reading::default);
-            channel.reconciled = self.now;
         }
         // An audit from the backup verifies nothing today.
-        if self.audits != Audits::default() {
+        if self.versions.in_use() >= Feature::Audits.since() {
             self.audits = Audits { since: self.now, ..Audits::default() };
         }
         self.walk = Some(SkuWalk { bucket: 0, began: self.now });
+        self.read_channels_again(&plan.polled);
+    }
+
+    /// Has all listings read again, and lets raises wait for the orders of the polled channels.
+    pub(super) fn read_channels_again(&mut self, polled: &BTreeSet<String>) {
+        let mut awaited = BTreeSet::new();
+        for (name, channel) in &mut self.channels {
+            let is_polled = polled.contains(name)
+                || self.connections.known.get(name).is_some_and(|of| of.is_polled);
+            if channel.definition.fetches && is_polled {
+                awaited.insert(name.clone());
+            }
+            channel.reading = channel.definition.pushes.then(Reading::default);
+            channel.reconciled = self.now;
+        }
         self.restored = Some(Restored { at: self.now, awaited });
     }
 

@@ -60,6 +60,8 @@ pub enum Feature {
     Summaries,
     /// Nodes report typed conditions, and people can snooze or dismiss them.
     Conditions,
+    /// A cluster has an id, and may be a copy of another.
+    Identity,
     /// The cluster keeps the results of audits.
     Audits,
     /// A catalogue says which listings keep selling at 0, and a person says whether that is intended.
@@ -85,6 +87,7 @@ impl Feature {
             | Self::Summaries
             | Self::Catalogue => 2,
             Self::Conditions
+            | Self::Identity
             | Self::Audits
             | Self::Backorders
             | Self::ProductPolls

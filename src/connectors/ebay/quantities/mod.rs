@@ -132,7 +132,12 @@ impl EbayClient {
 
     async fn call(&self, path: &str, requests: Vec<Value>) -> Result<Vec<Response>, PushError> {
         let body = json!({ "requests": &requests });
-        let call = || ApiCall::post(path).header("Accept", "application/json").json(&body);
+        let call = || {
+            ApiCall::post(path)
+                .harmless_if(path == GET)
+                .header("Accept", "application/json")
+                .json(&body)
+        };
         let answer = self.ebay.change(call).await?;
         if answer.status == StatusCode::BAD_REQUEST {
             return refused(&answer, &requests);

@@ -127,7 +127,8 @@ impl Odoo {
 
     /// The databases at this address; none if the server hides them.
     pub(super) async fn databases(&self) -> Result<Vec<String>, ApiError> {
-        let call = ApiCall::post("/web/database/list").json(&json!({ "params": {} }));
+        let call =
+            ApiCall::post("/web/database/list").harmless_if(true).json(&json!({ "params": {} }));
         let answer = unwrapped(or_page(self.api.send(call).await)?);
         Ok(serde_json::from_slice(&answer.body).unwrap_or_default())
     }
@@ -188,7 +189,10 @@ impl Odoo {
             let asked = json!([of.database, user, of.key.expose(), model, method, first, named]);
             self.rpc("object", "execute_kw", &asked).await?
         } else {
-            let call = ApiCall::post("/json/2").segment(model).segment(method);
+            let call = ApiCall::post("/json/2")
+                .segment(model)
+                .segment(method)
+                .harmless_if(only_reads(method));
             let call = self.named(call.bearer(of.key.expose()).json(arguments));
             self.api.send(call).await?
         };
@@ -209,10 +213,20 @@ impl Odoo {
     }
 
     async fn rpc(&self, service: &str, method: &str, asked: &Value) -> Result<ApiAnswer, NoAnswer> {
+        // The fifth argument of `execute_kw` is the method of the model.
+        let reads =
+            service == "common" || asked.get(4).and_then(Value::as_str).is_some_and(only_reads);
         let params = json!({ "service": service, "method": method, "args": asked });
         let asked = json!({ "jsonrpc": "2.0", "method": "call", "id": 1, "params": params });
-        Ok(unwrapped(self.api.send(ApiCall::post("/jsonrpc").json(&asked)).await?))
+        Ok(unwrapped(
+            self.api.send(ApiCall::post("/jsonrpc").harmless_if(reads).json(&asked)).await?,
+        ))
     }
+}
+
+/// Returns true for a method of a model that changes nothing.
+fn only_reads(method: &str) -> bool {
+    matches!(method, "search_read" | "read" | "fields_get" | "context_get" | "has_group")
 }
 
 /// Turns a web page into an empty answer. A site may show one at each path that its version does not have.

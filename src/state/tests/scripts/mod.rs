@@ -316,7 +316,12 @@ impl Player {
         let mut data = self.node.state.data().clone();
         let polled = polled.iter().map(ToString::to_string).collect();
         self.node.now += SECOND_MS;
-        data.restore(&RestorePlan { now: self.node.now, polled, shadow: Some([].into()) });
+        data.restore(&RestorePlan {
+            now: self.node.now,
+            polled,
+            shadow: Some([].into()),
+            ..RestorePlan::default()
+        });
         self.node.state = State::new(data);
         Command::Tick
     }
