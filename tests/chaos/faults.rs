@@ -13,6 +13,8 @@ use crate::world::{KEEP_LOG, World};
 
 /// How far a clock is set ahead or back. No clock drifts that much.
 const HOUR_S: i64 = 3600;
+/// The jumps of all clocks.
+const JUMPS_S: [i64; 3] = [60, 24 * HOUR_S, 365 * 24 * HOUR_S];
 
 impl World {
     /// Injects one fault, ends it, and waits until the cluster works again.
@@ -27,6 +29,7 @@ impl World {
             Fault::FullDisk => self.full_disk(step).await,
             Fault::PowerLoss(whom) => self.power_loss(whom, step).await,
             Fault::Clock { ahead } => self.clock(ahead, step).await,
+            Fault::ClockJump => self.clock_jump(step).await,
             Fault::RollingRestart => self.rolling_restart().await,
             Fault::Membership => self.membership(step).await,
             Fault::Snapshot => self.snapshot(step).await,
@@ -250,15 +253,37 @@ impl World {
         let leads = self.names(&[n]);
         let down_too = if down.is_empty() { "" } else { "; another one is down" };
         self.tell("clock", &format!("an hour {direction}, {leads}, which leads{down_too}"));
-        self.nodes[n].set_clock(if ahead { HOUR_S } else { -HOUR_S });
+        self.nodes[n].move_clock(if ahead { HOUR_S } else { -HOUR_S }).await;
         until_true("one whose clock is off leads no more", async || {
             let status = self.nodes[n].try_get("/cluster/status").await;
             status.is_some_and(|status| status["role"] != "leader")
         })
         .await;
         sleep(step.lasts).await;
-        self.nodes[n].set_clock(0);
+        self.nodes[n].move_clock(0).await;
         self.start(&down).await;
+    }
+
+    /// A wrong time server moves all clocks alike, so no majority can tell. Cluster time must not follow.
+    async fn clock_jump(&mut self, step: Step) {
+        if self.faketime.is_none() {
+            return;
+        }
+        let seconds = JUMPS_S[usize::try_from(step.choice).unwrap() % JUMPS_S.len()];
+        let restarted = self.whom(Whom::Follower, step.choice).await;
+        self.tell("clock jump", &format!("all by {seconds} s, ahead and then back"));
+        self.jump_clocks(seconds).await;
+        for n in restarted {
+            self.nodes[n].kill();
+            self.nodes[n].start().await;
+        }
+        self.jump_clocks(-seconds).await;
+        self.jump_clocks(0).await;
+    }
+
+    async fn jump_clocks(&self, seconds: i64) {
+        futures::future::join_all(self.members.iter().map(|n| self.nodes[*n].jump_clock(seconds)))
+            .await;
     }
 
     async fn rolling_restart(&mut self) {

@@ -47,7 +47,9 @@ pub(crate) enum Fault {
     /// A disk fills up. At first there is too little space for webhooks, then none at all.
     FullDisk,
     PowerLoss(Whom),
-    /// A clock is set ahead or back by an hour.
+    /// All clocks jump by a minute, a day or a year, and a node starts meanwhile.
+    ClockJump,
+    /// A clock is set ahead or back by an hour, and an operator confirms it.
     Clock {
         ahead: bool,
     },
@@ -59,7 +61,8 @@ pub(crate) enum Fault {
 }
 
 /// Faults that even a short plan must contain, because no other test applies them to a whole cluster of processes.
-const FIRST: [Fault; 3] = [Fault::PowerLoss(Whom::All), Fault::Membership, Fault::Snapshot];
+const FIRST: [Fault; 4] =
+    [Fault::ClockJump, Fault::PowerLoss(Whom::All), Fault::Membership, Fault::Snapshot];
 
 /// All other kinds of fault, once for each variant.
 const DECK: [Fault; 17] = [

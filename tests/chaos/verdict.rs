@@ -182,9 +182,8 @@ async fn judge_later(world: &World, count: &Count, verdict: &mut Verdict) {
     for (later_s, still_lists) in [(LATER_S, Some("ebay")), (ALL_LISTED_S, None)] {
         verdict
             .judge("pushes: in the end each store shows just that", async {
-                for n in &world.members {
-                    world.nodes[*n].set_clock(later_s);
-                }
+                let moved = world.members.iter().map(|n| world.nodes[*n].move_clock(later_s));
+                futures::future::join_all(moved).await;
                 world.recover().await;
                 let all: Vec<&Shop> = world.stores.iter().collect();
                 assert_eq!(stores::check_shown(&all, node, true).await, 0);

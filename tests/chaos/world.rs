@@ -97,7 +97,7 @@ impl World {
         let mut node = self.plain_node(id, region + 1, "ca");
         node.data_dir = self.disks[region].path().join(format!("node-{id}"));
         if let Some(library) = &self.faketime {
-            node.with_clock(library);
+            node.with_guarded_clock(library);
         }
         node
     }

@@ -11,7 +11,7 @@ use testkit::{Cluster, Node, until, until_true};
 use crate::orders::search::run;
 use crate::support::seller::{shop, shows};
 
-const KINDS: [ShopKind; 7] = [
+pub(crate) const KINDS: [ShopKind; 7] = [
     ShopKind::Shopify,
     ShopKind::WooCommerce,
     ShopKind::Amazon,
@@ -22,14 +22,14 @@ const KINDS: [ShopKind; 7] = [
 ];
 
 /// A shop with so many units of one SKU. It sends webhooks only to its subscriptions.
-async fn start(kind: ShopKind, sku: &str, units: i64) -> SimulatedShop {
+pub(crate) async fn start(kind: ShopKind, sku: &str, units: i64) -> SimulatedShop {
     let mut options = shop(kind, &[sku]);
     options.items[0].units = units;
     (options.endpoint, options.rotates_tokens) = (None, kind == ShopKind::Shopify);
     SimulatedShop::start(options).await.unwrap()
 }
 
-async fn connect(
+pub(crate) async fn connect(
     node: &Node,
     name: &str,
     store: &SimulatedShop,

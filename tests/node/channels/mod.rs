@@ -3,7 +3,7 @@
 mod adapters;
 mod backorders;
 mod catalogue;
-mod connect;
+pub(crate) mod connect;
 mod dialects;
 mod drifts;
 pub(crate) mod erp;

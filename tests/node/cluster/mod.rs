@@ -1,6 +1,8 @@
 //! Members that join, fail and leave; backups and upgrades.
 
 mod backup;
+mod clocks;
+mod copies;
 mod cut_off;
 mod damage;
 mod failover;
