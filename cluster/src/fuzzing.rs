@@ -107,6 +107,7 @@ pub fn stored(bytes: &[u8]) {
     let _ = codec::decode_pieces::<SnapshotHeader>(&mut &*bytes, drop);
     chunks(bytes);
     crate::durable::journal::read_any(bytes);
+    crate::durable::Mark::<2>::parse(bytes);
 }
 
 /// Splits and joins a value in chunks. The first byte gives the largest size of a record.

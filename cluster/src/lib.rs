@@ -48,6 +48,8 @@
 //! | when the log is purged | `purge` |
 //! | how snapshots lie on disk | `machine::files` |
 //! | a cluster in one file, and a new one out of it | `backup` |
+//! | the backup of a node that does not run | `stopped` |
+//! | how damage is found and repaired | `durable::mark`, `durable::damage`, `repair` |
 //! | who may connect, and with what | `transport::serve`, `transport::tls` |
 //! | how a proposal reaches the leader | `route` |
 //! | stamping, membership, leadership | `leader`, `clock` |
@@ -97,8 +99,10 @@ mod machine;
 mod purge;
 mod raft;
 mod removal;
+mod repair;
 mod route;
 mod status;
+mod stopped;
 mod survivor;
 mod transport;
 mod types;
@@ -113,6 +117,8 @@ pub use machine::{
     Afterwards, CommittedCommand, Halt, Snapshot, SnapshotTransfer, StateMachine, Swap,
 };
 pub use raft::{ProposalReply, Raft};
+pub use repair::{MachinePause, Repairs};
 pub use status::{MemberStatus, NodeStatus, PeerFailure, Role};
+pub use stopped::StoppedNode;
 pub use transport::dns_name;
 pub use types::Member;

@@ -21,13 +21,14 @@ use crate::config::{COMMAND_BYTES_MAX, ClusterConfig, PeerTls};
 use crate::election;
 use crate::error::{ChangeError, InitError, NodeStartError, ProposeError, RestoreError};
 use crate::leader::Leader;
-use crate::log::{Closed, LogMover, RaftLog, Recovery};
+use crate::log::{Closed, RaftLog, Recovery};
 use crate::machine::StateMachine;
-use crate::machine::adapter::{AppliedProgress, RaftAdapter};
+use crate::machine::adapter::{AppliedProgress, RaftAdapter, blocking};
 use crate::machine::files::Files;
 use crate::machine::shared::SharedMachine;
 use crate::purge::{self, KeptLog, LogHolds};
 use crate::removal::{self, Heard, MembershipStatus};
+use crate::repair::Repairs;
 use crate::route::LeaderRouter;
 use crate::status::{NodeStatus, View, wait_for};
 use crate::survivor::Outcasts;
@@ -65,7 +66,7 @@ struct RaftInner {
     closed: Mutex<Option<Closed>>,
     installer: Installer,
     recovery: Recovery,
-    mover: LogMover,
+    repairs: Repairs,
     outcasts: Outcasts,
     config: ClusterConfig,
     tls: Option<Tls>,
@@ -109,10 +110,8 @@ impl Raft {
         let raft_config = Arc::new(config.openraft()?);
         let id = config.member.id;
         let tls = config.tls.as_ref().map(|pem| Tls::new(pem, id)).transpose()?;
-        let address = config.listen;
-        let listener = TcpListener::bind(address)
-            .await
-            .map_err(|source| NodeStartError::Listen { address, source })?;
+        let refused = |source| NodeStartError::Listen { address: config.listen, source };
+        let listener = TcpListener::bind(config.listen).await.map_err(refused)?;
         let listening = listener.local_addr()?;
         let (log, closed, files) = open(&config, id).await?;
         let outcasts = Outcasts::open(&config.dir)?;
@@ -123,7 +122,8 @@ impl Raft {
         let installer = Installer::new(machine, Arc::clone(&transfer), Arc::clone(&files));
         let stop = CancellationToken::new();
         let peers = Arc::new(peers(&config, tls.clone(), &stop));
-        let (holds, recovery, mover) = (LogHolds::default(), log.recovery(), log.mover());
+        let (holds, recovery) = (LogHolds::default(), log.recovery());
+        let repairs = Repairs::new(&log, &installer, &peers, &adapter);
         let factory =
             Factory::new(&config, Arc::clone(&peers), transfer, holds.clone(), recovery.clone());
         let core = Core::build(id, raft_config, factory, log, adapter)
@@ -170,7 +170,7 @@ impl Raft {
             closed: Mutex::new(Some(closed)),
             installer,
             recovery,
-            mover,
+            repairs,
             outcasts,
             config,
             tls,
@@ -382,8 +382,11 @@ impl Raft {
 
     /// Writes everything that this node has applied to one file. Works without a majority.
     pub async fn backup(&self) -> Result<Backup, NodeStartError> {
-        self.snapshot().await?;
         let Installer { files, transfer, .. } = &self.0.installer;
+        transfer.check_whole().map_err(io::Error::other)?;
+        self.snapshot().await?;
+        let repairs = self.repairs();
+        blocking(move || repairs.scrub_snapshot()).await?;
         let stored = files.newest();
         let stored =
             stored.ok_or_else(|| NodeStartError::Restore("its snapshot is gone".to_owned()))?;
@@ -424,6 +427,12 @@ impl Raft {
         self.founder().go_on_alone(&self.0.outcasts).await
     }
 
+    /// The checks and repairs of this node's files.
+    #[must_use]
+    pub fn repairs(&self) -> Repairs {
+        self.0.repairs.clone()
+    }
+
     fn founder(&self) -> Founder<'_> {
         let RaftInner { config, core, installer, recovery, view, .. } = &*self.0;
         Founder { config, core, installer, recovery, peers: &view.peers }
@@ -432,7 +441,7 @@ impl Raft {
     /// Moves the log from sled to append-only files, unless it is there. Release 0.2 cannot read these. After an error, the log
     /// goes on where it was.
     pub async fn move_log_to_files(&self) -> io::Result<()> {
-        self.0.mover.run().await
+        self.0.repairs.log.move_to_files().await
     }
 
     /// Stops the node: accepts no more calls and ends those in progress. Returns once everything that was reported as
@@ -535,6 +544,9 @@ async fn open(
 ) -> Result<(RaftLog, Closed, Arc<Files>), NodeStartError> {
     let (dir, on_sync) = (config.dir.clone(), config.on_sync.clone());
     let opening = tokio::task::spawn_blocking(move || {
+        if dir.join("snapshots").exists() && !dir.join("log").exists() {
+            return Err(NodeStartError::Log("its directory is missing".to_owned()));
+        }
         let (log, closed) = RaftLog::open(&dir.join("log"), id)?;
         if let Some(observer) = on_sync {
             log.observe_syncs(observer);

@@ -12,6 +12,9 @@
 //!   disk yet. A power loss then destroys data that was synced long before, or the whole database. So little is
 //!   written or removed without a sync.
 //! * Removing thousands of records at once stalls sled for hundreds of milliseconds. So callers remove few at a time.
+//!
+//! sled also takes a damaged record for the end of its file, and drops all later ones without an error. So a database counts
+//! its syncs, and a [`Mark`] repeats that number. The module `damage` handles a database that fails this check.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -25,9 +28,16 @@ use std::time::{Duration, Instant, SystemTime};
 use parking_lot::Mutex;
 
 pub(crate) mod chunk;
+mod damage;
 pub(crate) mod journal;
+mod mark;
+
+pub use damage::note_panic;
+pub use mark::Mark;
 
 const CACHE_BYTES: u64 = 32 * 1024 * 1024;
+/// The name of the tree that counts the syncs, and its only key. Earlier releases ignore it.
+const SYNCS: &[u8] = b"syncs";
 const CLOSING_WAIT: Duration = Duration::from_millis(5);
 const CLOSING_WAITS_MAX: u32 = 1_000;
 /// A page holds up to about 17 records and must stay below a quarter of a segment.
@@ -194,8 +204,22 @@ struct DbInner {
     synced: AtomicU64,
     /// Receives the duration of each sync.
     on_sync: OnceLock<SyncObserver>,
+    /// A tree of its own, so that counting rewrites no page of records.
+    counter: sled::Tree,
+    syncs: Mutex<SyncCount>,
+    mark: Mark<1>,
+    damage: Mutex<damage::KnownDamage>,
     /// Holds the lock on the directory. The field is last, so that it is released last.
     _lock: File,
+}
+
+/// The syncs of a database since its creation. `finished <= begun`, unless it has lost data.
+#[derive(Debug, Clone, Copy)]
+struct SyncCount {
+    /// The number in the database.
+    begun: u64,
+    /// The number in the mark.
+    finished: u64,
 }
 
 impl Db {
@@ -204,10 +228,26 @@ impl Db {
     /// Fails if another process has the directory open, if it cannot be written, or if its contents are damaged.
     /// Damage is never repaired by guessing.
     pub fn open(dir: &Path, records: RecordSize) -> Result<Self, DbError> {
+        let db = Self::open_unchecked(dir, records)?;
+        let SyncCount { begun, finished } = *db.0.syncs.lock();
+        if begun < finished {
+            let what = format!("it ends after {begun} of {finished} synced writes");
+            return Err(DbError::corrupt(dir, what));
+        }
+        Ok(db)
+    }
+
+    fn open_unchecked(dir: &Path, records: RecordSize) -> Result<Self, DbError> {
         let failed = |what| move |source| DbError::io(what, dir, source);
         let lock = lock(dir, "lock")?;
-        remove_unfinished_settings(dir).map_err(failed("cannot write to"))?;
+        prepare_files(dir).map_err(failed("cannot write to"))?;
         let tree = open_tree(dir, records)?;
+        let unreadable = |error| DbError::sled("cannot open", dir, error);
+        let counter = tree.open_tree(SYNCS).map_err(unreadable)?;
+        let begun = counter.get(SYNCS).map_err(unreadable)?;
+        let begun = begun.and_then(|of| of.first_chunk().copied()).map_or(0, u64::from_le_bytes);
+        let [finished] = Mark::<1>::read(&dir.join(damage::MARK)).unwrap_or_default();
+        let mark = Mark::create(&dir.join(damage::MARK), [finished])?;
         let file = File::open(dir.join("db")).map_err(failed("cannot open"))?;
         file.sync_all().map_err(failed("cannot sync"))?;
         sync_dir(dir).map_err(failed("cannot sync"))?;
@@ -220,6 +260,10 @@ impl Db {
             written: AtomicU64::new(0),
             synced: AtomicU64::new(0),
             on_sync: OnceLock::new(),
+            counter,
+            syncs: Mutex::new(SyncCount { begun, finished }),
+            mark,
+            damage: Mutex::default(),
             _lock: lock,
         })))
     }
@@ -288,6 +332,13 @@ impl Db {
 
     fn sync(&self) -> Result<(), DbError> {
         let written = self.0.written.load(Ordering::Acquire);
+        let number = {
+            let mut syncs = self.0.syncs.lock();
+            syncs.begun += 1;
+            let counted = self.0.counter.insert(SYNCS, &syncs.begun.to_le_bytes()[..]);
+            counted.map_err(self.failed("cannot write to"))?;
+            syncs.begun
+        };
         #[allow(clippy::disallowed_methods, reason = "this is the function that does it right")]
         self.0.tree.flush().map_err(self.failed("cannot flush"))?;
         sync_data(&self.0.file)
@@ -297,7 +348,9 @@ impl Db {
                 .map_err(|source| DbError::io("cannot sync the directory", &self.0.dir, source))?;
         }
         self.0.synced.fetch_max(written, Ordering::Release);
-        Ok(())
+        let mut syncs = self.0.syncs.lock();
+        syncs.finished = syncs.finished.max(number);
+        self.0.mark.set([syncs.finished])
     }
 
     /// Reads the whole value under `key`, and checks its chunk count and its checksum.
@@ -409,7 +462,13 @@ impl Db {
     }
 
     fn failed(&self, what: &'static str) -> impl Fn(sled::Error) -> DbError + use<'_> {
-        move |error| DbError::sled(what, &self.0.dir, error)
+        move |error| {
+            let error = DbError::sled(what, &self.0.dir, error);
+            if let DbError::Corrupt { what, .. } = &error {
+                self.note_damage(what);
+            }
+            error
+        }
     }
 
     fn corrupt(&self, key: &[u8], what: &str) -> DbError {
@@ -465,6 +524,10 @@ impl Iterator for DbEntries {
 }
 
 impl DbError {
+    pub(crate) fn corrupt(dir: &Path, what: impl Into<String>) -> Self {
+        Self::Corrupt { dir: dir.to_owned(), what: what.into() }
+    }
+
     pub(crate) fn io(what: &'static str, dir: &Path, source: io::Error) -> Self {
         match source.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Self::Full(dir.to_owned()),
@@ -474,9 +537,12 @@ impl DbError {
 
     fn sled(what: &'static str, dir: &Path, error: sled::Error) -> Self {
         match error {
+            sled::Error::Io(source) if source.kind() == io::ErrorKind::UnexpectedEof => {
+                Self::corrupt(dir, "its data file is cut short")
+            }
             sled::Error::Io(source) => Self::io(what, dir, source),
             sled::Error::Corruption { .. } => {
-                Self::Corrupt { dir: dir.to_owned(), what: error.to_string() }
+                Self::corrupt(dir, "a part of its files is unreadable")
             }
             error => Self::io(what, dir, io::Error::other(error.to_string())),
         }
@@ -526,12 +592,29 @@ fn open_tree(dir: &Path, records: RecordSize) -> Result<sled::Db, DbError> {
     Err(DbError::Locked(dir.to_owned()))
 }
 
-/// Removes sled's settings if it has not created its data file. It writes them first, in two steps, and refuses to open after
-/// a kill between these.
-fn remove_unfinished_settings(dir: &Path) -> io::Result<()> {
-    let settings = dir.join("conf");
-    if settings.try_exists()? && !dir.join("db").try_exists()? {
-        fs::remove_file(settings)?;
+/// Removes sled's settings and its index if a kill has cut them short, or if they are damaged. sled would refuse them, and can write
+/// them again. Also syncs the data, because sled makes a new index of them durable.
+fn prepare_files(dir: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(dir)? {
+        let path = entry?.path();
+        // An index has its length between the content and the checksum.
+        let length_bytes = match path.file_name().and_then(|name| name.to_str()) {
+            Some("conf") => 0,
+            Some(name) if name.starts_with("snap.") => size_of::<u64>(),
+            Some("db") => {
+                File::open(&path)?.sync_all()?;
+                continue;
+            }
+            _ => continue,
+        };
+        let bytes = fs::read(&path)?;
+        let is_whole = bytes.split_last_chunk().is_some_and(|(rest, crc)| {
+            let (content, _) = rest.split_at(rest.len().saturating_sub(length_bytes));
+            !content.is_empty() && crc32fast::hash(content) == u32::from_le_bytes(*crc)
+        });
+        if !is_whole {
+            fs::remove_file(path)?;
+        }
     }
     Ok(())
 }
@@ -559,6 +642,14 @@ pub fn write_private(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
         .and_then(|()| std::fs::rename(&new, path))
         .inspect_err(|_| drop(std::fs::remove_file(&new)))?;
     sync_dir(path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new(".")))
+}
+
+/// The path beside another one whose name has one more ending.
+#[must_use]
+pub fn beside(path: &Path, ending: &str) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(format!(".{ending}"));
+    name.into()
 }
 
 /// The bytes that are free on the disk of a directory; `u64::MAX` if the system does not say.

@@ -10,14 +10,15 @@ use parking_lot::RwLock;
 
 use super::key;
 use crate::durable::journal::Journal;
-use crate::durable::{self, Db, DbError, KeyValue, RecordSize, SyncObserver, WriteBatch};
+use crate::durable::{self, Db, DbError, KeyValue, Mark, RecordSize, SyncObserver, WriteBatch};
 
 /// Names in the log's directory.
 const JOURNAL: &str = "journal";
 const UNFINISHED: &str = "unfinished";
+const MARK: &str = "journal.mark";
 const LOCK: &str = "journal.lock";
 /// The names of sled's files, up to their first dot.
-const SLED: [&str; 5] = ["db", "conf", "lock", "blobs", "snap"];
+const SLED: [&str; 7] = ["db", "conf", "lock", "blobs", "snap", "mark", "corrupt"];
 
 /// The records of one log. Cheap to clone. One thread writes at a time.
 #[derive(Debug, Clone)]
@@ -28,6 +29,8 @@ struct DiskParts {
     dir: PathBuf,
     store: RwLock<Store>,
     on_sync: OnceLock<SyncObserver>,
+    /// The durable end of the journal; zeros while the records are in sled.
+    mark: Mark<2>,
     /// The field is last, so that it is released last.
     _lock: File,
 }
@@ -43,17 +46,21 @@ impl LogDisk {
         let failed = |source| DbError::io("cannot write to", dir, source);
         let lock = durable::lock(dir, LOCK)?;
         let _ = fs::remove_dir_all(dir.join(UNFINISHED));
+        let marked = Mark::<2>::read(&dir.join(MARK)).unwrap_or_default();
         let store = if dir.join(JOURNAL).try_exists().map_err(failed)? {
-            let journal = Journal::open(&dir.join(JOURNAL), key::ENTRIES_END)?;
+            let journal = Journal::open(&dir.join(JOURNAL), key::ENTRIES_END, marked)?;
             // A kill may have come before the rename was durable.
             durable::sync_dir(dir).map_err(failed)?;
             remove_sled(dir);
             Store::Files(Arc::new(journal))
-        } else {
+        } else if marked == [0; 2] {
             Store::Sled(Db::open(dir, RecordSize::Medium)?)
+        } else {
+            return Err(DbError::corrupt(dir, "its journal is missing"));
         };
+        let mark = Mark::create(&dir.join(MARK), marked)?;
         let (dir, store) = (dir.to_owned(), RwLock::new(store));
-        Ok(Self(Arc::new(DiskParts { dir, store, on_sync: OnceLock::new(), _lock: lock })))
+        Ok(Self(Arc::new(DiskParts { dir, store, on_sync: OnceLock::new(), mark, _lock: lock })))
     }
 
     /// See [`Db::observe_syncs`].
@@ -73,7 +80,9 @@ impl LogDisk {
     pub(super) fn make_durable(&self) -> Result<(), DbError> {
         SyncObserver::around(self.0.on_sync.get(), || match self.store() {
             Store::Sled(db) => db.make_durable(),
-            Store::Files(journal) => journal.make_durable(),
+            Store::Files(journal) => {
+                journal.make_durable().and_then(|()| self.0.mark.set(journal.durable_end()))
+            }
         })
     }
 
@@ -83,6 +92,19 @@ impl LogDisk {
             Store::Sled(db) => db.catch_up(),
             Store::Files(journal) if journal.needless_file().is_some() => self.make_durable(),
             Store::Files(_) => Ok(()),
+        }
+    }
+
+    /// Checks the files while they are in use.
+    pub(super) fn scrub(&self) -> Result<(), DbError> {
+        match self.store() {
+            Store::Files(journal) => journal.scrub(),
+            Store::Sled(db) => {
+                db.scrub()?;
+                // The records may have moved meanwhile.
+                let damage = db.damage().filter(|_| matches!(self.store(), Store::Sled(_)));
+                damage.map_or(Ok(()), |what| Err(DbError::corrupt(&self.0.dir, what)))
+            }
         }
     }
 

@@ -105,7 +105,12 @@ impl RaftLog {
 
     /// Reads the existing entries in `from..to`: at least one if there is any, and after that no more than
     /// `bytes_max` bytes.
-    fn read(&self, from: u64, to: u64, bytes_max: usize) -> io::Result<Vec<types::Entry>> {
+    pub(crate) fn read(
+        &self,
+        from: u64,
+        to: u64,
+        bytes_max: usize,
+    ) -> io::Result<Vec<types::Entry>> {
         let (from, to, tail_first, mut recent) = {
             let state = self.state();
             let from = from.max(next(state.purged));
@@ -144,13 +149,18 @@ impl RaftLog {
         reading.await.map_err(io::Error::other)?
     }
 
+    /// The last purged entry.
+    pub(crate) fn purged(&self) -> Option<form::LogId> {
+        self.state().purged.map(Into::into)
+    }
+
     /// The rules for which candidates this node may vote for.
     pub(crate) fn recovery(&self) -> Recovery {
         Recovery(Arc::downgrade(&self.0))
     }
 
-    pub(crate) fn mover(&self) -> LogMover {
-        LogMover(Arc::downgrade(&self.0))
+    pub(crate) fn files(&self) -> LogFiles {
+        LogFiles(Arc::downgrade(&self.0))
     }
 
     fn state(&self) -> MutexGuard<'_, LogState> {
@@ -162,13 +172,18 @@ impl RaftLog {
     }
 }
 
-/// Moves a log to files of its own. Cheap to clone, and does not keep the log open.
+/// Checks the files of a log, and moves it to files of its own. Cheap to clone, and does not keep the log open.
 #[derive(Debug, Clone)]
-pub(crate) struct LogMover(Weak<LogShared>);
+pub(crate) struct LogFiles(Weak<LogShared>);
 
-impl LogMover {
+impl LogFiles {
+    /// Checks every durable byte. This is slow.
+    pub(crate) fn scrub(&self) -> Result<(), durable::DbError> {
+        self.0.upgrade().map_or(Ok(()), |log| log.db.scrub())
+    }
+
     /// Returns once the log is in its files. Nothing is appended meanwhile.
-    pub(crate) async fn run(&self) -> io::Result<()> {
+    pub(crate) async fn move_to_files(&self) -> io::Result<()> {
         let (done, moved) = oneshot::channel();
         let log = self.0.upgrade().ok_or_else(|| io::Error::other("the log is closed"))?;
         RaftLog(log).send(Write::Move(done))?;

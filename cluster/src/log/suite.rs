@@ -63,7 +63,7 @@ impl StoreBuilder<TypeConfig, RaftLog, RaftAdapter> for SuiteBuilder {
         let dir = tempfile::tempdir().unwrap();
         let (log, closed) = RaftLog::open(&dir.path().join("log"), 1).unwrap();
         if self.has_files {
-            log.mover().run().await.unwrap();
+            log.files().move_to_files().await.unwrap();
         }
         let files = Arc::new(Files::open(&dir.path().join("snapshots")).unwrap());
         let (progress, _) = watch::channel(crate::machine::adapter::AppliedProgress::default());

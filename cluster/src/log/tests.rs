@@ -22,7 +22,7 @@ async fn reopen(dir: &Path, open: Option<(RaftLog, Closed)>) -> (RaftLog, Closed
         close(log, closed).await;
     }
     let (log, closed) = RaftLog::open(dir, 1).unwrap();
-    log.mover().run().await.unwrap();
+    log.files().move_to_files().await.unwrap();
     (log, closed)
 }
 
@@ -82,7 +82,7 @@ async fn a_log_in_sled_moves_to_files_whole() {
     log.blocking_append(entries.clone()).await.unwrap();
     // A file in the place of the new directory stands for a full disk.
     std::fs::write(dir.path().join("unfinished"), "").unwrap();
-    log.mover().run().await.unwrap_err();
+    log.files().move_to_files().await.unwrap_err();
     log.purge(id(1, 9)).await.unwrap();
     close(log, closed).await;
     std::fs::remove_file(dir.path().join("unfinished")).unwrap();

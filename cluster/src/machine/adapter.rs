@@ -46,6 +46,8 @@ pub(crate) struct RaftAdapter {
     progress: watch::Sender<AppliedProgress>,
     /// True while a snapshot is due but the disk has no room for it.
     deferred: bool,
+    /// Locked while commands are applied.
+    pub(crate) applying: Arc<tokio::sync::Mutex<()>>,
 }
 
 type Data = alias::SnapshotOf<TypeConfig, SnapshotData>;
@@ -57,7 +59,16 @@ impl RaftAdapter {
         progress: watch::Sender<AppliedProgress>,
     ) -> io::Result<Self> {
         let (applier, members) = (Applier::start()?, StoredMembership::default());
-        Ok(Self { machine, applier, files, applied: None, members, progress, deferred: false })
+        Ok(Self {
+            machine,
+            applier,
+            files,
+            applied: None,
+            members,
+            progress,
+            deferred: false,
+            applying: Arc::default(),
+        })
     }
 
     fn header(&self) -> SnapshotHeader {
@@ -79,6 +90,7 @@ impl RaftAdapter {
         let replies = if commands.is_empty() {
             Vec::new()
         } else {
+            let _applying = self.applying.lock().await;
             self.applier.apply(Arc::clone(&self.machine), commands).await?
         };
         self.applied = last.or(self.applied);

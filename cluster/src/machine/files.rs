@@ -128,6 +128,15 @@ impl Files {
         self.newest.lock().clone()
     }
 
+    /// Checks that the newest snapshot is still on the disk, and unchanged.
+    pub(crate) fn scrub(&self) -> Result<(), Halt> {
+        // The lock keeps a newer snapshot from removing the file meanwhile.
+        let newest = self.newest.lock().as_ref().map(|of| (of.clone(), of.path.exists()));
+        let Some((stored, exists)) = newest else { return Ok(()) };
+        let checked = if exists { stored.verify() } else { Err(Halt("it was deleted".to_owned())) };
+        checked.map_err(|why| Halt(format!("{} is damaged: {why}", stored.path.display())))
+    }
+
     /// The bytes that the next snapshot is taken to need: a quarter more than the newest.
     pub(crate) fn next_bytes(&self) -> u64 {
         self.newest().map_or(0, |newest| newest.body.1 + newest.body.1 / 4)
@@ -202,8 +211,10 @@ impl Files {
                 return Ok(());
             }
         };
-        fs::remove_file(old)?;
-        sync_dir(&self.dir)
+        match fs::remove_file(old) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+            _ => sync_dir(&self.dir),
+        }
     }
 
     fn unfinished(&self) -> Unfinished {
@@ -263,7 +274,7 @@ impl StoredSnapshot {
     }
 
     /// Reads the whole file and compares the checksum.
-    fn verify(&self) -> Result<(), Halt> {
+    pub(crate) fn verify(&self) -> Result<(), Halt> {
         let (_, to) = self.body;
         let mut crc = Summed { to: io::sink(), crc: crc32fast::Hasher::new() };
         let mut from = self.read_at(0, to);

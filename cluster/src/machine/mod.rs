@@ -80,6 +80,16 @@ pub trait SnapshotTransfer: Send + Sync {
     /// local form.
     fn import(&self, from: &mut dyn Read, local: &mut dyn Write) -> Result<(), Halt>;
 
+    /// Returns an error if the data beside the state is known to be damaged, so that [`export`](Self::export) would fail.
+    fn check_whole(&self) -> Result<(), Halt> {
+        Ok(())
+    }
+
+    /// Writes the data beside the state through an applied index, for a peer's [`Repairs::fetch`](crate::Repairs::fetch).
+    fn export_beside(&self, _through: u64, _to: &mut dyn Write) -> Result<(), Halt> {
+        Ok(())
+    }
+
     /// Like [`import`](Self::import), for a backup from which a new cluster is founded. `plan` comes from the caller of
     /// [`Raft::restore`](crate::Raft::restore). What the state makes of it is durable before any command is applied.
     fn found(&self, from: &mut dyn Read, local: &mut dyn Write, _plan: &[u8]) -> Result<(), Halt> {

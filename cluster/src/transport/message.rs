@@ -32,6 +32,8 @@ pub(crate) enum Purpose {
     Snapshot,
     /// Calls that only the leader can answer.
     Forward,
+    /// The data beside the state, for a peer whose own is damaged. It has no mark, because a greeting always has format 1.
+    Repair,
 }
 
 /// The first frame of the node that opens the connection.

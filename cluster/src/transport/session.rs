@@ -56,6 +56,8 @@ impl Services {
             }
             Purpose::Append => self.append(wire, from).await,
             Purpose::Snapshot => self.snapshot(wire, from).await,
+            Purpose::Repair if self.is_member(from) => crate::repair::serve(self, wire).await,
+            Purpose::Repair => Err(io::ErrorKind::PermissionDenied.into()),
         }
     }
 

@@ -37,10 +37,30 @@ pub(crate) async fn send(
 ) -> io::Result<Vote> {
     let header = stored.header.clone();
     within(wire::send(wire, &Piece::Begin { vote, header })).await?;
+    let export = move |to: &mut dyn Write| {
+        // The pieces get a new checksum, which would cover damage to the file.
+        stored.verify()?;
+        transfer.export(&mut stored.body(), to)
+    };
+    send_pieces(wire, export).await?;
+    loop {
+        match wire::receive_within(wire, STALL).await? {
+            Install::Working => {}
+            Install::Done { vote } => return Ok(vote),
+            Install::Failed(why) => return Err(io::Error::other(why)),
+        }
+    }
+}
+
+/// Sends the bytes that `write` writes on another thread, and then their checksum.
+pub(crate) async fn send_pieces(
+    wire: &mut Wire,
+    write: impl FnOnce(&mut dyn Write) -> Result<(), Halt> + Send + 'static,
+) -> io::Result<()> {
     let (pieces, mut made) = mpsc::channel(PIECES_WAITING);
     let export = blocking(move || {
         let mut to = SnapshotPieces { pieces, piece: Vec::with_capacity(PIECE_BYTES) };
-        transfer.export(&mut stored.body(), &mut to)?;
+        write(&mut to)?;
         Ok(to.flush()?)
     });
     let carry = async {
@@ -55,14 +75,7 @@ pub(crate) async fn send(
     };
     // Send the end only after the export has reported that it is complete.
     let ((), (bytes, crc)) = tokio::try_join!(export, carry)?;
-    within(wire::send(wire, &Piece::End { bytes, crc })).await?;
-    loop {
-        match wire::receive_within(wire, STALL).await? {
-            Install::Working => {}
-            Install::Done { vote } => return Ok(vote),
-            Install::Failed(why) => return Err(io::Error::other(why)),
-        }
-    }
+    within(wire::send(wire, &Piece::End { bytes, crc })).await
 }
 
 /// Receives snapshots and backups. They are checked completely before Raft sees any of them.
@@ -97,6 +110,15 @@ impl Installer {
         let begin: Piece = wire::receive_within(wire, STALL).await?;
         let Piece::Begin { vote, header } = begin else { return Err(out_of_order()) };
         check(vote, &header, from)?;
+        Ok((vote, self.receive_pieces(wire, header).await?))
+    }
+
+    /// Receives the bytes of [`send_pieces`] into a file.
+    pub(crate) async fn receive_pieces(
+        &self,
+        wire: &mut Wire,
+        header: SnapshotHeader,
+    ) -> io::Result<ReceivedSnapshot> {
         let files = Arc::clone(&self.files);
         let (received, file) = blocking(move || Ok(files.receive(header)?)).await?;
         let mut file = tokio::fs::File::from_std(file);
@@ -114,7 +136,7 @@ impl Installer {
             }
         }
         tokio::io::AsyncWriteExt::flush(&mut file).await?;
-        Ok((vote, received))
+        Ok(received)
     }
 
     /// Receives a backup, complete and unchanged.

@@ -52,6 +52,34 @@ fn a_database_whose_creation_was_cut_short_opens() {
     }
 }
 
+// A crash can leave a mark that is old or cut, and half of sled's index. Only a mark that is ahead means damage.
+#[test]
+fn only_a_database_that_ends_before_its_mark_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path().join("data");
+    let db = open(&dir);
+    let [(old_data, old_mark), (_, new_mark)] = [b"old", b"new"].map(|value| {
+        put(&db, KEY, value);
+        db.make_durable().unwrap();
+        (std::fs::read(data.join("db")).unwrap(), std::fs::read(data.join("mark")).unwrap())
+    });
+    drop(db);
+    for mark in [&old_mark[..], &new_mark[..5], &[], &[0xff; 12]] {
+        std::fs::write(data.join("mark"), mark).unwrap();
+        std::fs::write(data.join("snap.00000000FFFFFFFF.generating"), b"half").unwrap();
+        assert_eq!(open(&dir).get(KEY).unwrap().unwrap(), b"new");
+    }
+    let cut = dir.path().join("cut");
+    std::fs::create_dir(&cut).unwrap();
+    std::fs::write(cut.join("db"), old_data).unwrap();
+    std::fs::write(cut.join("mark"), new_mark).unwrap();
+    for _ in 0..2 {
+        let db = Db::open_or_salvage(&cut, RecordSize::Small).unwrap();
+        assert_eq!(db.damage().unwrap(), "it ends after 1 of 2 synced writes");
+        assert_eq!(db.get(KEY).unwrap().unwrap(), b"old");
+    }
+}
+
 // A value at the edge of a chunk could lose its last byte, or gain an empty chunk.
 #[test]
 fn values_of_every_length_come_back_also_after_reopening() {

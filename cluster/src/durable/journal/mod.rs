@@ -74,7 +74,12 @@ impl Journal {
     }
 
     /// Opens a journal and checks every byte. Removes a last write that was cut off, and refuses any other damage.
-    pub(crate) fn open(dir: &Path, lasting: &'static [u8]) -> Result<Self, DbError> {
+    /// `marked` is an earlier [`Journal::durable_end`].
+    pub(crate) fn open(
+        dir: &Path,
+        lasting: &'static [u8],
+        marked: [u64; 2],
+    ) -> Result<Self, DbError> {
         let failed = |source| DbError::io("cannot open", dir, source);
         let corrupt = |what: String| DbError::Corrupt { dir: dir.to_owned(), what };
         let numbers = numbers(dir).map_err(failed)?;
@@ -93,6 +98,7 @@ impl Journal {
                 return Err(corrupt(format!("{} cannot be read from byte {end}", name(number))));
             }
         }
+        check_end(dir, [last, wide(end)], marked)?;
         let file = File::options().write(true).open(dir.join(name(last))).map_err(failed)?;
         // After a failed sync, the kernel may show bytes that it will never write. So they are written again.
         file.write_all_at(&unsure, wide(end - unsure.len())).map_err(failed)?;
@@ -101,6 +107,31 @@ impl Journal {
         sync_dir(dir).map_err(failed)?;
         let newest = NewestFile { file, number: last, end, synced: end };
         Ok(Self { dir: dir.to_owned(), lasting, index: index.into(), newest: newest.into() })
+    }
+
+    /// The number of the newest file, and its durable bytes.
+    pub(crate) fn durable_end(&self) -> [u64; 2] {
+        let newest = self.newest.lock();
+        [newest.number, newest.synced]
+    }
+
+    /// Checks every durable byte of a journal that is in use.
+    pub(crate) fn scrub(&self) -> Result<(), DbError> {
+        let [last, synced] = self.durable_end();
+        let files: Vec<u64> = self.index.lock().current.range(..=last).map(|of| *of.0).collect();
+        for number in files {
+            let bytes = match fs::read(self.dir.join(name(number))) {
+                Ok(bytes) => bytes,
+                Err(_) if !self.index.lock().current.contains_key(&number) => continue,
+                Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+                Err(source) => return Err(DbError::io("cannot read", &self.dir, source)),
+            };
+            let end = wide(Index::default().add_file(number, &bytes).end);
+            let durable =
+                if number == last { synced } else { wide(bytes.len()).max(FILE_BYTES_MIN) };
+            check_end(&self.dir, [number, end], [number, durable])?;
+        }
+        Ok(())
     }
 
     /// Gives the directory another name, durably.
@@ -309,6 +340,18 @@ fn changes(body: &[u8], file: u64, offset: u64) -> Option<Vec<Change>> {
         changes.push((key.to_vec(), place));
     }
     Some(changes)
+}
+
+/// Returns an error if the readable frames end before a durable position. Both are a file's number and an offset.
+fn check_end(dir: &Path, end: [u64; 2], durable: [u64; 2]) -> Result<(), DbError> {
+    if end >= durable {
+        return Ok(());
+    }
+    let [number, offset] = end;
+    Err(DbError::corrupt(
+        dir,
+        format!("synced writes after byte {offset} of {} are lost", name(number)),
+    ))
 }
 
 /// Returns true if a later frame says that the byte at this offset was durable.

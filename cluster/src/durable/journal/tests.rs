@@ -32,7 +32,7 @@ fn written(dir: &Path) -> (Vec<u8>, usize) {
 
 fn reopened(dir: &Path, bytes: &[u8]) -> Result<Journal, DbError> {
     fs::write(dir.join(name(0)), bytes).unwrap();
-    Journal::open(dir, LASTING)
+    Journal::open(dir, LASTING, [0; 2])
 }
 
 // A power loss may keep any part of what was not synced, also a later page without an earlier one. The node must start.
@@ -48,7 +48,7 @@ fn a_write_that_was_cut_off_is_removed() {
             let journal = reopened(&dir, left).unwrap();
             put(&journal, b"e", b"later");
             drop(journal);
-            let kept = all(&Journal::open(&dir, LASTING).unwrap());
+            let kept = all(&Journal::open(&dir, LASTING, [0; 2]).unwrap());
             let keys: Vec<u8> = kept.into_iter().flat_map(|(key, _)| key).collect();
             let is_in_last = at >= durable.midpoint(bytes.len());
             assert_eq!(keys, if is_in_last { &b"abce"[..] } else { b"abe" }, "byte {at}");
@@ -69,7 +69,7 @@ fn bytes_that_may_not_be_durable_are_written_again() {
     let (dir, (bytes, durable)) = (home.path().join("a"), written(&home.path().join("a")));
     fs::write(dir.join(name(0)), &bytes).unwrap();
     let before = written_by_thread();
-    let _journal = Journal::open(&dir, LASTING).unwrap();
+    let _journal = Journal::open(&dir, LASTING, [0; 2]).unwrap();
     assert_eq!(written_by_thread() - before, bytes.len() - durable);
     assert_eq!(fs::read(dir.join(name(0))).unwrap(), bytes);
 }
@@ -117,9 +117,9 @@ fn old_files_go_and_lasting_keys_stay() {
     assert!((3..=4).contains(&files.len()), "{files:?}");
     let entries = (32..40).map(|n| (vec![n], vec![n; 100_000]));
     let wanted: Vec<_> = entries.chain([(b"mv".to_vec(), b"vote".to_vec())]).collect();
-    assert!(all(&Journal::open(&dir, LASTING).unwrap()) == wanted);
+    assert!(all(&Journal::open(&dir, LASTING, [0; 2]).unwrap()) == wanted);
 
-    let refusal = || Journal::open(&dir, LASTING).unwrap_err().to_string();
+    let refusal = || Journal::open(&dir, LASTING, [0; 2]).unwrap_err().to_string();
     let second = dir.join(name(files[1]));
     File::options().write(true).open(&second).unwrap().set_len(150_000).unwrap();
     assert!(refusal().contains("cannot be read from byte"), "{}", refusal());
