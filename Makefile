@@ -28,6 +28,7 @@ test: ## everything that is promised; root, mount and ip are needed where disks 
 test-long: ## planted bugs, upgrades from real releases, fresh seeds and optimised fuzzing; SEED=7 repeats the seeds
 	$(MAKE) test-fresh
 	$(MAKE) test-planted
+	DAMAGE_SEED=$(or $(SEED),$(shell date +%s)) $(CARGO) test --locked --workspace --test node damage::files
 	$(MAKE) test-upgrade FROM=0.3
 	$(MAKE) test-upgrade FROM=0.2
 	$(MAKE) fuzz

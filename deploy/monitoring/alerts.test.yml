@@ -168,6 +168,11 @@ tests:
       - { series: 'stockraft_conditions{instance="a",code="listing_unlinked",hidden="true"}', values: 1x70 }
       - { series: 'stockraft_conditions{instance="a",code="quantity_awaits_order",hidden="false"}', values: 1x70 }
     promql_expr_test: [{ expr: *firing , eval_time: 20m, exp_samples: [{ labels: '{alertname="StockraftListingsNotSynced"}', value: 1 }] }]
+  - name: a history is damaged
+    interval: 1m
+    input_series:
+      - { series: 'stockraft_conditions{instance="a",code="history_damaged",hidden="false"}', values: 1x70 }
+    promql_expr_test: [{ expr: *firing , eval_time: 20m, exp_samples: [{ labels: '{alertname="StockraftDataDamaged"}', value: 1 }] }]
   - name: an audit does not end
     interval: 1m
     input_series:

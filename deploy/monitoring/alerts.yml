@@ -48,6 +48,11 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk left" }
+      - alert: StockraftDataDamaged
+        expr: max by (code) (stockraft_conditions{hidden="false",code=~"(history|raft|inbox)_damaged|webhooks_lost"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "A node has found damage in its files: {{ $labels.code }}" }
       - alert: StockraftDiskSlow
         expr: histogram_quantile(0.9, sum by (le, instance) (rate(stockraft_sync_seconds_bucket{store="log"}[5m]))) > 0.25
         for: 10m

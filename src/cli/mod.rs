@@ -329,6 +329,17 @@ fn end_with_any_panic() {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         report(panic);
+        if let Some(index) = node::replica::entry_in_progress() {
+            say_error(&format!(
+                "stockraft: log entry {index} crashed this node. If it crashes every node, \
+                 `stockraft cluster backup-stopped --skip {index}` saves all other data: see docs/operate/damage.md"
+            ));
+        } else if let Some(dir) = ::cluster::durable::note_panic() {
+            say_error(&format!(
+                "stockraft: {} is corrupt. The next start sets it aside",
+                dir.display()
+            ));
+        }
         std::process::abort();
     }));
 }

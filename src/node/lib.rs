@@ -20,6 +20,7 @@
 //! | reservations from this node's quotas | [`escrow`] |
 //! | metrics | [`metrics`] |
 //! | backups on a schedule | [`backup`] |
+//! | finds and repairs damaged files | [`scrub`] |
 //! | **shared** | |
 //! | the cluster's key, and the credentials of connected channels | [`credentials`] |
 //! | the cluster's id, and the limits of a restored copy | [`identity`] |
@@ -46,6 +47,7 @@ pub mod poll;
 pub mod push;
 pub mod queue;
 pub mod replica;
+pub mod scrub;
 #[cfg(test)]
 mod shop_tests;
 mod sigv4;

@@ -55,13 +55,15 @@ pub(crate) enum Bug {
     DeliveryKeysCollide,
     /// An audit commits none of its findings.
     FindingsAreDropped,
+    /// A log entry with a movement of the SKU `POISON` panics.
+    EntryPanics,
     /// No bug: the node acts as one of the next release, with a command and a kind of fact that others lack.
     NextRelease,
 }
 
 static PLANTED: OnceLock<Bug> = OnceLock::new();
 
-const NAMES: [(&str, Bug); 23] = [
+const NAMES: [(&str, Bug); 24] = [
     ("skip-flush", Bug::SkipFlush),
     ("sync-error-ignored", Bug::SyncErrorIgnored),
     ("same-incarnation", Bug::SameIncarnation),
@@ -84,6 +86,7 @@ const NAMES: [(&str, Bug); 23] = [
     ("shipment-is-ignored", Bug::ShipmentIsIgnored),
     ("delivery-keys-collide", Bug::DeliveryKeysCollide),
     ("findings-are-dropped", Bug::FindingsAreDropped),
+    ("entry-panics", Bug::EntryPanics),
     ("next-release", Bug::NextRelease),
 ];
 
@@ -101,6 +104,12 @@ pub(crate) fn has(bug: Bug) -> bool {
 
 fn planted() -> Option<Bug> {
     if cfg!(debug_assertions) { PLANTED.get().copied() } else { None }
+}
+
+/// Applies the planted bug to the movements of a log entry.
+pub(crate) fn spoil_entry(movements: &[state::ledger::Movement]) {
+    let panics = has(Bug::EntryPanics) && movements.iter().any(|of| of.sku == "POISON");
+    assert!(!panics, "a planted bug");
 }
 
 /// Applies the planted bug to the rows of a push. The pusher takes the response for that of the right rows.

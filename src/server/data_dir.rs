@@ -63,7 +63,7 @@ impl DataDir {
             Err(error) => return Err(io("cannot read it", error)),
         };
         let found = serde_json::from_slice(&bytes)
-            .map_err(|error| failed(format!("{IDENTITY} cannot be read: {error}")))?;
+            .map_err(|error| failed(format!("{IDENTITY} cannot be read: {error}. If it is damaged, delete it: the node writes it again")))?;
         let (node, cluster, version) = match found {
             Identity::First { node, cluster } => (node, cluster, FIRST),
             Identity::Later { id, cluster, command_version, .. } => (id, cluster, command_version),

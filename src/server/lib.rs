@@ -43,6 +43,7 @@ use node::replica::audit;
 use node::replica::history;
 use node::replica::versions;
 use node::replica::{Replica, Shared};
+use node::scrub::Scrubber;
 use node::sqs::{self, Consumer, MessageHandler, MessageResult};
 use node::tls::{ListenerTls, NodeTls};
 
@@ -103,8 +104,20 @@ pub enum StartError {
     #[error("the history: {0}")]
     History(#[from] history::HistoryError),
     /// The node's Raft part does not start.
-    #[error(transparent)]
+    #[error("{0}{cure}", cure = damage_cure(.0))]
     Cluster(#[from] cluster::NodeStartError),
+}
+
+/// The way back from a log or a snapshot that cannot be read, to be appended to its error.
+const fn damage_cure(error: &cluster::NodeStartError) -> &'static str {
+    use cluster::NodeStartError::{Durable, Log, Restore, Snapshot};
+    match error {
+        Durable(durable::DbError::Corrupt { .. }) | Log(_) | Snapshot { .. } | Restore(_) => {
+            ". If a file is damaged or missing and the other members have a leader, move `raft` and `state` out of the \
+             data directory, and start again. For a single node, see docs/operate/damage.md"
+        }
+        _ => "",
+    }
 }
 
 /// The cure for a port that cannot be bound, to be appended to its error.
@@ -150,6 +163,7 @@ impl Node {
         let clock: Clock = Arc::new(clock::now_ms);
         task::spawn_in(&tasks, submit::run(inbox.clone(), member.clone(), outstanding, stop()));
         start_upkeep(&member, &clock_watch, &tasks, &stopping);
+        start_checks(&member, &inbox, &measures, &tasks, &stopping);
         let follow = data_dir.follow_version(member.clone(), inbox.clone());
         task::spawn_in(&tasks, stop().run_until_cancelled_owned(follow));
         task::spawn_in(&tasks, inbox::deferred::run(inbox.clone(), member.clone(), stop()));
@@ -236,7 +250,6 @@ fn start_upkeep(
     stopping: &CancellationToken,
 ) {
     let (id, stop) = (member.status().id, || stopping.child_token());
-    task::spawn_in(tasks, audit::run(id, member.clone(), stop()));
     task::spawn_in(tasks, versions::run(id, member.clone(), stop()));
     task::spawn_in(tasks, escrow::grants::run(member.clone(), stop()));
     task::spawn_in(tasks, stop().run_until_cancelled_owned(identity::name_cluster(member.clone())));
@@ -370,6 +383,21 @@ impl Node {
             }
         }
     }
+}
+
+/// Starts the tasks that check this node's replica and its files.
+fn start_checks(
+    member: &agreed::ClusterMember,
+    inbox: &Inbox,
+    metrics: &Arc<NodeMetrics>,
+    tasks: &TaskTracker,
+    stop: &CancellationToken,
+) {
+    let (cluster, inbox, metrics) = (member.clone(), inbox.clone(), Arc::clone(metrics));
+    let scrubber = Scrubber { cluster, inbox, metrics, requested: Arc::default() };
+    let (id, scrub) = (member.status().id, Arc::clone(&scrubber.requested));
+    task::spawn_in(tasks, audit::run(id, member.clone(), scrub, stop.child_token()));
+    task::spawn_in(tasks, stop.child_token().run_until_cancelled_owned(scrubber.run()));
 }
 
 /// How much of the disk the inbox may use.

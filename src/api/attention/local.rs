@@ -17,8 +17,9 @@ use super::items::{hash, named, product};
 use super::servers::{LAG_MAX, server};
 use crate::AdminApi;
 use crate::cluster::health::{self, Obstacle, ObstacleCause};
-use base::clock::now_ms;
+use base::clock::{now_ms, rfc3339};
 use model::conditions::{Code, Condition, Severity};
+use node::metrics::damage::{DamageReport, StoreKind};
 use node::metrics::notes::{ChannelWork, ListingNote, Note, NoteKind};
 
 /// The time of a sync and the free disk that give a warning. `deploy/monitoring/alerts.yml` has the same.
@@ -100,6 +101,7 @@ pub(super) fn standing_of_node(admin: &AdminApi) -> Vec<Condition> {
         let failed = Condition::backup_failed(server).keyed(admin.config.node.id);
         all.push(failed.reason(without_secrets(&why).to_string()));
     }
+    all.extend(damage(admin, server));
     all
 }
 
@@ -122,6 +124,36 @@ fn rounded(ms: u64) -> String {
     let (unit_ms, name) =
         units.find(|(unit_ms, _)| ms > unit_ms * 7 / 4).unwrap_or((SECOND_MS, "seconds"));
     format!("{} {name}", (ms + unit_ms / 2) / unit_ms)
+}
+
+/// The conditions of this node's files. It locks the replica.
+fn damage(admin: &AdminApi, server: &str) -> Vec<Condition> {
+    let DamageReport { mut stores, inbox_loss, polled } =
+        admin.measures.fitness.damage.lock().clone();
+    // The scrubber adds the extent of the loss, which takes a while.
+    if let Some(why) = admin.read().history().damage() {
+        stores.entry(StoreKind::History).or_insert(why);
+    }
+    let of_store = |(store, why): (StoreKind, String)| {
+        let (condition, aspect) = match store {
+            StoreKind::History => (Condition::history_damaged(server), "history"),
+            StoreKind::Inbox => (Condition::inbox_damaged(server), "inbox"),
+            StoreKind::Log => (Condition::raft_damaged(server), "log"),
+            StoreKind::Snapshot => (Condition::raft_damaged(server), "snapshot"),
+        };
+        about_node(admin, condition, aspect, &why)
+    };
+    let lost = inbox_loss.filter(|loss| loss.is_recent(now_ms())).map(|loss| {
+        let mut unpolled: Vec<_> = admin.read().state().data().channels.keys().cloned().collect();
+        unpolled.retain(|name| !polled.contains(name));
+        let is_urgent =
+            loss.waiting > 0 && !unpolled.is_empty() && now_ms().abs_diff(loss.to) < DAY_MS;
+        let make = if is_urgent { Condition::webhooks_lost } else { Condition::inbox_salvaged };
+        let condition = make(server, rfc3339(loss.from), rfc3339(loss.to), unpolled.join(", "));
+        let why = format!("webhooks that were last known to wait: {}", loss.waiting);
+        about_node(admin, condition, "inbox-loss", &why)
+    });
+    stores.into_iter().map(of_store).chain(lost).collect()
 }
 
 /// The intermittent conditions of this node.
@@ -160,7 +192,7 @@ pub(super) fn standing_of_channel(admin: &AdminApi, data: &Data, name: &str) -> 
         );
     }
     if let Some(ends) = node::poll::upkeep::announced_end(config, now_ms()) {
-        let time = base::clock::rfc3339(ends);
+        let time = rfc3339(ends);
         let day = time.split('T').next().unwrap_or_default();
         all.push(if ends <= now_ms() {
             Condition::credentials_expired(name, day).keyed(key("a-credential-ended"))

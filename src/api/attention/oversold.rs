@@ -95,7 +95,11 @@ fn condition(
     sku: &str,
     oversold: &BTreeMap<Id, i64>,
 ) -> Result<Condition, HistoryError> {
-    let mut short = traced(data, history, sku)?;
+    // The list must also be there while the history is damaged, because it reports that.
+    let mut short = match traced(data, history, sku) {
+        Err(_) if history.damage().is_some() => Vec::new(),
+        short => short?,
+    };
     short.retain(|at| oversold.contains_key(at.location.as_str()));
     for at in &mut short {
         at.orders.retain(|owed| match (&owed.channel, &owed.order, &owed.line) {
@@ -140,6 +144,9 @@ pub(super) fn covered(
     data: &Data,
     history: &History,
 ) -> Result<Vec<AttentionItem>, HistoryError> {
+    if history.damage().is_some() {
+        return Ok(Vec::new());
+    }
     let mut notices: Vec<_> = data.notices.entries().iter().collect();
     notices.retain(|(_, notice)| {
         matches!(notice.event, NoticeEvent::Shortfall { .. } | NoticeEvent::Covered { .. })

@@ -6,6 +6,7 @@ pub(crate) mod check;
 pub(crate) mod doctor;
 pub(crate) mod key;
 pub(crate) mod setup;
+mod stopped;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -121,6 +122,11 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
+    /// Writes a backup from the data directory of a node that does not run.
+    #[command(
+        after_help = "Example:\n  stockraft cluster backup-stopped rescue.stockraft --config /etc/stockraft/node.toml"
+    )]
+    BackupStopped(stopped::StoppedBackupArgs),
     /// Shows the node's scheduled backups: the newest one, the next one, and the last failure.
     #[command(after_help = "Example:\n  stockraft cluster backup-status")]
     BackupStatus {
@@ -224,6 +230,7 @@ pub(super) async fn run(command: ClusterCommand) -> Result<(), CommandError> {
             show(&target, &status, |status| status_rows(status));
             return Ok(());
         }
+        ClusterCommand::BackupStopped(args) => return stopped::run(args).await,
         ClusterCommand::Verify { wait_s, target } => return verify(&target, wait_s).await,
         ClusterCommand::ExportKey { file, target } => return key::export(&target, &file).await,
         ClusterCommand::ImportKey { file, target } => return key::import(&target, &file).await,

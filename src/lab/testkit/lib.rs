@@ -6,7 +6,7 @@
 //! | `testing`, [`cluster`], [`certificates`] | nodes and clusters with the defaults of tests |
 //! | [`book`], [`holders`], [`linearizable`], [`told`] | what senders, clients and workers were told, and its check |
 //! | [`orders`], [`senders`], [`payloads`], [`issuer`], [`raw`] | webhooks of every kind of channel, and odd requests |
-//! | [`clock`], [`links`], [`power`], [`wan`] | faults of clocks, networks and disks |
+//! | [`clock`], [`damage`], [`links`], [`power`], [`wan`] | faults of clocks, networks and disks |
 //! | [`skip`] | skips a test for which this machine lacks something |
 //!
 //! The modules of the first row return errors and do not panic, because the demo uses them. All others fail a test by
@@ -26,6 +26,7 @@ pub mod book;
 pub mod certificates;
 pub mod clock;
 pub mod cluster;
+pub mod damage;
 pub mod holders;
 pub mod http;
 pub mod issuer;

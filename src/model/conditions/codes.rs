@@ -130,6 +130,22 @@ codes! {
     DiskHangs = disk_hangs(server): Server, Error, None,
         "{server} cannot write to its disk.",
         "Check the disk.";
+    HistoryDamaged = history_damaged(server): Server, Error, None,
+        "{server} has a damaged history. Its stock levels are right, but it makes no backups.",
+        "Check its disk. It fetches the history from another server by itself. If no other server has it, \
+         rebuild it from the log and the last backup, as docs/operate/damage.md describes.";
+    RaftDamaged = raft_damaged(server): Server, Error, None,
+        "{server} has a damaged log or snapshot, and would not start again.",
+        "Make a backup before you stop it, and check its disk. Then follow docs/operate/damage.md.";
+    InboxDamaged = inbox_damaged(server): Server, Error, None,
+        "{server} has a damaged inbox.",
+        "Check its disk, and restart it while it reaches the leader. It then polls for lost orders.";
+    WebhooksLost = webhooks_lost(server, from, to, unpolled): Server, Error, None,
+        "{server} had a damaged inbox, and may have lost webhooks that it accepted between {from} and {to}.",
+        "Check its disk. Polls fetch the orders of that time.< Not polled so far: {unpolled}. Have these send them again.>";
+    InboxSalvaged = inbox_salvaged(server, from, to, unpolled): Server, Warning, None,
+        "{server} has replaced a damaged inbox, which held the webhooks between {from} and {to}.",
+        "Check its disk.< Compare the orders of that time at the channels that were not polled: {unpolled}.> Then dismiss this.";
     DiskSlow = disk_slow(server): Server, Warning, None,
         "{server} has a slow disk.",
         "Stop other programs that write to it, or use a faster one.";

@@ -8,6 +8,7 @@
 mod guard;
 mod s3;
 mod seal;
+mod stopped;
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Read as _, Write};
@@ -29,6 +30,7 @@ use seal::Sealer;
 pub use guard::Guard;
 pub use s3::S3Bucket;
 pub use seal::{Opener, is_sealed};
+pub use stopped::of_stopped_node;
 
 /// The directory in `data_dir` for files that are needed while a backup is made.
 const SCRATCH: &str = "backup";

@@ -12,11 +12,13 @@
 //! | `submit` | proposes segments to the cluster, in order |
 //! | `deferred` | sets facts aside until all members know their kind |
 //! | `found` | reads what the last process left |
+//! | `loss` | salvages a damaged store, and records the time that it may lack |
 
 pub mod accept;
 pub mod deferred;
 pub mod delivery;
 mod found;
+mod loss;
 mod record;
 mod store;
 pub mod submit;
@@ -28,7 +30,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
 use cluster::codec::EncodedList;
-use cluster::durable::{self, Db, RecordSize};
+use cluster::durable::{self, Db};
 use cluster::{Clock, codec};
 use parking_lot::{Mutex, MutexGuard};
 use state::Key;
@@ -42,6 +44,7 @@ use crate::metrics::NodeMetrics;
 use crate::planted::{self, Bug};
 use base::clock;
 
+pub use loss::InboxLoss;
 use record::{QuotaPosition, SegmentRecord, segment_key};
 pub use store::RecordStore;
 pub(crate) use writer::InboxWriter;
@@ -221,7 +224,8 @@ impl Inbox {
         bounds: InboxLimits,
         measures: Arc<NodeMetrics>,
     ) -> Result<Self, durable::DbError> {
-        let db = Db::open(dir, RecordSize::Medium)?;
+        let (db, mark, loss) = loss::open(dir)?;
+        measures.fitness.damage.lock().inbox_loss = loss;
         db.observe_syncs(measures.syncs("inbox"));
         let mut incarnation = [0; 8];
         getrandom::fill(&mut incarnation).unwrap_or_else(|error| {
@@ -231,9 +235,13 @@ impl Inbox {
         let (inbox, writer) = Self::over(db, origin, bounds, Arc::new(clock::now_ms), measures)?;
         std::thread::Builder::new()
             .name("inbox".into())
-            .spawn(move || writer::run(writer))
+            .spawn(move || writer::run(writer, mark))
             .unwrap_or_else(|error| durable::halt("cannot start the inbox", &error));
         Ok(inbox)
+    }
+
+    pub(crate) fn store(&self) -> &Db {
+        &self.shared.db
     }
 }
 

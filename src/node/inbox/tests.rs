@@ -1,6 +1,6 @@
 use std::sync::atomic::AtomicUsize;
 
-use cluster::durable::{DbError, KeyValue, WriteBatch};
+use cluster::durable::{DbError, KeyValue, RecordSize, WriteBatch};
 
 use super::*;
 use connectors::key;

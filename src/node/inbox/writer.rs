@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::codec::{self, EncodedList};
-use cluster::durable::{self, WriteBatch};
+use cluster::durable::{self, Mark, WriteBatch};
 use state::command::origin::Lane;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -40,10 +40,13 @@ const LOOK: Duration = Duration::from_secs(60);
 pub struct InboxWriter<S> {
     shared: Arc<InboxShared<S>>,
     waiting: mpsc::Receiver<WaitingDelivery>,
+    /// The mark that `loss` reads. A simulated store has none.
+    mark: Option<Mark<2>>,
 }
 
 /// Runs a writer on a thread of its own, until every handle of its inbox is dropped.
-pub(super) fn run<S: RecordStore>(writer: InboxWriter<S>) {
+pub(super) fn run<S: RecordStore>(mut writer: InboxWriter<S>, mark: Mark<2>) {
+    writer.mark = Some(mark);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
     let runtime = runtime.unwrap_or_else(|error| durable::halt("cannot start the inbox", &error));
     if let Err(error) = runtime.block_on(writer.write_all()) {
@@ -56,7 +59,7 @@ impl<S: RecordStore> InboxWriter<S> {
         shared: Arc<InboxShared<S>>,
         waiting: mpsc::Receiver<WaitingDelivery>,
     ) -> Self {
-        Self { shared, waiting }
+        Self { shared, waiting, mark: None }
     }
 
     /// Writes until every handle is dropped. After an error nothing may be answered any more.
@@ -73,13 +76,13 @@ impl<S: RecordStore> InboxWriter<S> {
                 gathered.add(next);
             }
             let (began, count) = (Instant::now(), gathered.count());
-            write_once(&self.shared, gathered)?;
+            write_once(&self.shared, self.mark.as_ref(), gathered)?;
             if count >= BUSY_DELIVERIES && self.waiting.len() < ENOUGH_DELIVERIES {
                 // The thread has no other task, and tokio's timers are too coarse. A simulated write takes no time.
                 std::thread::sleep(began.elapsed().min(GATHER_MAX));
             }
         }
-        write_once(&self.shared, Gathered::default())
+        write_once(&self.shared, self.mark.as_ref(), Gathered::default())
     }
 
     /// Waits for the next delivery, or for the time of a write without one.
@@ -158,6 +161,7 @@ impl Gathered {
 
 fn write_once<S: RecordStore>(
     shared: &InboxShared<S>,
+    mark: Option<&Mark<2>>,
     Gathered { segments, quota, .. }: Gathered,
 ) -> Result<(), durable::DbError> {
     let now = (shared.clock)();
@@ -203,6 +207,13 @@ fn write_once<S: RecordStore>(
         if !planted::has(Bug::SyncErrorIgnored) {
             synced?;
         }
+    }
+    if let Some(mark) = mark {
+        let lanes =
+            LANES.map(|lane| shared.queue().lane(lane).waiting.front().map(|of| of.written_ms));
+        let backlog = u64::try_from(shared.measures.backlog.get()).unwrap_or(0);
+        let new: u64 = written.iter().map(|(_, segment, _)| segment.count()).sum();
+        mark.set([lanes.into_iter().flatten().fold(now, u64::min), backlog + new])?;
     }
     publish(shared, written);
     Ok(())

@@ -77,6 +77,8 @@ impl StoreSyncs {
 /// The gauges, and the reason why the config file was not taken over.
 #[derive(Default)]
 pub struct Fitness {
+    /// The damage in this node's files.
+    pub damage: Mutex<super::damage::DamageReport>,
     audits: super::audits::AuditMetrics,
     ready: Gauge,
     reload_failed: Gauge,

@@ -5,6 +5,7 @@
 //! | `held`, `topics` | the committed state: the ledger and channels; the queue |
 //! | `members`, `process`, `backup`, `fitness` | the cluster's members, this process, its backups, its readiness and certificates |
 //! | `notes` | reasons why a channel does not work, for operators |
+//! | `damage` | damaged files, for operators |
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,6 +31,7 @@ use crate::tls::NodeTls;
 
 mod audits;
 mod backup;
+pub mod damage;
 mod fitness;
 mod held;
 mod members;

@@ -14,6 +14,7 @@
 //! | `quick` | polls only the newest changes, as often as webhooks are late |
 //! | `round`, `pages` | keep one poll from page to page; bound its pages |
 //! | `deleted` | finds orders that were deleted without a webhook |
+//! | `lost` | polls the time that a damaged inbox may have lost |
 //! | `shipped` | finds listings that put shipped units back on sale |
 //! | `upkeep` | repairs subscriptions, and announces the end of credentials |
 //! | `silenced` | finds webhooks that were made by hand, and that the channel has switched off |
@@ -30,6 +31,7 @@ mod deliveries;
 mod erp;
 mod fault;
 mod full;
+mod lost;
 mod pages;
 mod products;
 mod quick;
@@ -159,7 +161,7 @@ pub async fn run<S: RecordStore>(poller: Poller<impl ClusterView, S>, stop: Canc
     let lists = audit::list::ListRequests::default();
     let asked = futures::future::join5(
         poller.ask(),
-        Box::pin(poller.keep_up()),
+        Box::pin(futures::future::join(poller.keep_up(), poller.poll_lost())),
         Box::pin(poller.deliver()),
         Box::pin(futures::future::join(poller.follow_catalogue(&lists), poller.poll_products())),
         Box::pin(poller.audit(&lists)),

@@ -6,12 +6,13 @@
 //! `replay` and `convert` are for data of release 0.1: they apply its log entries by its own rules, and then convert
 //! its state.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
-use cluster::durable::{WriteBatch, sync_dir};
+use cluster::durable::{self, WriteBatch, sync_dir};
 use cluster::{
     Afterwards, CommittedCommand, Halt, Snapshot, SnapshotTransfer, StateMachine, Swap, codec,
 };
@@ -34,6 +35,7 @@ mod convert;
 pub mod digest;
 pub mod history;
 pub mod lull;
+pub(crate) mod repair;
 mod replay;
 mod saved;
 mod trail;
@@ -42,6 +44,16 @@ pub mod versions;
 /// Prefixes of the directories of histories, and of those that are about to be removed.
 const HISTORY: &str = "history.";
 const GONE: &str = "gone.";
+
+thread_local! {
+    static APPLYING: Cell<Option<u64>> = const { Cell::new(None) };
+}
+
+/// The index of the log entry that this thread is applying, for the report of a panic.
+#[must_use]
+pub fn entry_in_progress() -> Option<u64> {
+    APPLYING.get()
+}
 
 /// The replica, shared by the parts of a node.
 pub type Shared = Arc<RwLock<Replica>>;
@@ -62,7 +74,7 @@ pub struct Replica {
     chain: Hash,
     /// Log index of the last command.
     index: u64,
-    /// How often the state was replaced by a snapshot.
+    /// How often the state was replaced by a snapshot, or the history by a repair.
     restores: u64,
     shelf: Arc<HistoryFolders>,
     digester: Arc<Mutex<Digester>>,
@@ -88,6 +100,8 @@ pub struct Channels {
 struct HistoryFolders {
     dir: PathBuf,
     current: Mutex<(u64, History)>,
+    /// True if the first generation was not on the disk when the replica was opened.
+    is_first_new: bool,
 }
 
 /// The first part of a snapshot, before the state.
@@ -123,8 +137,13 @@ impl Frozen {
 impl Replica {
     /// Creates an empty replica that keeps its history below `dir`. `cluster` restores it from a snapshot and the log.
     pub fn open(dir: &Path, measures: Arc<NodeMetrics>) -> Result<Self, history::HistoryError> {
+        let is_first_new = !generation_dir(dir, 1).exists();
         let history = History::open(&generation_dir(dir, 1))?;
-        let shelf = HistoryFolders { dir: dir.to_path_buf(), current: Mutex::new((1, history)) };
+        let shelf = HistoryFolders {
+            dir: dir.to_path_buf(),
+            current: Mutex::new((1, history)),
+            is_first_new,
+        };
         if let Err(error) = shelf.remove_gone() {
             tracing::warn!(%error, "an old history cannot be removed");
         }
@@ -290,6 +309,7 @@ impl StateMachine for Replica {
         let mut dropped = Vec::new();
         let (has_trail, mut confirmed) = (trail::is_wanted(), Vec::new());
         for entry in entries {
+            APPLYING.set(Some(entry.index));
             let format = codec::format_of(entry.command).map_err(|e| unreadable(entry, &e))?;
             if format == codec::FORMER_FORMAT {
                 let (now, mut effects) = self.replay(entry)?;
@@ -313,6 +333,7 @@ impl StateMachine for Replica {
             let stamp = Stamp { index: entry.index, now: entry.at_ms };
             let is_checkpoint = matches!(command, LoggedCommand::Other(Command::Checkpoint));
             let (reply, mut effects) = command.apply(&mut self.state, stamp);
+            crate::planted::spoil_entry(&effects.movements);
             replies.push(codec::encode(&reply));
             dropped.append(&mut effects.dropped);
             if has_trail {
@@ -324,6 +345,7 @@ impl StateMachine for Replica {
                 checkpoint = Some(Arc::new(self.freeze()));
             }
         }
+        APPLYING.set(None);
         let history = self.history();
         let written = history.write(batch).and_then(|()| history.drop_bodies(dropped));
         written.map_err(|error| Halt(error.to_string()))?;
@@ -361,7 +383,13 @@ impl StateMachine for Replica {
             SavedState::Former(data) => (State::default(), Some(FormerState::new(*data))),
             SavedState::Current(data) => (saved::derive(*data), None),
         };
+        let is_gone = !generation_dir(&self.shelf.dir, generation).exists()
+            || (generation == 1 && self.shelf.is_first_new && index > self.index);
         let history = self.shelf.take(generation).map_err(|error| Halt(error.to_string()))?;
+        if is_gone {
+            history.note_damage("its directory is missing");
+        }
+        history.check_end(index, &chain);
         Ok(Box::new(move |replica: &mut Self| {
             let old = std::mem::replace(&mut replica.state, state);
             let old = (old, std::mem::replace(&mut replica.former, former));
@@ -391,7 +419,8 @@ impl Snapshot for Local {
         // The log is purged behind a snapshot, so the history could not be written again.
         let durable = self.history.make_durable();
         // If a newer snapshot was installed in the meantime, this one is not used, and its history may be gone.
-        if self.shelf.current().0 == self.header.generation {
+        // A damaged one is replaced, and stays marked until then.
+        if self.shelf.current().0 == self.header.generation && self.history.damage().is_none() {
             durable.map_err(|error| Halt(error.to_string()))?;
         }
         let written = codec::encode_into(&self.header, to).and_then(|()| self.data.write(to));
@@ -423,19 +452,21 @@ impl HistoryFolders {
     }
 
     /// Stores the history of a snapshot as the next generation, and writes the header that names it. The state follows.
+    /// A history with a hole is marked as damaged.
     fn import_history(
         &self,
         from: &mut dyn Read,
         local: &mut dyn Write,
-    ) -> Result<(), history::HistoryError> {
+    ) -> Result<History, history::HistoryError> {
         let header: StateHeader = codec::decode_from(from)?;
         // Remove what a failed import left behind. There is only one import at a time.
         let (current, _) = self.current();
         self.remove_all_but(current)?;
         let generation = current + 1;
-        // Close it again before the state that names it is restored.
-        History::open(&generation_dir(&self.dir, generation))?.import(from)?;
-        Ok(codec::encode_into(&StateHeader { generation, ..header }, local)?)
+        let history = History::open(&generation_dir(&self.dir, generation))?;
+        history.note_chain(&history.import(from)?, &header.chain);
+        codec::encode_into(&StateHeader { generation, ..header }, local)?;
+        Ok(history)
     }
 
     fn remove_all_but(&self, generation: u64) -> Result<(), std::io::Error> {
@@ -476,20 +507,38 @@ impl SnapshotTransfer for HistoryFolders {
             |local: &mut dyn Read, to: &mut dyn Write| -> Result<(), history::HistoryError> {
                 let header: StateHeader = codec::decode_from(local)?;
                 codec::encode_into(&header, to)?;
-                self.current().1.export(header.index, to)?;
+                let (_, history) = self.current();
+                history.note_chain(&history.export(header.index, to)?, &header.chain);
+                history.check_whole()?;
                 std::io::copy(local, to)?;
                 Ok(())
             };
         export(local, to).map_err(|error| Halt(format!("cannot send a snapshot: {error}")))
     }
 
+    fn check_whole(&self) -> Result<(), Halt> {
+        self.current().1.check_whole().map_err(|error| Halt(error.to_string()))
+    }
+
+    fn export_beside(&self, through: u64, to: &mut dyn Write) -> Result<(), Halt> {
+        let (generation, history) = self.current();
+        let stored = history.make_durable().inspect_err(|error| {
+            if self.current().0 == generation && history.damage().is_none() {
+                durable::halt("the history cannot be written", error);
+            }
+        });
+        let sent = stored.and_then(|()| history.export(through, to));
+        sent.map(drop).map_err(|error| Halt(error.to_string()))
+    }
+
     fn import(&self, from: &mut dyn Read, local: &mut dyn Write) -> Result<(), Halt> {
-        self.import_history(from, local).map_err(not_taken_in)?;
+        self.import_history(from, local).and_then(|new| new.check_whole()).map_err(not_taken_in)?;
         std::io::copy(from, local).map(drop).map_err(not_taken_in)
     }
 
     fn found(&self, from: &mut dyn Read, local: &mut dyn Write, plan: &[u8]) -> Result<(), Halt> {
         let plan = codec::decode(plan).map_err(not_taken_in)?;
+        // A backup with a hole may be the only one. The node then reports the damage.
         self.import_history(from, local).map_err(not_taken_in)?;
         let mut data = match SavedState::read(from)? {
             SavedState::Former(data) => {

@@ -42,6 +42,7 @@ async fn a_200_survives_the_death_of_each_node_and_of_all() {
     cluster.settle().await;
     for node in &cluster.nodes {
         book.check(node).await;
+        node.assert_no_damage();
     }
     println!("{:?}", book.totals());
     let totals = book.totals();
@@ -78,6 +79,7 @@ async fn a_node_that_was_away_for_longer_than_the_log_catches_up() {
     cluster.settle().await;
     for node in &cluster.nodes {
         book.check(node).await;
+        node.assert_no_damage();
     }
 }
 

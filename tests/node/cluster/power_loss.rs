@@ -35,6 +35,7 @@ async fn what_was_answered_survives_and_the_node_opens() {
         assert_no_blobs(&nodes[0].data_dir);
     }
     book.check(&nodes[0]).await;
+    nodes[0].assert_no_damage();
     println!("{:?}", book.totals());
     drop(nodes);
 }
@@ -265,6 +266,7 @@ async fn a_cluster_that_loses_power_everywhere_at_once_agrees_again() {
     }
     for node in &nodes {
         book.check(node).await;
+        node.assert_no_damage();
         assert_no_blobs(&node.data_dir);
     }
     drop(nodes);

@@ -58,6 +58,16 @@ async fn a_planted_movement_is_found_and_its_node_named() {
         assert_eq!(is_named, node["id"] == 2, "{verdict}");
         assert!(is_named || fault.is_empty(), "{verdict}");
     }
+
+    // The node then fetches the history from a peer.
+    until("a repair", async || cluster.nodes[1].log().find("a store was repaired")).await;
+    assert_eq!(cluster.nodes[2].get("/cluster/verify").await["ok"], true);
+    // A replayed checkpoint would start the next repair early.
+    assert_eq!(cluster.nodes[1].post("/cluster/snapshot", &json!({})).await.status, 200);
+    cluster.nodes[1].stop().await;
+    plant(&cluster.nodes[1].data_dir.join("state/history.1"));
+    cluster.nodes[1].start().await;
+    cluster.settle().await;
     let (code, said) = verify(&cluster, 0);
     assert_eq!(code, Some(1), "{said}");
     assert!(said.contains("the history is broken"), "{said}");

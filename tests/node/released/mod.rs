@@ -209,6 +209,9 @@ async fn upgrade_three_nodes(release: Release) {
     })
     .await;
     assert_eq!(verdict["ok"], true, "{verdict}");
+    for node in nodes {
+        node.assert_no_damage();
+    }
 }
 
 // If all disks are lost, only a backup is left, and it may be older than the program.

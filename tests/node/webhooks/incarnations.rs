@@ -1,29 +1,13 @@
 //! Promise: if an inbox reuses a number, the deliveries that it accepts now are not lost.
 
-use std::fs;
-use std::path::Path;
-
 use testkit::book::{Book, Traffic};
+use testkit::damage::copy_dir;
 use testkit::{Cluster, Node};
 
 async fn send(book: &Book, node: &Node, orders: usize) {
     let traffic = Traffic::start(book, &[node.ports[0]], 3);
     traffic.more(orders).await;
     traffic.stop().await;
-}
-
-fn copy(from: &Path, to: &Path) {
-    let _ = fs::remove_dir_all(to);
-    fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap() {
-        let entry = entry.unwrap();
-        let target = to.join(entry.file_name());
-        if entry.path().is_dir() {
-            copy(&entry.path(), &target);
-        } else {
-            fs::copy(entry.path(), target).unwrap();
-        }
-    }
 }
 
 async fn check(cluster: &Cluster, book: &Book) {
@@ -78,13 +62,13 @@ async fn goes_back(part: &str) {
     cluster.settle().await;
     cluster.nodes[n].stop().await;
     let (original, older) = (cluster.nodes[n].data_dir.join(part), copies.path().join("older"));
-    copy(&original, &older);
+    copy_dir(&original, &older);
 
     cluster.nodes[n].start().await;
     send(&book, &cluster.nodes[n], 40).await;
     cluster.settle().await;
     cluster.nodes[n].stop().await;
-    copy(&older, &original);
+    copy_dir(&older, &original);
 
     cluster.nodes[n].start().await;
     send(&book, &cluster.nodes[n], 60).await;
@@ -104,12 +88,12 @@ async fn a_lone_node_from_an_older_copy_keeps_what_it_answers_then() {
         cluster.settle().await;
         cluster.nodes[0].stop().await;
         let (original, older) = (cluster.nodes[0].data_dir.join(part), copies.path().join("older"));
-        copy(&original, &older);
+        copy_dir(&original, &older);
         cluster.nodes[0].start().await;
         send(&Book::default(), &cluster.nodes[0], 30).await;
         cluster.settle().await;
         cluster.nodes[0].stop().await;
-        copy(&older, &original);
+        copy_dir(&older, &original);
         cluster.nodes[0].start().await;
         let after = Book::default();
         send(&after, &cluster.nodes[0], 40).await;

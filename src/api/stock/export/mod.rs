@@ -62,7 +62,7 @@ static EXPORTS: Semaphore = Semaphore::const_new(EXPORTS_MAX);
         (Vec<u8> = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet")),
         headers(("X-Stockraft-Index" = u64,
             description = "Log index of the newest command that counts"))),
-        (status = 503, description = "Too many exports go on", body = Problem)))]
+        (status = 503, description = "Too many exports go on, or the history is damaged", body = Problem)))]
 pub(crate) async fn export(
     State(admin): State<AdminApi>,
     Query(wanted): Query<ExportQuery>,
@@ -72,6 +72,9 @@ pub(crate) async fn export(
         let replica = admin.read();
         (replica.freeze(), replica.history())
     };
+    if matches!(wanted.what, ExportKind::Movements) {
+        history.check_whole().map_err(|error| Problem::unavailable(error.to_string()))?;
+    }
     let headers = headers(wanted.format, frozen.index);
     let body = body(turn, move |out| write(&frozen, &history, wanted, out));
     Ok((headers, body).into_response())

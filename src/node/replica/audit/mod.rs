@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use state::command::{CheckReport, Command};
 use state::machine::invariant::{self, Sums};
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use crate::replica::Frozen;
@@ -23,8 +24,8 @@ const OLD: u64 = 10 * 60 * 1000;
 const TIMEOUT: Duration = Duration::from_secs(10);
 const TRIES: u32 = 6;
 
-/// Reports on every checkpoint until `stop`.
-pub async fn run(node: u64, cluster: ClusterMember, stop: CancellationToken) {
+/// Reports on every checkpoint until `stop`. Each report is followed by a `scrub` of the files.
+pub async fn run(node: u64, cluster: ClusterMember, scrub: Arc<Notify>, stop: CancellationToken) {
     let mut checkpoints = {
         let replica = crate::replica::read(&cluster.replica);
         replica.checkpoint()
@@ -33,7 +34,7 @@ pub async fn run(node: u64, cluster: ClusterMember, stop: CancellationToken) {
         let frozen = checkpoints.borrow_and_update().clone();
         if let Some(frozen) = frozen.filter(|frozen| is_new(frozen, node)) {
             tokio::select! {
-                () = report(node, &cluster, frozen) => {}
+                () = report(node, &cluster, frozen) => scrub.notify_one(),
                 () = stop.cancelled() => return,
             }
         }

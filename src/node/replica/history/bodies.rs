@@ -6,6 +6,8 @@
 //!
 //! New records stay in memory until the next snapshot, or until they are too many: see `recent` and `mover`.
 
+use std::sync::atomic::Ordering;
+
 use cluster::codec;
 use cluster::durable::{Db, WriteBatch};
 use parking_lot::Mutex;
@@ -84,11 +86,14 @@ impl Bodies {
             return Ok(Some(kept.clone()));
         }
         let Some((_, together)) = self.history.record::<Together>(BODIES, index, n)? else {
-            return Ok(None);
+            return self.history.check_from(index).map(|()| None);
         };
         let last = (index, together);
         let kept = found(&last);
         self.last = Some(last);
+        if kept.is_none() {
+            self.history.check_from(index)?;
+        }
         Ok(kept)
     }
 }
@@ -102,6 +107,7 @@ impl History {
 
     /// Keeps the bodies of an entry. They are numbered in their order.
     pub fn put_bodies(&self, index: u64, bodies: Vec<BodyToKeep>) {
+        self.applied_from.fetch_min(index, Ordering::Relaxed);
         let (mut recent, mut bodies) = (self.bodies.recent.lock(), bodies.into_iter());
         while let Some(first) = bodies.as_slice().first().map(|body| body.n) {
             let mut bytes = 0;

@@ -10,7 +10,7 @@
 use std::io::{Read, Write};
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use cluster::codec;
 use cluster::durable::{self, Db, RecordSize, WriteBatch};
@@ -20,9 +20,11 @@ use state::Key;
 use state::ledger::Movement;
 
 pub use bodies::Bodies;
+pub use damage::ChainCheck;
 pub use names::SkuHistory;
 
 mod bodies;
+mod damage;
 mod mover;
 mod names;
 mod recent;
@@ -63,6 +65,8 @@ pub struct History {
     mover: Arc<mover::BodyMover>,
     /// True from a [`write`](Self::write) until the next [`catch_up`](Self::catch_up).
     has_written: Arc<AtomicBool>,
+    /// The first entry that was applied since it was opened. Earlier damage has left no hole from there on.
+    applied_from: Arc<AtomicU64>,
 }
 
 /// Why the history failed.
@@ -71,6 +75,9 @@ pub enum HistoryError {
     /// The store failed or is corrupt.
     #[error(transparent)]
     Store(#[from] durable::DbError),
+    /// Records are missing.
+    #[error("the history is damaged: {0}")]
+    Damaged(String),
     /// A record cannot be read.
     #[error("a record of the history: {0}")]
     Record(#[from] codec::CodecError),
@@ -86,11 +93,17 @@ pub enum HistoryError {
 type Framed = Option<(Vec<u8>, Vec<u8>)>;
 
 impl History {
-    /// Opens or creates the history in a directory.
+    /// Opens or creates the history in a directory. A damaged one opens with its readable records: see [`damage`](Self::damage).
     pub fn open(dir: &Path) -> Result<Self, HistoryError> {
-        let db = Db::open(dir, RecordSize::Medium)?;
+        let db = Db::open_or_salvage(dir, RecordSize::Medium)?;
         let bodies = Arc::new(bodies::BodyStore::of(&db));
-        Ok(Self { db, bodies, mover: Arc::default(), has_written: Arc::default() })
+        let applied_from = Arc::new(AtomicU64::new(u64::MAX));
+        Ok(Self { db, bodies, mover: Arc::default(), has_written: Arc::default(), applied_from })
+    }
+
+    /// Returns an error if damage may have removed records from this index on. A reader would take the rest for all.
+    fn check_from(&self, index: u64) -> Result<(), HistoryError> {
+        if index < self.applied_from.load(Ordering::Relaxed) { self.check_whole() } else { Ok(()) }
     }
 
     /// Writes the records of entries. They are durable only after [`make_durable`](Self::make_durable). A crash may leave a
@@ -123,6 +136,9 @@ impl History {
     /// The movements of one entry.
     pub fn lines(&self, index: u64) -> Result<Option<Lines>, HistoryError> {
         let bytes = self.db.get(&movements_key(index))?;
+        if bytes.is_none() {
+            self.check_from(index)?;
+        }
         bytes.map(|bytes| codec::decode(&bytes).map_err(HistoryError::from)).transpose()
     }
 
@@ -198,6 +214,7 @@ impl History {
     ) -> impl Iterator<Item = Result<(u64, Movement, Hash), HistoryError>> + use<> {
         let end = through.saturating_add(1);
         let records = self.db.range(&movements_key(from.min(end)), &movements_key(end));
+        let hole = self.check_from(from).err().filter(|_| from < end).map(Err);
         let entries = records.map(|record| {
             let (key, bytes) = record?;
             let index = key.get(1..).and_then(|index| index.try_into().ok());
@@ -205,7 +222,7 @@ impl History {
             let Lines(lines) = codec::decode(&bytes)?;
             Ok((index, lines))
         });
-        entries.flat_map(|entry: Result<_, HistoryError>| match entry {
+        hole.into_iter().chain(entries).flat_map(|entry: Result<_, HistoryError>| match entry {
             Ok((index, lines)) => {
                 let of_entry = lines.into_iter();
                 of_entry.map(|(movement, hash)| Ok((index, movement, hash))).collect::<Vec<_>>()
@@ -215,22 +232,27 @@ impl History {
     }
 
     /// Streams all records through the index of a snapshot to another node. Later bodies may be in memory only.
-    pub fn export(&self, through: u64, to: &mut dyn Write) -> Result<(), HistoryError> {
+    pub fn export(&self, through: u64, to: &mut dyn Write) -> Result<ChainCheck, HistoryError> {
+        self.check_whole()?;
+        let mut chain = ChainCheck::default();
         // Bodies can be deleted during the export. Export the `NEEDED` markers before the records: a record that
         // arrives without its marker would never be deleted by the receiver.
         for kind in [MOVEMENTS, NEEDED, BODIES, ARRIVALS] {
             let end = through.saturating_add(1).to_be_bytes();
             let from = [&[kind][..], &0u64.to_be_bytes()].concat();
             for record in self.db.range(&from, &[&[kind][..], &end].concat()) {
-                codec::encode_into::<Framed>(&Some(record?), to)?;
+                let (key, value) = record?;
+                chain.add(&key, &value);
+                codec::encode_into::<Framed>(&Some((key, value)), to)?;
             }
         }
-        Ok(codec::encode_into::<Framed>(&None, to)?)
+        codec::encode_into::<Framed>(&None, to)?;
+        Ok(chain)
     }
 
     /// Imports what [`export`](Self::export) wrote, and makes it durable.
-    pub fn import(&self, from: &mut dyn Read) -> Result<(), HistoryError> {
-        let mut batch = WriteBatch::default();
+    pub fn import(&self, from: &mut dyn Read) -> Result<ChainCheck, HistoryError> {
+        let (mut batch, mut chain) = (WriteBatch::default(), ChainCheck::default());
         loop {
             let mut one = (&mut *from).take(RECORD_BYTES_MAX);
             let Some((key, value)) = codec::decode_from::<Framed>(&mut one)? else { break };
@@ -238,13 +260,14 @@ impl History {
                 let why = "a record that is none of a history's";
                 return Err(std::io::Error::new(std::io::ErrorKind::InvalidData, why).into());
             }
+            chain.add(&key, &value);
             batch.insert(key, value);
             if batch.len() >= IMPORT_BATCH {
                 self.write(std::mem::take(&mut batch))?;
             }
         }
         self.write(batch)?;
-        self.make_durable()
+        self.make_durable().map(|()| chain)
     }
 }
 

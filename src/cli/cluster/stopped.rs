@@ -1,0 +1,37 @@
+//! `stockraft cluster backup-stopped`
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use crate::cli::CommandError;
+use base::terminal::say;
+use config::Config;
+
+#[derive(Args)]
+pub(crate) struct StoppedBackupArgs {
+    /// The file to write, which must be new.
+    file: PathBuf,
+    /// The node's config.
+    #[arg(long)]
+    config: PathBuf,
+    /// An older backup of this cluster, in place of a damaged history or snapshot. The node's log must reach back to it.
+    #[arg(long, value_name = "FILE")]
+    base: Option<PathBuf>,
+    /// Leaves out a log entry that crashes the nodes. It can be given several times.
+    #[arg(long, value_name = "INDEX")]
+    skip: Vec<u64>,
+}
+
+pub(super) async fn run(args: StoppedBackupArgs) -> Result<(), CommandError> {
+    let StoppedBackupArgs { file, config, base, skip } = args;
+    let config = Config::load(&config).map_err(|faults| CommandError::Usage(faults.to_string()))?;
+    let name = file.display().to_string();
+    let written = base::task::blocking(move || {
+        node::backup::of_stopped_node(&config, &file, base.as_deref(), skip.into_iter().collect())
+    });
+    let written = written.await.map_err(std::io::Error::other).flatten();
+    let index = written.map_err(|error| CommandError::Operation(format!("{name}: {error}")))?;
+    say(&format!("{name}: written, as of log index {index}"));
+    Ok(())
+}

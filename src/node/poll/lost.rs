@@ -1,0 +1,54 @@
+//! Polls the time that this node's damaged inbox may have lost.
+//!
+//! The node does so itself, because the channel's home does not know of the loss. The cursor of the full polls does not move.
+
+use base::Backoff;
+use state::channel::connections::Stage;
+use state::limits::HOUR_MS;
+use tokio::time::sleep;
+
+use super::round::PollRound;
+use super::{LOOK, PATIENCE, PATIENCE_MAX, Poller};
+use crate::inbox::RecordStore;
+use crate::replica::agreed::ClusterView;
+
+/// A webhook may have come this long after the change that it told.
+const WEBHOOK_DELAY_MS: u64 = HOUR_MS;
+
+impl<A: ClusterView, S: RecordStore> Poller<A, S> {
+    /// Returns once the channel has listed all orders that changed since the loss began.
+    pub(super) async fn poll_lost(&self) {
+        let (name, damage) = (&self.channel.name, &self.measures.fitness.damage);
+        let loss = damage.lock().inbox_loss.filter(|loss| loss.is_recent((self.clock)()));
+        let Some(loss) = loss else { return };
+        let since = loop {
+            let known = self.cluster.look(|state| {
+                state.data().channels.get(name).map(|of| (of.definition.fetches, of.since))
+            });
+            match known {
+                Some((false, _)) => return,
+                Some((true, since)) if self.stage() != Stage::Catalogue => break since,
+                _ => sleep(LOOK).await,
+            }
+        };
+        let from = loss.from.saturating_sub(WEBHOOK_DELAY_MS).max(since);
+        let begin = || PollRound::new(from, self.channel.poll.overlap.0, (self.clock)());
+        let (mut round, mut failures) = (begin(), 0);
+        loop {
+            let page = self.source.changes(round.from, round.page.as_deref()).await;
+            match self.keep_page(&mut round, page).await {
+                Ok(true) => break,
+                Ok(false) => sleep(round.pause()).await,
+                Err(why) => {
+                    self.failed(&why, "the poll for lost webhooks is tried again later");
+                    if !why.passes() {
+                        round = begin();
+                    }
+                    sleep(why.pause(Backoff::new(PATIENCE, PATIENCE_MAX).delay(failures))).await;
+                    failures += 1;
+                }
+            }
+        }
+        damage.lock().polled.insert(name.clone());
+    }
+}
