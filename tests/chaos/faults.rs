@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use serde_json::json;
+use testkit::damage::{Harm, paths_below};
 use testkit::{until, until_true};
 use tokio::time::{Instant, sleep};
 
@@ -30,6 +31,7 @@ impl World {
             Fault::PowerLoss(whom) => self.power_loss(whom, step).await,
             Fault::Clock { ahead } => self.clock(ahead, step).await,
             Fault::ClockJump => self.clock_jump(step).await,
+            Fault::Damage => self.damage(step).await,
             Fault::RollingRestart => self.rolling_restart().await,
             Fault::Membership => self.membership(step).await,
             Fault::Snapshot => self.snapshot(step).await,
@@ -284,6 +286,34 @@ impl World {
     async fn jump_clocks(&self, seconds: i64) {
         futures::future::join_all(self.members.iter().map(|n| self.nodes[*n].jump_clock(seconds)))
             .await;
+    }
+
+    async fn damage(&mut self, mut step: Step) {
+        let choice = usize::try_from(step.choice).unwrap();
+        let (n, harm) =
+            (self.members[choice % self.members.len()], Harm::ALL[choice % Harm::ALL.len()]);
+        self.tell("damage", &format!("{harm:?}, the history of {}", self.names(&[n])));
+        // The log would write the records after the snapshot again.
+        self.ask_of(&[n], "POST", "/cluster/snapshot", "").await;
+        // The node refuses to read its history until it is repaired.
+        let others: Vec<usize> = self.members.iter().copied().filter(|other| *other != n).collect();
+        self.announce_to(&others).await;
+        self.nodes[n].kill();
+        for path in paths_below(&self.nodes[n].data_dir.join("state")) {
+            if path.ends_with("db") && path.metadata().unwrap().len() > 0 {
+                harm.inflict(&path, &mut step.choice);
+            }
+        }
+        if let Err(said) = self.nodes[n].try_start().await {
+            assert!(said.contains("The next start sets it aside"), "{said}");
+            self.start(&[n]).await;
+        }
+        until_true("the history is repaired", async || {
+            let export = self.nodes[n].send("GET", "/v1/export?what=movements", None).await;
+            export.is_ok_and(|answer| answer.status == 200)
+        })
+        .await;
+        self.announce().await;
     }
 
     async fn rolling_restart(&mut self) {

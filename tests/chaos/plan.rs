@@ -53,6 +53,8 @@ pub(crate) enum Fault {
     Clock {
         ahead: bool,
     },
+    /// The file of a node's history is damaged while the node is down.
+    Damage,
     RollingRestart,
     /// A node joins, catches up and gets a vote, and another is removed.
     Membership,
@@ -61,8 +63,13 @@ pub(crate) enum Fault {
 }
 
 /// Faults that even a short plan must contain, because no other test applies them to a whole cluster of processes.
-const FIRST: [Fault; 4] =
-    [Fault::ClockJump, Fault::PowerLoss(Whom::All), Fault::Membership, Fault::Snapshot];
+const FIRST: [Fault; 5] = [
+    Fault::ClockJump,
+    Fault::PowerLoss(Whom::All),
+    Fault::Membership,
+    Fault::Snapshot,
+    Fault::Damage,
+];
 
 /// All other kinds of fault, once for each variant.
 const DECK: [Fault; 17] = [
