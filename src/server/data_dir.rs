@@ -133,12 +133,20 @@ impl DataDir {
     }
 }
 
-/// Creates a directory that only its owner may read, since it holds customers' orders. One that exists stays as it is.
+/// Creates a directory that only its owner may enter, since it holds orders and keys. An existing one that is open to
+/// all users is closed. Access for a group alone is somebody's choice, and a sticky directory such as `/tmp` is shared.
 fn create(dir: &Path) -> std::io::Result<()> {
+    const OTHERS: u32 = 0o007;
+    const STICKY: u32 = 0o1000;
     let is_new = !dir.exists();
     durable::create_dir(dir)?;
-    if is_new {
-        std::fs::set_permissions(dir, std::fs::Permissions::from_mode(0o700))?;
+    let mode = std::fs::metadata(dir)?.permissions().mode();
+    if mode & STICKY != 0 {
+        tracing::warn!("the data directory is shared with other users: give the node its own");
+    } else if (is_new || mode & OTHERS != 0)
+        && let Err(error) = std::fs::set_permissions(dir, std::fs::Permissions::from_mode(0o700))
+    {
+        tracing::warn!(%error, "other users can read the data directory: run `chmod 700` on it");
     }
     Ok(())
 }
