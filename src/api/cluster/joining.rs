@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Extension;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use cluster::Member;
@@ -18,7 +19,7 @@ use crate::http::access;
 use crate::http::extract::{Json, RequestBody};
 use crate::{AdminApi, Problem};
 use base::clock::{now_ms, rfc3339};
-use base::http::is_loopback;
+use base::http::{Caller, is_loopback};
 use config::{Invitation, Scope};
 use connectors::key;
 use connectors::settings::is_host;
@@ -144,6 +145,7 @@ pub(crate) async fn invite(
         (status = 503, body = Problem)))]
 pub(crate) async fn join(
     State(admin): State<AdminApi>,
+    caller: Option<Extension<Caller>>,
     body: RequestBody,
 ) -> Result<(StatusCode, Json<NodeGrant>), Problem> {
     let request: JoinRequest = body.json()?;
@@ -152,7 +154,7 @@ pub(crate) async fn join(
     if invitation.ends < now_ms() {
         return Err(Problem::forbidden(format!("the token has ended; {ANOTHER}")));
     } else if admin.recorded(&record(&invitation, "made")).is_none() {
-        tokio::time::sleep(access::WRONG).await;
+        access::failed_login(caller.map(|caller| caller.address), "/cluster/join").await;
         return Err(Problem::forbidden(format!("the token is not one of this cluster; {ANOTHER}")));
     }
     // All that can fail is tried before the token is used up.

@@ -2,13 +2,14 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::extract::{Request, State};
 use axum::http::header::{AUTHORIZATION, CONNECTION};
 use axum::http::{HeaderMap, HeaderValue, Method, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
@@ -21,7 +22,38 @@ use model::access::{TokenDetails, TokenScope};
 
 /// Delay of the answer to a wrong token. The connection is closed afterwards. Requests with a valid token are never
 /// delayed, however many wrong ones come.
-pub(crate) const WRONG: Duration = Duration::from_millis(100);
+const WRONG: Duration = Duration::from_millis(100);
+/// Failed logins that are logged in one window. Further ones are only counted, so that guesses cannot fill the disk.
+const FAILURES_LOGGED_MAX: u64 = 60;
+const FAILURES_WINDOW: Duration = Duration::from_secs(60);
+/// The one read that is logged, since it gives away all data.
+const BACKUP_PATH: &str = "/cluster/backup";
+
+/// The failed logins of this process.
+struct FailedLogins {
+    window_began: Option<Instant>,
+    in_window: u64,
+    total: u64,
+}
+
+/// Logs a wrong token or invitation, never with its text, and delays the response.
+pub(crate) async fn failed_login(from: Option<SocketAddr>, path: &str) {
+    static FAILED: Mutex<FailedLogins> =
+        Mutex::new(FailedLogins { window_began: None, in_window: 0, total: 0 });
+    {
+        let mut failed = FAILED.lock();
+        if failed.window_began.is_none_or(|began| began.elapsed() >= FAILURES_WINDOW) {
+            (failed.window_began, failed.in_window) = (Some(Instant::now()), 0);
+        }
+        failed.in_window += 1;
+        failed.total += 1;
+        if failed.in_window <= FAILURES_LOGGED_MAX {
+            let (from, path) = (from.map(tracing::field::display), channels::json::shortened(path));
+            tracing::warn!(from, path, total = failed.total, "a login failed");
+        }
+    }
+    tokio::time::sleep(WRONG).await;
+}
 
 /// An internal header with the name of the request's token. A value from the client is overwritten.
 pub(crate) const ASKER: &str = "stockraft-token";
@@ -83,13 +115,15 @@ pub(crate) async fn check(
     let Some(asker) = sent_token(admin, request.headers()) else {
         let mut refused = Problem::unauthorised().into_response();
         if guesses {
-            tokio::time::sleep(WRONG).await;
+            let from = request.extensions().get::<Caller>().map(|caller| caller.address);
+            let target = request.uri().clone();
+            failed_login(from, target.path()).await;
         }
         refused.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         return refused;
     };
     admit(asker, &mut request);
-    let mut change = ChangeRecord::new(&asker.name, &request);
+    let mut record = AccessRecord::new(&asker.name, &request);
     let answer = if asker.scopes.contains(scope) {
         match parameters::misspelt(known, &request) {
             Ok(()) => next.run(request).await,
@@ -99,8 +133,8 @@ pub(crate) async fn check(
         let lacks = format!("this needs the scope {scope:?}").to_lowercase();
         Problem::forbidden(lacks).into_response()
     };
-    if let Some(change) = &mut change {
-        change.status = Some(answer.status().as_u16());
+    if let Some(record) = &mut record {
+        record.status = Some(answer.status().as_u16());
     }
     answer
 }
@@ -112,8 +146,8 @@ pub(crate) fn admit<B>(asker: &AdminToken, request: &mut Request<B>) {
     request.headers_mut().insert(ASKER, name.unwrap_or(HeaderValue::from_static("?")));
 }
 
-/// A request that changes something. It is logged once it is answered, or once its client has left.
-struct ChangeRecord<'a> {
+/// A request that changes something, or downloads a backup. It is logged once it is answered, or once its client has left.
+struct AccessRecord<'a> {
     token: &'a str,
     method: Method,
     target: Uri,
@@ -121,10 +155,10 @@ struct ChangeRecord<'a> {
     status: Option<u16>,
 }
 
-impl<'a> ChangeRecord<'a> {
+impl<'a> AccessRecord<'a> {
     fn new(token: &'a str, request: &Request) -> Option<Self> {
         let (method, target) = (request.method().clone(), request.uri().clone());
-        if method.is_safe() || is_work(target.path()) {
+        if (method.is_safe() && target.path() != BACKUP_PATH) || is_work(target.path()) {
             return None;
         }
         let from = request.extensions().get::<Caller>().map(|caller| caller.address);
@@ -132,11 +166,13 @@ impl<'a> ChangeRecord<'a> {
     }
 }
 
-impl Drop for ChangeRecord<'_> {
+impl Drop for AccessRecord<'_> {
     fn drop(&mut self) {
         let Self { token, method, target, from, status } = self;
         let from = from.map(tracing::field::display);
-        tracing::info!(token, %method, %target, status, from, "a change was asked for");
+        let what =
+            if method.is_safe() { "a backup was requested" } else { "a change was asked for" };
+        tracing::info!(token, %method, %target, status, from, "{what}");
     }
 }
 

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use testkit::http::{Answer, Http};
-use testkit::{Cluster, Node, TOKEN};
+use testkit::{Cluster, Node, TOKEN, until_true};
 use tokio::task::JoinSet;
 
 async fn ask(node: &Node, http: &Http, authorization: Option<&str>) -> Answer {
@@ -65,4 +65,18 @@ async fn wrong_tokens_are_answered_the_same_and_slowly_and_keep_no_right_one_out
     }
     // None of the guessers was let in meanwhile.
     assert!(guessers.try_join_next().is_none());
+}
+
+// Without these lines, nobody could tell that tokens were guessed, or who has a copy of all data.
+#[tokio::test(flavor = "multi_thread")]
+async fn failed_logins_and_backup_downloads_are_logged() {
+    let cluster = Cluster::start(1, |_| ()).await;
+    let node = &cluster.nodes[0];
+    ask(node, &Http::new(), Some("Bearer a-secret-guess")).await;
+    assert_eq!(node.send("GET", "/cluster/backup", None).await.unwrap().status, 200);
+    for what in ["a login failed", "a backup was requested"] {
+        let is_it = |line: &str| line.contains(what) && line.contains("127.0.0.1:");
+        until_true(what, async || node.log().lines().any(is_it)).await;
+    }
+    assert!(!node.log().contains("a-secret-guess"));
 }
