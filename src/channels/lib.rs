@@ -17,6 +17,7 @@ pub mod kits;
 pub mod lines;
 pub mod listings;
 pub mod originals;
+pub mod personal;
 pub mod poll;
 pub mod report;
 pub mod signature;

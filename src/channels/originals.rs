@@ -76,12 +76,21 @@ impl Originals {
 }
 
 /// A text as the number of an order, without the `#` before it; `None` if it is none.
-fn number(text: &str) -> Option<&str> {
+pub(crate) fn number(text: &str) -> Option<&str> {
     let number = text.trim().trim_start_matches("gid://shopify/Order/").trim_start_matches('#');
     let is_number = number.len() <= LEN_MAX
-        && number.bytes().all(|byte| byte.is_ascii_graphic())
+        && number.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'@')
         && number.bytes().any(|byte| byte.is_ascii_digit());
     is_number.then_some(number)
+}
+
+/// Returns true if a short text has a number of a marketplace's shape.
+pub(crate) fn has_shaped(text: &str) -> bool {
+    let mut found = Originals::default();
+    if text.len() <= LEN_MAX {
+        found.add_shaped(text);
+    }
+    !found.0.is_empty()
 }
 
 /// The number that a shop shows for an order, if that is not its id.

@@ -8,6 +8,7 @@ mod listings;
 mod odoo_and_generic;
 mod order_ends;
 pub(crate) mod payloads;
+mod personal;
 mod recorded;
 mod repository;
 mod shop_catalogues;

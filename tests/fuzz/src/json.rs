@@ -1,11 +1,14 @@
-//! Text around the JSON of an answer, and the count of its values.
+//! Text around the JSON of an answer, the count of its values, and its personal data.
 
-use channels::json;
+use channels::{json, personal};
 use serde_json::Value;
 
 pub(crate) fn any(input: &[u8]) {
     assert!(!json::describe(input).contains(char::is_control));
+    let stripped = personal::strip(input);
+    assert!(stripped.len() <= input.len() && personal::subjects(input).count() <= input.len());
     if serde_json::from_slice::<Value>(input).is_ok() {
+        assert!(serde_json::from_slice::<Value>(&stripped).is_ok());
         assert!(serde_json::from_slice::<json::AnyJson>(input).is_ok());
     }
     let Some(found) = json::find(input) else { return };
