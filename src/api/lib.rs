@@ -318,13 +318,13 @@ pub fn routed(admin: AdminApi) -> Router {
 
 /// Answers the requests to the public listener that are no webhooks.
 #[must_use]
-pub fn public(admin: AdminApi) -> FeedUploads {
-    let uploads = feeds::uploads(admin.clone());
+pub fn public(api: watch::Receiver<Api>) -> FeedUploads {
     Arc::new(move |request| {
+        let admin = api.borrow().admin.clone();
         if request.uri().path().starts_with(CONSENTS) {
-            Box::pin(channels::connect::consent::posted(admin.clone(), request))
+            Box::pin(channels::connect::consent::posted(admin, request))
         } else {
-            uploads(request)
+            Box::pin(feeds::uploaded(admin, request))
         }
     })
 }

@@ -5,6 +5,7 @@
 //! | `backoff` | computes the delays between retries |
 //! | [`clock`] | reads the wall clock, and writes times |
 //! | [`http`] | opens connections for all HTTP clients |
+//! | [`reach`] | keeps a request out of this machine's own network |
 //! | [`task`] | starts tasks |
 //! | [`terminal`] | prints lines, and waits for signals |
 //! | [`text`] | encodes parts of URLs, and forms plurals |
@@ -13,6 +14,7 @@
 mod backoff;
 pub mod clock;
 pub mod http;
+pub mod reach;
 pub mod task;
 pub mod terminal;
 pub mod text;

@@ -52,6 +52,8 @@ pub use size::ByteSize;
 pub use tls::{AcmeConfig, ListenerTlsConfig, OutgoingConfig, PeerTlsConfig};
 pub use written::{SettingScope, WrittenSettings};
 
+/// The largest `ingest.max_file`, and its default.
+const FILE_BYTES_MAX: u64 = 512 << 20;
 /// The largest `ingest.max_body`. A segment with one such body must fit into one log entry.
 const BODY_BYTES_MAX: u64 = 4 << 20;
 #[expect(clippy::as_conversions, reason = "a constant that fits in any integer")]
@@ -274,6 +276,10 @@ pub struct IngestConfig {
     pub dedup_window: Millis,
     /// The largest accepted body.
     pub max_body: ByteSize,
+    /// The largest file of an import or a feed.
+    pub max_file: ByteSize,
+    /// True if dead letters keep buyers' personal data.
+    pub keep_raw: bool,
     /// Most connections at once.
     pub max_connections: usize,
     /// How long a request may take to arrive.
@@ -295,6 +301,8 @@ impl Default for IngestConfig {
             ack: Ack::Local,
             dedup_window: Millis(7 * DAY),
             max_body: ByteSize(1 << 20),
+            max_file: ByteSize(FILE_BYTES_MAX),
+            keep_raw: false,
             max_connections: 4096,
             request_timeout: Millis(10_000),
             quorum_timeout: Millis(4_000),
@@ -467,6 +475,9 @@ impl Config {
         // A body that cannot be parsed is stored as a whole, in one log entry.
         if !(1024..=BODY_BYTES_MAX).contains(&self.ingest.max_body.0) {
             fault("max_body", "ingest.max_body: between 1KiB and 4MiB".into());
+        }
+        if !(1024..=FILE_BYTES_MAX).contains(&self.ingest.max_file.0) {
+            fault("max_file", "ingest.max_file: between 1KiB and 512MiB".into());
         }
         let window = state::limits::MINUTE_MS..=state::limits::DEDUP_WINDOW_MAX_MS;
         if !window.contains(&self.ingest.dedup_window.0) {

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::{Body, Bytes};
+use axum::body::{Body, Bytes, HttpBody as _};
 use axum::extract::Request;
 use axum::http::header::{COOKIE, HOST, ORIGIN, SET_COOKIE};
 use axum::http::request::Parts;
@@ -93,18 +93,24 @@ async fn act(mut visit: Visit, view: views::View, body: Body) -> Response {
 }
 
 pub(crate) async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Refusal> {
+    let too_large = |bytes: usize| {
+        let why =
+            format!("This is more than {} kB. Split it into several files.", grouped(bytes / 1000));
+        Refusal::with(StatusCode::PAYLOAD_TOO_LARGE, why)
+    };
+    if usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX) > bytes_max {
+        return Err(too_large(bytes_max));
+    }
     let (mut pieces, mut bytes) = (body.into_data_stream(), Vec::new());
     let broken = || Refusal::with(StatusCode::REQUEST_TIMEOUT, "The upload broke off. Try again.");
     while let Some(piece) =
         tokio::time::timeout(STALL, pieces.next()).await.map_err(|_| broken())?
     {
-        bytes.extend_from_slice(&piece.map_err(|_| broken())?);
+        let piece = piece.map_err(|_| broken())?;
+        bytes.try_reserve(piece.len()).map_err(|_| too_large(bytes.len()))?;
+        bytes.extend_from_slice(&piece);
         if bytes.len() > bytes_max {
-            let why = format!(
-                "This is more than {} kB. Split it into several files.",
-                grouped(bytes_max / 1000)
-            );
-            return Err(Refusal::with(StatusCode::PAYLOAD_TOO_LARGE, why));
+            return Err(too_large(bytes_max));
         }
     }
     Ok(bytes.into())

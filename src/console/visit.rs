@@ -215,7 +215,8 @@ impl Visit {
             ));
         }
         let turn = self.console.files.acquire().await.ok();
-        Ok(Some(ChosenFile { name, bytes: access::read(body, FILE_BYTES_MAX).await?, _turn: turn }))
+        let bytes_max = FILE_BYTES_MAX.min(self.console.config.ingest.max_file.as_len());
+        Ok(Some(ChosenFile { name, bytes: access::read(body, bytes_max).await?, _turn: turn }))
     }
 
     /// A text that is the same if this action is repeated, and differs for each other action.

@@ -9,6 +9,7 @@ use crate::{OpenEnum, named_enum};
 /// The settings of a feed.
 #[derive(Default, Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub struct FeedDefinition {
     /// The URL that the leader fetches, with `user:password@` if it needs that. Without it, the feed gets an address to
     /// upload to.
@@ -26,6 +27,9 @@ pub struct FeedDefinition {
     pub never_hold: bool,
     /// Replace the address to upload to.
     pub new_secret: bool,
+    /// Follow redirects to other servers in the node's own network: loopback, private and link-local addresses.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub private_redirects: bool,
 }
 
 /// A feed.

@@ -12,6 +12,7 @@
 //! | **the cluster commits** | |
 //! | the committed state on this node, its history, its version, and the proof that all nodes have the same | [`replica`] |
 //! | the leader's tasks: schedules and measured sales | [`leader`] |
+//! | erases buyers' data from the history | [`erasure`] |
 //! | the members, and what each knows of the others | [`members`] |
 //! | **quantities go out** | |
 //! | chooses the next listings, keeps to limits, tries again | [`push`] |
@@ -35,6 +36,7 @@
 pub mod backup;
 pub mod clock;
 pub mod credentials;
+pub mod erasure;
 pub mod escrow;
 pub mod identity;
 pub mod inbox;

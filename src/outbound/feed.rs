@@ -8,7 +8,8 @@ use hyper::header::{AUTHORIZATION, HeaderName, LAST_MODIFIED, LOCATION, USER_AGE
 use hyper::{Request, StatusCode, Uri};
 use percent_encoding::percent_decode_str;
 
-use base::http::{https, root};
+use base::http::{Https, root};
+use base::reach::Reach;
 
 const REDIRECTS_MAX: usize = 5;
 
@@ -28,6 +29,10 @@ pub fn request(url: &str) -> Result<Request<Full<Bytes>>, String> {
         uri.scheme_str().filter(|scheme| matches!(*scheme, "http" | "https")).ok_or_else(wrong)?;
     let authority = uri.authority().ok_or_else(wrong)?.as_str();
     let (user, host) = authority.rsplit_once('@').unwrap_or(("", authority));
+    // A slash in a password ends the authority, and its first part would be shown as the port.
+    if uri.port().is_none() && Some(host.trim_end_matches(':')) != uri.host() {
+        return Err(wrong());
+    }
     let path = uri.path_and_query().map_or("/", |path| path.as_str());
     let mut request =
         Request::get(format!("{scheme}://{host}{path}")).header(USER_AGENT, "stockraft");
@@ -38,11 +43,30 @@ pub fn request(url: &str) -> Result<Request<Full<Bytes>>, String> {
     request.body(Full::default()).map_err(|_| wrong())
 }
 
-/// Requests a file, and follows redirects. Returns its body, and its `Last-Modified` in milliseconds.
-pub async fn get(mut url: String) -> Result<(Incoming, Option<u64>), String> {
-    let client = https();
+/// Returns true if a redirect stays at the server that a person has named, or only turns on TLS there.
+fn is_same_server(named: &Uri, next: &Uri) -> bool {
+    let port = |uri: &Uri| {
+        uri.port_u16().unwrap_or(if uri.scheme_str() == Some("http") { 80 } else { 443 })
+    };
+    named.host() == next.host()
+        && (port(named) == port(next) || (port(named), port(next)) == (80, 443))
+}
+
+/// Requests a file, and follows redirects to other servers within `redirects`. Returns its body, and its `Last-Modified` in
+/// milliseconds.
+pub async fn get(mut url: String, redirects: Reach) -> Result<(Incoming, Option<u64>), String> {
+    let named = request(&url)?.uri().clone();
     for _ in 0..=REDIRECTS_MAX {
-        let response = client.request(request(&url)?).await.map_err(|error| root(&error))?;
+        let request = request(&url)?;
+        let reach = if is_same_server(&named, request.uri()) { Reach::Anywhere } else { redirects };
+        let response = Https::request_within(reach, request).await.map_err(|error| match reach {
+            Reach::Anywhere => root(&error),
+            Reach::Public => format!(
+                "it redirects to {}: {}. A private address needs `feed set --private-redirects`",
+                shown(&url),
+                root(&error)
+            ),
+        })?;
         let (head, body) = response.into_parts();
         let header =
             |name: HeaderName| head.headers.get(name).and_then(|value| value.to_str().ok());

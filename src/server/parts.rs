@@ -68,6 +68,7 @@ enum PartName {
     Endpoint(String),
     Chores,
     Velocities,
+    Erasure,
     Backups,
     Attention,
     Certificates,
@@ -97,6 +98,7 @@ impl PartName {
         let seeds = ["allocation", "topic", "channel", "policy", "ledger", "ingest"];
         let others = [
             (Self::Chores, settings(&seeds)),
+            (Self::Erasure, settings(&["ingest"])),
             (Self::Velocities, settings(&["allocation"])),
             (Self::Backups, settings(&["backup"])),
             (Self::Attention, settings(&["notify", "channel", "backup"])),
@@ -121,12 +123,12 @@ impl NodeParts {
         let webhooks = watch::Sender::new(Arc::new(webhooks(&admin, issuers)));
         let sessions = console::Sessions::default();
         let apis = watch::Sender::new(admin_routes(admin.clone(), &sessions));
-        let feeds = api::public(admin.clone());
+        let feeds = api::public(apis.subscribe());
         task::spawn_in(
             &tasks,
             webhook::serve(public, webhooks.subscribe(), feeds, stop.child_token()),
         );
-        let fetch = Box::pin(api::feeds::fetch_due(admin.clone()));
+        let fetch = Box::pin(api::feeds::fetch_due(apis.subscribe()));
         task::spawn_in(&tasks, stop.child_token().run_until_cancelled_owned(fetch));
         task::spawn_in(&tasks, api::serve(api, apis.subscribe(), stop.child_token()));
         let started = config.written.clone();
@@ -326,6 +328,10 @@ impl NodeParts {
             PartName::Chores => {
                 let (config, version) = (Arc::clone(config), versions::known());
                 task::spawn_in(tasks, chores::run(config, member, clock, version, stop()));
+            }
+            PartName::Erasure => {
+                let erase = Box::pin(node::erasure::run(member, config.ingest.keep_raw));
+                task::spawn_in(tasks, stop().run_until_cancelled_owned(erase));
             }
             PartName::Velocities => {
                 let eyes = (clock, measures);

@@ -229,6 +229,12 @@ pub const MOVEMENT_ID_KEEP_MS: Millis = 90 * DAY_MS;
 pub const MOVEMENT_IDS_MAX: usize = 2_000_000;
 /// Dead letters in the list. Beyond it the oldest leaves the list, and is counted.
 pub const DEAD_LETTERS_MAX: usize = 100_000;
+/// How long an erasure request is kept, for nodes that are down or replay their log.
+pub const ERASURE_KEEP_MS: Millis = 30 * DAY_MS;
+/// Subjects of all erasure requests. Beyond it the oldest is forgotten.
+pub const ERASURES_MAX: usize = 200_000;
+/// Subjects of one erasure request.
+pub const ERASURE_SUBJECTS_MAX: usize = 3_000;
 /// Listings in one request.
 pub const LISTING_ROWS_MAX: usize = 1_000;
 /// Ids of channels whose SKU is known. Beyond it, no more are learned from payloads.

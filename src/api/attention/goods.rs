@@ -61,8 +61,8 @@ fn feed(found: &mut Findings, name: &str, feed: &StockFeed) {
         Condition::feed_held(name, base::clock::rfc3339(held.at))
             .since(held.at)
             .reason(held.why.clone())
-    } else if let Some(why) = &feed.fault {
-        Condition::feed_failing(name).since(feed.tried).reason(why.clone())
+    } else if let Some(why) = feeds::fault(name, feed) {
+        Condition::feed_failing(name).since(feed.tried).reason(why)
     } else if feeds::is_late(feed) {
         Condition::feed_late(name).since(feed.tried.unwrap_or(feed.since))
     } else if let Some(rows) = &feed.wrong_rows {

@@ -1,8 +1,8 @@
 //! Books the file of a feed, or holds it if its change is large.
 
 use std::io::{Read as _, Write as _};
-use std::sync::Arc;
 
+use axum::body::Bytes;
 use flate2::Compression;
 use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
@@ -24,7 +24,7 @@ const HELD_BYTES_MAX: usize = 7 << 20;
 
 /// A file of a feed.
 pub(super) struct FeedFile {
-    pub(super) bytes: Vec<u8>,
+    pub(super) bytes: Bytes,
     /// When its levels were taken, if its source says so.
     pub(super) counted_at: Option<String>,
 }
@@ -124,7 +124,7 @@ async fn decide(
     if !dry_run && (is_booked || feed.digest == Some(content)) {
         return Ok((FeedEvent::Same, result(FeedOutcome::Same, None)));
     }
-    let bytes = Arc::new(file.bytes.clone());
+    let bytes = file.bytes.clone();
     let imported = book(import, feed.settings.clone(), file, digest).await?;
     if dry_run || !imported.dry_run {
         return Ok((
@@ -177,7 +177,7 @@ pub(super) async fn accept(
     let digest = key(&[&packed[..], &held.at.to_be_bytes()].concat());
     let unpacked = base::task::blocking(move || {
         let mut bytes = Vec::new();
-        DeflateDecoder::new(packed.as_slice()).read_to_end(&mut bytes).map(|_| bytes)
+        DeflateDecoder::new(packed.as_slice()).read_to_end(&mut bytes).map(|_| Bytes::from(bytes))
     });
     let bytes = unpacked.await.map_err(std::io::Error::other).flatten();
     let bytes = bytes.map_err(|error| Problem::internal(error.to_string()))?;

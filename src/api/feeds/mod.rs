@@ -1,9 +1,12 @@
 //! `/v1/feeds`: warehouses and suppliers that send their levels again and again.
 //!
-//! `files` books or holds a file. `sources` takes files on the public listener, and fetches those at URLs.
+//! `files` books or holds a file. `sources` takes files on the public listener, and fetches those at URLs. `urls`
+//! seals these, and `attempts` keeps a fatal file from being read again.
 
+mod attempts;
 mod files;
 mod sources;
+mod urls;
 
 use axum::body::Body;
 use axum::extract::State;
@@ -14,10 +17,11 @@ use state::changes::{ChangeStep, FeedEvent, FeedSettings, FeedSource, StockFeed}
 use state::limits::{DAY_MS, HOUR_MS, MINUTE_MS};
 
 use super::changes::token;
-use super::imports::upload;
+use super::imports::spool;
 use super::{AdminApi, Problem};
 use crate::http::extract::{Json, Path, Query};
 use crate::http::route::{Route, routes};
+pub(crate) use attempts::fault;
 use base::clock::{now_ms, rfc3339};
 use files::FeedFile;
 use model::OpenEnum;
@@ -25,8 +29,8 @@ use model::changes::DryRun;
 use model::feeds::{FeedDefinition, FeedDetails, FeedResult, FeedStatus, MissingLevels};
 use model::page::ListPage;
 use node::webhook::FEEDS;
-use outbound::feed::shown;
-pub use sources::{fetch_due, uploads};
+pub use sources::fetch_due;
+pub(crate) use sources::uploaded;
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: list, get;
@@ -63,8 +67,9 @@ pub(crate) fn is_late(feed: &StockFeed) -> bool {
 }
 
 fn details(data: &Data, name: &str, feed: &StockFeed) -> FeedDetails {
-    let FeedSettings { source, every_ms, reading, zeroes_missing, creates_skus, is_trusted } =
-        &feed.settings;
+    let FeedSettings {
+        source, every_ms, reading, zeroes_missing, creates_skus, is_trusted, ..
+    } = &feed.settings;
     let last = feed.tried.unwrap_or(feed.since);
     let (status, trouble) = if let Some(held) = &feed.held {
         let cure = format!(
@@ -74,7 +79,7 @@ fn details(data: &Data, name: &str, feed: &StockFeed) -> FeedDetails {
             FeedStatus::Held,
             Some(format!("its file of {} is held: {}. {cure}", rfc3339(held.at), held.why)),
         )
-    } else if let Some(fault) = &feed.fault {
+    } else if let Some(fault) = fault(name, feed) {
         (FeedStatus::Failing, Some(format!("its levels stay as they were: {fault}")))
     } else if is_late(feed) {
         (
@@ -88,7 +93,7 @@ fn details(data: &Data, name: &str, feed: &StockFeed) -> FeedDetails {
         )
     };
     let definition = FeedDefinition {
-        url: if let FeedSource::Url(url) = source { Some(shown(url)) } else { None },
+        url: urls::shown(source),
         every_s: every_ms.map(|ms| ms / 1_000),
         file: serde_urlencoded::from_str(reading).unwrap_or_default(),
         places: serde_urlencoded::from_str(reading).unwrap_or_default(),
@@ -98,6 +103,7 @@ fn details(data: &Data, name: &str, feed: &StockFeed) -> FeedDetails {
         new_skus: *creates_skus,
         never_hold: *is_trusted,
         new_secret: false,
+        private_redirects: feed.settings.follows_private_redirects,
     };
     let change = files::last_change(data, name).map(|(id, _)| id);
     let (name, tried) = (name.into(), feed.tried.map(rfc3339));
@@ -161,7 +167,15 @@ fn settings(
         return Err(format!("the URL has at most {TEXT_LEN_MAX} bytes, and so have the options"));
     }
     let (creates_skus, is_trusted) = (wanted.new_skus, wanted.never_hold);
-    Ok(FeedSettings { source, every_ms, reading, zeroes_missing, creates_skus, is_trusted })
+    Ok(FeedSettings {
+        source,
+        every_ms,
+        reading,
+        zeroes_missing,
+        creates_skus,
+        is_trusted,
+        follows_private_redirects: wanted.private_redirects,
+    })
 }
 
 /// Sets a feed up, or replaces its settings. A feed without a URL gets an address to upload to, or keeps its own.
@@ -178,12 +192,11 @@ pub(super) async fn put(
     let wrong = |why: String| Problem::unprocessable("invalid", why);
     let mut upload_path = None;
     let source = match (&wanted.url, admin.feed(&name).ok().map(|feed| feed.settings.source)) {
-        (Some(url), Some(FeedSource::Url(known))) if *url == shown(&known) => {
-            FeedSource::Url(known)
+        (Some(_), Some(known)) if wanted.url == urls::shown(&known) => known,
+        (Some(url), _) => {
+            outbound::feed::request(url.trim()).map_err(wrong)?;
+            urls::seal(&admin, &name, url.trim()).await?
         }
-        (Some(url), _) => FeedSource::Url(
-            outbound::feed::request(url.trim()).map(|_| url.trim().into()).map_err(wrong)?,
-        ),
         (None, Some(known @ FeedSource::Upload(_))) if !wanted.new_secret => known,
         (None, _) => {
             let secret = super::random_id()?.replace('-', "");
@@ -223,9 +236,15 @@ pub(super) async fn send(
 ) -> Result<Json<FeedResult>, Problem> {
     let feed = admin.feed(&name)?;
     let import = files::import(&admin, &name, &feed, dry_run, token(&headers)?).await?;
-    let file = match (upload::read(body).await?, &feed.settings.source) {
-        (bytes, FeedSource::Url(url)) if bytes.is_empty() => sources::fetch(url).await,
-        (bytes, _) => Ok(FeedFile { bytes, counted_at: None }),
+    let bytes = spool::upload(&admin.config, body).await?;
+    let is_fetched = bytes.is_empty() && urls::shown(&feed.settings.source).is_some();
+    if !dry_run {
+        attempts::begin(&admin, &name, (!is_fetched).then(|| connectors::key(&bytes))).await?;
+    }
+    let file = if is_fetched {
+        sources::fetch(&admin, &name, &feed.settings).await
+    } else {
+        Ok(FeedFile { bytes, counted_at: None })
     };
     files::take(&admin, import, &feed, file, dry_run).await.map(Json)
 }

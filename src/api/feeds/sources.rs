@@ -1,6 +1,5 @@
 //! Where the files of feeds come from: uploads to the public listener, and URLs that the leader fetches.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::response::IntoResponse as _;
@@ -8,20 +7,22 @@ use cluster::Role;
 use hyper::{Method, Request, StatusCode};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
-use state::changes::{FeedSource, StockFeed};
+use state::changes::{FeedSettings, FeedSource, StockFeed};
 use state::limits::{CHANGE_KEEP_MS, DAY_MS, MINUTE_MS};
 use subtle::ConstantTimeEq as _;
+use tokio::sync::watch;
 
 use super::files::{self, FeedFile};
-use crate::imports::upload;
-use crate::{AdminApi, Problem};
+use super::{attempts, urls};
+use crate::imports::spool;
+use crate::{AdminApi, Api, Problem};
 use base::clock::{now_ms, rfc3339};
 use base::http::Caller;
+use base::reach::Reach;
 use model::changes::StockImportQuery;
 use model::feeds::FeedOutcome;
 use node::listen::ClientBody;
-use node::webhook::{FEEDS, FeedUploads};
-use outbound::feed::shown;
+use node::webhook::FEEDS;
 
 /// How often the leader looks for a feed that is due.
 const LOOK: Duration = Duration::from_secs(2);
@@ -31,17 +32,10 @@ const RETRY_MS: u64 = 5 * MINUTE_MS;
 const FETCH_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Takes the files that are sent to `/feeds/{name}/{secret}`. The sender hears of its file, and nothing of the ledger.
-#[must_use]
-pub fn uploads(admin: AdminApi) -> FeedUploads {
-    Arc::new(move |request| {
-        let admin = admin.clone();
-        Box::pin(async move {
-            let taken = Box::pin(take_upload(&admin, request)).await;
-            taken.unwrap_or_else(|problem| {
-                let error = json!({ "error": problem.detail() });
-                (problem.into_response().status(), error)
-            })
-        })
+pub(crate) async fn uploaded(admin: AdminApi, request: Request<ClientBody>) -> (StatusCode, Value) {
+    Box::pin(take_upload(&admin, request)).await.unwrap_or_else(|problem| {
+        let error = json!({ "error": problem.detail() });
+        (problem.into_response().status(), error)
     })
 }
 
@@ -54,7 +48,7 @@ async fn take_upload(
     let (name, secret) = path.unwrap_or_default();
     let is_right = |feed: &StockFeed| match &feed.settings.source {
         FeedSource::Upload(known) => known.ct_eq(Sha256::digest(secret).as_slice()).into(),
-        FeedSource::Url(_) => false,
+        FeedSource::Url(_) | FeedSource::SealedUrl { .. } => false,
     };
     let feed = admin.feed(name).ok().filter(is_right);
     let feed = feed.ok_or_else(|| Problem::missing("there is no feed with this address".into()))?;
@@ -68,8 +62,17 @@ async fn take_upload(
     let query: StockImportQuery = serde_urlencoded::from_str(head.uri.query().unwrap_or_default())
         .map_err(|error| Problem::bad_request(error.to_string()))?;
     let import = files::import(admin, name, &feed, false, None).await?;
-    let file =
-        upload::read(body).await.map(|bytes| FeedFile { bytes, counted_at: query.counted_at });
+    let received = spool::upload(&admin.config, body).await;
+    if let Ok(bytes) = &received {
+        let upload = Some(connectors::key(bytes));
+        if !attempts::may_begin(admin, &admin.feed(name)?, upload) {
+            let why =
+                "an earlier attempt to read this file has not ended; send it later, or split it";
+            return Err(Problem::not_begun(why.into()));
+        }
+        attempts::begin(admin, name, upload).await?;
+    }
+    let file = received.map(|bytes| FeedFile { bytes, counted_at: query.counted_at });
     let result = files::take(admin, import, &feed, file, false).await?;
     let status =
         if result.status == FeedOutcome::Held { StatusCode::ACCEPTED } else { StatusCode::OK };
@@ -79,22 +82,37 @@ async fn take_upload(
 }
 
 /// Fetches a file. It was counted when it was last changed, if its server says when.
-pub(super) async fn fetch(url: &str) -> Result<FeedFile, Problem> {
-    let fetched = tokio::time::timeout(FETCH_TIMEOUT, download(url)).await;
+pub(super) async fn fetch(
+    admin: &AdminApi,
+    name: &str,
+    settings: &FeedSettings,
+) -> Result<FeedFile, Problem> {
+    let fetched =
+        tokio::time::timeout(FETCH_TIMEOUT, Box::pin(download(admin, name, settings))).await;
     let fetched =
         fetched.unwrap_or_else(|_| Err(format!("it took more than {} s", FETCH_TIMEOUT.as_secs())));
     fetched.map_err(|why| {
-        Problem::unprocessable("not_fetched", format!("{} cannot be fetched: {why}", shown(url)))
+        let url = urls::shown(&settings.source).unwrap_or_default();
+        Problem::unprocessable("not_fetched", format!("{url} cannot be fetched: {why}"))
     })
 }
 
-async fn download(url: &str) -> Result<FeedFile, String> {
-    let (body, changed) = outbound::feed::get(url.into()).await?;
+async fn download(
+    admin: &AdminApi,
+    name: &str,
+    settings: &FeedSettings,
+) -> Result<FeedFile, String> {
+    let url = urls::open(admin, name, &settings.source).await?;
+    let redirects =
+        if settings.follows_private_redirects { Reach::Anywhere } else { Reach::Public };
+    let (mut body, changed) = outbound::feed::get(url, redirects).await?;
     let now = now_ms();
     if changed.is_some_and(|at| at + CHANGE_KEEP_MS - DAY_MS < now) {
         return Err("its file was last changed three months ago or more".into());
     }
-    let bytes = upload::read(body).await.map_err(|problem| problem.detail().to_string())?;
+    let bytes = spool::receive(&admin.config, &mut body)
+        .await
+        .map_err(|problem| problem.detail().to_string())?;
     Ok(FeedFile { bytes, counted_at: changed.filter(|at| *at <= now).map(rfc3339) })
 }
 
@@ -104,9 +122,11 @@ fn due(admin: &AdminApi) -> Option<(String, StockFeed)> {
         let every = feed
             .settings
             .every_ms
-            .filter(|_| matches!(feed.settings.source, FeedSource::Url(_)))?;
+            .filter(|_| !matches!(feed.settings.source, FeedSource::Upload(_)))?;
         let pause = if feed.fault.is_some() { every.min(RETRY_MS) } else { every };
-        Some(feed.tried.map_or(0, |tried| tried + pause)).filter(|at| *at <= now_ms())
+        let retry = feed.attempts.map_or(0, |open| open.began + attempts::ATTEMPT_MS_MAX);
+        let at = feed.tried.map_or(0, |tried| tried + pause).max(retry);
+        (at <= now_ms() && attempts::may_begin(admin, feed, None)).then_some(at)
     };
     let replica = admin.read();
     let feeds = replica.state().data().changes.feeds().iter();
@@ -115,17 +135,26 @@ fn due(admin: &AdminApi) -> Option<(String, StockFeed)> {
 }
 
 /// Fetches the files that are due, one at a time, while this node leads.
-pub async fn fetch_due(admin: AdminApi) {
+pub async fn fetch_due(api: watch::Receiver<Api>) {
     loop {
         tokio::time::sleep(LOOK).await;
+        let admin = api.borrow().admin.clone();
+        if let Err(problem) = Box::pin(urls::upkeep(&admin)).await {
+            tracing::warn!(why = problem.detail(), "the URL of a feed is not sealed yet");
+        }
         let Some((name, feed)) = due(&admin).filter(|_| admin.raft.status().role == Role::Leader)
         else {
             continue;
         };
-        let FeedSource::Url(url) = &feed.settings.source else { continue };
         let taken = async {
             let import = files::import(&admin, &name, &feed, false, None).await?;
-            files::take(&admin, import, &feed, fetch(url).await, false).await
+            // A new leader may only now have applied the attempt of the former one.
+            if admin.feed(&name)? != feed {
+                return Ok(());
+            }
+            attempts::begin(&admin, &name, None).await?;
+            let file = fetch(&admin, &name, &feed.settings).await;
+            files::take(&admin, import, &feed, file, false).await.map(drop)
         };
         if let Err(problem) = Box::pin(taken).await {
             tracing::warn!(

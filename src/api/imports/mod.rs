@@ -2,6 +2,7 @@
 //!
 //! | module | holds |
 //! | --- | --- |
+//! | `spool` | a file while it arrives |
 //! | `upload`, `workbook` | the bytes of a file; the child process that reads the cells of a workbook |
 //! | `list` | lists that were typed or scanned |
 //! | `names` | the ledger's SKUs and locations for the names in a file |
@@ -18,6 +19,7 @@ mod pieces;
 mod receipt;
 pub(crate) mod run;
 mod skus;
+pub(crate) mod spool;
 pub(crate) mod stock;
 pub(crate) mod upload;
 pub mod workbook;
@@ -70,7 +72,7 @@ pub(super) async fn stock(
     body: Body,
 ) -> Result<Json<Imported>, Problem> {
     let import = Import::new(&admin, query, changes::token(&headers)?).await?;
-    let file = import.open(upload::read(body).await?, file).await?;
+    let file = import.receive(body, file).await?;
     let plan = move |data: &state::Data| {
         let file = if options.list { list::as_table(data, file, "on_hand", None)? } else { file };
         stock::plan(data, &file, &places, &options, None)
@@ -99,7 +101,7 @@ pub(super) async fn receive(
     body: Body,
 ) -> Result<Json<Imported>, Problem> {
     let import = Import::new(&admin, query, changes::token(&headers)?).await?;
-    let file = import.open(upload::read(body).await?, file).await?;
+    let file = import.receive(body, file).await?;
     let plan = move |data: &state::Data| {
         let file = match &options.list {
             None => file,
@@ -132,7 +134,7 @@ pub(super) async fn listings(
     body: Body,
 ) -> Result<Json<Imported>, Problem> {
     let import = Import::new(&admin, query, changes::token(&headers)?).await?;
-    let file = import.open(upload::read(body).await?, file).await?;
+    let file = import.receive(body, file).await?;
     import.run(move |data| listings::plan(data, &file, &options)).await.map(Json)
 }
 
@@ -169,7 +171,7 @@ pub(super) async fn skus(
     body: Body,
 ) -> Result<Json<Imported>, Problem> {
     let import = Import::new(&admin, query, changes::token(&headers)?).await?;
-    let file = import.open(upload::read(body).await?, file).await?;
+    let file = import.receive(body, file).await?;
     import.run(move |data| skus::texts(data, &file)).await.map(Json)
 }
 
@@ -189,7 +191,7 @@ pub(super) async fn kits(
     body: Body,
 ) -> Result<Json<Imported>, Problem> {
     let import = Import::new(&admin, query, changes::token(&headers)?).await?;
-    let file = import.open(upload::read(body).await?, file).await?;
+    let file = import.receive(body, file).await?;
     import.run(move |data| skus::kits(data, &file)).await.map(Json)
 }
 
@@ -205,7 +207,7 @@ pub(super) async fn layout(
     body: Body,
 ) -> Result<Json<FileLayout>, Problem> {
     let import = Import::new(&admin, ImportQuery::default(), None).await?;
-    let file = import.open(upload::read(body).await?, file).await?;
+    let file = import.receive(body, file).await?;
     admin.look(move |_, _| file.layout(kind.known())).await.map(Json)
 }
 

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::body::{Body, Bytes};
 use futures::future::BoxFuture;
 use sheets::{LineFault, NAMED_MAX};
 use state::changes::{ChangeHeader, ChangeKind, ChangeStep};
@@ -13,8 +14,8 @@ use state::{Command, Data, MovementOutcome, Reply, State};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::pieces::{Piece, Pieces, Plan, PlannedRows};
-use super::receipt;
 use super::upload::{Upload, named};
+use super::{receipt, spool};
 use crate::changes::change_type;
 use crate::changes::preview::Rehearsal;
 use crate::http::view::count;
@@ -115,7 +116,14 @@ impl Import {
         Ok(Self { admin: admin.clone(), query, name, token, feed: None, came, _turn: None })
     }
 
-    pub(crate) async fn open(&self, bytes: Vec<u8>, query: FileQuery) -> Result<Upload, Problem> {
+    /// Receives the body of a request, and opens it.
+    pub(super) async fn receive(&self, body: Body, query: FileQuery) -> Result<Upload, Problem> {
+        self.open(spool::upload(&self.admin.config, body).await?, query).await
+    }
+
+    /// Logs the file first, so that the log names it if the node runs out of memory.
+    pub(crate) async fn open(&self, bytes: Bytes, query: FileQuery) -> Result<Upload, Problem> {
+        tracing::info!(file = self.name, bytes = bytes.len(), token = self.token, "reading a file");
         Upload::open(self.name.clone(), bytes, query).await
     }
 

@@ -7,8 +7,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
-use axum::body::{Bytes, HttpBody};
-use http_body_util::BodyExt as _;
+use axum::body::Bytes;
 use sha2::{Digest as _, Sha256};
 use sheets::layout::FileKind;
 use sheets::{Document, FileOptions, LineFault, Reading, Sheet};
@@ -27,38 +26,15 @@ pub const FILE_BYTES_MAX: usize = 512 << 20;
 /// The command of this program that reads a workbook from standard input. It writes the name and the CSV of each sheet,
 /// each followed by a zero byte.
 pub const WORKBOOK_COMMAND: &str = "read-workbook";
-/// How long a file may stall while it arrives, and how long a workbook may take.
-const STALL: Duration = Duration::from_secs(60);
+/// How long a workbook may take.
 const WORKBOOK_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A file that has arrived.
 pub(crate) struct Upload {
     pub(crate) name: String,
-    bytes: Vec<u8>,
+    bytes: Bytes,
     sheets: Option<Vec<Sheet>>,
     query: FileQuery,
-}
-
-/// Reads a whole body.
-pub(crate) async fn read<B>(mut body: B) -> Result<Vec<u8>, Problem>
-where
-    B: HttpBody<Data = Bytes, Error: std::fmt::Display> + Unpin,
-{
-    let mut bytes = Vec::new();
-    let late = |_| Problem::timeout("the file did not arrive in time");
-    while let Some(frame) = timeout(STALL, body.frame()).await.map_err(late)? {
-        let frame =
-            frame.map_err(|error| Problem::bad_request(format!("the file broke off: {error}")))?;
-        let piece = frame.into_data().unwrap_or_default();
-        if bytes.len() + piece.len() > FILE_BYTES_MAX {
-            return Err(Problem::too_large(format!(
-                "a file has at most {} MiB",
-                FILE_BYTES_MAX >> 20
-            )));
-        }
-        bytes.extend_from_slice(&piece);
-    }
-    Ok(bytes)
 }
 
 async fn sheets(bytes: &[u8]) -> Result<Vec<Sheet>, String> {
@@ -95,7 +71,7 @@ async fn sheets(bytes: &[u8]) -> Result<Vec<Sheet>, String> {
 impl Upload {
     pub(crate) async fn open(
         name: String,
-        bytes: Vec<u8>,
+        bytes: Bytes,
         query: FileQuery,
     ) -> Result<Self, Problem> {
         let mut upload = Self { name, bytes, sheets: None, query };
@@ -124,7 +100,7 @@ impl Upload {
     /// The same file with another content, whose columns have their usual names.
     pub(super) fn replaced(self, bytes: Vec<u8>) -> Self {
         let query = FileQuery { time_zone: self.query.time_zone, ..FileQuery::default() };
-        Self { name: self.name, bytes, sheets: None, query }
+        Self { name: self.name, bytes: bytes.into(), sheets: None, query }
     }
 
     /// Its beginning, as a file of this kind.

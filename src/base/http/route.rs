@@ -6,19 +6,23 @@ use std::pin::Pin;
 use std::sync::{LazyLock, Once};
 use std::task::{Context, Poll};
 
+use bytes::Bytes;
 use futures::future::BoxFuture;
+use http_body_util::Full;
 use hyper::header::PROXY_AUTHORIZATION;
 use hyper::rt::{Read, ReadBufCursor, Write};
 use hyper::{Request, Uri};
 use hyper_rustls::{HttpsConnector, MaybeHttpsStream};
 use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
+use hyper_util::client::legacy::{Client, ResponseFuture};
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
-use hyper_util::rt::TokioIo;
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::net::TcpStream;
 use tower_service::Service;
 
-use super::{handshake, root, trust};
+use super::{Https, handshake, root, trust};
+use crate::reach::{self, Reach};
 
 static PROXIES: LazyLock<Matcher> = LazyLock::new(Matcher::from_env);
 
@@ -60,11 +64,23 @@ pub(super) fn authorise<B>(request: &mut Request<B>) {
     }
 }
 
+impl Https {
+    /// Sends a request on a connection of its own, to an address within `reach`. No redirect is followed.
+    pub fn request_within(reach: Reach, mut request: Request<Full<Bytes>>) -> ResponseFuture {
+        authorise(&mut request);
+        let client = Client::builder(TokioExecutor::new());
+        match reach {
+            Reach::Anywhere => client.build(Connector::<false>).request(request),
+            Reach::Public => client.build(Connector::<true>).request(request),
+        }
+    }
+}
+
 /// Opens a connection, with TLS if its URL says so.
 #[derive(Clone, Debug)]
-pub(super) struct Connector;
+pub(super) struct Connector<const IS_PUBLIC_ONLY: bool = false>;
 
-impl Service<Uri> for Connector {
+impl<const IS_PUBLIC_ONLY: bool> Service<Uri> for Connector<IS_PUBLIC_ONLY> {
     type Response = MaybeHttpsStream<Link>;
     type Error = Failure;
     type Future = BoxFuture<'static, Result<Self::Response, Failure>>;
@@ -74,11 +90,12 @@ impl Service<Uri> for Connector {
     }
 
     fn call(&mut self, uri: Uri) -> Self::Future {
+        let reach = if IS_PUBLIC_ONLY { Reach::Public } else { Reach::Anywhere };
         Box::pin(async move {
             if is_plain(&uri) {
-                return Ok(MaybeHttpsStream::Http(link(uri).await?));
+                return Ok(MaybeHttpsStream::Http(link(uri, reach).await?));
             }
-            let mut tls = HttpsConnector::from((Linker, trust::client_config()?));
+            let mut tls = HttpsConnector::from((Linker(reach), trust::client_config()?));
             tls.call(uri).await.map_err(|error| handshake::explained(&*error))
         })
     }
@@ -86,7 +103,7 @@ impl Service<Uri> for Connector {
 
 /// [`link`] as a service.
 #[derive(Clone)]
-struct Linker;
+struct Linker(Reach);
 
 impl Service<Uri> for Linker {
     type Response = Link;
@@ -98,17 +115,28 @@ impl Service<Uri> for Linker {
     }
 
     fn call(&mut self, uri: Uri) -> Self::Future {
-        Box::pin(link(uri))
+        Box::pin(link(uri, self.0))
     }
 }
 
 /// Opens the TCP connection for a URL.
-async fn link(uri: Uri) -> Result<Link, Failure> {
+async fn link(uri: Uri, reach: Reach) -> Result<Link, Failure> {
     let mut direct = HttpConnector::new();
     direct.enforce_http(false);
     let Some(proxy) = proxy_for(&uri) else {
-        return Ok(Link { stream: direct.call(uri).await?, is_read_by_proxy: false });
+        let stream = match reach {
+            Reach::Anywhere => direct.call(uri).await?,
+            Reach::Public => TokioIo::new(reach::connect(&uri).await?),
+        };
+        return Ok(Link { stream, is_read_by_proxy: false });
     };
+    // A name that only the proxy can resolve is left to its rules.
+    if reach == Reach::Public
+        && let Err(error) = reach::resolve(&uri).await
+        && error.kind() == io::ErrorKind::PermissionDenied
+    {
+        return Err(error.into());
+    }
     let is_read_by_proxy = is_plain(&uri);
     let stream = if is_read_by_proxy {
         direct.call(proxy.uri().clone()).await.map_err(|error| root(&error))

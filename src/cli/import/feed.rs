@@ -69,6 +69,7 @@ pub(crate) struct NamedFeed {
 }
 
 #[derive(Args)]
+#[expect(clippy::struct_excessive_bools, reason = "independent flags")]
 pub(crate) struct FeedArgs {
     #[command(flatten)]
     feed: NamedFeed,
@@ -90,6 +91,9 @@ pub(crate) struct FeedArgs {
     /// Replace the address to upload to.
     #[arg(long)]
     new_secret: bool,
+    /// Follow redirects to other servers in the node's own network.
+    #[arg(long, requires = "url")]
+    private_redirects: bool,
     #[command(flatten)]
     places: LocationArgs,
     #[command(flatten)]
@@ -107,6 +111,7 @@ impl FeedArgs {
             new_skus: self.new_skus,
             never_hold: self.never_hold,
             new_secret: self.new_secret,
+            private_redirects: self.private_redirects,
         }
     }
 }

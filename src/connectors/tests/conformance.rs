@@ -155,6 +155,31 @@ async fn samples_give_their_golden_facts() {
     }
 }
 
+// A dead letter is stored stripped. If that changed its facts, a redrive would record another order.
+#[tokio::test]
+async fn stripped_samples_give_the_same_facts() {
+    for (kind, mut channel, _shop) in shops().await {
+        channel.meaning.odoo = crate::odoo::parser::tests::database::settings();
+        for (path, topic, body) in golden_webhooks(kind) {
+            let understood = understand(&channel, &topic, &body);
+            // An erasure request consists of personal data. Its facts are stored, never its body.
+            if matches!(&understood, Understood::Facts(facts) if matches!(facts[..], [Fact::Erase(_)]))
+            {
+                continue;
+            }
+            let buyer = r#"{"buyer":{"name":"Ann Private"},"#;
+            let named = String::from_utf8_lossy(&body).replacen('{', buyer, 1).into_bytes();
+            for body in [body, named] {
+                let stripped = channels::personal::strip(&body);
+                assert!(!String::from_utf8_lossy(&stripped).contains("Ann Private"), "{path:?}");
+                let [before, after] =
+                    [body, stripped].map(|body| crate::parse_again(&channel, &topic, &body));
+                assert_eq!(before, after, "{path:?}");
+            }
+        }
+    }
+}
+
 // A damaged order that counted as ignored would be lost without a dead letter.
 #[tokio::test]
 async fn a_damaged_order_is_a_dead_letter() {

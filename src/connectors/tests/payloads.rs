@@ -181,6 +181,7 @@ pub(crate) fn assert_sound(understood: &Understood) {
                 assert!(lines.iter().all(|of| is_name(&of.line) && is_quantity(of.units)));
             }
             Fact::Dead { reason, .. } => assert!(reason.starts_with("odd_line: "), "{reason}"),
+            Fact::Erase(_) => {}
             Fact::Places(places) => {
                 let is_place = |(id, place): &(String, String)| is_name(id) && is_name(place);
                 assert!(!places.is_empty() && places.iter().all(is_place), "{fact:?}");

@@ -1,4 +1,4 @@
-//! The credentials of connected channels. The state has them sealed, and each node opens them with the cluster's key.
+//! The credentials of connected channels and feeds. The state has them sealed, and each node opens them with the cluster's key.
 //!
 //! | module | holds |
 //! | --- | --- |
@@ -17,7 +17,7 @@ use connectors::ChannelKind;
 use connectors::settings::{ChannelSettings, TokenStore};
 use parking_lot::Mutex;
 use state::Key;
-use state::channel::connections::SealedSettings;
+use state::channel::connections::{Sealed, SealedSettings};
 
 use crate::replica::agreed::{ClusterMember, ClusterView as _};
 pub use keys::ClusterKeys;
@@ -109,6 +109,18 @@ impl Vault {
         Some(
             self.with_tokens(channel, credentials.into_iter().chain(sealed.open.clone()).collect()),
         )
+    }
+
+    /// Seals the URL of a feed; `None` without a key.
+    #[must_use]
+    pub fn seal_feed_url(&self, feed: &str, url: &str) -> Option<Sealed> {
+        self.keys.seal(format!("feed {feed}").as_bytes(), url.into())
+    }
+
+    /// The URL of a feed; `None` if this node lacks the key.
+    #[must_use]
+    pub fn open_feed_url(&self, feed: &str, sealed: &Sealed) -> Option<String> {
+        String::from_utf8(self.keys.unseal(format!("feed {feed}").as_bytes(), sealed)?).ok()
     }
 
     /// Adds the store for the tokens that replace the refresh token. All clients of the channel share it.

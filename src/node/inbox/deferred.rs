@@ -22,7 +22,7 @@ use crate::replica::agreed::{ClusterMember, ClusterView as _};
 use crate::replica::versions;
 
 /// The reason of the dead letter, by which it is found again. It is stored, so it never changes.
-const REASON: &str =
+pub(crate) const REASON: &str =
     "waits for the upgrade: it is booked by itself once all nodes have the newer release";
 /// How often the leader searches the dead letters.
 const LOOK: Duration = Duration::from_secs(5);

@@ -1,6 +1,6 @@
 //! Turns an authentic request into a [`Delivery`] with the messages that it publishes, or into nothing.
 
-use channels::{Parsed, Understood};
+use channels::{Parsed, Understood, personal};
 use sha2::{Digest, Sha256};
 use state::command::{Delivery, Fact};
 use state::erp::ErpFact;
@@ -36,7 +36,10 @@ pub fn deliver(
     raw: &[u8],
     received_ms: u64,
 ) -> WebhookAction {
-    let kept = raw.get(..RAW_BYTES_MAX).unwrap_or(raw);
+    let stored =
+        |bytes: &[u8]| if router.keeps_raw { bytes.to_vec() } else { personal::strip(bytes) };
+    // Most deliveries keep no body, and so pay nothing for stripping.
+    let kept = || stored(raw.get(..RAW_BYTES_MAX).unwrap_or(raw));
     let (facts, mut dead, ignored) = match parsed.understood {
         Understood::Facts(mut facts) => {
             let dead = keep_with_odd_lines(&mut facts, kept);
@@ -45,7 +48,9 @@ pub fn deliver(
         Understood::Ignored(why) => (Vec::new(), None, Some(why)),
         Understood::Confirm(url) => return WebhookAction::Confirm(url),
         Understood::Dead(reason) => {
-            (vec![Fact::Dead { reason: reason.clone(), body: kept.to_vec() }], Some(reason), None)
+            // The reason may quote the body.
+            let reason = String::from_utf8_lossy(&stored(reason.as_bytes())).into_owned();
+            (vec![Fact::Dead { reason: reason.clone(), body: kept() }], Some(reason), None)
         }
     };
     let sender_id = parsed.id.unwrap_or_else(|| {
@@ -61,7 +66,7 @@ pub fn deliver(
         channel: channel.into(),
         topic: parsed.topic,
         received_ms,
-        raw: if facts.iter().any(may_wait) { kept.to_vec() } else { Vec::new() },
+        raw: if facts.iter().any(may_wait) { kept() } else { Vec::new() },
         facts,
         publish: Vec::new(),
     };
@@ -70,7 +75,7 @@ pub fn deliver(
     if cluster::codec::size(&delivery) > DELIVERY_BYTES_MAX {
         // It could never be committed, and would block everything behind it.
         let reason = "too_large: what it says is more than can be agreed on at once".to_string();
-        delivery.facts = vec![Fact::Dead { reason: reason.clone(), body: kept.to_vec() }];
+        delivery.facts = vec![Fact::Dead { reason: reason.clone(), body: kept() }];
         (delivery.raw, delivery.publish) = (Vec::new(), Vec::new());
         dead = Some(reason);
     }
@@ -81,10 +86,10 @@ pub fn deliver(
 }
 
 /// Gives the body to the dead letter about lines that could not be read, if there is one, and returns its reason.
-fn keep_with_odd_lines(facts: &mut [Fact], kept: &[u8]) -> Option<String> {
+fn keep_with_odd_lines(facts: &mut [Fact], kept: impl Fn() -> Vec<u8>) -> Option<String> {
     facts.iter_mut().find_map(|fact| {
         let Fact::Dead { reason, body } = fact else { return None };
-        *body = kept.to_vec();
+        *body = kept();
         Some(reason.clone())
     })
 }

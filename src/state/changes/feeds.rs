@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::Changes;
+use crate::channel::connections::Sealed;
 use crate::limits::FEEDS_MAX;
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
@@ -20,12 +21,21 @@ use crate::{Key, Millis, Reply};
 pub enum FeedSource {
     /// They are sent to an address with a secret, of which this is the SHA-256.
     Upload([u8; 32]),
-    /// The leader fetches them from this URL.
+    /// The leader fetches them from this URL. It seals the URL once all members can open it.
     Url(String),
+    /// The leader fetches them from an encrypted URL.
+    #[serde(rename = "since 4: SealedUrl")]
+    SealedUrl {
+        /// The scheme and the host.
+        shown: String,
+        /// The whole URL.
+        url: Sealed,
+    },
 }
 
 /// The settings of a feed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub struct FeedSettings {
     /// The source.
     pub source: FeedSource,
@@ -39,6 +49,9 @@ pub struct FeedSettings {
     pub creates_skus: bool,
     /// True if no file is held, however much it changes.
     pub is_trusted: bool,
+    /// True if a redirect may lead into the node's own network.
+    #[serde(with = "formats::since_4")]
+    pub follows_private_redirects: bool,
 }
 
 /// A feed.
@@ -58,6 +71,20 @@ pub struct StockFeed {
     pub wrong_rows: Option<String>,
     /// Set while a file waits for a person.
     pub held: Option<HeldLevels>,
+    /// The attempts since the last outcome.
+    #[serde(with = "formats::since_4")]
+    pub attempts: Option<FeedAttempts>,
+}
+
+/// Attempts in a row to read one file that have no outcome: they still run, or their nodes have stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FeedAttempts {
+    /// Hash of the uploaded file; `None` for the file at the feed's URL.
+    pub upload: Option<Key>,
+    /// Their number.
+    pub count: u32,
+    /// When the last one began.
+    pub began: Millis,
 }
 
 /// The description of a file that waits for a person.
@@ -97,6 +124,12 @@ pub enum FeedEvent {
     Rejected,
     /// A file could not be fetched or read, for this reason.
     Failed(String),
+    /// A node begins to read the upload with this hash, or else to fetch the URL.
+    #[serde(rename = "since 4: Attempt")]
+    Attempt(Option<Key>),
+    /// The leader replaces a plain URL by its sealed form.
+    #[serde(rename = "since 4: Seal")]
+    Seal(FeedSource),
 }
 
 impl Changes {
@@ -130,6 +163,7 @@ impl State {
                 fault: None,
                 wrong_rows: None,
                 held,
+                attempts: None,
             };
             feeds.insert(name, feed);
             return Reply::Done;
@@ -138,7 +172,21 @@ impl State {
             return Reply::Rejected(alloc::format!("there is no feed {name:?}"));
         };
         let mut trouble = None;
+        let open = feed.attempts;
+        if !matches!(event, FeedEvent::Rejected | FeedEvent::Seal(_)) {
+            feed.attempts = None;
+        }
         match event {
+            FeedEvent::Attempt(upload) => {
+                let before = open.filter(|open| open.upload == upload).map_or(0, |open| open.count);
+                feed.attempts =
+                    Some(FeedAttempts { upload, count: before.saturating_add(1), began: now });
+            }
+            FeedEvent::Seal(source) => {
+                if matches!(feed.settings.source, FeedSource::Url(_)) {
+                    feed.settings.source = source;
+                }
+            }
             FeedEvent::Put(_) | FeedEvent::Same => (feed.tried, feed.fault) = (Some(now), None),
             FeedEvent::Remove => drop(feeds.remove(&name)),
             FeedEvent::Rejected => feed.held = None,

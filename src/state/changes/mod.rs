@@ -44,7 +44,9 @@ use crate::notices::NoticeEvent;
 use crate::{Id, Key, Millis, MovementOutcome, Packed, Reply};
 
 pub use counts::{CountedLevel, is_count, later_than};
-pub use feeds::{FeedEvent, FeedSettings, FeedSource, HeldFile, HeldLevels, StockFeed};
+pub use feeds::{
+    FeedAttempts, FeedEvent, FeedSettings, FeedSource, HeldFile, HeldLevels, StockFeed,
+};
 pub use listings::SkuListings;
 pub use live::{FormerQuantity, QuantityMeaning};
 use receipts::SingleReceipts;

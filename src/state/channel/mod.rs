@@ -5,11 +5,13 @@
 //! | `capabilities` | the differences between kinds of channel |
 //! | `setup` | commands that set channels, policies and locations |
 //! | `connections` | settings and sealed credentials that the cluster keeps |
+//! | `erasures` | requests to erase buyers' data |
 //! | `closing`, `leaving` | closing a channel for a time; removing a channel or a listing |
 
 mod capabilities;
 pub mod closing;
 pub mod connections;
+pub mod erasures;
 pub(crate) mod leaving;
 pub(crate) mod setup;
 

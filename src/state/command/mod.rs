@@ -26,6 +26,7 @@ use crate::audit::AuditEvent;
 use crate::changes::ChangeStep;
 use crate::channel::Definition;
 use crate::channel::connections::ConnectionEvent;
+use crate::channel::erasures::ErasureRequest;
 use crate::command::origin::{Lane, Origin};
 use crate::erp::ErpFact;
 use crate::links::catalogue::{CatalogueFact, CatalogueRequest};
@@ -593,6 +594,9 @@ pub enum Fact<T = String> {
     /// News of the channel's catalogue.
     #[serde(rename = "since 3: Catalogue")]
     Catalogue(CatalogueFact),
+    /// The channel asks to erase buyers' data.
+    #[serde(rename = "since 4: Erase")]
+    Erase(ErasureRequest),
 }
 
 /// Units of a line that are shipped from one place.

@@ -24,6 +24,7 @@ mod settling;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use crate::channel::erasures::ErasureRequest;
 use crate::collections::dedup::{KeyMeaning, Seen};
 use crate::command::origin::SequenceVerdict;
 use crate::command::reply::{AnsweredRequest, BodyToKeep, RequestRefusal, StoredContent};
@@ -32,6 +33,7 @@ use crate::erp::ErpFact;
 use crate::links::names::Waiter;
 use crate::listing::ListingKey;
 use crate::machine::data::{DeadLetter, Reload};
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::queue::ask::QueueAnswer;
 use crate::{Millis, Reply, Stamp, limits};
@@ -143,12 +145,8 @@ impl State {
         (delivery, letter): (&Delivery<T>, Place),
         fact: &Fact<T>,
     ) -> Result<(), NotApplied> {
-        let cause = Cause {
-            channel: &delivery.channel,
-            delivery: &delivery.id,
-            received: delivery.received_ms,
-            letter,
-        };
+        let (channel, received) = (&*delivery.channel, delivery.received_ms);
+        let cause = Cause { channel, delivery: &delivery.id, received, letter };
         if let Fact::Dead { reason, .. } = fact {
             return Err(NotApplied::Dead(reason.clone()));
         }
@@ -210,9 +208,23 @@ impl State {
             }
             Fact::Unplaced { order } => self.unplaced(work, cause, order),
             Fact::Held(unpaid) => Ok(self.hold_unpaid(work, cause.channel, unpaid)?),
+            Fact::Erase(request) => self.erase(work, cause.channel, request),
             Fact::Erp(fact) => self.erp_fact(work, cause, fact),
             Fact::Catalogue(fact) => Ok(self.catalogue_fact(work, cause.channel, fact)?),
         }
+    }
+
+    fn erase(
+        &mut self,
+        work: &Work,
+        channel: &str,
+        request: &ErasureRequest,
+    ) -> Result<(), NotApplied> {
+        if !self.uses(Feature::Privacy) {
+            return Err("an erasure request needs release 0.4 on all nodes".into());
+        }
+        self.note_erasure(channel, request, next_letter(work));
+        Ok(())
     }
 
     /// Two nodes may poll at once, and the poll that began first may end last.

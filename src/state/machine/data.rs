@@ -13,6 +13,7 @@ use crate::audit::Audits;
 use crate::changes::Changes;
 use crate::channel::Channel;
 use crate::channel::connections::Connections;
+use crate::channel::erasures::Erasures;
 use crate::collections::Visitor;
 use crate::collections::buckets::Buckets;
 use crate::collections::dedup::{Expiring, Seen};
@@ -128,6 +129,9 @@ pub struct Data {
     /// Summaries of the orders and movements for which their tables had no room.
     #[serde(with = "formats::since_3")]
     pub summaries: Summaries,
+    /// Requests to erase buyers' data.
+    #[serde(with = "formats::since_4")]
+    pub erasures: Erasures,
     /// The results of audits.
     #[serde(with = "formats::since_4")]
     pub audits: Audits,
@@ -260,6 +264,7 @@ impl Data {
         }
         self.changes.visit(visitor);
         self.catalogues.visit(visitor);
+        self.erasures.visit(visitor);
         if self.connections != Connections::default() {
             visitor.part("connections", &self.connections);
         }

@@ -507,6 +507,7 @@ impl State {
         self.data.stock_moves.expire(now, |_| 0);
         self.data.notices.expire(now, |_| 0);
         self.data.drifts.expire(now);
+        self.data.erasures.expire(now);
         self.data.changes.expire(now);
         self.expire_holds(work);
         self.expire_unpaid(work);

@@ -64,6 +64,8 @@ pub enum Feature {
     Identity,
     /// The cluster keeps the results of audits.
     Audits,
+    /// The cluster keeps erasure requests, seals the URLs of feeds, and records an attempt to read a feed's file.
+    Privacy,
     /// A catalogue says which listings keep selling at 0, and a person says whether that is intended.
     Backorders,
     /// The cluster keeps the cursor of product polls, and a deleted listing starts a search for its successor.
@@ -89,6 +91,7 @@ impl Feature {
             Self::Conditions
             | Self::Identity
             | Self::Audits
+            | Self::Privacy
             | Self::Backorders
             | Self::ProductPolls
             | Self::LateEvents => 3,

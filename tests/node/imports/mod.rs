@@ -1,5 +1,6 @@
 //! Files, their previews and their undo.
 
 mod changes;
+mod feeds;
 pub(crate) mod files;
 mod listings;

@@ -6,5 +6,6 @@ mod handshakes;
 mod incarnations;
 mod large;
 mod odd_bodies;
+pub(crate) mod privacy;
 mod refusals;
 mod sqs;

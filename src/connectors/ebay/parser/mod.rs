@@ -9,10 +9,11 @@ pub mod trading;
 pub mod xml;
 
 use channels::json::{self, Scalar, shortened};
-use channels::{Parsed, Understood, Verified, plain_id, time};
+use channels::{Parsed, Understood, Verified, personal, plain_id, time};
 use http::HeaderMap;
 use serde::Deserialize;
 use serde_json::Value;
+use state::channel::erasures::ErasureRequest;
 use state::command::Fact;
 
 #[derive(Deserialize)]
@@ -70,11 +71,18 @@ fn understand(topic: &str, notification: &Notification) -> Result<Understood, St
         "ITEM_AVAILABILITY" => {
             Ok(Understood::Ignored("it tells a class of availability, no quantity".into()))
         }
-        "MARKETPLACE_ACCOUNT_DELETION" => {
-            Ok(Understood::Ignored("nothing about buyers is kept".into()))
-        }
+        "MARKETPLACE_ACCOUNT_DELETION" => Ok(account_deleted(&notification.data)),
         other => Err(format!("the topic {:?} is unknown", shortened(other))),
     }
+}
+
+/// Requests the erasure of a buyer. An order names its buyer in `username`, so both identifiers are looked for there.
+fn account_deleted(data: &Value) -> Understood {
+    let names = ["username", "userId"].into_iter().filter_map(|field| data.get(field)?.as_str());
+    let subjects = names
+        .filter(|name| !name.is_empty())
+        .map(|name| personal::subject(b"username", name.as_bytes()));
+    Understood::Facts(vec![Fact::Erase(ErasureRequest::Account(subjects.collect()))])
 }
 
 /// Requests the order from the API. eBay sends this notification for each line, and again when a failed payment

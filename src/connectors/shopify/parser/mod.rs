@@ -32,6 +32,7 @@ mod order;
 mod parse;
 pub mod poll;
 mod product;
+mod redact;
 pub mod signature;
 #[cfg(test)]
 mod tests;

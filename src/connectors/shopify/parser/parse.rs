@@ -14,7 +14,7 @@ use state::order::Removal;
 
 use super::marks::Marks;
 use super::order::{self, Fulfillment, Item, Line, Order, Refund};
-use super::{gid, id_of, product};
+use super::{gid, id_of, product, redact};
 
 /// Parses a delivery of this topic.
 #[must_use]
@@ -41,9 +41,9 @@ pub(super) fn parse(topic: &str, body: Verified<'_>) -> Understood {
         // back to stock, and the body holds only the id.
         "orders/delete" => ignored("a deleted order changes no stock"),
         "inventory_levels/disconnect" => ignored("a place stopped stocking an item"),
-        "app/uninstalled" | "customers/data_request" | "customers/redact" | "shop/redact" => {
-            ignored("this topic changes no stock")
-        }
+        "app/uninstalled" | "customers/data_request" => ignored("this topic changes no stock"),
+        "customers/redact" => redact::customer(body),
+        "shop/redact" => redact::shop(body),
         "" => Err("the X-Shopify-Topic header is missing".to_string()),
         other => Err(format!("the topic {:?} is unknown", shortened(other))),
     };

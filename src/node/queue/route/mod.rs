@@ -33,6 +33,8 @@ type Known = dyn Fn(&OrderPlace, &str) -> Option<Order> + Send + Sync;
 pub struct Router {
     routes: Arc<[Route]>,
     builtin: bool,
+    /// True if dead letters keep personal data.
+    pub(crate) keeps_raw: bool,
     known: Arc<Known>,
 }
 
@@ -45,7 +47,12 @@ impl fmt::Debug for Router {
 impl Default for Router {
     /// A router that publishes nothing.
     fn default() -> Self {
-        Self { routes: Arc::new([]), builtin: false, known: Arc::new(|_, _| None) }
+        Self {
+            routes: Arc::new([]),
+            builtin: false,
+            keeps_raw: false,
+            known: Arc::new(|_, _| None),
+        }
     }
 }
 
@@ -109,7 +116,12 @@ impl Router {
         known: impl Fn(&OrderPlace, &str) -> Option<Order> + Send + Sync + 'static,
     ) -> Self {
         let builtin = config.queue.routes == Builtin::Default;
-        Self { routes: config.routes.clone().into(), builtin, known: Arc::new(known) }
+        Self {
+            routes: config.routes.clone().into(),
+            builtin,
+            keeps_raw: config.ingest.keep_raw,
+            known: Arc::new(known),
+        }
     }
 
     /// The messages that a delivery publishes, by topic. `raw` is the body as it was received.

@@ -37,7 +37,7 @@ const STORED_BYTES_MAX: usize = 1 << 20;
 pub(super) struct BodyStore {
     recent: Mutex<RecentBodies>,
     /// The store has no bodies of later log entries. It is locked while bodies are stored or dropped.
-    stored_through: Mutex<u64>,
+    pub(super) stored_through: Mutex<u64>,
 }
 
 impl BodyStore {
@@ -292,7 +292,7 @@ fn remove_record(batch: &mut WriteBatch, (index, last): BodyPlace) {
 
 /// The key of a record of bodies. It ends with the number of the last one, so a search for any of them finds this as
 /// the next key.
-fn key(kind: u8, index: u64, last: u32) -> Vec<u8> {
+pub(super) fn key(kind: u8, index: u64, last: u32) -> Vec<u8> {
     [&[kind][..], &index.to_be_bytes(), &last.to_be_bytes()].concat()
 }
 

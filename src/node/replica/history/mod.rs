@@ -28,6 +28,7 @@ mod damage;
 mod mover;
 mod names;
 mod recent;
+mod rewrite;
 
 /// A SHA-256.
 pub type Hash = [u8; 32];
