@@ -91,7 +91,7 @@ async fn chaos(mut world: World, seed: u64, lasts: Duration) -> Vec<String> {
 
     let ends = Instant::now() + lasts;
     let mut plan = Plan::new(seed);
-    while Instant::now() < ends {
+    while Instant::now() < ends || plan.lacks_first() {
         world.carry_out(plan.next().unwrap()).await;
         tokio::time::sleep(CALM).await;
         let told = (book.promised(), holders.done());

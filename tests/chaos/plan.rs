@@ -64,11 +64,11 @@ pub(crate) enum Fault {
 
 /// Faults that even a short plan must contain, because no other test applies them to a whole cluster of processes.
 const FIRST: [Fault; 5] = [
-    Fault::ClockJump,
     Fault::PowerLoss(Whom::All),
     Fault::Membership,
     Fault::Snapshot,
     Fault::Damage,
+    Fault::ClockJump,
 ];
 
 /// All other kinds of fault, once for each variant.
@@ -101,8 +101,7 @@ pub(crate) struct Step {
 }
 
 /// An endless plan: the whole list is shuffled, and then shuffled again. Each round begins with the loss of the
-/// owner, which takes longest, in the other way than in the round before. One fault of [`FIRST`] follows. So a short
-/// plan contains exactly one of these.
+/// owner, which takes longest, in the other way than in the round before. The faults of [`FIRST`] follow.
 pub(crate) struct Plan {
     random: u64,
     loss: Loss,
@@ -114,6 +113,11 @@ impl Plan {
     pub(crate) fn new(seed: u64) -> Self {
         let loss = if seed.is_multiple_of(2) { Loss::Paused } else { Loss::CutOff };
         Self { random: seed, loss, first: [].iter(), left: Vec::new() }
+    }
+
+    /// Returns true until the round has had each fault of [`FIRST`].
+    pub(crate) fn lacks_first(&self) -> bool {
+        !self.first.as_slice().is_empty()
     }
 
     fn fault(&mut self) -> Fault {
