@@ -162,12 +162,11 @@ impl Node {
         };
         let clock: Clock = Arc::new(clock::now_ms);
         task::spawn_in(&tasks, submit::run(inbox.clone(), member.clone(), outstanding, stop()));
-        start_upkeep(&member, &clock_watch, &tasks, &stopping);
+        start_upkeep(&member, &clock_watch, &measures, &tasks, &stopping);
         start_checks(&member, &inbox, &measures, &tasks, &stopping);
         let follow = data_dir.follow_version(member.clone(), inbox.clone());
         task::spawn_in(&tasks, stop().run_until_cancelled_owned(follow));
         task::spawn_in(&tasks, inbox::deferred::run(inbox.clone(), member.clone(), stop()));
-        task::spawn_in(&tasks, members::run(raft.clone(), Arc::clone(&measures), stop()));
         let first = FirstStart::take(dir.clone(), raft.clone(), config.member());
         task::spawn_in(&tasks, stop().run_until_cancelled_owned(first));
         let (on_time, counts) = (Arc::clone(&clock), Arc::clone(&measures));
@@ -246,11 +245,13 @@ impl Node {
 fn start_upkeep(
     member: &agreed::ClusterMember,
     clock_watch: &Arc<ClockWatch>,
+    measures: &Arc<NodeMetrics>,
     tasks: &TaskTracker,
     stopping: &CancellationToken,
 ) {
     let (id, stop) = (member.status().id, || stopping.child_token());
     task::spawn_in(tasks, versions::run(id, member.clone(), stop()));
+    task::spawn_in(tasks, members::run(member.raft.clone(), Arc::clone(measures), stop()));
     task::spawn_in(tasks, escrow::grants::run(member.clone(), stop()));
     task::spawn_in(tasks, stop().run_until_cancelled_owned(identity::name_cluster(member.clone())));
     task::spawn_in(
