@@ -22,6 +22,9 @@ async fn a_scrub_finds_damage_behind_the_cache() {
     let node = &mut cluster.nodes[0];
     receive(node, 0..10).await;
     snapshot(node).await;
+    // The request may have started a second snapshot, which would replace the damaged one.
+    node.kill();
+    node.start().await;
     start_scrub(node).await;
     logs(node, "files is done", 1).await;
     node.assert_no_damage();
