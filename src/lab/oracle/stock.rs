@@ -29,6 +29,8 @@ pub(crate) struct TrueStock {
     on_the_way: VecDeque<(Millis, String, Units)>,
     /// Cancellations that offers need not show yet, with their times.
     cancellations: VecDeque<(Millis, Units)>,
+    /// Units that recent write-offs and short deliveries took, with their times.
+    losses: Vec<(Millis, Units)>,
     pub(crate) untold: UntoldEvents,
     /// The time at which stock was last received, if the hub can have heard of no sale since.
     pub(crate) received: Option<Millis>,
@@ -211,6 +213,16 @@ impl TrueStock {
         self.cancellations.push_back((at, units));
     }
 
+    /// Records units that are gone without a sale. A push that is on its way cannot be called back for them.
+    pub(crate) fn lost(&mut self, at: Millis, units: Units) {
+        self.losses.retain(|(lost, _)| lost + SALE_MS >= at);
+        self.losses.push((at, units));
+    }
+
+    fn lost_lately(&self, at: Millis) -> Units {
+        self.losses.iter().filter(|(lost, _)| lost + SALE_MS >= at).map(|(_, units)| units).sum()
+    }
+
     /// The cancelled units that offers need not show yet.
     pub(crate) fn cancelled_lately(&mut self, at: Millis) -> Units {
         self.cancellations.retain(|(cancelled, _)| cancelled + RETURN_MS >= at);
@@ -239,8 +251,8 @@ impl TrueStock {
         }
     }
 
-    /// The reason why a push leaves more units on sale than there are; `None` if the hub cannot know of the sales that
-    /// took them.
+    /// The reason why a push leaves more units on sale than there are; `None` if the hub cannot know of the sales or
+    /// losses that took them.
     ///
     /// A hub reads an offer before it sets it. So a sale at that channel is no excuse, however late its webhook is,
     /// unless something hides it: an untold restock, or a push that overwrote it.
@@ -251,7 +263,7 @@ impl TrueStock {
         channel: &str,
     ) -> Option<OversellCause> {
         let (elsewhere, here) = self.sold_lately(at, channel);
-        let (mut unknown, mut readable, mut hiding) = (elsewhere, 0, 0);
+        let (mut unknown, mut readable, mut hiding) = (elsewhere + self.lost_lately(at), 0, 0);
         for event in self.untold.reaching(at, (!policy.is_split()).then_some(channel)) {
             if event.channel == channel && event.is_readable {
                 readable += event.leeway.more;

@@ -446,7 +446,11 @@ impl Judge {
         let Some(mut stock) = self.stocks.remove(item) else { return };
         let channels = self.channels_of(&stock);
         let (targets, total) = (stock.targets(self.policy, &channels), self.total(&stock));
+        let available = stock.available;
         apply(&mut stock);
+        if cut.window == ADJUSTMENT_MS && stock.available < available {
+            stock.lost(at, available - stock.available);
+        }
         let (targets_now, total_now) = (stock.targets(self.policy, &channels), self.total(&stock));
         let names: Vec<String> = channels.iter().map(|channel| channel.name.clone()).collect();
         // A sale has a shorter window than a cancellation before it, so an offer may show the sale alone.

@@ -455,6 +455,20 @@ fn a_split_must_fit_the_warehouses() {
     );
 }
 
+// A raise that was right when it was sent may arrive after a write-off or a short delivery.
+#[test]
+fn a_loss_excuses_only_its_units_of_a_raise_on_its_way() {
+    let is_blamed = |after: Millis, quantity: Units| {
+        let announced = |units| StockEvent::Announced { warehouse: "main".into(), units };
+        let mut run = in_warehouses(SharingPolicy::Shared, [9, 2], 500_000);
+        run.take(0, &announced(6)).take(MINUTE, &announced(-6));
+        let missed = run.is_set(MINUTE + after, "b", quantity).ends(2 * MINUTE).1;
+        missed.contains("raised an offer above the stock")
+    };
+    assert!(!is_blamed(SECOND, 5));
+    assert!(is_blamed(SECOND, 6) && is_blamed(6 * SECOND, 5));
+}
+
 // Each unit may have an excuse, and the merchant still has to cancel all these orders.
 #[test]
 fn excused_oversells_have_a_ceiling() {
