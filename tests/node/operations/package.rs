@@ -1,6 +1,7 @@
 //! Promise: the package has all that a machine needs, and the configs of the compose file are valid.
 
 use std::fs;
+use std::path::Path;
 use std::process::Command;
 
 use testkit::{TOKEN, program, skip, stockraft};
@@ -9,6 +10,19 @@ use crate::operations::tls::cert;
 use crate::support::command::run;
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+
+/// The relative links that lead nowhere, in the pages at or below a path.
+fn dead_links(path: &Path) -> Vec<String> {
+    if let Ok(entries) = fs::read_dir(path) {
+        return entries.flat_map(|entry| dead_links(&entry.unwrap().path())).collect();
+    } else if path.extension().is_none_or(|ending| ending != "md") {
+        return Vec::new();
+    }
+    let page = fs::read_to_string(path).unwrap();
+    let links = page.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next());
+    let dead = links.filter(|link| !link.contains(':') && !path.with_file_name(link).exists());
+    dead.map(|link| format!("{}: {link}", path.display())).collect()
+}
 
 // A package is built once for each release, which is late to find that a file has moved.
 #[tokio::test(flavor = "multi_thread")]
@@ -35,6 +49,9 @@ async fn the_package_has_the_program_its_unit_and_its_manual() {
             .unwrap()
             .contains("--others-destroyed")
     );
+    let pages = root.join("usr/share/doc/stockraft");
+    assert!(pages.join("examples/adapter.py").is_file());
+    assert_eq!(dead_links(&pages), [""; 0]);
     // A release that changed this file would have dpkg ask at each upgrade whether to replace a node's config.
     run(Command::new("cksum").arg(root.join("etc/stockraft/node.toml"))).ends(0, "702206350 231 ");
     let mut check = Command::new(root.join("usr/bin/stockraft"));
