@@ -28,11 +28,13 @@ mod size;
 mod tls;
 mod written;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use connectors::settings::{check_channels, is_private_file, nearest, with_plain_http};
+use connectors::settings::{
+    canonical_url, check_base_url, check_channels, is_private_file, nearest, with_plain_http,
+};
 use serde::Deserialize;
 use state::limits::{LOCATIONS_MAX, NAME_LEN_MAX};
 
@@ -219,6 +221,8 @@ pub struct Listen {
     pub peer_advertised: Option<String>,
     /// The address that people use for the API; `admin` by default.
     pub admin_advertised: Option<String>,
+    /// The addresses at which shops reach `public`; see [`Config::public_urls`].
+    pub public_urls: Option<Vec<String>>,
 }
 
 impl Default for Listen {
@@ -230,6 +234,7 @@ impl Default for Listen {
             peer: on(8082),
             peer_advertised: None,
             admin_advertised: None,
+            public_urls: None,
         }
     }
 }
@@ -388,6 +393,21 @@ impl Config {
         }
     }
 
+    /// The addresses at which shops reach this node: by default its ACME domains, or a plain listener on loopback.
+    #[must_use]
+    pub fn public_urls(&self) -> BTreeSet<String> {
+        let public = self.listen.public;
+        match (&self.listen.public_urls, &self.public_tls) {
+            (Some(urls), _) => urls.iter().map(|url| canonical_url(url)).collect(),
+            (None, Some(tls)) => {
+                let domains = tls.acme.iter().flat_map(|acme| &acme.domains);
+                domains.map(|domain| format!("https://{domain}")).collect()
+            }
+            (None, None) if public.ip().is_loopback() => [format!("http://{public}")].into(),
+            (None, None) => BTreeSet::new(),
+        }
+    }
+
     /// Reads and checks a file. Returns all errors that could be found, each with its line.
     pub fn load(path: &Path) -> Result<Self, ConfigErrors> {
         let text = std::fs::read_to_string(path).map_err(|error| {
@@ -466,6 +486,13 @@ impl Config {
     fn check_node(&mut self, path: &Path, fault: &mut impl FnMut(&str, String)) {
         if self.node.id == 0 {
             fault("id", "node.id: 0 is no id, use 1 or more".into());
+        }
+        for url in self.listen.public_urls.iter().flatten() {
+            if let Err(why) = check_base_url(url) {
+                fault("public_urls", format!("listen.public_urls: {why}"));
+            } else if url.contains('@') {
+                fault("public_urls", "listen.public_urls: leave out user and password".into());
+            }
         }
         if self.peer_tls.is_none() && !self.listen.peer.ip().is_loopback() {
             let message = "listen.peer: peers beyond loopback need [peer_tls]; \

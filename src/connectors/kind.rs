@@ -110,6 +110,8 @@ pub struct WebhookSpec {
     pub parse_queued: Option<fn(&[u8]) -> Parsed>,
     /// How long it may repeat a webhook, if that is longer than `ingest.dedup_window`; otherwise 0.
     pub(crate) repeats_for_ms: u64,
+    /// True if the node subscribes at `webhook_url`. Otherwise a person enters the address at the channel.
+    pub(crate) is_subscribed: bool,
     /// The delay to expect.
     pub delay: WebhookDelay,
 }

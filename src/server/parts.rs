@@ -87,8 +87,8 @@ impl PartName {
         let settings = |sections: &[&str]| config.written.sections(sections);
         let channels = config.channels.iter().map(|channel| {
             let own = format!("channel.{}", channel.name);
-            // These sections decide how deliveries of the channel are stored and published.
-            let settings = settings(&[&own, "ingest", "queue", "route"]);
+            // These sections decide how deliveries of the channel are received, stored and published.
+            let settings = settings(&[&own, "ingest", "queue", "route", "public_tls"]);
             (Self::Channel(channel.name.clone()), settings)
         });
         let endpoints = config.endpoints.iter().map(|endpoint| {
@@ -316,6 +316,10 @@ impl NodeParts {
                 let intake = &self.webhooks.borrow().intake.clone();
                 let (member, clock, measures) = (&member, &clock, &measures);
                 Sources { node, member, clock, intake, measures }.start(channel, tasks, &stop);
+                let (urls, metrics) = (config.public_urls(), Arc::clone(measures));
+                let announce =
+                    webhook::announce::run(channel.clone(), urls, member.clone(), metrics);
+                task::spawn_in(tasks, stop().run_until_cancelled_owned(Box::pin(announce)));
             }
             PartName::Endpoint(name) => {
                 let known = config.endpoints.iter().find(|endpoint| endpoint.name == *name);
@@ -406,6 +410,7 @@ fn webhooks(admin: &AdminApi, issuers: Arc<Issuers>) -> WebhookServer {
         intake: intake.publishing(router(config, replica)),
         lull: Lull::of(replica),
         known: admin.read().known(),
+        replica: Arc::clone(replica),
         issuers,
         measures: Arc::clone(measures),
     }

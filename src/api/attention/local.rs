@@ -20,7 +20,7 @@ use crate::cluster::health::{self, Obstacle, ObstacleCause};
 use base::clock::{now_ms, rfc3339};
 use model::conditions::{Code, Condition, Severity};
 use node::metrics::damage::{DamageReport, StoreKind};
-use node::metrics::notes::{ChannelWork, ListingNote, Note, NoteKind};
+use node::metrics::notes::{ChannelWork, ListingNote, Note, NoteKind, StuckCause};
 
 /// The time of a sync and the free disk that give a warning. `deploy/monitoring/alerts.yml` has the same.
 const SYNC_SLOW_MS: u128 = 250;
@@ -279,6 +279,8 @@ fn notes(admin: &AdminApi, name: &str) -> impl Iterator<Item = Condition> {
             ChannelWork::Catalogue => "/catalogue",
             ChannelWork::Products => "/products",
             ChannelWork::Webhooks => "/webhooks",
+            ChannelWork::Arrival => "/webhooks-arrive",
+            ChannelWork::Failover => "/webhooks-moved",
             ChannelWork::Deliveries => "/deliveries",
             ChannelWork::Kits => "/kits",
             ChannelWork::Locations => "/locations",
@@ -291,6 +293,17 @@ fn of_note(name: &str, Note { kind, text }: Note) -> Condition {
     let condition = match kind {
         NoteKind::ForeignSite => return Condition::webhooks_foreign(name, named(&text)),
         NoteKind::WebhooksDisabled => return Condition::webhooks_disabled(name, text),
+        NoteKind::WebhooksMoved => return Condition::webhooks_moved(name, text),
+        NoteKind::WebhooksStuck(cause) => {
+            return match cause {
+                StuckCause::NoAddress => Condition::webhooks_stranded(name, text),
+                StuckCause::MadeByHand => Condition::webhooks_pinned(name, text),
+                StuckCause::SwitchedOff => Condition::webhook_failover_off(name, text),
+                StuckCause::MoveFailed => Condition::webhook_move_failed(name, text),
+            };
+        }
+        NoteKind::WebhooksSilent { is_node_lost: false } => Condition::webhooks_silent(name),
+        NoteKind::WebhooksSilent { .. } => Condition::webhooks_silent_after_loss(name),
         NoteKind::Locations => return Condition::erp_locations(name, text),
         NoteKind::PollsFailing(advice) => Condition::polls_failing(name, advice),
         NoteKind::PollsLimited => Condition::polls_limited(name),

@@ -296,6 +296,9 @@ pub(crate) async fn remove(
     Query(ChannelRemoval { abandon }): Query<ChannelRemoval>,
 ) -> Result<Json<RemovalProgress>, Problem> {
     admin.check_channel(&channel)?;
+    let subscribed = super::connect::subscribed(&admin, admin.config.channel(&channel));
+    let copies = subscribed.iter().cloned().map(config::ChannelConfig::with_copied_tokens);
+    let copies = futures::future::join_all(copies).await;
     let command = Command::RemoveChannel { channel: channel.clone(), abandon };
     let (index, reply) = admin.propose(&command).await?;
     match reply {
@@ -303,9 +306,10 @@ pub(crate) async fn remove(
         Reply::Rejected(why) => return Err(Problem::conflict("still_shown", why)),
         other => return Err(Problem::internal(format!("unexpected reply {other:?}"))),
     }
-    base::task::detached(super::connect::unsubscribe(admin.config.channel(&channel).cloned()));
     let replica = admin.read();
     let removed = !replica.state().data().channels.contains_key(&channel);
+    // The tokens go with the channel. Until then its pushes share them.
+    base::task::detached(super::connect::unsubscribe(if removed { copies } else { subscribed }));
     Ok(Json(RemovalProgress { removed, listings_left: replica.state().counts(&channel).listed }))
 }
 

@@ -48,6 +48,7 @@ static SPEC: KindSpec = KindSpec {
         parse_queued: Some(parser::notification),
         // SQS keeps a message for up to 14 days.
         repeats_for_ms: 15 * DAY_MS,
+        is_subscribed: false,
         delay: WebhookDelay::UsuallyPrompt,
     },
     polls: PollSpec {

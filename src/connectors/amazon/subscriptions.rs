@@ -101,7 +101,7 @@ impl AmazonOrders {
         let existing = existing.transpose()?.map(|answered| answered.payload);
         let is_own =
             |one: &Subscription| own.as_ref().is_some_and(|to| to.id == one.destination_id);
-        if how == Subscribing::End {
+        if how.deletes() {
             let made = own.as_ref().filter(|own| own.name == destination_name(&arn));
             unsubscribe(&application, made, existing.filter(is_own)).await?;
             return Ok(Subscriptions::default());

@@ -226,6 +226,15 @@ pub enum Subscribing {
     Renew,
     /// Delete them.
     End,
+    /// Delete those that `Repair` can make at another address. Others were made by hand, and stay.
+    Leave,
+}
+
+impl Subscribing {
+    /// Returns true if it makes none.
+    pub(crate) const fn deletes(self) -> bool {
+        matches!(self, Self::End | Self::Leave)
+    }
 }
 
 fn consent(kind: ChannelKind) -> Result<Consent, String> {

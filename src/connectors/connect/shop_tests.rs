@@ -100,6 +100,8 @@ async fn subscriptions_live(
     let other = ChannelConfig { name: "other".into(), ..channel.clone() };
     assert_eq!(counted(&other, Subscribing::Repair).await, [0, topics, 2 * topics]);
     assert_eq!(counted(&other, Subscribing::End).await, [0, 0, topics]);
+    counted(&other, Subscribing::Repair).await;
+    assert_eq!(counted(&other, Subscribing::Leave).await, [0, 0, topics]);
     sale_arrives(shop, receiver, channel).await;
 }
 

@@ -48,6 +48,7 @@ static SPEC: KindSpec = KindSpec {
         parse_queued: None,
         // eBay names no limit.
         repeats_for_ms: 30 * DAY_MS,
+        is_subscribed: true,
         delay: WebhookDelay::UsuallyPrompt,
     },
     polls: PollSpec {

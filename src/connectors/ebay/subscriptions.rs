@@ -89,7 +89,7 @@ impl Ebay {
         };
         let own_id = destination.as_ref().map(|own| &own.id);
         let is_taken = subscription.as_ref().is_some_and(|one| Some(&one.destination_id) != own_id);
-        if how == Subscribing::End {
+        if how.deletes() {
             self.unsubscribe(destination, subscription.filter(|_| !is_taken)).await?;
             return Ok(Subscriptions::default());
         }

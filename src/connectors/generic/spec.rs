@@ -41,6 +41,7 @@ static SPEC: KindSpec = KindSpec {
         parse: |channel, headers, body| parser::parse(headers, body, &channel.meaning.generic),
         parse_queued: None,
         repeats_for_ms: 0,
+        is_subscribed: false,
         delay: WebhookDelay::Unmeasured,
     },
     polls: PollSpec {

@@ -143,6 +143,23 @@ struct RuleChanges {
     deleted_actions: Vec<u64>,
 }
 
+impl RuleChanges {
+    /// Deletes the channel's `own` actions, and the rules that have no others.
+    fn deleting<'a>(rules: impl Iterator<Item = &'a Rule>, own: &[u64], how: Subscribing) -> Self {
+        let mut changes = Self::default();
+        let is_made = |rule: &Rule| TOPICS.iter().any(|topic| topic.rule_name() == rule.name);
+        for rule in rules.filter(|rule| how == Subscribing::End || is_made(rule)) {
+            let actions = || rule.action_server_ids.iter();
+            if actions().all(|id| own.contains(id)) {
+                changes.deleted.push(rule.id);
+            } else {
+                changes.deleted_actions.extend(actions().filter(|id| own.contains(id)));
+            }
+        }
+        changes
+    }
+}
+
 impl RuleTopic {
     fn rule_name(&self) -> String {
         format!("stockraft {}", self.name)
@@ -257,7 +274,7 @@ impl OdooErp {
         };
         let rules = match self.odoo.rules().await? {
             RuleList::Read(rules) => rules,
-            RuleList::Impossible(_) if how == Subscribing::End => return Ok(all),
+            RuleList::Impossible(_) if how.deletes() => return Ok(all),
             RuleList::Impossible(why) => return Ok(missing(why)),
             RuleList::Denied => return Ok(missing(DENIED)),
         };
@@ -279,13 +296,8 @@ impl OdooErp {
         let rules =
             rules.iter().filter(|rule| rule.action_server_ids.iter().any(|id| own.contains(id)));
         let is_whole = |rule: &Rule| rule.action_server_ids.iter().all(|id| own.contains(id));
-        if how == Subscribing::End {
-            changes.readdressed.clear();
-            changes.deleted =
-                rules.clone().filter(|rule| is_whole(rule)).map(|rule| rule.id).collect();
-            let shared =
-                rules.filter(|rule| !is_whole(rule)).flat_map(|rule| &rule.action_server_ids);
-            changes.deleted_actions = shared.filter(|id| own.contains(id)).copied().collect();
+        if how.deletes() {
+            let changes = RuleChanges::deleting(rules, &own, how);
             return self.odoo.change_rules(changes, &address).await.map(|()| all);
         }
         let has_moves = self.odoo.session().await?.version.has_json2();

@@ -43,6 +43,7 @@ static SPEC: KindSpec = KindSpec {
         parse: |channel, headers, body| parser::parse(headers, body, &channel.meaning.odoo),
         parse_queued: None,
         repeats_for_ms: 0,
+        is_subscribed: true,
         delay: WebhookDelay::UsuallyPrompt,
     },
     polls: PollSpec {

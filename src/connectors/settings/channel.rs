@@ -72,6 +72,8 @@ pub struct ChannelConfig {
     /// The public address of the nodes, such as `https://hooks.example.com`. With it, the subscriptions of the channel's
     /// webhooks are made, and made anew when they are gone.
     pub webhook_url: Option<String>,
+    /// The time for which the node at `webhook_url` may be down before the subscriptions move; 0 for never.
+    pub failover_after: Option<Millis>,
     /// The day on which a credential ends. It is announced 14 days before.
     pub credential_ends: Option<Day>,
     /// Odoo: which of its locations belong to the ledger, and which sales were copied from other channels.
@@ -210,6 +212,23 @@ impl ChannelConfig {
                 None => format!("{base}/webhooks/{name}"),
             },
         )
+    }
+
+    /// Returns true if the node can move its subscriptions to another address.
+    #[must_use]
+    pub fn has_movable_webhooks(&self) -> bool {
+        self.kind.webhooks.is_subscribed
+            && (self.endpoint.is_none() || self.endpoint == self.webhook_address())
+    }
+
+    /// The same channel with another `webhook_url`.
+    #[must_use]
+    pub fn at_address(&self, url: &str) -> Self {
+        let mut moved = Self { webhook_url: Some(url.into()), ..self.clone() };
+        if self.endpoint.is_some() && moved.webhook_url != self.webhook_url {
+            moved.endpoint = moved.webhook_address();
+        }
+        moved
     }
 
     /// Replaces the secrets of its webhooks in a text, such as the error of a service that repeats their address.

@@ -30,8 +30,8 @@ pub use secret::{Secret, is_private_file, named_secret, named_text};
 pub use sources::{PollConfig, SnsConfig, Sqs};
 pub use tokens::{IssuedTokens, Stored, TokenStore};
 pub use url::{
-    allow_plain_http, check_base_url, is_domain, is_host, is_loopback, is_on_loopback,
-    with_plain_http,
+    allow_plain_http, canonical_url, check_base_url, is_domain, is_host, is_loopback,
+    is_on_loopback, with_plain_http,
 };
 pub use values::{Day, Millis};
 pub use verify::Verify;

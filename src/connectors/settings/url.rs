@@ -82,6 +82,16 @@ pub fn check_base_url(url: &str) -> Result<(), String> {
     }
 }
 
+/// The one spelling of a base URL: a host in lower case, without the port of HTTPS and without a last slash.
+#[must_use]
+pub fn canonical_url(url: &str) -> String {
+    let parts = url.trim_end_matches('/').splitn(4, '/').collect::<Vec<_>>();
+    let [scheme, "", host, path @ ..] = parts.as_slice() else { return url.into() };
+    let origin = format!("{scheme}//{host}").to_ascii_lowercase();
+    let bare = origin.strip_suffix(":443").filter(|bare| bare.starts_with("https:"));
+    [&[bare.unwrap_or(&origin)], path].concat().join("/")
+}
+
 /// Returns true if a URL contains the IP address of a private network, where no marketplace can be. Loopback and the
 /// hosts of `outgoing.plain_http` do not count.
 #[must_use]

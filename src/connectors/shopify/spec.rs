@@ -51,6 +51,7 @@ static SPEC: KindSpec = KindSpec {
         parse: |_, headers, body| parser::parse(headers, body),
         parse_queued: None,
         repeats_for_ms: 0,
+        is_subscribed: true,
         delay: WebhookDelay::UsuallyPrompt,
     },
     polls: PollSpec {

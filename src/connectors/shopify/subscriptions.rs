@@ -68,6 +68,11 @@ struct UserError {
     message: String,
 }
 
+/// The name of a topic in GraphQL.
+fn enum_name(topic: &str) -> String {
+    topic.replace('/', "_").to_ascii_uppercase()
+}
+
 impl ShopifyOrders {
     pub(crate) async fn subscribe(
         &self,
@@ -79,7 +84,11 @@ impl ShopifyOrders {
         let listed: Listed = self.data(LIST, &json!({ "uri": address })).await?;
         let mut own = listed.webhook_subscriptions.nodes;
         own.retain(|of| of.uri == address);
-        if how == Subscribing::End {
+        if how == Subscribing::Leave {
+            let topics = || TOPICS.iter().flat_map(|(_, topics)| *topics);
+            own.retain(|of| topics().any(|topic| enum_name(topic) == of.topic));
+        }
+        if how.deletes() {
             for subscription in own {
                 let refusal = self.mutate(DELETE, &json!({ "id": subscription.id })).await?;
                 refusal.map_or(Ok(()), |why| Err(ApiError::Refused(why)))?;
@@ -96,7 +105,7 @@ impl ShopifyOrders {
                 continue;
             }
             for topic in topics {
-                let name = topic.replace('/', "_").to_ascii_uppercase();
+                let name = enum_name(topic);
                 if own.iter().any(|of| of.topic == name) {
                     all.found.push((*topic).into());
                     continue;

@@ -38,6 +38,17 @@ impl From<&str> for RefreshToken {
     }
 }
 
+impl crate::settings::ChannelConfig {
+    /// The same channel with a copy of its newest tokens, for calls after the cluster has forgotten it.
+    pub async fn with_copied_tokens(mut self) -> Self {
+        if let Some(store) = self.api.as_mut().and_then(|api| api.tokens.as_mut()) {
+            let newest = Mutex::new(store.newest().await);
+            *store = Arc::new(MemoryTokens { newest, ..MemoryTokens::default() });
+        }
+        self
+    }
+}
+
 /// A store that ends with its clients.
 #[derive(Default)]
 pub(crate) struct MemoryTokens {

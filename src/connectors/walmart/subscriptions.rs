@@ -45,7 +45,11 @@ impl WalmartOrders {
         let listed = body.map(|body| channels::json::read::<Listed>(&body)).transpose();
         let mut own = listed.map_err(ApiError::Unreadable)?.map(|of| of.events).unwrap_or_default();
         own.retain(|of| of.address == address);
-        if how == Subscribing::End {
+        if how == Subscribing::Leave {
+            let can_subscribe = auth_details(channel).is_some();
+            own.retain(|of| can_subscribe && EVENTS.iter().any(|(event, _)| *event == of.event));
+        }
+        if how.deletes() {
             for subscription in own {
                 self.send(|| ApiCall::delete(PATH).segment(&subscription.id)).await?.known()?;
             }

@@ -45,6 +45,7 @@ static SPEC: KindSpec = KindSpec {
         parse_queued: None,
         repeats_for_ms: 0,
         // WooCommerce queues its webhooks by default, and switches them off after failures.
+        is_subscribed: true,
         delay: WebhookDelay::OftenLate,
     },
     polls: PollSpec {

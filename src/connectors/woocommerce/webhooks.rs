@@ -97,10 +97,13 @@ impl WoocommerceOrders {
         };
         own.sort_by_key(|hook| (hook.status != ACTIVE, hook.id));
         let mut batch = WebhookBatch::default();
-        if how == Subscribing::End {
+        if how == Subscribing::Leave {
+            own.retain(|hook| TOPICS.contains(&hook.topic.as_str()));
+        }
+        if how.deletes() {
             batch.delete.extend(own.iter().map(|hook| hook.id));
         }
-        for topic in TOPICS.into_iter().filter(|_| how != Subscribing::End) {
+        for topic in TOPICS.into_iter().filter(|_| !how.deletes()) {
             let mut hooks = own.iter().filter(|hook| hook.topic == topic);
             let kept = hooks.next();
             batch.delete.extend(hooks.map(|hook| hook.id));

@@ -291,6 +291,30 @@ codes! {
     WebhooksDisabled = webhooks_disabled(channel, topics): ShopWarning, Warning, OpenChannel,
         "{channel} switched off webhooks after failures: {topics}.",
         "Switch them on again there.";
+    WebhooksMoved = webhooks_moved(channel, address): ShopWarning, Info, Connect,
+        "{channel} sends its webhooks to {address}, because the server at its own webhook address was lost.",
+        "They return once that server runs steadily. If it is gone for good, change the channel's webhook_url.";
+    WebhooksStranded = webhooks_stranded(channel, address): ShopWarning, Warning, Connect,
+        "{channel} sends its webhooks to a lost server at {address}, and no other server has a public address. Sales are \
+         found late.",
+        "Start that server, set listen.public_urls on another one, or change the channel's webhook_url.";
+    WebhooksPinned = webhooks_pinned(channel, address): ShopWarning, Warning, Connect,
+        "{channel} sends its webhooks to a lost server at {address}, and that address was entered by hand. Sales are found \
+         late.",
+        "Start that server, or enter the address of another one, both at the shop and as the channel's webhook_url.";
+    WebhookFailoverOff = webhook_failover_off(channel, address): ShopWarning, Warning, Connect,
+        "{channel} sends its webhooks to a lost server at {address}, and its failover is off. Sales are found late.",
+        "Start that server, point the address at another one, or remove the channel's failover_after.";
+    WebhookMoveFailed = webhook_move_failed(channel, address): ShopWarning, Warning, Connect,
+        "The webhooks of {channel} could not be moved to {address}. Sales are found late.",
+        "Check that the shop reaches that address, and that its credentials may change webhooks.";
+    WebhooksSilent = webhooks_silent(channel): ShopWarning, Warning, OpenChannel,
+        "The webhooks of {channel} have stopped arriving. Only polls found its last sales.",
+        "Check the shop's log of webhooks, and the DNS name, certificate, firewall and load balancer of their address.";
+    WebhooksSilentAfterLoss = webhooks_silent_after_loss(channel): ShopWarning, Warning, OpenChannel,
+        "The webhooks of {channel} have stopped arriving, and may go to a server that is down or was replaced.",
+        "Point their address or its load balancer at a running server. For automatic failover, set the channel's \
+         webhook_url to one of a server's listen.public_urls.";
     WebhooksRejected = webhooks_rejected(channel): ShopWarning, Warning, OpenChannel,
         "A webhook for {channel} had a wrong signature in the last 10 minutes, and was rejected.",
         "If the shop sent it, give both the same secret.";

@@ -48,7 +48,7 @@ use held::LedgerMetrics;
 use members::MemberMetrics;
 use notes::{ChannelWork, Note, NoteKind};
 use process::ProcessMetrics;
-pub use webhook_delays::{Punctuality, WebhookReport};
+pub use webhook_delays::{Punctuality, WebhookPath, WebhookReport};
 
 /// A channel as a label.
 #[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
@@ -434,7 +434,13 @@ impl NodeMetrics {
         let mut notes = self.notes.of(channel);
         if self.poll_pace_of(channel).is_none() && self.breaker_of(channel).is_none() {
             notes.retain(|work, _| {
-                matches!(work, ChannelWork::Queue | ChannelWork::Sender | ChannelWork::Catalogue)
+                matches!(
+                    work,
+                    ChannelWork::Queue
+                        | ChannelWork::Sender
+                        | ChannelWork::Catalogue
+                        | ChannelWork::Failover
+                )
             });
         }
         notes

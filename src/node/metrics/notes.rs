@@ -30,6 +30,10 @@ pub enum ChannelWork {
     Products,
     /// Checking that its webhooks are switched on.
     Webhooks,
+    /// Checking that its webhooks arrive.
+    Arrival,
+    /// Moving its subscriptions.
+    Failover,
     /// Making deliveries in an ERP.
     Deliveries,
     /// Following an ERP's kits.
@@ -69,6 +73,15 @@ pub enum NoteKind {
     CatalogueRowsUnreadable(usize),
     /// The channel has switched off the webhooks in the text.
     WebhooksDisabled,
+    /// Its subscriptions have moved to the address in the text.
+    WebhooksMoved,
+    /// No webhook can arrive at the address in the text.
+    WebhooksStuck(StuckCause),
+    /// Polls find sales, and no webhook comes.
+    WebhooksSilent {
+        /// True if a node is down, or was lately removed or restored.
+        is_node_lost: bool,
+    },
     /// A delivery failed.
     DeliveriesLate,
     /// No deliveries are made, because quantities are pushed.
@@ -81,6 +94,19 @@ pub enum NoteKind {
     KitsDiffer(usize),
     /// The text says how the locations match.
     Locations,
+}
+
+/// The reason why subscriptions have not moved to a living node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StuckCause {
+    /// No living node has a public address.
+    NoAddress,
+    /// A person has entered the address at the channel.
+    MadeByHand,
+    /// `failover_after` is 0.
+    SwitchedOff,
+    /// The channel has not accepted the new address.
+    MoveFailed,
 }
 
 /// The state of one part of the work.

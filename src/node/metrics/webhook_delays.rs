@@ -35,6 +35,18 @@ pub enum Punctuality {
     Late,
 }
 
+/// The state of the way from a channel to the nodes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum WebhookPath {
+    /// No obstacle is known.
+    #[default]
+    Open,
+    /// A node is lost, and the webhooks may go to it.
+    Doubtful,
+    /// They go to a lost node, or their subscriptions are being moved.
+    Broken,
+}
+
 /// What is known of a channel's webhooks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WebhookReport {
@@ -44,6 +56,8 @@ pub struct WebhookReport {
     pub delay_ms: Option<Millis>,
     /// Authentic webhooks that could not be read, repetitions included.
     pub unreadable: u64,
+    /// The state of their way to the nodes.
+    pub path: WebhookPath,
 }
 
 /// The delays of the channels that this node can poll.
@@ -59,11 +73,18 @@ struct ChannelDelays {
     awaited: VecDeque<FoundSale>,
     late_until: Millis,
     unreadable: u64,
+    path: WebhookPath,
+    /// The time after which sales were last counted as unheard.
+    sold_after: Millis,
+    /// The time of the newest webhook about an order.
+    heard_ms: Option<Millis>,
 }
 
 struct FoundSale {
     order: String,
     at: Millis,
+    /// The time of the sale, by the channel's clock. At most `at`.
+    sold: Millis,
     /// True once it was counted as late.
     is_overdue: bool,
 }
@@ -86,15 +107,50 @@ impl WebhookDelays {
     }
 
     /// Records a sale that a poll found before any webhook brought it.
-    pub fn found(&self, channel: &str, order: &str, now: Millis) {
+    pub fn found(&self, channel: &str, order: &str, sold: Millis, now: Millis) {
         let mut channels = self.0.lock();
-        let Some(ChannelDelays { awaited, .. }) = channels.get_mut(channel) else { return };
+        let Some(ChannelDelays { awaited, sold_after, .. }) = channels.get_mut(channel) else {
+            return;
+        };
         if awaited.iter().all(|sale| sale.order != order) {
             if awaited.len() == AWAITED_MAX {
-                awaited.pop_front();
+                // The oldest sales since the last webhook show how long a busy shop has been silent.
+                let is_unheard = awaited.front().is_some_and(|sale| sale.sold > *sold_after);
+                awaited.remove(if is_unheard { AWAITED_MAX / 2 } else { 0 });
             }
-            awaited.push_back(FoundSale { order: order.into(), at: now, is_overdue: false });
+            awaited.push_back(FoundSale {
+                order: order.into(),
+                at: now,
+                sold: sold.min(now),
+                is_overdue: false,
+            });
         }
+    }
+
+    /// Sets the state of a channel's way to the nodes.
+    pub fn set_path(&self, channel: &str, path: WebhookPath) {
+        if let Some(channel) = self.0.lock().get_mut(channel) {
+            channel.path = path;
+        }
+    }
+
+    /// The time of a channel's newest webhook about an order, since this node started.
+    #[must_use]
+    pub fn heard_ms(&self, channel: &str) -> Option<Millis> {
+        self.0.lock().get(channel)?.heard_ms
+    }
+
+    /// Counts the sales that polls found, and whose webhooks have not come.
+    #[must_use]
+    pub fn unheard(&self, channel: &str, sold_after: Millis, found_before: Millis) -> usize {
+        let mut channels = self.0.lock();
+        let Some(channel) = channels.get_mut(channel) else { return 0 };
+        channel.sold_after = sold_after;
+        channel
+            .awaited
+            .iter()
+            .filter(|sale| sold_after < sale.sold && sale.at < found_before)
+            .count()
     }
 
     /// Judges a channel's webhooks.
@@ -118,6 +174,8 @@ impl ChannelDelays {
             self.unreadable += u64::from(delivery.facts.iter().any(is_dead));
             return;
         };
+        // The polls of some kinds have the topics of their webhooks.
+        self.heard_ms = self.is_timed.then_some(now);
         // Some webhooks have no time, and some are about an order that last changed long ago.
         let age = Some(now.saturating_sub(version)).filter(|age| *age < DAY_MS);
         let position = self.awaited.iter().position(|sale| sale.order == order);
@@ -162,7 +220,7 @@ impl ChannelDelays {
         let mut delays: Vec<Millis> = self.samples.iter().flatten().copied().collect();
         delays.sort_unstable();
         let delay_ms = delays.get(delays.len() / 2).copied();
-        WebhookReport { punctuality, delay_ms, unreadable: self.unreadable }
+        WebhookReport { punctuality, delay_ms, unreadable: self.unreadable, path: self.path }
     }
 }
 
@@ -202,8 +260,8 @@ mod tests {
         let delays = watched();
         delays.committed(&vec![delivery("poll/order", 1, NOW - MINUTE_MS, NOW); SAMPLES_MAX]);
         assert_eq!(delays.report("shop", NOW), WebhookReport::default());
-        delays.found("shop", "1", NOW);
-        delays.found("shop", "2", NOW);
+        delays.found("shop", "1", NOW, NOW);
+        delays.found("shop", "2", NOW, NOW);
         assert_eq!(delays.report("shop", NOW + LATE_MS).punctuality, Punctuality::Unknown);
         assert_eq!(delays.report("shop", NOW + LATE_MS + 1).punctuality, Punctuality::Late);
         let later = NOW + MINUTE_MS;

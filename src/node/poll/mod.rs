@@ -16,7 +16,8 @@
 //! | `deleted` | finds orders that were deleted without a webhook |
 //! | `lost` | polls the time that a damaged inbox may have lost |
 //! | `shipped` | finds listings that put shipped units back on sale |
-//! | `upkeep` | repairs subscriptions, and announces the end of credentials |
+//! | `upkeep` | repairs and moves subscriptions, and announces the end of credentials |
+//! | `failover` | notices that webhooks cannot arrive, and decides where their subscriptions move |
 //! | `silenced` | finds webhooks that were made by hand, and that the channel has switched off |
 //! | `erp`, `deliveries` | report the stock and the kits of an ERP; make its deliveries |
 //! | `catalogue` | reads the catalogue, and fetches single listings |
@@ -29,6 +30,7 @@ mod catalogue;
 mod deleted;
 mod deliveries;
 mod erp;
+mod failover;
 mod fault;
 mod full;
 mod lost;
@@ -161,7 +163,7 @@ pub async fn run<S: RecordStore>(poller: Poller<impl ClusterView, S>, stop: Canc
     let lists = audit::list::ListRequests::default();
     let asked = futures::future::join5(
         poller.ask(),
-        Box::pin(futures::future::join(poller.keep_up(), poller.poll_lost())),
+        Box::pin(futures::future::join3(poller.keep_up(), poller.poll_lost(), poller.fail_over())),
         Box::pin(poller.deliver()),
         Box::pin(futures::future::join(poller.follow_catalogue(&lists), poller.poll_products())),
         Box::pin(poller.audit(&lists)),
@@ -439,7 +441,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
                 let is_told = known.is_some_and(has_units)
                     || data.reloads.contains_key(&(name.into(), order.clone()));
                 if is_open && *version >= since && !is_told {
-                    self.measures.webhook_delays.found(name, order, (self.clock)());
+                    self.measures.webhook_delays.found(name, order, *version, (self.clock)());
                 }
             }
         });

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 use super::round::PollRound;
 use super::{PollPause, Poller};
 use crate::inbox::RecordStore;
-use crate::metrics::{PollPace, Punctuality, WebhookReport};
+use crate::metrics::{PollPace, Punctuality, WebhookPath, WebhookReport};
 use crate::replica::agreed::ClusterView;
 
 /// Quick polls keep an idle shop busy for one part in this many of the time.
@@ -65,6 +65,13 @@ fn quick_interval(channel: &ChannelConfig) -> Option<Duration> {
         .filter(|interval| !interval.is_zero())
 }
 
+/// The same while a lost node keeps its webhooks away.
+fn outage_interval(channel: &ChannelConfig) -> Option<Duration> {
+    let scarce = (channel.kind.polls.quick != QuickPolling::Never).then_some(SCARCE);
+    let chosen = channel.poll.quick.map(config::Millis::duration);
+    chosen.or(usual_interval(channel.kind)).or(scarce).filter(|interval| !interval.is_zero())
+}
+
 /// The time between the polls of a channel while no webhook comes.
 #[must_use]
 pub fn without_webhooks(channel: &ChannelConfig) -> Duration {
@@ -100,6 +107,9 @@ pub(super) struct QuickPolls {
     has_polls_only: bool,
     /// Time between two quick polls while webhooks are late; `None` if only unreadable webhooks start one.
     interval: Option<Duration>,
+    /// The same while webhooks go to a lost node, and while they may.
+    while_broken: Option<Duration>,
+    while_doubtful: Option<Duration>,
     /// Time between two full polls; zero if all polls are off.
     every: Duration,
     overlap_ms: Millis,
@@ -130,6 +140,9 @@ impl QuickPolls {
             kind: channel.kind,
             has_polls_only: channel.has_polls_only(),
             interval: quick_interval(channel),
+            while_broken: outage_interval(channel),
+            while_doubtful: outage_interval(channel)
+                .filter(|_| poll.every.is_none() || poll.quick.is_some()),
             every: poll.every().duration(),
             overlap_ms: poll.overlap.0,
             round: None,
@@ -146,19 +159,25 @@ impl QuickPolls {
 
     /// How often the channel is polled, and why.
     pub(super) fn pace(&self, webhooks: WebhookReport, allowed: AllowedCalls) -> PollPace {
-        let (interval, reason) = self.interval_now(webhooks.punctuality, allowed);
+        let (interval, reason) = self.interval_now(webhooks, allowed);
         PollPace { every: interval.unwrap_or(self.every).min(self.every), reason, webhooks }
     }
 
     /// The time between quick polls, if there are any now, and its reason.
     fn interval_now(
         &self,
-        punctuality: Punctuality,
+        WebhookReport { punctuality, path, .. }: WebhookReport,
         allowed: AllowedCalls,
     ) -> (Option<Duration>, &'static str) {
         let delay = self.kind.webhooks.delay;
         let (wanted, reason) = match (self.interval, punctuality) {
             _ if self.every.is_zero() => (None, "poll.every is 0"),
+            _ if path == WebhookPath::Broken && self.while_broken.is_some() => {
+                (self.while_broken, "webhooks go to a lost node")
+            }
+            _ if path == WebhookPath::Doubtful && self.while_doubtful.is_some() => {
+                (self.while_doubtful, "webhooks may go to a lost node")
+            }
             (None, Punctuality::Late) => (None, "webhooks are late: set poll.quick to poll sooner"),
             (None, _) => (None, "poll.every"),
             (interval, _) if self.has_polls_only => (interval, "it has no webhooks"),
@@ -202,7 +221,7 @@ impl QuickPolls {
             let usual = self.interval.or(usual_interval(self.kind)).unwrap_or(SCARCE);
             return Some(self.last + usual.max(self.interval_min(allowed).0));
         }
-        self.interval_now(webhooks.punctuality, allowed).0.map(|interval| self.last + interval)
+        self.interval_now(webhooks, allowed).0.map(|interval| self.last + interval)
     }
 
     /// The overlap that is enough for a full poll that the state asks for; `None` if it needs the whole. Each order on

@@ -1,11 +1,14 @@
 //! Keeps a channel's subscriptions in order, and announces the end of its credentials.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base::Backoff;
 use connectors::connect::Subscribing;
+use connectors::settings::canonical_url;
 use state::Command;
-use state::channel::connections::{ChannelWatch, ConnectionEvent, Stage, SubscriptionCheck};
+use state::channel::connections::{ChannelWatch, ConnectionEvent, SubscriptionCheck};
+use state::channel::webhook_route::RouteEvent;
 use state::limits::DAY_MS;
 use state::machine::versions::Feature;
 use tokio::time::Instant;
@@ -48,7 +51,7 @@ fn ending(channel: &ChannelConfig, now: u64) -> Option<String> {
 
 impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     pub(super) async fn keep_up(&self) {
-        let (channel, name) = (&self.channel, self.channel.name.as_str());
+        let channel = &self.channel;
         let subscribes =
             channel.webhook_url.is_some() || channel.is_connected && channel.sqs.is_some();
         if !subscribes && channel.credential_ends.is_none() {
@@ -58,27 +61,23 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         let (every, mut changed) =
             (every.unwrap_or(EVERY).clamp(PAUSE, EVERY), self.cluster.watch());
         let (mut due, mut failures, mut reconciled) = (Instant::now(), 0, self.reconciled());
+        let mut moved = None;
         loop {
             changed.borrow_and_update();
-            let known = self.cluster.look(|state| {
-                let (data, all) = (state.data(), &state.data().connections);
-                let stays = data.channels.get(name)?.leaving.is_none();
-                // The subscriptions belong to the original.
-                let is_own = stays && !state.is_copy();
-                let is_due = is_own
-                    && state.uses(Feature::Connections)
-                    && all.stage(name) > Stage::Catalogue;
-                is_due.then(|| all.watches.get(name).cloned().unwrap_or_default())
-            });
-            if let Some(known) = known.filter(|_| self.is_mine()) {
+            let is_due =
+                self.is_mine() && self.cluster.look(|state| state.uses(Feature::Connections));
+            if is_due && let Some(known) = self.current_watch().await {
                 self.announce_end(&known).await;
                 let is_asked = std::mem::replace(&mut reconciled, self.reconciled()) < reconciled;
+                // Another node may have moved them away and back.
+                let is_unchecked =
+                    failures == 0 && channel.webhook_url.is_some() && !known.route.left.is_empty();
+                if moved != known.route.moved || is_unchecked {
+                    (moved, due, failures) = (known.route.moved.clone(), Instant::now(), 0);
+                }
                 if subscribes && (due <= Instant::now() || is_asked) {
-                    failures = if self.check_subscriptions(known, failures).await {
-                        0
-                    } else {
-                        failures + 1
-                    };
+                    failures =
+                        if self.follow_route(known, failures).await { 0 } else { failures + 1 };
                     let pause = failures
                         .checked_sub(1)
                         .map_or(every, |retries| Backoff::new(PAUSE, every).delay(retries));
@@ -100,14 +99,50 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
         }
     }
 
+    /// Has the subscriptions at the address in use, and at no former one. Returns false if that must be tried again.
+    async fn follow_route(&self, known: ChannelWatch, failures: u32) -> bool {
+        let Some(configured) = self.channel.webhook_url.as_deref() else {
+            return self.check_subscriptions(&self.channel, &known, failures).await;
+        };
+        let (url, left) = (known.route.current(configured), &known.route.left);
+        // A node that woke from a pause may have subscribed at the configured address again.
+        let former: BTreeSet<&str> = left.iter().map(String::as_str).chain([configured]).collect();
+        let mut has_left = true;
+        // Some services allow one subscription for a topic, so the former ones go first.
+        for former in former {
+            if canonical_url(former) == canonical_url(url) {
+                continue;
+            }
+            let channel = self.channel.at_address(former);
+            if let Err(error) = self.source.subscribe(&channel, Subscribing::Leave).await {
+                let why = channel.without_secrets(&error.to_string());
+                tracing::warn!(channel = channel.name, why, "its former webhooks stay for now");
+                has_left = false;
+            }
+        }
+        self.check_subscriptions(&self.channel.at_address(url), &known, failures).await
+            && has_left
+            && (left.is_empty()
+                || self.tell(ConnectionEvent::Route(RouteEvent::Left(left.clone()))).await)
+    }
+
     /// Checks and repairs the subscriptions, and commits the news. Returns false if that must be tried again.
-    async fn check_subscriptions(&self, known: ChannelWatch, failures: u32) -> bool {
+    async fn check_subscriptions(
+        &self,
+        channel: &ChannelConfig,
+        known: &ChannelWatch,
+        failures: u32,
+    ) -> bool {
         let (version, former) = (self.channel.connection_version, known.subscriptions.clone());
         let is_renewed = former.as_ref().is_some_and(|of| of.version == version);
         let how = if is_renewed { Subscribing::Repair } else { Subscribing::Renew };
-        let (check, made, is_done) = match self.source.subscribe(&self.channel, how).await {
+        let (check, made, is_done) = match self.source.subscribe(channel, how).await {
             Ok(all) => {
                 let working = u32::try_from(all.found.len() + all.made.len()).unwrap_or(u32::MAX);
+                // The new node fails a challenge until it has applied the move.
+                if working == 0 && known.is_moving() && failures < FAILURES_MAX {
+                    return false;
+                }
                 (SubscriptionCheck { version, working, trouble: all.missing }, all.made, true)
             }
             Err(error) => {
@@ -143,7 +178,7 @@ impl<A: ClusterView, S: RecordStore> Poller<A, S> {
     }
 
     /// Commits an event, and returns true once this node has applied it.
-    async fn tell(&self, event: ConnectionEvent) -> bool {
+    pub(super) async fn tell(&self, event: ConnectionEvent) -> bool {
         let command = Command::Connection { channel: self.channel.name.clone(), event };
         let Ok(reply) = self.cluster.propose(&command, PROPOSE_TIMEOUT).await else { return false };
         self.cluster.applied(reply.index).await;

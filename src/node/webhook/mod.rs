@@ -24,14 +24,15 @@ use crate::listen;
 use crate::listen::ClientBody;
 use crate::metrics::NodeMetrics;
 use crate::metrics::notes::{ChannelWork, NoteKind};
-use crate::replica::Known;
 use crate::replica::lull::Lull;
+use crate::replica::{self, Known, Shared};
 use crate::webhook::issuers::Issuers;
 use crate::webhook::keyring::KeyLookup;
 use base::clock;
 use base::http::Caller;
 use config::{ChannelConfig, Config};
 
+pub mod announce;
 mod body;
 pub mod issuers;
 pub mod keyring;
@@ -51,6 +52,8 @@ pub struct WebhookServer {
     pub lull: Lull,
     /// The channels that the cluster knows.
     pub known: watch::Receiver<Known>,
+    /// The replica, which knows where subscriptions have moved.
+    pub replica: Shared,
     /// Fetches and caches the public keys that some channels sign with.
     pub issuers: Arc<Issuers>,
     /// The node's metrics.
@@ -119,7 +122,7 @@ impl WebhookServer {
         let nothing = || refuse(StatusCode::NOT_FOUND, "there is nothing here");
         let name = channel_name(request.uri()).ok_or_else(nothing)?.to_string();
         if request.method() == Method::GET
-            && let Some(answer) = self.challenge(&name, request.uri())
+            && let Some(answer) = self.challenge(&name, request.uri()).await
         {
             return Ok(answer);
         }
@@ -227,9 +230,18 @@ impl WebhookServer {
     }
 
     /// Answers the challenge with which some senders check that the endpoint is ours.
-    fn challenge(&self, name: &str, uri: &Uri) -> Option<Answer> {
+    async fn challenge(&self, name: &str, uri: &Uri) -> Option<Answer> {
         let channel = self.config.channel(name)?;
-        Some((StatusCode::OK, channel.kind.webhooks.challenge?(channel, uri.query()?)?))
+        let (respond, query) = (channel.kind.webhooks.challenge?, uri.query()?);
+        self.lull.wait().await;
+        // The response covers the address, which is this node's own after a move.
+        let moved = channel.webhook_url.as_deref().and_then(|configured| {
+            let replica = replica::read(&self.replica);
+            let url =
+                replica.state().data().connections.watches.get(name)?.route.current(configured);
+            self.config.public_urls().contains(url).then(|| channel.at_address(url))
+        });
+        Some((StatusCode::OK, respond(moved.as_ref().unwrap_or(channel), query)?))
     }
 
     /// Confirms a subscription to an allowed SNS topic by a request to its URL.

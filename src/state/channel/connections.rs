@@ -11,6 +11,7 @@ use alloc::{format, vec};
 
 use serde::{Deserialize, Serialize};
 
+use crate::channel::webhook_route::{RouteEvent, WebhookRoute};
 use crate::channel::{Definition, Reading};
 use crate::limits::CHANNELS_MAX;
 use crate::links::catalogue::{CatalogueRequest, LinkMode};
@@ -115,6 +116,9 @@ pub struct ChannelWatch {
     pub repaired: Millis,
     /// The end of a credential that was announced.
     pub announced: Option<Millis>,
+    /// The addresses of its webhooks.
+    #[serde(with = "formats::since_4")]
+    pub route: WebhookRoute,
 }
 
 /// The result of a check of subscriptions.
@@ -172,6 +176,9 @@ pub enum ConnectionEvent {
         /// The words for a person.
         why: String,
     },
+    /// The addresses of its webhooks change.
+    #[serde(rename = "since 4: Route")]
+    Route(RouteEvent),
 }
 
 impl Connections {
@@ -217,6 +224,7 @@ impl State {
         channel: &str,
         event: ConnectionEvent,
     ) -> Reply {
+        let fails_over = self.uses(Feature::WebhookFailover);
         let (now, all) = (work.stamp.now, &mut self.data.connections);
         let mut notices = Vec::new();
         match event {
@@ -247,6 +255,10 @@ impl State {
             }
             ConnectionEvent::Subscribed { check, made } => {
                 notices = self.subscribed(work, channel, check, &made);
+            }
+            ConnectionEvent::Route(_) if !fails_over => {}
+            ConnectionEvent::Route(event) => {
+                return all.watches.entry(channel.into()).or_default().route_event(event);
             }
             ConnectionEvent::Ends { at, why } => {
                 let watch = all.watches.entry(channel.into()).or_default();
@@ -338,6 +350,7 @@ impl State {
         made: &[String],
     ) -> Vec<String> {
         let watch = self.data.connections.watches.entry(channel.into()).or_default();
+        let is_move = watch.is_moving() || !watch.route.left.is_empty();
         let former = watch.subscriptions.replace(check.clone());
         let is_news =
             |why: &String| former.as_ref().is_none_or(|of| of.trouble.as_ref() != Some(why));
@@ -345,7 +358,9 @@ impl State {
         if !made.is_empty() {
             watch.repaired = work.stamp.now;
         }
-        if !made.is_empty()
+        if !made.is_empty() && is_move {
+            self.catalogue_request(work, channel, CatalogueRequest::Read);
+        } else if !made.is_empty()
             && former.is_some_and(|of| of.version == check.version && of.working > 0)
         {
             self.catalogue_request(work, channel, CatalogueRequest::Read);

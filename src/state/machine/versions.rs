@@ -62,6 +62,8 @@ pub enum Feature {
     Conditions,
     /// A cluster has an id, and may be a copy of another.
     Identity,
+    /// The cluster knows the public addresses of its nodes, and moves subscriptions between them.
+    WebhookFailover,
     /// The cluster keeps the results of audits.
     Audits,
     /// The cluster keeps erasure requests, seals the URLs of feeds, and records an attempt to read a feed's file.
@@ -90,6 +92,7 @@ impl Feature {
             | Self::Catalogue => 2,
             Self::Conditions
             | Self::Identity
+            | Self::WebhookFailover
             | Self::Audits
             | Self::Privacy
             | Self::Backorders

@@ -1,6 +1,7 @@
 //! Webhooks and queued notifications, from the socket to the log.
 
 mod answers;
+mod failover;
 mod gap;
 mod handshakes;
 mod incarnations;

@@ -130,7 +130,7 @@ async fn put(
     {
         let tried = command.clone();
         admin.rehearse(|rehearsal| rehearsal.apply(tried)).await?;
-        unsubscribe(Some(former)).await;
+        unsubscribe(subscribed(&admin, Some(&former))).await;
     }
     admin.change(&command).await?;
     Ok(Json(ConnectionDetails { checks, ..progress::details(&admin, &name)? }))
@@ -221,12 +221,28 @@ fn check_file(admin: &AdminApi, channel: &ChannelConfig, address: &str) -> Resul
     })
 }
 
-/// Deletes the subscriptions of a connected channel, as far as the channel lets it.
-pub(crate) async fn unsubscribe(channel: Option<ChannelConfig>) {
-    let Some(channel) = channel.filter(|of| of.is_connected) else { return };
-    let Some(source) = channel.source() else { return };
-    if let Err(error) = source.subscribe(&channel, Subscribing::End).await {
-        let why = channel.without_secrets(&error.to_string());
-        tracing::warn!(channel = channel.name, why, "its former webhooks stay: delete them there");
+/// A connected channel, once for each address at which it may have subscriptions.
+pub(crate) fn subscribed(admin: &AdminApi, channel: Option<&ChannelConfig>) -> Vec<ChannelConfig> {
+    let Some(channel) = channel.filter(|of| of.is_connected) else { return Vec::new() };
+    let replica = admin.read();
+    let watch = replica.state().data().connections.watches.get(&channel.name);
+    let others = watch
+        .into_iter()
+        .flat_map(|watch| watch.route.moved.iter().map(|moved| &moved.to).chain(&watch.route.left));
+    others.map(|url| channel.at_address(url)).chain([channel.clone()]).collect()
+}
+
+/// Deletes those subscriptions, as far as the channel lets it.
+pub(crate) async fn unsubscribe(subscribed: Vec<ChannelConfig>) {
+    let Some(source) = subscribed.first().and_then(ChannelConfig::source) else { return };
+    for channel in subscribed {
+        if let Err(error) = source.subscribe(&channel, Subscribing::End).await {
+            let why = channel.without_secrets(&error.to_string());
+            tracing::warn!(
+                channel = channel.name,
+                why,
+                "its former webhooks stay: delete them there"
+            );
+        }
     }
 }

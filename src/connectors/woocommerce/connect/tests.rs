@@ -132,6 +132,15 @@ async fn webhooks_are_made_repaired_and_ended() {
     arrived.sort_unstable();
     assert_eq!(arrived, [false, true]);
 
+    let mut by_hand = hook(renewed.webhook_address().unwrap());
+    by_hand["topic"] = "customer.created".into();
+    let call =
+        ApiCall::post(orders::WEBHOOKS).segment("batch").json(&json!({ "create": [by_hand] }));
+    store.send(call).await.unwrap().success().unwrap();
+    subscribe(&renewed, Subscribing::Leave).await;
+    assert_eq!(trial.shop.subscriptions().len(), 2, "a move leaves those that it cannot make");
+    assert_eq!(subscribe(&renewed, Subscribing::Repair).await, [0, 8]);
+
     subscribe(&renewed, Subscribing::End).await;
     assert_eq!(signed(&renewed).await, [false], "the webhook of another address stays");
 }

@@ -443,3 +443,22 @@ async fn endless_pages_are_slowed_given_up_and_named() {
     world.shop.lock().next_page = None;
     assert_eq!((world.calls_in(5 * MINUTE).await, world.notes()), (1, String::new()));
 }
+
+// A shop that sells nothing, or that never had webhooks, would be an alarm. One whose webhooks stop would be none.
+#[tokio::test(start_paused = true)]
+async fn webhooks_that_stop_are_noted() {
+    let world = World::start("shopify", "poll = { every = \"30s\" }", Shop::default());
+    let is_noted_after = async |sales: usize| {
+        world.calls_in(5 * SECOND).await;
+        (0..sales).for_each(|_| world.sell());
+        world.calls_in(6 * MINUTE).await;
+        world.measures.notes.of("shop").contains_key(&ChannelWork::Arrival)
+    };
+    assert!(!is_noted_after(2).await);
+    world.webhook(image(999, world.now()));
+    assert!(!is_noted_after(0).await);
+    assert!(!is_noted_after(1).await);
+    assert!(is_noted_after(1).await);
+    world.webhook(image(999, world.now()));
+    assert!(!is_noted_after(0).await);
+}

@@ -1,0 +1,298 @@
+//! Notices that a channel's webhooks cannot arrive, and decides where its subscriptions move. `upkeep` moves them.
+//!
+//! The members tell whether an address works. A request to it would not: a node that is cut off or removed still
+//! responds, and many networks cannot reach their own public address. An address that no node has named is never left.
+//!
+//! Every node keeps the times, so that one that takes over the polls does not begin to wait anew.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use cluster::NodeStatus;
+use config::ChannelConfig;
+use connectors::kind::WebhookDelay;
+use connectors::settings::{canonical_url, is_on_loopback};
+use state::channel::connections::{ChannelWatch, ConnectionEvent, Stage};
+use state::channel::webhook_route::{RouteEvent, WebhookMove, WebhookRoute};
+use state::limits::{DAY_MS, MINUTE_MS, SECOND_MS};
+use state::{Millis, NodeId};
+
+use super::{PROPOSE_TIMEOUT, Poller};
+use crate::inbox::RecordStore;
+use crate::metrics::WebhookPath;
+use crate::metrics::notes::{ChannelWork, Note, NoteKind, StuckCause};
+use crate::replica::agreed::ClusterView;
+
+const LOOK: Duration = Duration::from_secs(1);
+/// The default of `failover_after`. It outlasts a restart, and leaves a minute for the move.
+const FAILOVER_AFTER_MS: Millis = MINUTE_MS;
+/// The time after which an address without a member is left. A restored node may name it as its own before.
+const GONE_AFTER_MS: Millis = 5 * SECOND_MS;
+/// Subscriptions return to an address that has worked for this many times `failover_after`.
+const RETURN_FACTOR: u64 = 10;
+/// The time after which an unfinished move is a condition.
+const MOVE_WITHIN_MS: Millis = MINUTE_MS;
+/// A webhook that is this much later than a loss was not received by the lost node, whatever its clock said.
+const HEARD_AFTER_MS: Millis = 5 * SECOND_MS;
+/// The longest time of quick polls after a removal or a restore, if no webhook ends them.
+const UNPROVEN_MS: Millis = DAY_MS;
+/// Sales without a webhook that are a condition. One webhook may get lost.
+const UNHEARD_SALES_MIN: usize = 2;
+
+/// The state of the nodes behind an address.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Reach {
+    /// No node has ever named it.
+    #[default]
+    Unknown,
+    Up,
+    Down,
+    /// Its nodes were removed, or have other addresses now.
+    Gone,
+}
+
+fn reach(route: &WebhookRoute, url: &str, status: &NodeStatus) -> Reach {
+    let Some(nodes) = route.addresses.get(&canonical_url(url)) else { return Reach::Unknown };
+    let members = status.members.iter().filter(|known| nodes.contains(&known.member.id));
+    match members.map(|known| known.reachable).max() {
+        Some(true) => Reach::Up,
+        Some(false) => Reach::Down,
+        None => Reach::Gone,
+    }
+}
+
+/// Returns false on a node that may be the lost one itself.
+fn is_in_touch(status: &NodeStatus) -> bool {
+    status.has_majority() && !status.removed
+}
+
+/// A value, and the time since which it has not changed.
+#[derive(Default)]
+struct Lasting<T>(T, Millis);
+
+impl<T: PartialEq> Lasting<T> {
+    /// Takes the current value, and returns how long it has lasted.
+    fn follow(&mut self, value: T, now: Millis) -> Millis {
+        if self.0 != value || now < self.1 {
+            *self = Self(value, now);
+        }
+        now - self.1
+    }
+}
+
+/// The facts of one look.
+struct Observation<'a> {
+    channel: &'a ChannelConfig,
+    watch: &'a ChannelWatch,
+    status: &'a NodeStatus,
+    /// The time of the newest webhook; 0 if this node knows none.
+    heard: Millis,
+    now: Millis,
+}
+
+/// The result of one look.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Decision {
+    path: WebhookPath,
+    move_to: Option<String>,
+    stuck: Option<StuckCause>,
+}
+
+/// The times that decide about one channel.
+#[derive(Default)]
+struct Failover {
+    /// The address in use, its state, and whether this node can judge that.
+    current: Lasting<(String, Reach, bool)>,
+    configured: Lasting<Reach>,
+    is_moving: Lasting<bool>,
+    members: BTreeSet<NodeId>,
+    /// The time of the last removal or restore.
+    changed: Option<Millis>,
+}
+
+impl Failover {
+    fn decide(&mut self, seen: &Observation<'_>) -> Decision {
+        let Observation { channel, watch, status, heard, now } = *seen;
+        let unnamed = self.path_to_any_node(seen);
+        let Some(configured) = channel.webhook_url.as_deref().filter(|_| !channel.kind.has_queue())
+        else {
+            return Decision { path: unnamed, ..Decision::default() };
+        };
+        let (route, is_moving) = (&watch.route, watch.is_moving());
+        let url = route.current(configured);
+        let (current, home) = (reach(route, url, status), reach(route, configured, status));
+        let lasted_ms = self.current.follow((url.into(), current, is_in_touch(status)), now);
+        let home_ms = self.configured.follow(home, now);
+        let is_move_late = self.is_moving.follow(is_moving, now) >= MOVE_WITHIN_MS && is_moving;
+        let is_of_one = route.addresses.get(&canonical_url(url)).is_some_and(|all| all.len() == 1);
+        let path = match current {
+            Reach::Down | Reach::Gone => WebhookPath::Broken,
+            _ if is_moving => WebhookPath::Broken,
+            Reach::Up if is_of_one => WebhookPath::Open,
+            Reach::Up | Reach::Unknown => unnamed,
+        };
+        let mut decision = Decision { path, ..Decision::default() };
+        if !is_in_touch(status) {
+            return decision;
+        }
+        let set_ms = channel.failover_after.map(|after| after.0);
+        let after_ms = set_ms.filter(|ms| *ms > 0).unwrap_or(FAILOVER_AFTER_MS);
+        let is_lost = current == Reach::Down && lasted_ms >= after_ms
+            || current == Reach::Gone && lasted_ms >= GONE_AFTER_MS;
+        let is_steady = home_ms >= after_ms.saturating_mul(RETURN_FACTOR);
+        let may_return = home == Reach::Up && (is_steady || is_lost || is_move_late);
+        let pinned = if channel.has_movable_webhooks() {
+            (set_ms == Some(0)).then_some(StuckCause::SwitchedOff)
+        } else {
+            Some(StuckCause::MadeByHand)
+        };
+        if route.moved.is_some() && (url == configured || may_return || pinned.is_some()) {
+            decision.move_to = Some(configured.into());
+        } else if is_lost {
+            match pinned.map_or_else(|| stand_in(route, configured, status), Err) {
+                Ok(to) => decision.move_to = Some(to.clone()),
+                // Somebody has pointed the address, or the channel, at another node.
+                Err(_) if heard > now - lasted_ms + HEARD_AFTER_MS => decision.path = unnamed,
+                Err(cause) => decision.stuck = Some(cause),
+            }
+        } else if is_move_late {
+            decision.stuck = Some(StuckCause::MoveFailed);
+        }
+        decision
+    }
+
+    /// Judges webhooks that may go to any node.
+    fn path_to_any_node(&mut self, seen: &Observation<'_>) -> WebhookPath {
+        let Observation { channel, status, heard, now, .. } = *seen;
+        let members = status.members.iter().map(|known| known.member.id).collect();
+        if !self.members.is_subset(&members) {
+            self.changed = Some(now);
+        }
+        self.members = members;
+        let is_unproven = self
+            .changed
+            .is_some_and(|at| heard <= at + HEARD_AFTER_MS && now.abs_diff(at) < UNPROVEN_MS);
+        let (reached, voters) = status.voters_reached();
+        // Every node reads a queue.
+        let has_address = channel.sqs.is_none() && !channel.has_polls_only();
+        if has_address && (reached < voters || is_unproven) {
+            WebhookPath::Doubtful
+        } else {
+            WebhookPath::Open
+        }
+    }
+}
+
+/// The address of a living node, preferably of this one.
+fn stand_in<'a>(
+    route: &'a WebhookRoute,
+    configured: &str,
+    status: &NodeStatus,
+) -> Result<&'a String, StuckCause> {
+    let fits = |url: &&String| {
+        is_on_loopback(url) == is_on_loopback(configured) && reach(route, url, status) == Reach::Up
+    };
+    let mut all = route.addresses_of(status.id).chain(route.addresses.keys());
+    all.find(fits).ok_or(StuckCause::NoAddress)
+}
+
+impl<A: ClusterView, S: RecordStore> Poller<A, S> {
+    pub(super) async fn fail_over(&self) {
+        let (channel, name) = (&self.channel, self.channel.name.as_str());
+        let (delays, notes) = (&self.measures.webhook_delays, &self.measures.notes);
+        let (mut failover, mut path) = (Failover::default(), WebhookPath::Open);
+        // Sales from before this time had a reason to lack their webhooks, which is over.
+        let mut open_since = (self.clock)();
+        loop {
+            tokio::time::sleep(LOOK).await;
+            let (status, now) = (self.cluster.status(), (self.clock)());
+            let restored = self.cluster.look(|state| {
+                let at = state.data().restored.as_ref().map(|restored| restored.at);
+                if state.is_copy() { Some(now) } else { at }
+            });
+            failover.changed = failover.changed.max(restored);
+            let Some(watch) = self.own_watch() else {
+                open_since = now;
+                notes.set(name, ChannelWork::Arrival, None);
+                notes.set(name, ChannelWork::Failover, None);
+                continue;
+            };
+            let heard = delays.heard_ms(name).unwrap_or(0);
+            let seen = Observation { channel, watch: &watch, status: &status, heard, now };
+            let decision = failover.decide(&seen);
+            if path != WebhookPath::Open && decision.path == WebhookPath::Open {
+                open_since = now;
+            }
+            path = decision.path;
+            delays.set_path(name, path);
+            let configured = channel.webhook_url.as_deref().unwrap_or_default();
+            let (url, is_mine) = (watch.route.current(configured), self.is_mine());
+            let stuck = decision.stuck.map(|cause| NoteKind::WebhooksStuck(cause).with(url));
+            let trouble = stuck.or_else(|| self.silence(&seen, path, open_since));
+            notes.set(name, ChannelWork::Arrival, trouble.filter(|_| is_mine));
+            let has_moved = url != configured && path != WebhookPath::Broken;
+            let moved = has_moved.then(|| NoteKind::WebhooksMoved.with(url));
+            notes.set(name, ChannelWork::Failover, moved);
+            if let Some(to) = decision.move_to.filter(|_| is_mine)
+                && self.current_watch().await.as_ref() == Some(&watch)
+            {
+                tracing::warn!(channel = name, to, "its webhooks move to another address");
+                let next = WebhookMove { configured: configured.into(), to };
+                self.tell(ConnectionEvent::Route(RouteEvent::Move(next))).await;
+            }
+        }
+    }
+
+    /// The note about sales that only polls have found. A shop that sells nothing has none.
+    fn silence(
+        &self,
+        seen: &Observation<'_>,
+        path: WebhookPath,
+        open_since: Millis,
+    ) -> Option<Note> {
+        let Observation { channel, watch, status, heard, now } = *seen;
+        let is_expected = match &watch.subscriptions {
+            Some(check) if check.working > 0 => true,
+            // Subscriptions that cannot be made have a condition of their own.
+            Some(check) if check.trouble.is_some() => false,
+            _ => heard > 0 || watch.route.was_heard,
+        };
+        let minutes = match (channel.kind.webhooks.delay, path) {
+            _ if !is_expected || channel.has_polls_only() || !is_in_touch(status) => return None,
+            (WebhookDelay::Unmeasured, _) | (_, WebhookPath::Broken) => return None,
+            // A shop may send its webhooks from a cron job, every 15 minutes.
+            (WebhookDelay::OftenLate, WebhookPath::Open) => 20,
+            (WebhookDelay::UsuallyPrompt, WebhookPath::Doubtful) => 1,
+            _ => 5,
+        };
+        let sold_after = open_since.max(watch.repaired).max(heard);
+        let found_before = now.saturating_sub(minutes * MINUTE_MS);
+        let sales = self.measures.webhook_delays.unheard(&channel.name, sold_after, found_before);
+        let kind = NoteKind::WebhooksSilent { is_node_lost: path == WebhookPath::Doubtful };
+        (sales >= UNHEARD_SALES_MIN).then(|| kind.into())
+    }
+
+    /// The checks of the channel, unless its subscriptions are not this cluster's to keep.
+    pub(super) fn own_watch(&self) -> Option<ChannelWatch> {
+        let name = &self.channel.name;
+        self.cluster.look(|state| {
+            let (data, all) = (state.data(), &state.data().connections);
+            let stays = data.channels.get(name)?.leaving.is_none();
+            // The subscriptions of a copy belong to its original.
+            let is_own = stays && !state.is_copy() && all.stage(name) > Stage::Catalogue;
+            is_own.then(|| all.watches.get(name).cloned().unwrap_or_default())
+        })
+    }
+
+    /// The same once this node has caught up. One that is cut off or has just started would undo a move.
+    pub(super) async fn current_watch(&self) -> Option<ChannelWatch> {
+        let status = self.cluster.status();
+        let index =
+            status.leader_committed.filter(|_| is_in_touch(&status) && status.reaches_leader())?;
+        tokio::time::timeout(PROPOSE_TIMEOUT, self.cluster.applied(index)).await.ok()?;
+        self.own_watch()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,59 @@
+//! Tells the cluster at which addresses this node receives a channel's webhooks, and that the channel sends any.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::Role;
+use config::ChannelConfig;
+use state::Command;
+use state::channel::connections::ConnectionEvent;
+use state::channel::webhook_route::RouteEvent;
+use state::machine::versions::Feature;
+
+use crate::metrics::NodeMetrics;
+use crate::replica::agreed::{ClusterMember, ClusterView as _};
+
+/// The time between two looks until the cluster has this node's addresses, and afterwards.
+const RETRY: Duration = Duration::from_secs(1);
+const LOOK: Duration = Duration::from_secs(60);
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Runs while this node has the channel's settings. So no subscription moves to a node that never had its secret.
+pub async fn run(
+    channel: ChannelConfig,
+    urls: BTreeSet<String>,
+    cluster: ClusterMember,
+    metrics: Arc<NodeMetrics>,
+) {
+    let name = &channel.name;
+    let mut has_rested = false;
+    loop {
+        let status = cluster.status();
+        let route = cluster.look(|state| {
+            let data = state.data();
+            let route = data.connections.watches.get(name).map(|watch| watch.route.clone());
+            (state.uses(Feature::WebhookFailover) && data.channels.contains_key(name))
+                .then(|| route.unwrap_or_default())
+        });
+        let Some(route) = route.filter(|_| status.reaches_leader() && !status.removed) else {
+            tokio::time::sleep(RETRY).await;
+            continue;
+        };
+        let is_heard = has_rested && metrics.webhook_delays.heard_ms(name).is_some();
+        let event = if channel.webhook_url.is_some() && route.addresses_of(status.id).ne(&urls) {
+            let members = status.members.iter().map(|known| known.member.id).collect();
+            RouteEvent::Addresses { node: status.id, urls: urls.clone(), members }
+        } else if is_heard && !route.was_heard && status.role == Role::Leader {
+            RouteEvent::Heard
+        } else {
+            tokio::time::sleep(LOOK).await;
+            has_rested = true;
+            continue;
+        };
+        let command =
+            Command::Connection { channel: name.clone(), event: ConnectionEvent::Route(event) };
+        let is_committed = cluster.propose(&command, PROPOSE_TIMEOUT).await.is_ok();
+        tokio::time::sleep(if is_committed { LOOK } else { RETRY }).await;
+    }
+}
