@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use crate::durable::SyncObserver;
 use crate::error::NodeStartError;
+use crate::transport::outsiders::RemovedNodes;
 use crate::types::Member;
 
 /// The largest command that can be proposed.
@@ -58,6 +59,8 @@ pub struct ClusterConfig {
     pub on_sync: Option<SyncObserver>,
     /// Answers a member's [`Raft::exchange_keys`](crate::Raft::exchange_keys).
     pub on_keys: Option<KeyExchange>,
+    /// The rules for removed nodes. Without them, such a node may propose any command.
+    pub removed_nodes: Option<Arc<dyn RemovedNodes>>,
     /// Addresses of peers by id, for peers that this node reaches at another address than the members list says, for
     /// instance through a tunnel. Usually empty.
     pub routes: BTreeMap<u64, String>,
@@ -115,6 +118,7 @@ impl ClusterConfig {
             cluster_id: Arc::new(|| None),
             on_sync: None,
             on_keys: None,
+            removed_nodes: None,
             routes: BTreeMap::new(),
         }
     }

@@ -152,6 +152,7 @@ pub fn frames() -> Vec<Vec<u8>> {
         PeerRequest::Lead(Lead::Barrier { timeout_ms: 1_000 }),
         PeerRequest::Lead(change(MemberChange::AddLearner(member(3)))),
         PeerRequest::Lead(change(MemberChange::Transfer(3))),
+        PeerRequest::Lead(change(MemberChange::Update(member(3)))),
         PeerRequest::Membership,
     ];
     let led = Led::Proposed { index: 9, bytes: b"reply".to_vec().into() };

@@ -18,10 +18,10 @@ use crate::clock;
 use crate::config::{COMMAND_BYTES_MAX, Clock};
 use crate::machine::adapter::AppliedProgress;
 use crate::status::wait_for;
-use crate::transport::message::{Lead, LeaderRefusal, Led, MemberChange};
+use crate::transport::message::{Lead, LeaderRefusal, Led, MemberChange, Purpose};
 use crate::transport::mux::PeerHealth;
 use crate::transport::peers::Peers;
-use crate::types::{Blob, Core, Metrics, StampedCommand, TypeConfig};
+use crate::types::{Blob, Core, Member, Metrics, StampedCommand, TypeConfig};
 
 /// The most proposals in one batch. They share an append and a flush.
 const BATCH_MAX: usize = 512;
@@ -136,6 +136,7 @@ impl Leader {
             MemberChange::AddLearner(member) => {
                 return changed(self.core.add_learner(member.id, member, false).await);
             }
+            MemberChange::Update(member) => return self.update(member).await,
             MemberChange::Promote(id) if !is_member(id) => {
                 return refused(format!("node {id} is no member; add it as a learner first"));
             }
@@ -170,6 +171,32 @@ impl Leader {
         }
         self.can_agree(&voters.unwrap_or_default()).await?;
         changed(self.core.change_membership(changes, retain).await)
+    }
+
+    /// Replaces the addresses of a member. A wrong peer address could cost the quorum that its correction needs, so the node
+    /// must answer there.
+    async fn update(&self, member: Member) -> Result<Led, LeaderRefusal> {
+        let membership = Arc::clone(&self.core.metrics().borrow_watched().membership_config);
+        let (id, address, dialer) = (member.id, &member.peer, &self.peers.dialer);
+        let known = membership
+            .get_node(&id)
+            .ok_or_else(|| LeaderRefusal::Refused(format!("node {id} is no member")))?;
+        if known.peer != *address && membership.nodes().count() > 1 {
+            let answers = if id == dialer.id {
+                dialer.cluster_at(id, address).await.is_some()
+            } else {
+                dialer.dial(id, address, Purpose::Control).await.is_ok()
+            };
+            if !answers {
+                let why = format!(
+                    "node {id} does not answer the leader at {address}; start it there first"
+                );
+                return Err(LeaderRefusal::Refused(why));
+            }
+        }
+        changed(
+            self.core.change_membership(ChangeMembers::SetNodes([(id, member)].into()), true).await,
+        )
     }
 
     /// Checks that a majority of the new voters can help to commit entries. Voters that are unreachable, or that lack

@@ -13,6 +13,7 @@
 //! * Data that was reported as durable survives a power loss. If it is damaged, the node does not start, and says
 //!   why. Damage is never repaired by guessing.
 //! * Only a peer whose certificate proves its node id can vote, append or propose.
+//! * A removed node cannot change the members, and proposes only the commands that [`RemovedNodes`] allows.
 //!
 //! # Duties of the caller
 //!
@@ -50,7 +51,7 @@
 //! | a cluster in one file, and a new one out of it | `backup` |
 //! | the backup of a node that does not run | `stopped` |
 //! | how damage is found and repaired | `durable::mark`, `durable::damage`, `repair` |
-//! | who may connect, and with what | `transport::serve`, `transport::tls` |
+//! | who may connect, and with what | `transport::serve`, `transport::tls`, `transport::outsiders` |
 //! | how a proposal reaches the leader | `route` |
 //! | stamping, membership, leadership | `leader`, `clock` |
 //! | how long a silent leader is waited for | `election`, and `Timing` in `config` |
@@ -120,5 +121,6 @@ pub use raft::{ProposalReply, Raft};
 pub use repair::{MachinePause, Repairs};
 pub use status::{MemberStatus, NodeStatus, PeerFailure, Role};
 pub use stopped::StoppedNode;
-pub use transport::dns_name;
+pub use transport::outsiders::RemovedNodes;
+pub use transport::{ROTATED_NAME, dns_name};
 pub use types::Member;

@@ -35,6 +35,7 @@ use crate::survivor::Outcasts;
 use crate::transport::dial::Dialer;
 use crate::transport::message::{Lead, LeaderRefusal, Led, MemberChange, PeerReply, PeerRequest};
 use crate::transport::network::Factory;
+use crate::transport::outsiders::Outsiders;
 use crate::transport::peers::Peers;
 use crate::transport::serve::Server;
 use crate::transport::session::Services;
@@ -107,8 +108,7 @@ impl Raft {
         machine: Arc<dyn SharedMachine>,
     ) -> Result<Self, NodeStartError> {
         config.validate()?;
-        let raft_config = Arc::new(config.openraft()?);
-        let id = config.member.id;
+        let (id, raft_config) = (config.member.id, Arc::new(config.openraft()?));
         let tls = config.tls.as_ref().map(|pem| Tls::new(pem, id)).transpose()?;
         let refused = |source| NodeStartError::Listen { address: config.listen, source };
         let listener = TcpListener::bind(config.listen).await.map_err(refused)?;
@@ -141,6 +141,7 @@ impl Raft {
             heard: Heard::new(),
             recovery: recovery.clone(),
             outcasts: outcasts.clone(),
+            outsiders: Outsiders::new(config.removed_nodes.clone()),
             on_keys: config.on_keys.clone(),
         };
         let (tasks, standing) = (TaskTracker::new(), MembershipStatus::new());
@@ -151,7 +152,7 @@ impl Raft {
             removed: standing.removed.subscribe(),
             heard: services.heard.clone(),
         };
-        Server::new(id, tls.clone(), services, stop.clone(), tasks.clone()).spawn(listener);
+        Server::new(&peers.dialer, services, stop.clone(), tasks.clone()).spawn(listener);
         for task in beside {
             tasks.spawn(stop.clone().run_until_cancelled_owned(task));
         }
@@ -264,7 +265,7 @@ impl Raft {
     pub async fn exchange_keys(&self, own: Vec<u8>) -> Vec<(u64, Vec<u8>)> {
         let (status, own) = (self.status(), Blob::from(own));
         let ask = async |member: &Member| {
-            let peer = self.0.view.peers.get(member);
+            let peer = self.0.view.peers.known(member.id)?;
             match tokio::time::timeout(
                 KEYS_TIMEOUT,
                 peer.forward.call(PeerRequest::Keys(own.clone())),
@@ -315,6 +316,12 @@ impl Raft {
         self.change(MemberChange::AddLearner(member)).await
     }
 
+    /// Replaces the addresses and the region of a member, which must answer at its new peer address. Call it only once all
+    /// members know format 4.
+    pub async fn update(&self, member: Member) -> Result<(), ChangeError> {
+        self.change(MemberChange::Update(member)).await
+    }
+
     /// Gives a learner a vote. Waits a moment for a learner that was just added. Refused if the learner is far behind
     /// or was never reached. This call, `demote` and `remove` are also refused if most voters would then be out of
     /// reach or far behind.
@@ -348,6 +355,12 @@ impl Raft {
             ));
         };
         tls.renew(pem, self.0.config.member.id)
+    }
+
+    /// Applies renewed certificates to open connections: this node connects again without losing a call, and disconnects
+    /// the peers whose CA it has dropped.
+    pub fn reconnect(&self) {
+        self.0.view.peers.dialer.reconnects.send_replace(());
     }
 
     /// Builds a snapshot of what is applied now and returns its last index once it is durable.
@@ -532,6 +545,8 @@ fn peers(config: &ClusterConfig, tls: Option<Tls>, stop: &CancellationToken) -> 
         id: config.member.id,
         tls,
         routes: config.routes.clone(),
+        reconnects: watch::Sender::new(()),
+        is_shut_out: false.into(),
         cluster_id: Arc::clone(&config.cluster_id),
     };
     Peers::new(Arc::new(dialer), heartbeat, stop.clone())

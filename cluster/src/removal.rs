@@ -3,7 +3,8 @@
 //! The leader sends nothing to a node that is not a member, so it is never told of its removal. It sees only silence,
 //! as with a broken link. But a node that is cut off must go on working. So a node that hears from no leader asks its
 //! peers for the newest committed membership. A membership without this node proves the removal, if it is not older
-//! than the one that this node knows. No answer proves nothing.
+//! than the one that this node knows. No answer proves nothing. After a rotation of the CA no peer answers, and
+//! [their certificates](crate::ROTATED_NAME) are the proof.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -92,12 +93,14 @@ pub(crate) async fn run(
         if tokio::time::timeout_at(last + silence, heard.changed()).await.is_ok() {
             // A node that was added again hears from the leader again.
             standing.is_member();
+            peers.dialer.is_shut_out.store(false, Relaxed);
             continue;
         }
         let known = NewestMembership::of(&metrics.borrow_watched());
         if let Some(known) = known {
             let answers = known.ask(&peers, silence).await;
-            if answers.iter().any(|answer| known.is_without_us(answer)) {
+            let is_shut_out = peers.dialer.is_shut_out.swap(false, Relaxed) && answers.is_empty();
+            if is_shut_out || answers.iter().any(|answer| known.is_without_us(answer)) {
                 standing.is_removed(answers.into_iter().find_map(|answer| answer.leader));
             }
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,10 +14,12 @@ use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
+use tokio::sync::watch;
 
 use super::message::{Hello, PROTOCOL, Purpose, Welcome};
+use super::tls::{self, Tls};
 use super::wire::{self, Io, Wire};
-use super::{dns_name, tls::Tls};
+use super::{ROTATED_NAME, dns_name};
 use crate::config::ClusterId;
 
 /// Timeout for connecting and greeting. That takes a few round trips on any link on earth.
@@ -37,6 +40,10 @@ pub(crate) struct Dialer {
     pub(crate) tls: Option<Tls>,
     pub(crate) routes: BTreeMap<u64, String>,
     pub(crate) cluster_id: ClusterId,
+    /// Signals that open connections must follow new certificates.
+    pub(crate) reconnects: watch::Sender<()>,
+    /// Set when a peer with the [`ROTATED_NAME`] refuses this node's CA.
+    pub(crate) is_shut_out: AtomicBool,
 }
 
 impl Dialer {
@@ -50,27 +57,31 @@ impl Dialer {
 
     /// Asks node `to` for the id of its cluster, or [`NO_CLUSTER`]. Its other connections stay as they are.
     pub(crate) async fn cluster_at(&self, to: u64, address: &str) -> Option<String> {
-        let ask = async { send(self.secured(to, address).await?, Request::get("/healthz")).await };
+        let ask =
+            async { send(self.secured(to, address).await?.0, Request::get("/healthz")).await };
         let response = tokio::time::timeout(DIAL_TIMEOUT, ask).await.ok()?.ok()?;
         Some(response.headers().get(CLUSTER)?.to_str().ok()?.to_owned())
     }
 
-    async fn secured(&self, to: u64, address: &str) -> io::Result<Box<dyn Io>> {
+    /// Returns a connection, and true if the peer's certificate has the [`ROTATED_NAME`].
+    async fn secured(&self, to: u64, address: &str) -> io::Result<(Box<dyn Io>, bool)> {
         let tcp = self.connect(address).await?;
         tcp.set_nodelay(true)?;
-        let io: Box<dyn Io> = match &self.tls {
-            None => Box::new(tcp),
-            Some(tls) => {
-                let name = ServerName::try_from(dns_name(to)).map_err(io::Error::other)?;
-                Box::new(tls.connector().connect(name, tcp).await?)
-            }
-        };
-        Ok(io)
+        let Some(ends) = &self.tls else { return Ok((Box::new(tcp), false)) };
+        let name = ServerName::try_from(dns_name(to)).map_err(io::Error::other)?;
+        let stream = ends.connector().connect(name, tcp).await?;
+        let own = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+        let is_rotated = own.is_some_and(|own| tls::has_name(own, ROTATED_NAME));
+        Ok((Box::new(stream), is_rotated))
     }
 
     async fn try_dial(&self, to: u64, address: &str, purpose: Purpose) -> io::Result<Wire> {
-        let io = self.secured(to, address).await?;
-        let mut wire = wire::greeting(upgrade(io, (self.cluster_id)()).await?);
+        let (io, is_rotated) = self.secured(to, address).await?;
+        let upgraded = upgrade(io, (self.cluster_id)()).await;
+        if is_rotated && upgraded.as_ref().is_err_and(tls::is_ca_refused) {
+            self.is_shut_out.store(true, Relaxed);
+        }
+        let mut wire = wire::greeting(upgraded?);
         let hello = Hello { protocol: PROTOCOL, from: self.id, to, purpose };
         wire::greet(&mut wire, &hello).await?;
         match wire::receive(&mut wire).await? {

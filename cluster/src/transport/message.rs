@@ -156,6 +156,8 @@ pub(crate) enum MemberChange {
     Demote(u64),
     Remove(u64),
     Transfer(u64),
+    #[serde(rename = "since 4: Update")]
+    Update(Member),
 }
 
 #[derive(Debug, Serialize, Deserialize)]

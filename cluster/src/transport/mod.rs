@@ -17,6 +17,7 @@ pub(crate) mod dial;
 pub(crate) mod message;
 pub(crate) mod mux;
 pub(crate) mod network;
+pub(crate) mod outsiders;
 pub(crate) mod peers;
 mod room;
 pub(crate) mod serve;
@@ -24,6 +25,10 @@ pub(crate) mod session;
 pub(crate) mod snapshot;
 pub(crate) mod tls;
 pub(crate) mod wire;
+
+/// A further name in the certificates of a CA that all members have taken in place of another. A node whose CA such a peer
+/// refuses was left out, and so knows that it is no member.
+pub const ROTATED_NAME: &str = "rotated.stockraft";
 
 /// The name that a peer's certificate must carry.
 #[must_use]

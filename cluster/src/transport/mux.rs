@@ -23,6 +23,8 @@ const WAITING_MAX: usize = 1024;
 const WRITE_BYTES: usize = 64 * 1024;
 /// A longer way to a peer counts after about so many pings.
 const ROUND_TRIPS: u32 = 16;
+/// How long a connection that is replaced waits for its last answers.
+const DRAIN_MAX: Duration = Duration::from_secs(3);
 const BACKOFF_MIN: Duration = Duration::from_millis(50);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
@@ -113,13 +115,16 @@ async fn run(setup: Setup, mut waiting: mpsc::Receiver<WaitingCall>) {
         if !always && first.is_none() {
             return;
         }
+        let reconnects = setup.dialer.reconnects.subscribe();
         let dialled = setup.dialer.dial(setup.to, &setup.address, setup.purpose).await;
         let error = match dialled {
             Ok(wire) => {
                 backoff = BACKOFF_MIN;
                 setup.failure.send_replace(None);
                 let mut connection = PeerConnection::new(&setup, wire);
-                let lost = connection.run(first, &mut waiting).await;
+                let Err(lost) = connection.run(first, &mut waiting, reconnects).await else {
+                    continue;
+                };
                 connection.fail(&lost.to_string());
                 lost
             }
@@ -183,6 +188,11 @@ fn jittered(pause: Duration) -> Duration {
     half + Duration::from_millis(u64::from(getrandom::u32().unwrap_or_default() % spread))
 }
 
+async fn next_answer(wire: &mut Wire) -> io::Result<CallAnswer> {
+    let closed = || io::Error::new(io::ErrorKind::UnexpectedEof, "it has closed the connection");
+    wire::read(&wire.next().await.ok_or_else(closed)??)
+}
+
 struct PeerConnection<'a> {
     setup: &'a Setup,
     wire: Wire,
@@ -199,22 +209,12 @@ impl<'a> PeerConnection<'a> {
         Self { setup, wire, next: 0, pending, ping: None, heard: Instant::now() }
     }
 
-    /// Runs until the connection is lost, and returns the reason.
+    /// Runs until the connection is lost, or must be opened again with new certificates.
     async fn run(
         &mut self,
         first: Option<WaitingCall>,
         waiting: &mut mpsc::Receiver<WaitingCall>,
-    ) -> io::Error {
-        match self.try_run(first, waiting).await {
-            Ok(()) => io::Error::other("this node is stopping"),
-            Err(error) => error,
-        }
-    }
-
-    async fn try_run(
-        &mut self,
-        first: Option<WaitingCall>,
-        waiting: &mut mpsc::Receiver<WaitingCall>,
+        mut reconnects: watch::Receiver<()>,
     ) -> io::Result<()> {
         let mut tick = interval(self.setup.heartbeat);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -224,16 +224,21 @@ impl<'a> PeerConnection<'a> {
         loop {
             tokio::select! {
                 call = waiting.recv() => match call {
-                    None => return Ok(()),
+                    None => return Err(io::Error::other("this node is stopping")),
                     Some(call) => self.send(call, waiting).await?,
                 },
-                frame = self.wire.next() => {
-                    let frame = frame.ok_or_else(|| io::Error::new(io::ErrorKind::UnexpectedEof, "it has closed the connection"))??;
-                    self.heard(wire::read(&frame)?);
-                }
+                answer = next_answer(&mut self.wire) => self.heard(answer?),
                 _ = tick.tick() => self.tick().await?,
+                _ = reconnects.changed() => break,
             }
         }
+        // Calls in flight get their answers, and new ones wait for the next connection.
+        let until = Instant::now() + DRAIN_MAX;
+        while self.pending.values().any(|done| !done.is_closed()) {
+            let answer = tokio::time::timeout_at(until, next_answer(&mut self.wire)).await??;
+            self.heard(answer);
+        }
+        Ok(())
     }
 
     /// Sends a call together with those that are waiting. Proposals that are sent together arrive together, and are

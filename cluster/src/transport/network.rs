@@ -89,6 +89,11 @@ impl RaftNetworkFactory<TypeConfig> for Factory {
 }
 
 impl Network {
+    /// The peer at its newest address. Raft keeps its clients when an address changes.
+    fn current_peer(&self) -> Arc<Peer> {
+        self.factory.peers.known(self.peer.id).unwrap_or_else(|| Arc::clone(&self.peer))
+    }
+
     /// Makes a call on the control connection, within its timeout.
     async fn call(
         &self,
@@ -98,7 +103,7 @@ impl Network {
     ) -> Result<PeerReply, Rpc> {
         let timeout = option.hard_ttl();
         let (id, target) = (self.factory.peers.dialer.id, self.peer.id);
-        match tokio::time::timeout(timeout, self.peer.control.call(ask)).await {
+        match tokio::time::timeout(timeout, self.current_peer().control.call(ask)).await {
             Ok(Ok(PeerReply::Failed(why))) => {
                 Err(RPCError::Network(NetworkError::from_string(why)))
             }
@@ -120,7 +125,7 @@ impl Network {
 
     async fn dial(&self, purpose: Purpose) -> Result<Wire, Unreachable<TypeConfig>> {
         let dialer = &self.factory.peers.dialer;
-        let dialled = dialer.dial(self.peer.id, &self.peer.address, purpose).await;
+        let dialled = dialer.dial(self.peer.id, &self.current_peer().address, purpose).await;
         dialled.map_err(|error| Unreachable::new(&error))
     }
 

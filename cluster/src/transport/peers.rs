@@ -65,7 +65,10 @@ impl Peers {
             return Arc::clone(peer);
         }
         let peer = Arc::new(self.connect(member));
-        known.insert(member.id, Arc::clone(&peer));
+        if let Some(moved) = known.insert(member.id, Arc::clone(&peer)) {
+            // If both addresses lead to the peer, their connections would keep replacing each other there.
+            moved.stop.cancel();
+        }
         peer
     }
 

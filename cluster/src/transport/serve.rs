@@ -16,16 +16,17 @@ use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use openraft::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::{CertificateDer, UnixTime};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::dial::{CLUSTER, DIAL_TIMEOUT, NO_CLUSTER, OTHER_CLUSTER, UPGRADE_TO};
+use super::dial::{CLUSTER, DIAL_TIMEOUT, Dialer, NO_CLUSTER, OTHER_CLUSTER, UPGRADE_TO};
 use super::message::{Hello, PROTOCOL, Purpose, Welcome};
 use super::room::{ConnectionPlace, ConnectionSet};
 use super::session::Services;
-use super::tls::{self, Tls};
+use super::tls::{self, PeerChain, Tls};
 use super::wire::{self, Io, Wire};
 
 /// The most connections that have not said yet which node they come from.
@@ -42,6 +43,7 @@ const REFUSED_EVERY: Duration = Duration::from_secs(60);
 pub(crate) struct Server {
     id: u64,
     tls: Option<Tls>,
+    reconnects: watch::Sender<()>,
     services: Services,
     stop: CancellationToken,
     tasks: TaskTracker,
@@ -59,8 +61,7 @@ type Stranger = Arc<ConnectionPlace<()>>;
 
 impl Server {
     pub(crate) fn new(
-        id: u64,
-        tls: Option<Tls>,
+        dialer: &Dialer,
         services: Services,
         stop: CancellationToken,
         tasks: TaskTracker,
@@ -68,7 +69,19 @@ impl Server {
         let (strangers, served) =
             (ConnectionSet::new(stop.clone()), ConnectionSet::new(stop.clone()));
         let (warned, refused) = Default::default();
-        Arc::new(Self { id, tls, services, stop, tasks, strangers, served, warned, refused })
+        let (id, tls, reconnects) = (dialer.id, dialer.tls.clone(), dialer.reconnects.clone());
+        Arc::new(Self {
+            id,
+            tls,
+            reconnects,
+            services,
+            stop,
+            tasks,
+            strangers,
+            served,
+            warned,
+            refused,
+        })
     }
 
     /// Accepts connections until `stop` is cancelled.
@@ -109,9 +122,8 @@ impl Server {
             Some(tls) => {
                 let accept = tokio::time::timeout(DIAL_TIMEOUT, tls.acceptor().accept(tcp));
                 let stream = accept.await.map_err(io::Error::other)??;
-                let certificates = stream.get_ref().1.peer_certificates();
-                let certificate = certificates.and_then(<[_]>::first).cloned();
-                (Box::new(stream), certificate)
+                let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+                (Box::new(stream), Some(PeerChain { chain, shown_at: UnixTime::now() }))
             }
         };
         let certificate = Arc::new(certificate);
@@ -133,7 +145,7 @@ impl Server {
     fn request(
         self: Arc<Self>,
         mut request: Request<Incoming>,
-        certificate: Arc<Option<CertificateDer<'static>>>,
+        certificate: Arc<Option<PeerChain>>,
         stranger: Stranger,
     ) -> Response<Full<Bytes>> {
         let wants = request.headers().get(UPGRADE).is_some_and(|to| to == UPGRADE_TO);
@@ -149,12 +161,18 @@ impl Server {
                 let upgrade = hyper::upgrade::on(&mut request);
                 let (tasks, stop) = (self.tasks.clone(), self.stop.clone());
                 tasks.spawn(stop.run_until_cancelled_owned(async move {
-                    let greeted = self.greeted(upgrade, certificate.as_ref().as_ref());
+                    let shown = certificate.as_ref().as_ref();
+                    let greeted =
+                        self.greeted(upgrade, shown.and_then(|shown| shown.chain.first()));
                     let greeted = stranger.gone().run_until_cancelled_owned(greeted).await;
                     // The peer is known now, so it gives up its place among the unknown connections.
                     drop(stranger);
                     match greeted {
-                        Some(Ok((wire, hello))) => self.serve(wire, &hello).await,
+                        Some(Ok((wire, hello))) => tokio::select! {
+                            biased;
+                            () = self.distrusted(shown) => {}
+                            () = self.serve(wire, &hello) => {}
+                        },
                         Some(Err(error)) => self.tell("a peer was not let in", &error),
                         None => {}
                     }
@@ -211,6 +229,15 @@ impl Server {
         }
         wire::greet(&mut wire, &Welcome::Yes).await?;
         Ok((wire::open(wire), hello))
+    }
+
+    /// Returns once this node has dropped the CA of a connected peer.
+    async fn distrusted(&self, shown: Option<&PeerChain>) {
+        let mut reconnects = self.reconnects.subscribe();
+        while self.tls.as_ref().zip(shown).is_none_or(|(tls, shown)| tls.trusts(shown)) {
+            // The sender lives as long as `self`.
+            let _ = reconnects.changed().await;
+        }
     }
 
     async fn serve(&self, wire: Wire, hello: &Hello) {

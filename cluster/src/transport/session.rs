@@ -5,14 +5,17 @@ use std::sync::Arc;
 
 use futures::stream::{self, SplitStream};
 use futures::{SinkExt, StreamExt};
+use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::{AppendEntriesRequest, StreamAppendError, TransferLeaderRequest};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::interval;
 
 use super::message::{
-    Append, Appended, CallAnswer, Install, PeerCall, PeerReply, PeerRequest, Purpose,
+    Append, Appended, CallAnswer, Install, Lead, LeaderRefusal, Led, PeerCall, PeerReply,
+    PeerRequest, Purpose,
 };
+use super::outsiders::Outsiders;
 use super::snapshot::{Installer, WORKING_EVERY};
 use super::wire::{self, Wire};
 use crate::config::{Clock, ClusterId, KeyExchange};
@@ -31,6 +34,7 @@ const CALL_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// The most requests that are read from an append connection before Raft takes them.
 const APPENDS_MAX: usize = 16;
 const OUTCAST: &str = "the cluster was recovered without this node: stop it, and empty its disk";
+const REVOKED: &str = "this node was removed, and the keys were rotated since";
 
 /// Everything that is needed to serve peers.
 #[derive(Clone)]
@@ -43,6 +47,7 @@ pub(crate) struct Services {
     pub(crate) heard: Heard,
     pub(crate) recovery: Recovery,
     pub(crate) outcasts: Outcasts,
+    pub(crate) outsiders: Arc<Outsiders>,
     pub(crate) on_keys: Option<KeyExchange>,
 }
 
@@ -54,6 +59,7 @@ impl Services {
             _ if self.is_outcast(from) => {
                 Err(io::Error::new(io::ErrorKind::PermissionDenied, OUTCAST))
             }
+            _ if self.refuses(from) => Err(io::Error::other(REVOKED)),
             Purpose::Append => self.append(wire, from).await,
             Purpose::Snapshot => self.snapshot(wire, from).await,
             Purpose::Repair if self.is_member(from) => crate::repair::serve(self, wire).await,
@@ -64,6 +70,25 @@ impl Services {
     /// Returns true for a node that this one has gone on without, unless it was added again.
     fn is_outcast(&self, id: u64) -> bool {
         self.outcasts.contains(id) && !self.is_member(id)
+    }
+
+    /// Returns true, and logs it, if a node may take no part in Raft.
+    fn refuses(&self, id: u64) -> bool {
+        let is_revoked = !self.is_member(id) && self.outsiders.is_revoked(id);
+        if is_revoked {
+            self.outsiders.log(id, "vote or log entries");
+        }
+        is_revoked
+    }
+
+    async fn lead(&self, lead: Lead, from: u64) -> Result<Led, LeaderRefusal> {
+        if !self.is_member(from) {
+            if self.core.metrics().borrow_watched().state != ServerState::Leader {
+                return Err(LeaderRefusal::NotLeader);
+            }
+            self.outsiders.admit(from, &lead)?;
+        }
+        self.leader.lead(lead).await
     }
 
     fn is_member(&self, id: u64) -> bool {
@@ -117,9 +142,10 @@ impl Services {
                 self.keys(theirs, from).await.map_or_else(|e| failed(&e), PeerReply::Keys)
             }
             PeerRequest::Lead(lead) if purpose == Purpose::Forward => {
-                PeerReply::Led(self.leader.lead(lead).await)
+                PeerReply::Led(self.lead(lead, from).await)
             }
             _ if self.is_outcast(from) => failed(&OUTCAST),
+            _ if self.refuses(from) => failed(&REVOKED),
             PeerRequest::Vote(ballot) | PeerRequest::PreVote(ballot)
                 if ballot.is_of(from) && !self.recovery.supports(ballot.last) =>
             {
@@ -172,8 +198,10 @@ impl Services {
 
     /// Exchanges keys with a member. A removed node still has its certificate, so that is not enough.
     async fn keys(&self, theirs: Blob, from: u64) -> io::Result<Blob> {
-        let exchange = self.on_keys.clone().filter(|_| self.is_member(from));
-        let exchange = exchange.ok_or_else(|| io::Error::other("only members get keys"))?;
+        let Some(exchange) = self.on_keys.clone().filter(|_| self.is_member(from)) else {
+            self.outsiders.log(from, "keys");
+            return Err(io::Error::other("only members get keys"));
+        };
         Ok(tokio::task::spawn_blocking(move || exchange(&theirs.0)).await??.into())
     }
 
@@ -185,7 +213,7 @@ impl Services {
             taken.recv().await.map(|request| (request, taken))
         });
         let mut answers = std::pin::pin!(self.core.stream_append(taken));
-        let read = read_appends(frames, requests, from);
+        let read = read_appends(self, frames, requests, from);
         let write = async {
             while let Some(answer) = answers.next().await {
                 let result = answer.map_err(io::Error::other)?;
@@ -239,13 +267,16 @@ impl Services {
 }
 
 async fn read_appends(
+    services: &Services,
     mut frames: SplitStream<Wire>,
     requests: mpsc::Sender<AppendEntriesRequest<TypeConfig>>,
     from: u64,
 ) -> io::Result<()> {
     while let Some(frame) = frames.next().await {
         let append: Append = wire::read(&frame?)?;
-        if append.vote.node != from {
+        if services.refuses(from) {
+            return Err(io::Error::other(REVOKED));
+        } else if append.vote.node != from {
             let why = "entries under another node's vote";
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, why));
         }

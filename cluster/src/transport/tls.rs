@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{AlertDescription, CertificateError, ClientConfig, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
@@ -22,6 +23,13 @@ pub(crate) struct Tls(Arc<RwLock<TlsEnds>>);
 struct TlsEnds {
     acceptor: TlsAcceptor,
     connector: TlsConnector,
+    clients: Arc<dyn ClientCertVerifier>,
+}
+
+/// The certificates that a peer has shown, its own first.
+pub(crate) struct PeerChain {
+    pub(crate) chain: Vec<CertificateDer<'static>>,
+    pub(crate) shown_at: UnixTime,
 }
 
 impl Tls {
@@ -34,6 +42,14 @@ impl Tls {
         let ends = TlsEnds::new(pem, id)?;
         *self.0.write() = ends;
         Ok(())
+    }
+
+    /// Returns true if the current CAs would have accepted a peer at the time of its handshake.
+    pub(crate) fn trusts(&self, PeerChain { chain, shown_at }: &PeerChain) -> bool {
+        let clients = Arc::clone(&self.0.read().clients);
+        chain
+            .split_first()
+            .is_some_and(|(own, above)| clients.verify_client_cert(own, above, *shown_at).is_ok())
     }
 
     pub(crate) fn acceptor(&self) -> TlsAcceptor {
@@ -79,7 +95,7 @@ impl TlsEnds {
         let server = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(|e| wrong(&e))?
-            .with_client_cert_verifier(clients)
+            .with_client_cert_verifier(Arc::clone(&clients))
             .with_single_cert(chain.clone(), key.clone_key())
             .map_err(|e| wrong(&e))?;
         let client = ClientConfig::builder_with_provider(provider)
@@ -88,21 +104,29 @@ impl TlsEnds {
             .with_root_certificates(roots)
             .with_client_auth_cert(chain, key)
             .map_err(|e| wrong(&e))?;
-        Ok(Self { acceptor: Arc::new(server).into(), connector: Arc::new(client).into() })
+        Ok(Self { acceptor: Arc::new(server).into(), connector: Arc::new(client).into(), clients })
     }
+}
+
+/// The TLS error behind an error.
+fn cause<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
+    // The source of an `io::Error` skips the error that it wraps.
+    error.downcast_ref().or_else(|| match error.downcast_ref::<io::Error>() {
+        Some(wrapper) => cause(wrapper.get_ref()?),
+        None => cause(error.source()?),
+    })
+}
+
+/// Returns true if the peer does not trust this node's CA.
+pub(crate) fn is_ca_refused(error: &io::Error) -> bool {
+    use AlertDescription::{DecryptError, UnknownCA};
+    matches!(cause(error), Some(rustls::Error::AlertReceived(UnknownCA | DecryptError)))
 }
 
 /// The reason why one side of a connection refused the other's certificate, if an error says so. "It" is the peer.
 pub(crate) fn refusal(error: &(dyn Error + 'static)) -> Option<String> {
-    let Some(tls) = error.downcast_ref::<rustls::Error>() else {
-        // The source of an `io::Error` skips the error that it wraps.
-        return match error.downcast_ref::<io::Error>() {
-            Some(wrapper) => refusal(wrapper.get_ref()?),
-            None => refusal(error.source()?),
-        };
-    };
     let other_authority = "is not of this cluster's authority";
-    match tls {
+    match cause(error)? {
         rustls::Error::InvalidCertificate(fault) => Some(match fault {
             CertificateError::Expired | CertificateError::ExpiredContext { .. } => {
                 "its certificate has ended".into()
@@ -137,7 +161,11 @@ pub(crate) fn refusal(error: &(dyn Error + 'static)) -> Option<String> {
 
 /// Returns true if a certificate belongs to node `id`. The certificate must be verified already.
 pub(crate) fn is_of(certificate: &CertificateDer<'_>, id: u64) -> bool {
-    let Ok(name) = ServerName::try_from(dns_name(id)) else { return false };
+    has_name(certificate, &dns_name(id))
+}
+
+pub(crate) fn has_name(certificate: &CertificateDer<'_>, name: &str) -> bool {
+    let Ok(name) = ServerName::try_from(name) else { return false };
     ParsedCertificate::try_from(certificate)
         .is_ok_and(|parsed| rustls::client::verify_server_name(&parsed, &name).is_ok())
 }

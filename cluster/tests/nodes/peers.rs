@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use crate::common::authority::Authority;
+use crate::common::stranger::{CONTROL, Stranger};
 use crate::common::{PATIENCE, Root, Seat, assert_equal, command, found, seats};
 use cluster::{NodeStartError, PeerTls, Raft};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -100,6 +101,25 @@ async fn renewed_certificates_count_without_a_restart() {
     }
     nodes[0].raft.renew_certificates(&new.issue(1)).unwrap();
     assert!(joins(&nodes[0].raft, &newcomer(6), PATIENCE).await, "this one should be let in");
+    root.end(nodes).await;
+}
+
+// A removed machine would keep the connection that it had opened before its CA was dropped.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_connection_ends_when_its_ca_is_dropped() {
+    let root = Root::new();
+    let (old, new) = (Authority::new(), Authority::new());
+    let nodes = found(&secured(1, &root, &old)).await;
+    let (raft, address) = (&nodes[0].raft, &nodes[0].seat.member.peer);
+    let peer = Stranger::connect(address, 1, Some(&old.issue(2))).await.unwrap();
+    let mut peer = peer.greet(2, 1, CONTROL).await.unwrap();
+    raft.reconnect();
+    let ping = (1_u64, 0_u32);
+    peer.send(&ping).await.unwrap();
+    peer.frame().await.unwrap();
+    raft.renew_certificates(&new.issue(1)).unwrap();
+    raft.reconnect();
+    assert!(peer.is_cut_off().await);
     root.end(nodes).await;
 }
 

@@ -23,6 +23,8 @@ async fn a_node_that_is_removed_finds_out_from_its_peers() {
         gone.until("it finds out", REMOVED).await;
         // Commands that the node accepted before it knew of its removal must still be committed.
         gone.propose(10 + gone_id(leads)).await;
+        let again = gone.raft.add_learner(gone.seat.member.clone()).await;
+        assert!(again.is_err(), "it has made itself a member again");
         // A node that restarts must find out too, although it knows only what its own disk holds.
         let gone = gone.stop().await.start().await;
         gone.until("it finds out again", REMOVED).await;
