@@ -88,6 +88,10 @@ pub const MOVED_PER_COMMAND_MAX: usize = 1_000;
 pub const CHECKPOINTS_MAX: usize = 4;
 /// Nodes that may report on one checkpoint.
 pub const REPORTS_MAX: usize = 64;
+/// Invitations that have not expired.
+pub const INVITATIONS_MAX: usize = 1_000;
+/// Removed nodes that are remembered.
+pub const REMOVED_NODES_MAX: usize = 1_000;
 /// How long notices are kept.
 pub const NOTICE_KEEP_MS: Millis = 7 * DAY_MS;
 /// Findings of one audit that are kept. Beyond it, the audit is incomplete.

@@ -48,6 +48,7 @@ pub(super) const fn of_command(command: &Command) -> &'static str {
         Command::CloseChannel { .. } => "command close channel",
         Command::Attention(_) => "command attention",
         Command::Identity(_) => "command identity",
+        Command::Trust(_) => "command trust",
         Command::NodeIdUsed(_) => "command node id used",
         Command::Audit { .. } => "command audit",
         Command::OpenChannel { .. } => "command open channel",

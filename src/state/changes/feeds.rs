@@ -139,6 +139,15 @@ impl Changes {
         &self.feeds
     }
 
+    pub(crate) fn sealed_urls_mut(&mut self) -> impl Iterator<Item = &mut Sealed> {
+        Arc::make_mut(&mut self.feeds).values_mut().filter_map(|feed| {
+            match &mut feed.settings.source {
+                FeedSource::SealedUrl { url, .. } => Some(url),
+                FeedSource::Upload(_) | FeedSource::Url(_) => None,
+            }
+        })
+    }
+
     /// The file of a feed that waits for a person.
     #[must_use]
     pub fn held_file(&self, feed: &str) -> Option<&HeldFile> {

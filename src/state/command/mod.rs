@@ -31,6 +31,7 @@ use crate::command::origin::{Lane, Origin};
 use crate::erp::ErpFact;
 use crate::links::catalogue::{CatalogueFact, CatalogueRequest};
 use crate::machine::identity::IdentityEvent;
+use crate::machine::trust::TrustEvent;
 use crate::notices::attention::AttentionEvent;
 use crate::order::{CloseAs, LineImage, OrderTraits, RemainingUnits, RemovalLine};
 use crate::queue::ask::{Publish, QueueRequest};
@@ -320,6 +321,9 @@ pub enum Command {
     /// A change of the cluster's [identity](crate::machine::identity).
     #[serde(rename = "since 4: Identity")]
     Identity(IdentityEvent),
+    /// An invitation, a removal, or a step of a rotation: see [`trust`](crate::machine::trust).
+    #[serde(rename = "since 4: Trust")]
+    Trust(TrustEvent),
 }
 
 /// A dead letter by its log index and number, and the facts to apply now; `None` forgets the letter.

@@ -26,6 +26,7 @@ use crate::machine::answers::FirstAnswers;
 use crate::machine::identity::ClusterIdentity;
 use crate::machine::restore::Restored;
 use crate::machine::summaries::Summaries;
+use crate::machine::trust::ClusterTrust;
 use crate::machine::versions::Versions;
 use crate::notices::Notice;
 use crate::notices::attention::Attention;
@@ -138,6 +139,9 @@ pub struct Data {
     /// The identity of the cluster.
     #[serde(with = "formats::since_4")]
     pub identity: ClusterIdentity,
+    /// Invitations, removed nodes, and the rotation of keys.
+    #[serde(with = "formats::since_4")]
+    pub trust: ClusterTrust,
 }
 
 /// An order that must be fetched.
@@ -282,6 +286,9 @@ impl Data {
         }
         if !self.names.spaced().is_empty() {
             visitor.part("spaced", self.names.spaced());
+        }
+        if self.trust != ClusterTrust::default() {
+            visitor.part("trust", &self.trust);
         }
         if self.identity != ClusterIdentity::default() {
             visitor.part("identity", &self.identity);

@@ -9,6 +9,7 @@
 //! | `tables`, `summaries` | how full the tables are, and what remains of evicted entries |
 //! | `restore` | the changes that a restore from a backup makes |
 //! | `identity` | the id of the cluster, and the mark of a copy |
+//! | `trust` | invitations, removed nodes, and the rotation of keys |
 //! | `versions` | versions of commands, for rolling upgrades |
 //! | `invariant` | the invariants, as functions |
 
@@ -22,6 +23,7 @@ pub mod restore;
 pub mod summaries;
 pub mod tables;
 mod topics;
+pub mod trust;
 pub mod versions;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -421,6 +423,7 @@ impl State {
             Command::Connection { channel, event } => self.connection_event(work, &channel, event),
             Command::Attention(event) => self.data.attention.apply(now, event),
             Command::Identity(event) => self.identity_event(work, event),
+            Command::Trust(event) => self.trust_event(now, event),
             Command::NodeIdUsed(node) => self.note_node_id(node),
             Command::Audit { channel, event } => self.audit_event(work, channel.as_deref(), event),
         }

@@ -58,6 +58,7 @@ impl Data {
             self.identity =
                 ClusterIdentity { id: plan.id, restored_from: self.identity.id, copy_of };
         }
+        self.trust = self.trust.restored();
         for (name, channel) in &mut self.channels {
             let (definition, delivers) = (&mut channel.definition, channel.erp.delivers);
             definition.shadow |= (definition.pushes || delivers)

@@ -64,6 +64,8 @@ pub enum Feature {
     Identity,
     /// The cluster knows the public addresses of its nodes, and moves subscriptions between them.
     WebhookFailover,
+    /// The cluster lists its invitations and its removed nodes, and rotates its keys.
+    Trust,
     /// The cluster keeps the results of audits.
     Audits,
     /// The cluster keeps erasure requests, seals the URLs of feeds, and records an attempt to read a feed's file.
@@ -93,6 +95,7 @@ impl Feature {
             Self::Conditions
             | Self::Identity
             | Self::WebhookFailover
+            | Self::Trust
             | Self::Audits
             | Self::Privacy
             | Self::Backorders
