@@ -54,6 +54,8 @@ enum CliCommand {
         /// The node's config; see config.default.toml.
         #[arg(long)]
         config: Option<PathBuf>,
+        #[command(flatten)]
+        ports: serve::Ports,
         /// Stop when standard input is closed, so that no node outlives its parent.
         #[arg(long, hide = true)]
         stop_with_stdin: bool,
@@ -266,8 +268,8 @@ pub fn main() -> ExitCode {
 
 async fn run(command: CliCommand) -> Result<(), CommandError> {
     match command {
-        CliCommand::Serve { config, stop_with_stdin } => {
-            Box::pin(serve::run(config, stop_with_stdin)).await
+        CliCommand::Serve { config, ports, stop_with_stdin } => {
+            Box::pin(serve::run(config, ports, stop_with_stdin)).await
         }
         CliCommand::Demo(options) => {
             Box::pin(demo::run(options)).await.map_err(CommandError::Operation)

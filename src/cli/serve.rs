@@ -1,51 +1,98 @@
 //! `stockraft serve`: runs one node until it is told to stop.
 
 use std::io::IsTerminal as _;
+use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 
-use cluster::{InitError, Role};
+use clap::Args;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::{CommandError, logging};
 use base::terminal::{say, terminated};
-use config::Config;
-use server::{Node, NodeParts};
+use config::{Config, Listen};
+use server::{FirstStart, Node, NodeParts};
 
 /// The directory of a node that was started without a config. It also holds its config.
 const NEWCOMER_DIR: &str = "stockraft-data";
+/// The name of its config.
+pub(super) const NEWCOMER_CONFIG: &str = "config.toml";
+/// The name of that file after `setup --adopt`.
+pub(super) const ADOPTED_CONFIG: &str = "config.toml.adopted";
+/// Its timing, which suits no network.
+pub(super) const NEWCOMER_TIMING: &str = "heartbeat = \"100ms\"\nelection = \"300ms\"\n";
 
-pub(super) async fn run(path: Option<PathBuf>, stop_with_stdin: bool) -> Result<(), CommandError> {
+/// The ports of a node without `--config`. Its first start writes them into its config.
+#[derive(Args, Clone, Copy, Default)]
+#[group(conflicts_with = "config", multiple = true)]
+pub(super) struct Ports {
+    /// The port for webhooks. By default that of the first start, or 8080.
+    #[arg(long = "public-port", value_name = "PORT")]
+    public: Option<NonZeroU16>,
+    /// The port of the API and the console. By default that of the first start, or 8081.
+    #[arg(long = "admin-port", value_name = "PORT")]
+    admin: Option<NonZeroU16>,
+    /// The port for other nodes. By default that of the first start, or 8082.
+    #[arg(long = "peer-port", value_name = "PORT")]
+    peer: Option<NonZeroU16>,
+}
+
+impl Ports {
+    fn applied_to(self, mut listen: Listen) -> Listen {
+        let addresses = [&mut listen.public, &mut listen.admin, &mut listen.peer];
+        for (address, port) in addresses.into_iter().zip([self.public, self.admin, self.peer]) {
+            address.set_port(port.map_or(address.port(), NonZeroU16::get));
+        }
+        listen
+    }
+}
+
+pub(super) async fn run(
+    path: Option<PathBuf>,
+    ports: Ports,
+    stop_with_stdin: bool,
+) -> Result<(), CommandError> {
     logging::is_node();
+    let failed = |error: &dyn std::error::Error| CommandError::Operation(error.to_string());
     let newcomer = path.is_none();
     let path = match path {
         Some(path) => path,
-        None => newcomer_config().map_err(|error| {
+        None if Path::new(NEWCOMER_DIR).join(ADOPTED_CONFIG).exists() => {
+            let why = "`setup --adopt` has given this node a new config: start it with --config";
+            return Err(CommandError::Usage(why.into()));
+        }
+        None => newcomer_config(ports).map_err(|error| {
             CommandError::Operation(format!("cannot write {NEWCOMER_DIR}/config.toml: {error}"))
         })?,
     };
-    let config = Config::load(&path).map_err(|faults| CommandError::Usage(faults.to_string()))?;
+    let mut config =
+        Config::load(&path).map_err(|faults| CommandError::Usage(faults.to_string()))?;
     logging::follow(&config.log);
+    config.listen = ports.applied_to(config.listen);
+    // A node that has lost its log must not begin an empty ledger, or a second cluster.
+    let dir = &config.node.data_dir;
+    if newcomer && FirstStart::is_due(dir) {
+        let noted = cluster::durable::create_dir(dir).and_then(|()| FirstStart::Found.note(dir));
+        noted.map_err(|error| CommandError::Operation(format!("{}: {error}", dir.display())))?;
+    } else if newcomer && !dir.join("raft").exists() {
+        tracing::error!(
+            "this node has run before, and its Raft log is gone. Other members bring it up to date. A single node needs \
+             `stockraft cluster restore FILE`, or `stockraft cluster init` for an empty ledger"
+        );
+    }
     for note in config.notes() {
         tracing::warn!("{note}");
     }
     // From here on a SIGHUP does not end the process any more.
     let hangups = signal(SignalKind::hangup()).ok();
     let member = config.member();
-    let failed = |error: &dyn std::error::Error| CommandError::Operation(error.to_string());
     let node = Box::pin(Node::start(config)).await.map_err(|error| failed(&error))?;
     tracing::info!(id = member.id, region = member.region, public = %node.public,
         admin = %node.admin, peer = member.peer, "listening");
-    if newcomer && node.raft().status().role == Role::Uninitialised {
-        match node.raft().init(vec![member]).await {
-            Ok(()) | Err(InitError::AlreadyInitialised) => {}
-            Err(error) => return Err(failed(&error)),
-        }
-    }
-    let parts = node.parts();
+    let running = node.parts();
     let stop = async {
         tokio::select! {
             () = terminated() => {}
-            () = reload_on_hangup(hangups, &path, &parts) => {}
+            () = reload_on_hangup(hangups, &path, &running) => {}
             () = stdin_closed(), if stop_with_stdin => {}
         }
         tracing::info!("stopping");
@@ -92,30 +139,34 @@ pub(super) fn random_secret() -> std::io::Result<String> {
 }
 
 /// Creates a config for a cluster of one node on loopback, with its own secrets, unless it exists.
-fn newcomer_config() -> std::io::Result<PathBuf> {
+fn newcomer_config(ports: Ports) -> std::io::Result<PathBuf> {
     let dir = Path::new(NEWCOMER_DIR);
-    let path = dir.join("config.toml");
+    let path = dir.join(NEWCOMER_CONFIG);
     if path.is_file() {
         say(&format!("token and webhook secret are in {}", path.display()));
         return Ok(path);
     }
+    let Listen { public, admin, peer, .. } = ports.applied_to(Listen::default());
     let (token, secret) = (random_secret()?, random_secret()?);
     let text = format!(
         "# A cluster of one on loopback. config.default.toml explains every setting.\n\
          [node]\nid = 1\nregion = \"local\"\ndata_dir = \"{NEWCOMER_DIR}\"\n\n\
-         [raft]\nheartbeat = \"100ms\"\nelection = \"300ms\"\n\n\
+         [listen]\npublic = \"{public}\"\nadmin = \"{admin}\"\npeer = \"{peer}\"\n\n\
+         [raft]\n{NEWCOMER_TIMING}\n\
          [admin]\ntokens = [{{ name = \"me\", secret = \"{token}\", \
          scopes = [\"read\", \"write\", \"admin\"] }}]\n\n\
          [[channel]]\nname = \"demo\"\nkind = \"shopify\"\nsecrets = [\"{secret}\"]\n"
     );
     std::fs::create_dir_all(dir)?;
     cluster::durable::write_private(&path, text.as_bytes())?;
+    let address =
+        ports.admin.map(|_| format!("export STOCKRAFT_NODE=http://{admin}\n")).unwrap_or_default();
     say(&format!(
         "A cluster of one, on loopback. This is printed once; {} keeps it.\n\n\
          export STOCKRAFT_TOKEN={token}\n\
-         export STOCKRAFT_DEMO_SECRET={secret}\n\n\
-         webhooks   http://127.0.0.1:8080/webhooks/demo\n\
-         console    http://127.0.0.1:8081/console/\n\n\
+         export STOCKRAFT_DEMO_SECRET={secret}\n{address}\n\
+         webhooks   http://{public}/webhooks/demo\n\
+         console    http://{admin}/console/\n\n\
          To connect a shop: stockraft channel connect NAME\n",
         path.display()
     ));

@@ -39,6 +39,9 @@ pub struct ListenerTlsConfig {
     pub key: Option<PathBuf>,
     /// Gets the certificate from an ACME server. For the public listener only.
     pub acme: Option<AcmeConfig>,
+    /// Shows the public listener's certificate to clients that ask for one of its names. For the admin listener only.
+    #[serde(default)]
+    pub use_public: bool,
 }
 
 /// The order of a certificate at an ACME server.
@@ -112,6 +115,9 @@ impl ListenerTlsConfig {
     ) {
         let why = match (self.cert.is_some(), self.key.is_some(), self.acme.is_some()) {
             (_, _, true) if section != "public_tls" => "`acme` is for [public_tls] only",
+            _ if self.use_public && section != "admin_tls" => {
+                "`use_public` is for [admin_tls] only"
+            }
             (true, false, _) | (false, true, _) => "`cert` and `key` go together",
             (true, true, true) => "name either `cert` and `key`, or `acme`",
             (false, false, false) if !has_peer_tls => {

@@ -97,6 +97,16 @@ pub struct Addresses {
     pub admin: String,
 }
 
+/// New addresses of a member. A missing one stays.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AddressChange {
+    /// `host:port` of its peer listener.
+    pub peer: Option<String>,
+    /// `host:port` of its admin listener.
+    pub admin: Option<String>,
+}
+
 /// The other nodes of a new cluster.
 #[derive(Default, Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -122,6 +132,15 @@ pub struct MemberSpec {
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct Confirmation {
     pub ok: bool,
+}
+
+/// Confirms a removal.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct RemovedMember {
+    pub ok: bool,
+    /// True if the node's disk holds keys that work until a rotation.
+    #[serde(default)]
+    pub needs_rotation: bool,
 }
 
 /// Facts about the removed node.

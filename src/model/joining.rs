@@ -14,9 +14,26 @@ pub struct InvitationRequest {
 /// An invitation for one node.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct NewInvitation {
+    /// Its id in the list of invitations. Null while a member runs a release before 0.4.
+    pub id: Option<String>,
     /// The word for `stockraft join`. Whoever has it gets the cluster's keys, tokens and data.
     pub token: String,
     pub ends_at: String,
+}
+
+/// An invitation that can still be used.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct InvitationDetails {
+    pub id: String,
+    /// The name of the API token that made it.
+    pub made_by: String,
+    pub ends_at: String,
+}
+
+/// All invitations that can still be used.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub struct InvitationList {
+    pub items: Vec<InvitationDetails>,
 }
 
 /// A node that uses its invitation.

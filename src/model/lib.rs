@@ -8,7 +8,7 @@
 //! | `conditions`, `attention` | the codes of everything that can be wrong; the list of it |
 //! | `audits` | checks of the channels against the ledger |
 //! | `queue` | topics, messages and dead letters |
-//! | `cluster`, `joining`, `access` | members, their health and their check; invitations; tokens |
+//! | `cluster`, `joining`, `rotation`, `access` | members, their health and their check; invitations; new keys; tokens |
 //! | `page`, `problem`, `open_enum` | shared: lists; errors; kinds and statuses |
 //!
 //! The names of the types and their doc comments are part of the `OpenAPI` document.
@@ -48,6 +48,7 @@ pub mod problem;
 pub mod queue;
 pub mod reorder;
 pub mod reservations;
+pub mod rotation;
 pub mod stock;
 
 use open_enum::named_enum;

@@ -24,6 +24,7 @@
 //! | finds and repairs damaged files | [`scrub`] |
 //! | **shared** | |
 //! | the cluster's key, and the credentials of connected channels | [`credentials`] |
+//! | new keys, and the limits of removed nodes | [`rotation`] |
 //! | the cluster's id, and the limits of a restored copy | [`identity`] |
 //! | jumps of the machine's clock | [`clock`] |
 //! | certificates, their renewal, and the cluster's authority | [`tls`] |
@@ -49,6 +50,7 @@ pub mod poll;
 pub mod push;
 pub mod queue;
 pub mod replica;
+pub mod rotation;
 pub mod scrub;
 #[cfg(test)]
 mod shop_tests;

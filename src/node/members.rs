@@ -1,16 +1,56 @@
-//! Watches the leader and the reachable members, logs each change, and updates the metrics.
+//! Watches the leader and the reachable members, logs each change, and updates the metrics. Keeps the address of a
+//! single node current.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::{NodeStatus, Raft, Role};
+use cluster::{Member, NodeStatus, Raft, Role};
 use tokio_util::sync::CancellationToken;
 
 use crate::metrics::NodeMetrics;
 
 /// For this long after the start, a member that was never reached does not count as lost.
 const START: Duration = Duration::from_secs(10);
+
+/// The pause after an address could not be committed.
+const RETRY: Duration = Duration::from_secs(1);
+
+/// Commits the addresses and the region of the config, if this node starts as the only member. No peer would notice a stale
+/// address, until a new node cannot reach it.
+pub async fn follow_address(raft: Raft, own: Member) {
+    let mut status = raft.watch();
+    let is_settled = |status: &NodeStatus| status.role == Role::Leader || status.members.len() > 1;
+    while status.wait_for(is_settled).await.is_ok() {
+        let members = raft.status().members;
+        let [only] = &members[..] else { return };
+        let usable = |new: &String, known: &String| {
+            let is_open = new
+                .parse()
+                .is_ok_and(|new: SocketAddr| new.ip().is_unspecified() || new.port() == 0);
+            if is_open { known.clone() } else { new.clone() }
+        };
+        let (peer, admin) =
+            (usable(&own.peer, &only.member.peer), usable(&own.admin, &only.member.admin));
+        let moved = Member { peer, admin, ..own.clone() };
+        if only.member.id != own.id || only.member == moved {
+            return;
+        }
+        match raft.update(moved).await {
+            Ok(()) => {
+                return tracing::info!(
+                    former = only.member.peer,
+                    "the cluster has this node's new address"
+                );
+            }
+            Err(error) => {
+                tracing::warn!(%error, "the cluster still has this node's former address");
+            }
+        }
+        tokio::time::sleep(RETRY).await;
+    }
+}
 
 /// Runs until `stop`.
 pub async fn run(raft: Raft, measures: Arc<NodeMetrics>, stop: CancellationToken) {

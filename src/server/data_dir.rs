@@ -16,7 +16,7 @@ use state::machine::versions::FIRST;
 
 use super::StartError;
 
-const IDENTITY: &str = "identity.json";
+pub(super) const IDENTITY: &str = "identity.json";
 const IDENTITY_NEW: &str = "identity.json.new";
 /// Release 0.2 knows no version in this file. It expects a number as `node`, and quotes any text that it finds there.
 const FOR_RELEASE_0_2: &str =

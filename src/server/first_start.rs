@@ -1,4 +1,4 @@
-//! The step that `stockraft setup` or `stockraft join` leaves to a node's first start.
+//! The step that `stockraft setup`, `join` or a plain `serve` leaves to a node's first start.
 //!
 //! It is noted in the data directory and not in the config. A node that lost its disk must not found a second cluster.
 
@@ -32,6 +32,14 @@ impl FirstStart {
     pub fn note(self, data_dir: &Path) -> io::Result<PathBuf> {
         let file = data_dir.join(FILE);
         durable::write_private(&file, self.word().as_bytes()).map(|()| file)
+    }
+
+    /// Returns true if no node has used a data directory, or its step is still to be taken.
+    #[must_use]
+    pub fn is_due(data_dir: &Path) -> bool {
+        let is_used =
+            [crate::data_dir::IDENTITY, "inbox"].iter().any(|name| data_dir.join(name).exists());
+        !is_used || data_dir.join(FILE).exists()
     }
 
     /// Takes the step that is noted in a data directory, if there is one.

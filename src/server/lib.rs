@@ -43,6 +43,7 @@ use node::replica::audit;
 use node::replica::history;
 use node::replica::versions;
 use node::replica::{Replica, Shared};
+use node::rotation::{self, RemovalRules};
 use node::scrub::Scrubber;
 use node::sqs::{self, Consumer, MessageHandler, MessageResult};
 use node::tls::{ListenerTls, NodeTls};
@@ -167,8 +168,8 @@ impl Node {
         let follow = data_dir.follow_version(member.clone(), inbox.clone());
         task::spawn_in(&tasks, stop().run_until_cancelled_owned(follow));
         task::spawn_in(&tasks, inbox::deferred::run(inbox.clone(), member.clone(), stop()));
-        let first = FirstStart::take(dir.clone(), raft.clone(), config.member());
-        task::spawn_in(&tasks, stop().run_until_cancelled_owned(first));
+        let enter = enter_cluster(Arc::clone(&config), raft.clone());
+        task::spawn_in(&tasks, stop().run_until_cancelled_owned(enter));
         let (on_time, counts) = (Arc::clone(&clock), Arc::clone(&measures));
         let escrow = Escrow::new(member.clone(), inbox.clone(), on_time, raft.removed(), counts);
         task::spawn_in(&tasks, escrow.clone().run(stop()));
@@ -239,6 +240,12 @@ impl Node {
         self.raft.shutdown().await;
         fatal.map_or(Ok(()), Err)
     }
+}
+
+/// Makes this node the member that its files describe.
+async fn enter_cluster(config: Arc<Config>, raft: Raft) {
+    FirstStart::take(config.node.data_dir.clone(), raft.clone(), config.member()).await;
+    members::follow_address(raft, config.member()).await;
 }
 
 /// Starts the tasks of a member that need neither the config nor the inbox.
@@ -419,15 +426,14 @@ async fn take_part(
     tls: &NodeTls,
 ) -> Result<Raft, StartError> {
     let on_sync = Some(measures.syncs("log"));
-    let on_keys: Option<cluster::KeyExchange> = Some(Arc::new(move |theirs| {
-        keys.import(&String::from_utf8_lossy(theirs)).map(|()| keys.export().into_bytes())
-    }));
+    let on_keys = Some(rotation::key_exchange(config, Arc::clone(replica), keys));
     identity::restrict_effects(replica);
     let cluster_id = identity::cluster_id(replica);
     let cluster_config = cluster::ClusterConfig {
         cluster_id,
         on_sync,
         on_keys,
+        removed_nodes: Some(Arc::new(RemovalRules(Arc::clone(replica)))),
         tls: tls.peer(),
         ..cluster_config(config)
     };

@@ -26,6 +26,7 @@ use node::queue::endpoint::{self, Endpoint};
 use node::replica::agreed::ClusterView as _;
 use node::replica::lull::Lull;
 use node::replica::versions;
+use node::rotation::Rotator;
 use node::webhook::issuers::Issuers;
 use node::webhook::{self, WebhookServer};
 use state::Command;
@@ -346,10 +347,12 @@ impl NodeParts {
                 task::spawn_in(tasks, Box::pin(api::attention::run(admin, stop())));
             }
             PartName::Certificates => {
-                task::spawn_in(
-                    tasks,
-                    Box::pin(self.admin.tls.clone().run(Arc::clone(config), raft.clone(), stop())),
-                );
+                let (config, tls) = (Arc::clone(config), self.admin.tls.clone());
+                let renew = tls.clone().run(Arc::clone(&config), raft.clone(), stop());
+                task::spawn_in(tasks, Box::pin(renew));
+                let rotator =
+                    Rotator { config, cluster: member, vault: self.admin.vault.clone(), tls };
+                task::spawn_in(tasks, stop().run_until_cancelled_owned(Box::pin(rotator.run())));
             }
             PartName::Backups => {
                 task::spawn_in(

@@ -56,6 +56,16 @@ test("the system page says why a node is not ready, and why backups fail", async
   assert.equal(await download.failure(), null);
   await click("button", "Invite a node");
   await page.getByText(/stockraft join \S+ --region/).waitFor();
+  await click("link", "Keys and members");
+  await sees("Open invitations");
+  await inspect(page, "members");
+  await click("button", "Withdraw");
+  await sees("No invitation is open");
+  await page.getByLabel("Admin address of node 1").fill(node.admin.replace("127.0.0.1", "localhost"));
+  await click("button", "Save");
+  await page.getByText("The addresses are saved").waitFor();
+  await click("button", "Rotate keys");
+  await sees("Last rotation");
 });
 
 // A customer names the number on the receipt, which is not the id, and a page that left orders out would hide a sale.

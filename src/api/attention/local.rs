@@ -102,7 +102,21 @@ pub(super) fn standing_of_node(admin: &AdminApi) -> Vec<Condition> {
         all.push(failed.reason(without_secrets(&why).to_string()));
     }
     all.extend(damage(admin, server));
+    all.extend(stranded(admin, server));
     all
+}
+
+/// The condition of a removed node whose inbox is not empty.
+fn stranded(admin: &AdminApi, server: &str) -> Option<Condition> {
+    let backlog = admin.measures.backlog.get();
+    (backlog > 0 && admin.raft.status().removed).then(|| {
+        about_node(
+            admin,
+            Condition::inbox_stranded(server),
+            "stranded",
+            &format!("webhooks that wait: {backlog}"),
+        )
+    })
 }
 
 /// The condition of a clock that has jumped, or that is behind cluster time.

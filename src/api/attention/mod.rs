@@ -101,6 +101,7 @@ pub(crate) async fn make(
         found.channel = channel.map(Into::into);
         servers::alarm(&mut found, &status, data);
         servers::members(&mut found, &status, data);
+        servers::keys(&mut found, &admin.config, &status, data);
         servers::topics(&mut found, state);
         servers::tables(&mut found, &state.tables());
         servers::recipients(&mut found, &recipients, data);

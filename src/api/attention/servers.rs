@@ -8,6 +8,8 @@ use state::{Data, State};
 
 use super::findings::Findings;
 use super::items::named;
+use crate::cluster::rotation;
+use config::Config;
 use model::attention::RecipientDetails;
 use model::conditions::Condition;
 
@@ -44,6 +46,9 @@ pub(super) fn members(found: &mut Findings, status: &NodeStatus, data: &Data) {
         found.add(Condition::restored_copy());
     }
     let (reached, voters) = status.voters_reached();
+    if voters == 2 && !status.removed {
+        found.add(Condition::two_voters());
+    }
     for known in &status.members {
         let (id, server) = (known.member.id, server(known.member.id, &known.member.region));
         if !known.reachable {
@@ -67,6 +72,24 @@ pub(super) fn members(found: &mut Findings, status: &NodeStatus, data: &Data) {
         if data.versions.of(id).max(data.versions.in_use()) < newest {
             found.add(Condition::upgrade_pending());
         }
+    }
+}
+
+/// Lists the next step from a removal to new keys.
+pub(super) fn keys(found: &mut Findings, config: &Config, status: &NodeStatus, data: &Data) {
+    if status.removed {
+        return;
+    }
+    let keys = rotation::view(config, status, data);
+    if let Some((progress, rotation)) = keys.running.zip(data.trust.rotation.as_ref()) {
+        found
+            .add(Condition::rotation_unfinished().since(rotation.began).reason(progress.summary()));
+    } else if !keys.exposed_to.is_empty() {
+        let nodes: Vec<_> = keys.exposed_to.iter().map(|id| format!("node {id}")).collect();
+        found.add(Condition::keys_exposed(nodes.join(", ")));
+    }
+    if keys.needs_export {
+        found.add(Condition::key_not_exported());
     }
 }
 

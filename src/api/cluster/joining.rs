@@ -1,7 +1,8 @@
 //! `/cluster/invitations` and `/cluster/join`: a new node gets its id and its keys for a token that works once.
 //!
-//! An invitation and its use are recorded as answers to idempotency keys, which the cluster keeps for a day. So two nodes
-//! that use one token at once are told apart by the log, and the state holds only hashes of the token.
+//! The use of an invitation is recorded as the answer to an idempotency key, which the cluster keeps for a day. So two nodes
+//! that use one token at once are told apart by the log, and the state holds only hashes of the token. While a member runs
+//! a release before 0.4, the invitation itself is such a record too. It is then not listed, and only a rotation withdraws it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,11 +13,13 @@ use axum::http::{HeaderMap, StatusCode};
 use cluster::Member;
 use state::command::{ApiRequest, RequestedChange};
 use state::limits::{ANSWER_KEEP_MS, HOUR_MS, NAME_LEN_MAX, SECOND_MS};
+use state::machine::trust::{OpenInvitation, TrustEvent};
 use state::machine::versions::Feature;
 use state::{Command, Key, Reply};
 
 use crate::http::access;
-use crate::http::extract::{Json, RequestBody};
+use crate::http::extract::{Json, Path, RequestBody};
+use crate::http::view::DONE;
 use crate::{AdminApi, Problem};
 use base::clock::{now_ms, rfc3339};
 use base::http::{Caller, is_loopback};
@@ -24,8 +27,10 @@ use config::{Invitation, Scope};
 use connectors::key;
 use connectors::settings::is_host;
 use model::Named as _;
+use model::cluster::Confirmation;
 use model::joining::{
-    AuthorityFiles, GrantedToken, InvitationRequest, JoinRequest, NewInvitation, NodeGrant,
+    AuthorityFiles, GrantedToken, InvitationDetails, InvitationList, InvitationRequest,
+    JoinRequest, NewInvitation, NodeGrant,
 };
 use node::tls::authority_of;
 
@@ -41,12 +46,21 @@ fn record(invitation: &Invitation, what: &str) -> Key {
     key(format!("invitation {what} {} {}", invitation.ends, invitation.secret).as_bytes())
 }
 
+/// The id by which people name an invitation.
+fn id_of(key: &Key) -> String {
+    hex::encode(key).chars().take(12).collect()
+}
+
 /// The host of `host:port`, if others can connect to it.
-fn host_of(address: &str) -> Option<&str> {
+pub(super) fn host_of(address: &str) -> Option<&str> {
     let (host, port) = address.rsplit_once(':')?;
     let is_any = matches!(host, "0.0.0.0" | "[::]");
     (is_host(host) && !is_any && port.parse::<u16>().is_ok() && address.len() <= NAME_LEN_MAX)
         .then_some(host)
+}
+
+fn spent() -> Problem {
+    Problem::forbidden(format!("the token was used before, and works once; {ANOTHER}"))
 }
 
 impl AdminApi {
@@ -65,6 +79,47 @@ impl AdminApi {
         let is_new = self.read().state().data().highest_node < id;
         let can = self.read().state().uses(Feature::Connections);
         if is_new && can { self.change(&Command::NodeIdUsed(id)).await } else { Ok(()) }
+    }
+
+    /// Records an invitation, and returns its id.
+    async fn open_invitation(
+        &self,
+        invitation: &Invitation,
+        made_by: String,
+    ) -> Result<Option<String>, Problem> {
+        if !self.read().state().uses(Feature::Trust) {
+            return self.note_once(record(invitation, "made"), Key::default()).await.map(|_| None);
+        }
+        let (key, open) =
+            (record(invitation, "used"), OpenInvitation { ends: invitation.ends, made_by });
+        self.change(&Command::Trust(TrustEvent::Invite(key, open))).await?;
+        Ok(Some(id_of(&key)))
+    }
+
+    /// Refuses an invitation that this cluster has not made, or has withdrawn.
+    fn check_invitation(&self, invitation: &Invitation) -> Result<(), Problem> {
+        let (used, is_unlisted) =
+            (record(invitation, "used"), self.recorded(&record(invitation, "made")).is_some());
+        let replica = self.read();
+        let data = replica.state().data();
+        if data.trust.invitations.contains_key(&used) || (is_unlisted && data.trust.rotations == 0)
+        {
+            Ok(())
+        } else if data.answers.get(&used).is_some() {
+            Err(spent())
+        } else {
+            Err(Problem::forbidden(format!(
+                "the token is not one of this cluster, or was withdrawn; {ANOTHER}"
+            )))
+        }
+    }
+
+    /// The invitations that can still be used.
+    fn usable_invitations(&self) -> Vec<(Key, OpenInvitation)> {
+        let all = self.read().state().data().trust.invitations.clone();
+        all.into_iter()
+            .filter(|(key, open)| now_ms() <= open.ends && self.recorded(key).is_none())
+            .collect()
     }
 
     fn recorded(&self, record: &Key) -> Option<Key> {
@@ -126,11 +181,49 @@ pub(crate) async fn invite(
         ends: now_ms() + valid_ms,
         secret: hex::encode(secret),
     };
-    admin.note_once(record(&invitation, "made"), Key::default()).await?;
+    let made_by = access::sent_token(&admin, &headers).map(|token| token.name.clone());
+    let id = admin.open_invitation(&invitation, made_by.unwrap_or_default()).await?;
     Ok((
         StatusCode::CREATED,
-        Json(NewInvitation { token: invitation.to_string(), ends_at: rfc3339(invitation.ends) }),
+        Json(NewInvitation {
+            id,
+            token: invitation.to_string(),
+            ends_at: rfc3339(invitation.ends),
+        }),
     ))
+}
+
+/// The invitations that can still be used, without their tokens.
+#[utoipa::path(get, path = "/cluster/invitations", operation_id = "list_invitations", tag = "cluster",
+    responses((status = 200, body = InvitationList)))]
+pub(crate) async fn list(State(admin): State<AdminApi>) -> Json<InvitationList> {
+    let mut all = admin.usable_invitations();
+    all.sort_by_key(|(_, open)| open.ends);
+    let items = all.into_iter().map(|(key, open)| InvitationDetails {
+        id: id_of(&key),
+        made_by: open.made_by,
+        ends_at: rfc3339(open.ends),
+    });
+    Json(InvitationList { items: items.collect() })
+}
+
+/// Withdraws an invitation.
+#[utoipa::path(delete, path = "/cluster/invitations/{id}", operation_id = "withdraw_invitation", tag = "cluster",
+    params(("id" = String, Path)),
+    responses((status = 200, body = Confirmation), (status = 404, body = Problem), (status = 503, body = Problem)))]
+pub(crate) async fn withdraw(
+    State(admin): State<AdminApi>,
+    Path(id): Path<String>,
+) -> Result<Json<Confirmation>, Problem> {
+    admin.barrier().await?;
+    let Some((key, _)) = admin.usable_invitations().into_iter().find(|(key, _)| id_of(key) == id)
+    else {
+        return Err(Problem::missing(
+            "no open invitation has this id: `stockraft cluster invitations` lists them".into(),
+        ));
+    };
+    admin.change(&Command::Trust(TrustEvent::Withdraw(key))).await?;
+    Ok(DONE)
 }
 
 /// Uses an invitation: adds a node as a learner, and gives it its id, the cluster's authority and the tokens.
@@ -139,7 +232,7 @@ pub(crate) async fn invite(
 #[utoipa::path(post, path = "/cluster/join", operation_id = "join_cluster", tag = "cluster", security(()),
     request_body = JoinRequest,
     responses((status = 201, body = NodeGrant), (status = 400, body = Problem), (status = 408, body = Problem),
-        (status = 403, description = "The invitation is unknown, has ended or was used", body = Problem),
+        (status = 403, description = "The invitation is unknown, has ended, or was used or withdrawn", body = Problem),
         (status = 409, description = "A member has the node's address", body = Problem),
         (status = 413, body = Problem), (status = 422, body = Problem), (status = 500, body = Problem),
         (status = 503, body = Problem)))]
@@ -153,18 +246,17 @@ pub(crate) async fn join(
         Invitation::parse(&request.token).map_err(|why| Problem::unprocessable("token", why))?;
     if invitation.ends < now_ms() {
         return Err(Problem::forbidden(format!("the token has ended; {ANOTHER}")));
-    } else if admin.recorded(&record(&invitation, "made")).is_none() {
+    } else if let Err(refusal) = admin.check_invitation(&invitation) {
         access::failed_login(caller.map(|caller| caller.address), "/cluster/join").await;
-        return Err(Problem::forbidden(format!("the token is not one of this cluster; {ANOTHER}")));
+        return Err(refusal);
     }
     // All that can fail is tried before the token is used up.
     check_addresses(&admin, &request)?;
     let grant = grant(&admin)?;
     let _turn = Arc::clone(&admin.turns.founding).lock_owned().await;
     admin.barrier().await?;
+    admin.check_invitation(&invitation)?;
     let (used, content) = (record(&invitation, "used"), key(&body.0));
-    let spent =
-        || Problem::forbidden(format!("the token was used before, and works once; {ANOTHER}"));
     let at_address =
         || admin.raft.status().members.into_iter().find(|known| known.member.peer == request.peer);
     match (admin.recorded(&used), at_address()) {

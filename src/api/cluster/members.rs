@@ -7,15 +7,19 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use cluster::{ChangeError, InitError, Member, Role};
 use state::Command;
+use state::machine::trust::TrustEvent;
+use state::machine::versions::Feature;
 
-use super::health;
+use super::joining::host_of;
+use super::{health, rotation};
 use crate::http::extract::{Json, Path, Query, RequestBody};
 use crate::http::view::DONE;
 use crate::{AGREEMENT, AdminApi, Problem};
 use base::clock::rfc3339;
 use model::cluster::{
-    Addresses, CertificateDetails, ClusterStatus, Confirmation, Founding, LeadershipTransfer,
-    MemberSpec, MemberView, NodeRemoval, NodeRole, Recovered, Recovery,
+    AddressChange, Addresses, CertificateDetails, ClusterStatus, Confirmation, Founding,
+    LeadershipTransfer, MemberSpec, MemberView, NodeRemoval, NodeRole, Recovered, Recovery,
+    RemovedMember,
 };
 use node::tls::CertificateStatus;
 
@@ -160,9 +164,59 @@ pub(crate) async fn add(
     body: RequestBody,
 ) -> Result<(StatusCode, Json<Confirmation>), Problem> {
     let spec: MemberSpec = body.json()?;
-    let added = async { Ok(admin.raft.add_learner(member(spec)).await?) };
+    let added = async {
+        if let Some(Member { id, peer, .. }) =
+            known(&admin, spec.id).filter(|known| known.peer != spec.peer)
+        {
+            let why = format!(
+                "node {id} is a member already, at {peer}; `stockraft cluster update` changes its address"
+            );
+            return Err(Problem::conflict("refused", why));
+        }
+        Ok(admin.raft.add_learner(member(spec)).await?)
+    };
     admin.done_once(&headers, &[b"add", &body.0], added).await?;
     Ok((StatusCode::CREATED, DONE))
+}
+
+fn known(admin: &AdminApi, id: u64) -> Option<Member> {
+    admin.raft.status().members.into_iter().map(|known| known.member).find(|member| member.id == id)
+}
+
+/// Changes the addresses of a member. It must already run at the new peer address.
+#[utoipa::path(put, path = "/cluster/members/{id}/addresses", operation_id = "update_member", tag = "cluster",
+    params(("id" = u64, Path)), request_body = AddressChange,
+    responses((status = 200, body = Confirmation), (status = 404, body = Problem), (status = 409, body = Problem),
+        (status = 422, body = Problem), (status = 503, body = Problem)))]
+pub(crate) async fn update(
+    State(admin): State<AdminApi>,
+    Path(id): Path<u64>,
+    Json(change): Json<AddressChange>,
+) -> Result<Json<Confirmation>, Problem> {
+    if change.peer.iter().chain(&change.admin).any(|address| host_of(address).is_none()) {
+        return Err(Problem::unprocessable(
+            "invalid_body",
+            "peer and admin are host:port, as others reach the node",
+        ));
+    }
+    let mut member =
+        known(&admin, id).ok_or_else(|| Problem::missing(format!("node {id} is no member")))?;
+    if !admin.read().state().uses(Feature::Trust) {
+        return Err(Problem::not_begun(
+            "an address can change once all members run release 0.4".into(),
+        ));
+    }
+    member.peer = change.peer.unwrap_or(member.peer);
+    member.admin = change.admin.unwrap_or(member.admin);
+    admin.raft.update(member).await?;
+    Ok(DONE)
+}
+
+/// Records that a node takes its id and the current keys with it.
+async fn note_leaving(admin: &AdminApi, id: u64) -> Result<(), Problem> {
+    admin.note_id(id).await?;
+    let can = admin.read().state().uses(Feature::Trust);
+    if can { admin.change(&Command::Trust(TrustEvent::Leave(id))).await } else { Ok(()) }
 }
 
 /// Makes a learner a voter.
@@ -198,24 +252,28 @@ pub(crate) async fn demote(
 /// Removes a node permanently. Its id is never used again.
 #[utoipa::path(delete, path = "/cluster/members/{id}", operation_id = "remove_member",
     tag = "cluster",     params(("id" = u64, Path), NodeRemoval),
-    responses((status = 200, body = Confirmation), (status = 409, body = Problem),
+    responses((status = 200, body = RemovedMember), (status = 409, body = Problem),
         (status = 503, body = Problem)))]
 pub(crate) async fn remove(
     State(admin): State<AdminApi>,
     Path(id): Path<u64>,
     Query(NodeRemoval { destroyed }): Query<NodeRemoval>,
-) -> Result<Json<Confirmation>, Problem> {
-    let members = admin.raft.status().members;
-    if members.iter().any(|known| known.member.id == id) {
-        admin.note_id(id).await?;
+) -> Result<Json<RemovedMember>, Problem> {
+    let is_member = known(&admin, id).is_some();
+    if is_member {
+        note_leaving(&admin, id).await?;
     }
-    if !destroyed || members.iter().any(|known| known.member.id == id) {
+    if !destroyed || is_member {
         admin.raft.remove(id).await?;
     }
     if destroyed {
         admin.change(&Command::Destroyed { node: id, keeping: None }).await?;
     }
-    Ok(DONE)
+    let replica = admin.read();
+    let data = replica.state().data();
+    let needs_rotation =
+        (is_member || data.trust.leaving.contains(&id)) && rotation::has_keys(&admin.config, data);
+    Ok(Json(RemovedMember { ok: true, needs_rotation }))
 }
 
 /// Makes a cluster of this node alone, after the disks of all others were lost.
@@ -240,7 +298,9 @@ pub(crate) async fn recover(
         let removed = admin.raft.go_on_alone().await?;
         tracing::warn!(?removed, "this node is the cluster's only member now");
         admin.barrier().await?;
-        admin.note_id(removed.iter().copied().max().unwrap_or(0)).await?;
+        for id in &removed {
+            note_leaving(&admin, *id).await?;
+        }
         // All holders, and not only `removed`: a repeated request must finish one that broke off.
         let holders: BTreeSet<u64> = {
             let replica = admin.read();

@@ -5,6 +5,8 @@ pub(crate) mod cert;
 pub(crate) mod check;
 pub(crate) mod doctor;
 pub(crate) mod key;
+mod members;
+mod rotation;
 pub(crate) mod setup;
 mod stopped;
 
@@ -17,13 +19,11 @@ use super::ask::{ask, ask_patiently, member_client, one_node};
 use super::output::{Rows, cell, headings, line, show};
 use super::{CommandError, NodeAddress};
 use crate::cli::cluster::backup::BackupSource;
-use base::terminal::say_error;
 use client::{Answer, ApiCall};
 use model::cluster::{
-    Activation, CheckVerdict, ClusterStatus, Confirmation, Founding, LeadershipTransfer,
-    MemberSpec, MemberView, NodeRemoval, Recovered, Recovery, VerifyQuery,
+    Activation, AddressChange, CheckVerdict, ClusterStatus, Confirmation, Founding,
+    LeadershipTransfer, MemberSpec, MemberView, Recovered, Recovery, VerifyQuery,
 };
-use model::joining::{InvitationRequest, NewInvitation};
 
 /// How long the last node may take to see that the others are gone, and to lead.
 const RECOVERY_MAX: Duration = Duration::from_secs(60);
@@ -55,6 +55,20 @@ pub(super) enum ClusterCommand {
         /// How long the token can be used, a day at most.
         #[arg(long, default_value = "1h", value_parser = humantime::parse_duration)]
         valid_for: Duration,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Lists the invitations that can still be used.
+    #[command(after_help = "Example:\n  stockraft cluster invitations")]
+    Invitations {
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Withdraws an invitation.
+    #[command(after_help = "Example:\n  stockraft cluster withdraw 3fa9c01b77e2")]
+    Withdraw {
+        /// The invitation's id in `cluster invitations`.
+        id: String,
         #[command(flatten)]
         target: NodeAddress,
     },
@@ -94,6 +108,31 @@ pub(super) enum ClusterCommand {
         /// after the node was removed.
         #[arg(long)]
         destroyed: bool,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Changes the addresses of a member. Start the node at the new ones first.
+    #[command(
+        after_help = "Example:\n  stockraft cluster update 2 --peer us2.example.net:8082 --admin us2.example.net:8081"
+    )]
+    Update {
+        /// The node's id.
+        id: u64,
+        /// The address at which the other nodes reach it.
+        #[arg(long, value_name = "HOST:PORT", required_unless_present = "admin")]
+        peer: Option<String>,
+        /// The address of its API.
+        #[arg(long, value_name = "HOST:PORT")]
+        admin: Option<String>,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
+    /// Replaces the CA and the cluster key, and withdraws all invitations, while the cluster runs.
+    #[command(after_help = "Example:\n  stockraft cluster rotate")]
+    Rotate(rotation::RotateArgs),
+    /// Shows the progress of a rotation, and the removed nodes that make one necessary.
+    #[command(after_help = "Example:\n  stockraft cluster rotation")]
+    Rotation {
         #[command(flatten)]
         target: NodeAddress,
     },
@@ -241,22 +280,15 @@ pub(super) async fn run(command: ClusterCommand) -> Result<(), CommandError> {
         }
         ClusterCommand::CheckBackup { source } => return backup::check(source).await,
         ClusterCommand::ListBackups { source } => return backup::list(source).await,
-        ClusterCommand::Invite { valid_for, target } => return invite(&target, valid_for).await,
+        ClusterCommand::Invite { valid_for, target } => {
+            return members::invite(&target, valid_for).await;
+        }
         ClusterCommand::Recover { target, .. } => return recover(&target).await,
         ClusterCommand::Init { members, target } => {
             one_node(&target)?;
             (target, ApiCall::post(&["cluster", "init"]).body(&Founding { members }))
         }
-        ClusterCommand::Join { member, target } => {
-            let call = ApiCall::post(&["cluster", "members"]).body(&member);
-            let id = member.id;
-            show(&target, &ask::<Confirmation>(&target, call).await?, |_| {
-                let next =
-                    format!("node {id} learns; `stockraft cluster promote {id}` gives it a vote");
-                vec![vec![next]]
-            });
-            return Ok(());
-        }
+        ClusterCommand::Join { member, target } => return members::add(&target, &member).await,
         ClusterCommand::Activate { original_destroyed, target } => {
             let call =
                 ApiCall::post(&["cluster", "activate"]).query(&Activation { original_destroyed });
@@ -270,12 +302,18 @@ pub(super) async fn run(command: ClusterCommand) -> Result<(), CommandError> {
         ClusterCommand::Promote { id, target } => (target, change(id, "promote")),
         ClusterCommand::Demote { id, target } => (target, change(id, "demote")),
         ClusterCommand::Remove { id, destroyed, target } => {
-            if !destroyed {
-                is_member(&target, id).await?;
-            }
-            let call = ApiCall::delete(&["cluster", "members", &id.to_string()]);
-            (target, call.query(&NodeRemoval { destroyed }))
+            return members::remove(&target, id, destroyed).await;
         }
+        ClusterCommand::Update { id, peer, admin, target } => {
+            let call = ApiCall::put(&["cluster", "members", &id.to_string(), "addresses"]);
+            (target, call.body(&AddressChange { peer, admin }))
+        }
+        ClusterCommand::Invitations { target } => return members::invitations(&target).await,
+        ClusterCommand::Withdraw { id, target } => {
+            (target, ApiCall::delete(&["cluster", "invitations", &id]))
+        }
+        ClusterCommand::Rotate(args) => return rotation::rotate(args).await,
+        ClusterCommand::Rotation { target } => return rotation::status(&target).await,
         ClusterCommand::TransferLeader { to, target } => {
             let call = ApiCall::post(&["cluster", "transfer-leadership"]);
             (target, call.body(&LeadershipTransfer { to }))
@@ -313,34 +351,6 @@ async fn add_lag(target: &NodeAddress, status: &mut Answer<ClusterStatus>) {
             }
         }
     });
-}
-
-/// Returns an error if there is no such member. After a mistyped id, an operator would believe that the node was
-/// removed.
-async fn is_member(target: &NodeAddress, id: u64) -> Result<(), CommandError> {
-    let members: Vec<u64> = status(target).await?.members.iter().map(|member| member.id).collect();
-    if members.contains(&id) {
-        return Ok(());
-    }
-    let members: Vec<String> = members.iter().map(u64::to_string).collect();
-    let members = members.join(", ");
-    Err(CommandError::Operation(format!("node {id} is no member; the members are {members}")))
-}
-
-async fn invite(target: &NodeAddress, valid_for: Duration) -> Result<(), CommandError> {
-    let call = ApiCall::post(&["cluster", "invitations"])
-        .body(&InvitationRequest { valid_s: Some(valid_for.as_secs()) });
-    show(target, &ask::<NewInvitation>(target, call).await?, |invitation| {
-        say_error(&format!(
-            "Run this on the new machine. It works once, until {}.",
-            invitation.ends_at
-        ));
-        vec![vec![format!(
-            "stockraft join {} --region REGION --host HOST",
-            cell(&invitation.token)
-        )]]
-    });
-    Ok(())
 }
 
 async fn recover(target: &NodeAddress) -> Result<(), CommandError> {

@@ -169,6 +169,7 @@ fn buttons(item: &AttentionItem) -> Vec<Button> {
         Action::OpenTopic => {
             vec![link("Open the topic", "system/topic", &[("topic", item.parameters.get("topic").map_or("", String::as_str))])]
         }
+        Action::RotateKeys | Action::ShowRotation => vec![link("Open Keys and members", "system/members", &[])],
         Action::OpenSystem | Action::ActivateCopy | Action::ConfirmClock => vec![link("Open System", "system", &[])],
         Action::None | Action::UseAdapter | Action::StopPushes | Action::SetPlace => Vec::new(),
     }

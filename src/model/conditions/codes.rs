@@ -82,13 +82,29 @@ codes! {
         "The servers elect a new one within seconds. If this lasts, check the network between them.";
     MemberDown = member_down(server, needed): Server, Error, OpenSystem,
         "{server} does not answer.< If one more fails, nothing can be booked: the cluster needs {needed:server}.>",
-        "Start it again, or remove it from the cluster.";
+        "Start it again, or remove it from the cluster. If it has a new address, run `stockraft cluster update`.";
     MemberCertificate = member_certificate(server, needed): Server, Error, OpenSystem,
         "{server} does not answer.< If one more fails, nothing can be booked: the cluster needs {needed:server}.>",
         "Run `stockraft check` on both servers, and replace the certificate that it names.";
     MemberBehind = member_behind(server): Server, Error, OpenSystem,
         "{server} is far behind the others.",
         "If this lasts, check its disk and its network.";
+    TwoVoters = two_voters(): Setup, Warning, OpenSystem,
+        "The cluster has two voting servers. If either fails, stock cannot change.",
+        "Add a third server.";
+    InboxStranded = inbox_stranded(server): Server, Error, OpenSystem,
+        "{server} was removed, and holds webhooks that the cluster has not recorded.",
+        "Keep it running until it has handed them in. After a key rotation it cannot: polls find the orders, and channels \
+         without polls must send them again.";
+    KeysExposed = keys_exposed(nodes): Setup, Warning, RotateKeys,
+        "The cluster's keys and API tokens are still on the disk of a removed server: {nodes}.",
+        "Replace the API tokens, then rotate the keys. Dismiss this if the disk is erased.";
+    RotationUnfinished = rotation_unfinished(): Setup, Warning, ShowRotation,
+        "A key rotation has not finished, so the former keys may still work.",
+        "It continues by itself. Start or fix the servers that it waits for, or remove them.";
+    KeyNotExported = key_not_exported(): Setup, Warning, None,
+        "The cluster key was rotated. The credentials in new backups need the new key.",
+        "Run `stockraft cluster export-key FILE`, and keep the file apart from the backups.";
     UpgradePending = upgrade_pending(): Setup, Warning, OpenSystem,
         "Some members run an earlier release.",
         "Upgrade them.";
@@ -273,7 +289,7 @@ codes! {
     CredentialsExpired = credentials_expired(channel, day): ShopWarning, Warning, RenewCredentials,
         "At {channel}, a credential ended on {day}. Without it, nothing is polled or pushed.",
         "Get a new one, and enter it. For a channel in the config file, put it there with its credential_ends.";
-    CredentialsLocked = credentials_locked(channel, server): ShopWarning, Warning, RenewCredentials,
+    CredentialsLocked = credentials_locked(channel, server): ShopWarning, Error, RenewCredentials,
         "{server} lacks the key of the credentials of {channel}. It receives, polls and pushes nothing for it.",
         "Run `stockraft cluster import-key FILE`, or enter the credentials again.";
     ConnectionOverridden = connection_overridden(channel, server): ShopWarning, Warning, None,

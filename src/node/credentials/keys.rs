@@ -1,7 +1,8 @@
 //! The cluster's key, in a file of each node. It seals the credentials of connected channels.
 //!
-//! A cluster has several keys if two nodes made one at once, or if a backup was restored without its key. So the file
-//! is a set with one key a line, and sealed bytes name theirs.
+//! A cluster has several keys if two nodes made one at once, if a backup was restored without its key, and after a
+//! rotation, which keeps the former keys for older backups. So the file is a set with one key a line, and sealed bytes
+//! name theirs.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,7 +17,7 @@ use state::channel::connections::Sealed;
 const FILE: &str = "cluster.key";
 /// The beginning of a key's line.
 const PREFIX: &str = "stockraft-key-";
-const KEYS_MAX: usize = 64;
+const KEYS_MAX: usize = 4096;
 
 type KeyBytes = [u8; 32];
 
@@ -69,7 +70,13 @@ impl ClusterKeys {
     /// Returns true if this node has the key of some sealed bytes.
     #[must_use]
     pub fn fits(&self, sealed: &Sealed) -> bool {
-        self.lock().contains_key(&sealed.key)
+        self.has(sealed.key)
+    }
+
+    /// Returns true if this node has the key with an id.
+    #[must_use]
+    pub fn has(&self, id: u64) -> bool {
+        self.lock().contains_key(&id)
     }
 
     /// The keys as the text of their file. Never log it.
@@ -99,14 +106,26 @@ impl ClusterKeys {
         if !self.lock().is_empty() {
             return Ok(());
         }
-        let mut key = KeyBytes::default();
-        getrandom::fill(&mut key).map_err(io::Error::other)?;
-        self.import(&text_of(&[(0, key)].into()))
+        self.import(&Self::generate()?.1)
     }
 
-    /// Encrypts bytes. They open only with the same `context`.
-    pub(super) fn seal(&self, context: &[u8], mut bytes: Vec<u8>) -> Option<Sealed> {
-        let (id, key) = self.lock().first_key_value().map(|(id, key)| (*id, *key))?;
+    /// The id and the text of a new key.
+    pub(crate) fn generate() -> io::Result<(u64, String)> {
+        let mut key = KeyBytes::default();
+        getrandom::fill(&mut key).map_err(io::Error::other)?;
+        Ok((id_of(&key), text_of(&[(0, key)].into())))
+    }
+
+    /// Encrypts bytes, with the `preferred` key if this node has it. They open only with the same `context`.
+    pub(super) fn seal(
+        &self,
+        preferred: Option<u64>,
+        context: &[u8],
+        mut bytes: Vec<u8>,
+    ) -> Option<Sealed> {
+        let keys = self.lock();
+        let (&id, &key) =
+            preferred.and_then(|id| keys.get_key_value(&id)).or_else(|| keys.first_key_value())?;
         let mut nonce = [0; NONCE_LEN];
         getrandom::fill(&mut nonce).ok()?;
         let unique = Nonce::assume_unique_for_key(nonce);
@@ -136,7 +155,7 @@ mod tests {
         let [one, other] = dirs.each_ref().map(|dir| ClusterKeys::open(dir.path()).unwrap());
         one.make_first().unwrap();
         other.make_first().unwrap();
-        let sealed = one.seal(b"a.example", b"ck_12345678".to_vec()).unwrap();
+        let sealed = one.seal(None, b"a.example", b"ck_12345678".to_vec()).unwrap();
         assert_eq!(other.unseal(b"a.example", &sealed), None);
         assert!(
             other.import(&one.export()[..40]).is_err() && other.import("stockraft-key-é").is_err()

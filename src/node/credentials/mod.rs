@@ -16,8 +16,10 @@ use config::ChannelConfig;
 use connectors::ChannelKind;
 use connectors::settings::{ChannelSettings, TokenStore};
 use parking_lot::Mutex;
-use state::Key;
+use state::changes::FeedSource;
 use state::channel::connections::{Sealed, SealedSettings};
+use state::machine::trust::TrustEvent;
+use state::{Data, Key};
 
 use crate::replica::agreed::{ClusterMember, ClusterView as _};
 pub use keys::ClusterKeys;
@@ -50,6 +52,30 @@ pub fn refresh_token(settings: &ChannelSettings) -> Option<Key> {
 /// Binds credentials to their channel and its addresses.
 fn context(channel: &str, open: &BTreeMap<String, String>) -> Vec<u8> {
     serde_json::to_vec(&(channel, open)).unwrap_or_default()
+}
+
+fn feed_context(feed: &str) -> Vec<u8> {
+    format!("feed {feed}").into()
+}
+
+fn sealing_key(member: &ClusterMember) -> Option<u64> {
+    member.look(|state| state.data().trust.sealing_key)
+}
+
+/// All sealed bytes of a state, each after its context.
+pub fn all_sealed(data: &Data) -> impl Iterator<Item = (Vec<u8>, &Sealed)> {
+    let all = &data.connections;
+    let known = all.known.iter().map(|(name, known)| (name, &known.settings));
+    let drafts = all.drafts.iter().map(|(name, draft)| (name, &draft.settings));
+    let settings = known
+        .chain(drafts)
+        .map(|(name, settings)| (context(name, &settings.open), &settings.credentials));
+    let tokens = all.tokens.iter().map(|((_, given), tokens)| (given.to_vec(), tokens));
+    let urls = data.changes.feeds().iter().filter_map(|(name, feed)| match &feed.settings.source {
+        FeedSource::SealedUrl { url, .. } => Some((feed_context(name), url)),
+        FeedSource::Upload(_) | FeedSource::Url(_) => None,
+    });
+    settings.chain(tokens).chain(urls)
 }
 
 impl Vault {
@@ -93,7 +119,11 @@ impl Vault {
             .clone()
             .into_iter()
             .partition(|(key, _)| ChannelSettings::is_credential(key));
-        let sealed = self.keys.seal(&context(channel, &open), codec::encode(&credentials))?;
+        let sealed = self.keys.seal(
+            sealing_key(&self.member),
+            &context(channel, &open),
+            codec::encode(&credentials),
+        )?;
         Some(SealedSettings {
             open,
             credential_keys: credentials.into_keys().collect(),
@@ -111,16 +141,27 @@ impl Vault {
         )
     }
 
+    /// The event that moves one value from a former key to the sealing key; `None` if this node can move none.
+    pub(crate) fn next_resealed(&self) -> Option<TrustEvent> {
+        let key = sealing_key(&self.member).filter(|key| self.keys.has(*key))?;
+        self.member.look(|state| {
+            all_sealed(state.data()).filter(|(_, old)| old.key != key).find_map(|(context, old)| {
+                let new = self.keys.seal(Some(key), &context, self.keys.unseal(&context, old)?)?;
+                Some(TrustEvent::Resealed { old: old.clone(), new })
+            })
+        })
+    }
+
     /// Seals the URL of a feed; `None` without a key.
     #[must_use]
     pub fn seal_feed_url(&self, feed: &str, url: &str) -> Option<Sealed> {
-        self.keys.seal(format!("feed {feed}").as_bytes(), url.into())
+        self.keys.seal(sealing_key(&self.member), &feed_context(feed), url.into())
     }
 
     /// The URL of a feed; `None` if this node lacks the key.
     #[must_use]
     pub fn open_feed_url(&self, feed: &str, sealed: &Sealed) -> Option<String> {
-        String::from_utf8(self.keys.unseal(format!("feed {feed}").as_bytes(), sealed)?).ok()
+        String::from_utf8(self.keys.unseal(&feed_context(feed), sealed)?).ok()
     }
 
     /// Adds the store for the tokens that replace the refresh token. All clients of the channel share it.

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use state::channel::connections::ConnectionEvent;
 use state::{Command, Key};
 
-use super::ClusterKeys;
+use super::{ClusterKeys, sealing_key};
 use crate::replica::agreed::{ClusterMember, ClusterView as _};
 
 /// How long a renewal waits for the cluster.
@@ -61,8 +61,9 @@ impl TokenStore for KeptTokens {
     }
 
     fn keep(&self, tokens: IssuedTokens) -> Stored<'_, ()> {
-        let sealed =
-            serde_json::to_vec(&tokens).ok().and_then(|bytes| self.keys.seal(&self.id.1, bytes));
+        let sealed = serde_json::to_vec(&tokens)
+            .ok()
+            .and_then(|bytes| self.keys.seal(sealing_key(&self.member), &self.id.1, bytes));
         let (member, own) = (self.member.clone(), Arc::clone(&self.uncommitted));
         *own.lock() = Some(tokens.clone());
         let Some(sealed) = sealed else { return Box::pin(std::future::ready(())) };

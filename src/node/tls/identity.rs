@@ -73,6 +73,12 @@ pub(super) fn chain(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> 
     if chain.is_empty() { Err("there is no certificate in it".into()) } else { Ok(chain) }
 }
 
+pub(super) fn has_name(signer: &CertifiedKey, name: &str) -> bool {
+    let parsed = signer.cert.first().and_then(|own| ParsedCertificate::try_from(own).ok());
+    let both = parsed.zip(ServerName::try_from(name).ok());
+    both.is_some_and(|(own, name)| rustls::client::verify_server_name(&own, &name).is_ok())
+}
+
 /// A certificate with its key. They belong together.
 #[derive(Clone)]
 pub(super) struct Identity {
@@ -107,9 +113,7 @@ impl Identity {
 
     /// Returns true if the certificate carries a name.
     pub(super) fn is_for(&self, name: &str) -> bool {
-        let parsed = self.signer.cert.first().and_then(|own| ParsedCertificate::try_from(own).ok());
-        let both = parsed.zip(ServerName::try_from(name).ok());
-        both.is_some_and(|(own, name)| rustls::client::verify_server_name(&own, &name).is_ok())
+        has_name(&self.signer, name)
     }
 
     /// Returns true if one of these authorities has signed the certificate for a name, whatever the time is.

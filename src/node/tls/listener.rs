@@ -15,7 +15,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
 
-use super::identity::provider;
+use super::identity::{has_name, provider};
 use super::loaded::Slot;
 
 /// The protocol in which an ACME server asks for a challenge (RFC 8737).
@@ -39,6 +39,7 @@ pub struct ListenerTls {
 #[derive(Debug)]
 struct Resolver {
     own: Option<Arc<CertifiedKey>>,
+    preferred: Option<Arc<CertifiedKey>>,
     challenges: Challenges,
 }
 
@@ -47,20 +48,30 @@ impl ResolvesServerCert for Resolver {
         if hello.alpn().into_iter().flatten().any(|protocol| protocol == ACME) {
             return self.challenges.lock().get(hello.server_name()?).cloned();
         }
-        self.own.clone()
+        let is_asked = |signer: &&Arc<CertifiedKey>| {
+            hello.server_name().is_some_and(|name| has_name(signer, name))
+        };
+        self.preferred.as_ref().filter(is_asked).or(self.own.as_ref()).cloned()
     }
 }
 
 impl ListenerTls {
-    /// Sets the certificate for new connections. Without a slot they have no TLS.
-    pub(super) fn set(&self, slot: Option<&Slot>) -> Result<(), rustls::Error> {
+    /// Sets the certificate for new connections. Without a slot they have no TLS. A client that asks for a name of
+    /// `preferred` gets that certificate.
+    pub(super) fn set(
+        &self,
+        slot: Option<&Slot>,
+        preferred: Option<&Slot>,
+    ) -> Result<(), rustls::Error> {
+        let signer =
+            |slot: &Slot| slot.identity.as_ref().map(|identity| Arc::clone(&identity.signer));
         let acceptor = |slot: &Slot| {
-            let own = slot.identity.as_ref().map(|identity| Arc::clone(&identity.signer));
             let mut config = ServerConfig::builder_with_provider(provider())
                 .with_safe_default_protocol_versions()?
                 .with_no_client_auth()
                 .with_cert_resolver(Arc::new(Resolver {
-                    own,
+                    own: signer(slot),
+                    preferred: preferred.and_then(signer),
                     challenges: Arc::clone(&self.challenges),
                 }));
             config.alpn_protocols = vec![b"http/1.1".into(), b"http/1.0".into(), ACME.into()];

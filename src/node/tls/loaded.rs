@@ -59,7 +59,9 @@ impl CertificateStatus {
     #[must_use]
     pub const fn cure(&self) -> &'static str {
         match (self.purpose, self.renews) {
-            (Purpose::Authority, _) => "Replace the authority, as the page on TLS says.",
+            (Purpose::Authority, _) => {
+                "Run `stockraft cluster rotate`, or replace the authority as the page on TLS says."
+            }
             (Purpose::Public, true) => {
                 "Check that this node reaches the ACME server, and that each domain leads to its port 443. It is tried again by itself."
             }
@@ -98,6 +100,8 @@ enum Origin {
 pub struct Certificates {
     /// The cluster's authorities as PEM.
     ca: Vec<u8>,
+    /// True if the admin listener also shows the public listener's certificate.
+    pub(super) admin_uses_public: bool,
     pub(super) slots: BTreeMap<Purpose, Slot>,
 }
 
@@ -157,6 +161,7 @@ impl Certificates {
     #[must_use]
     pub fn load(config: &Config, before: Option<&Self>, now: Millis) -> Loaded {
         let (mut all, mut errors) = (Self::default(), Vec::new());
+        all.admin_uses_public = config.admin_tls.as_ref().is_some_and(|tls| tls.use_public);
         for purpose in [Purpose::Peer, Purpose::Admin, Purpose::Public] {
             let former = before.and_then(|before| before.slots.get(&purpose));
             let usable = |slot: Option<Slot>| {
@@ -201,7 +206,7 @@ impl Certificates {
             (Purpose::Public, _) => config.public_tls.as_ref(),
             _ => None,
         };
-        let Some(ListenerTlsConfig { cert, key, acme }) = tls else { return Ok(None) };
+        let Some(ListenerTlsConfig { cert, key, acme, .. }) = tls else { return Ok(None) };
         let section = format!("{}_tls", purpose.name());
         Ok(Some(if let Some((cert, key)) = cert.as_ref().zip(key.as_ref()) {
             Slot {
@@ -255,6 +260,14 @@ impl Certificates {
         }
         let issued = authority.issue(id, hosts(config), now, life)?;
         Ok(Slot { identity: Some(Identity::parse(issued.cert.into(), issued.key.into())?), origin })
+    }
+
+    /// Reads the certificates again. Only a fault in those for peers is an error.
+    pub(super) fn with_new_peer(&self, config: &Config, now: Millis) -> Result<Self, String> {
+        let mut all = self.clone();
+        let peer = all.slot(config, Purpose::Peer, self.slots.get(&Purpose::Peer), now)?;
+        all.slots.extend(peer.map(|slot| (Purpose::Peer, slot)));
+        Ok(Self::load(config, Some(&all), now).certificates)
     }
 
     fn identity(&self, purpose: Purpose) -> Option<&Identity> {

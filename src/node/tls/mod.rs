@@ -88,10 +88,11 @@ impl NodeTls {
     }
 
     fn show(&self, all: &Certificates) -> Result<(), String> {
-        let admin = self.admin.set(all.slots.get(&Purpose::Admin));
-        admin
-            .and(self.public.set(all.slots.get(&Purpose::Public)))
-            .map_err(|error| error.to_string())
+        let public = all.slots.get(&Purpose::Public);
+        let admin = self
+            .admin
+            .set(all.slots.get(&Purpose::Admin), public.filter(|_| all.admin_uses_public));
+        admin.and(self.public.set(public, None)).map_err(|error| error.to_string())
     }
 
     /// The certificates for connections between nodes.
@@ -105,6 +106,21 @@ impl NodeTls {
         let mut state = self.state.lock();
         let new = Certificates::load(config, Some(&state.in_use), machine_ms()).whole()?;
         self.switch(&mut state, new, raft)
+    }
+
+    /// Changes the files of the CA while nothing reads them, and applies them to all connections between nodes.
+    pub(crate) fn change_ca(
+        &self,
+        config: &Config,
+        raft: &Raft,
+        write: impl FnOnce() -> Result<(), String>,
+    ) -> Result<(), String> {
+        let mut state = self.state.lock();
+        write()?;
+        let new = state.in_use.with_new_peer(config, machine_ms())?;
+        self.switch(&mut state, new, raft)?;
+        raft.reconnect();
+        Ok(())
     }
 
     /// Takes those certificates that are new or due, and notes the files that cannot be used.

@@ -1,75 +1,14 @@
 //! Promise: `setup`, `cluster invite` and `join` lead from empty machines to a cluster with TLS, and `cluster recover` from
 //! its last node back to one.
 
-use std::fs::{self, File};
+use std::fs;
 use std::net::TcpListener;
-use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-use serde_json::Value;
-use testkit::{Cluster, WRITER, path_with_program, ports, stockraft, until, until_true};
+use testkit::{Cluster, WRITER, ports, stockraft, until_true};
 
-use crate::support::command::{Ran, Running, at, run};
-
-/// A directory and ports, in place of a machine.
-struct Machine {
-    dir: PathBuf,
-    ports: [u16; 3],
-}
-
-impl Machine {
-    /// `stockraft setup` or `stockraft join` for this machine.
-    fn install(&self, words: &[&str]) -> Command {
-        let [public, admin, peer] = self.ports.map(|port| port.to_string());
-        let mut command = stockraft();
-        command.args(words).args(["--region", "a \"region\"", "--host", "localhost"]);
-        command.args(["--public-port", &public, "--admin-port", &admin, "--peer-port", &peer]);
-        command
-            .arg("--config")
-            .arg(self.dir.join("etc/node.toml"))
-            .arg("--data-dir")
-            .arg(self.dir.join("data"));
-        command
-    }
-
-    fn serve(&self, words: &[&str]) -> Running {
-        fs::create_dir_all(&self.dir).unwrap();
-        Running::start(
-            self.install(words).arg("--serve").stderr(File::create(self.dir.join("log")).unwrap()),
-        )
-    }
-
-    /// Runs a line in a shell that has read this machine's settings for commands.
-    fn shell(&self, line: &str) -> Ran {
-        let mut shell = Command::new("bash");
-        run(shell
-            .args(["-ec", &format!(". etc/client.env; {line}")])
-            .current_dir(&self.dir)
-            .env("PATH", path_with_program()))
-    }
-
-    async fn until(&self, line: &str) -> Ran {
-        until(line, async || Some(self.shell(line)).filter(|ran| ran.code == 0)).await
-    }
-
-    async fn invite(&self) -> String {
-        let answer: Value =
-            serde_json::from_str(&self.until("stockraft cluster invite --output json").await.said)
-                .unwrap();
-        answer["token"].as_str().unwrap().into()
-    }
-
-    async fn has_voters(&self, count: usize) {
-        until_true("all have their vote", async || {
-            self.shell("stockraft cluster status --output json")
-                .said
-                .matches("\"voter\": true")
-                .count()
-                == count
-        })
-        .await;
-    }
-}
+use super::machine::Machine;
+use crate::support::command::{Running, at, run};
 
 // A token is the key to all data: one that worked twice, or for ever, would let a stranger in who finds it in a history.
 #[tokio::test(flavor = "multi_thread")]

@@ -4,6 +4,8 @@
 use testkit::book::{Book, Traffic};
 use testkit::{Cluster, TOKEN, agree, orders, stockraft, until, until_true};
 
+use crate::support::command::{self, run};
+
 // Otherwise a removed node would answer 200, as long as its process runs, for orders that nobody collects any more.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_was_removed_sends_webhooks_back_and_loses_none() {
@@ -36,6 +38,16 @@ async fn a_node_that_was_removed_sends_webhooks_back_and_loses_none() {
         gone.get("/cluster/status").await["backlog"] == 0
     })
     .await;
+    // Its certificate and its tokens still work, but not for the cluster.
+    let again = format!("cluster join {},r,127.0.0.1:{},127.0.0.1:1", gone.id, gone.ports[2]);
+    for line in ["stock receive LATE 500 --id late", &again] {
+        until_true(line, async || {
+            run(&mut command::at(&gone, line)).said.contains("is not a member")
+        })
+        .await;
+    }
+    let logs: String = cluster.nodes.iter().map(testkit::Node::log).collect();
+    assert!(logs.contains("refused a node that is not a member"), "{logs}");
     gone.stop().await;
     let others = Traffic::start(&book, &[cluster.nodes[0].ports[0]], 1);
     others.more(5).await;
@@ -43,6 +55,8 @@ async fn a_node_that_was_removed_sends_webhooks_back_and_loses_none() {
     agree(&cluster.nodes.iter().collect::<Vec<_>>()).await;
     for node in &cluster.nodes {
         book.check(node).await;
+        assert_eq!(node.try_get("/v1/stock/LATE").await, None);
+        assert_eq!(node.get("/cluster/status").await["members"].as_array().unwrap().len(), 2);
     }
     println!("{:?}", book.totals());
 }

@@ -190,4 +190,16 @@ async fn a_certificate_is_ordered_and_renewed_by_acme() {
     until_true("it is renewed", async || end_of(node, "public").await.unwrap() > first).await;
     until_true("a shop would trust it", async || curl(&root, node.ports[0], "/healthz").code == 0)
         .await;
+
+    // A browser must not need the cluster's CA, which could sign for any site. Other names keep the node's own certificate.
+    cert(certs, "node --id 2 --host 127.0.0.1");
+    let own = format!("cert = \"{0}/node-2.pem\"\nkey = \"{0}/node-2.key\"", certs.display());
+    node.reload(&format!("{}[admin_tls]\nuse_public = true\n{own}\n", node.config()));
+    until_true("a browser would trust it", async || {
+        curl(&root, node.ports[1], "/healthz").code == 0
+    })
+    .await;
+    let by_address =
+        format!("cluster status --node https://{} --ca {}", node.admin().0, ca.display());
+    run(&mut at(node, &by_address)).ends(0, "leader");
 }

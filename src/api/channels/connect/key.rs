@@ -3,6 +3,8 @@
 use axum::extract::State;
 use model::cluster::Confirmation;
 use model::connect::ClusterKey;
+use state::Command;
+use state::machine::trust::TrustEvent;
 use state::machine::versions::Feature;
 
 use crate::http::extract::Json;
@@ -19,6 +21,12 @@ pub(super) async fn export(State(admin): State<AdminApi>) -> Result<Json<Cluster
         ));
     }
     admin.vault.prepare().await.map_err(Problem::not_begun)?;
+    let trust = admin.read().state().data().trust.clone();
+    if let Some(key) =
+        trust.sealing_key.filter(|key| trust.awaits_export && admin.vault.keys.has(*key))
+    {
+        admin.change(&Command::Trust(TrustEvent::Exported(key))).await?;
+    }
     Ok(Json(ClusterKey { key: admin.vault.keys.export() }))
 }
 
@@ -39,7 +47,7 @@ pub(super) async fn import(
     let mut connections = replica.state().data().connections.known.iter();
     match connections.find(|(_, of)| !admin.vault.keys.fits(&of.settings.credentials)) {
         Some((name, _)) => Err(wrong(format!(
-            "it is not the key of the credentials of {name:?}: is it of another cluster?"
+            "it is not the key of the credentials of {name:?}: is it of another cluster, or from before a rotation?"
         ))),
         None => Ok(DONE),
     }

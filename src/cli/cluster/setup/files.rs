@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use cluster::durable;
 
 use super::NewNode;
+use crate::cli::serve::NEWCOMER_CONFIG;
 use model::joining::{GrantedToken, NodeGrant};
 use server::FirstStart;
 
@@ -27,11 +28,11 @@ pub(super) fn beside(node: &NewNode, name: &str) -> PathBuf {
     absolute(&node.config).with_file_name(name)
 }
 
-fn absolute(path: &Path) -> PathBuf {
+pub(super) fn absolute(path: &Path) -> PathBuf {
     std::path::absolute(path).unwrap_or_else(|_| path.into())
 }
 
-fn at(path: &Path) -> impl Fn(io::Error) -> String {
+pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> String {
     move |error| {
         let cure = if error.kind() == io::ErrorKind::PermissionDenied {
             ". Run this as root, or name --config and --data-dir"
@@ -74,6 +75,17 @@ pub(super) fn prepare(node: &NewNode) -> Result<(), String> {
             dir.display()
         ));
     }
+    Ok(())
+}
+
+/// Checks that no node has run in a data directory.
+pub(super) fn check_unused(dir: &Path) -> Result<(), String> {
+    if dir.join(NEWCOMER_CONFIG).exists() {
+        return Err(format!(
+            "{} holds the node of a plain `stockraft serve`. `stockraft setup --adopt` takes it over",
+            dir.display()
+        ));
+    }
     if fs::read_dir(dir).map_err(at(dir))?.flatten().any(|entry| entry.file_name() != "lost+found")
     {
         return Err(format!(
@@ -88,6 +100,7 @@ pub(super) fn prepare(node: &NewNode) -> Result<(), String> {
 pub(super) fn write(
     node: &NewNode,
     grant: &NodeGrant,
+    config: String,
     step: Option<FirstStart>,
 ) -> Result<(), String> {
     let mut texts = Vec::new();
@@ -96,7 +109,7 @@ pub(super) fn write(
         texts.push((beside(node, CA_KEY), authority.key.clone()));
     }
     texts.push((beside(node, CLIENT), client_settings(node, grant)));
-    texts.push((absolute(&node.config), config(node, grant)));
+    texts.push((absolute(&node.config), config));
     let mut written = Vec::new();
     let mut write = || {
         if let Some(step) = step {
@@ -135,6 +148,15 @@ pub(super) fn admin_url(node: &NewNode, grant: &NodeGrant) -> String {
     )
 }
 
+/// The address for browsers. Under a domain, it has a certificate that they trust.
+pub(super) fn console_url(node: &NewNode, grant: &NodeGrant) -> String {
+    let domain = node.domains.first().filter(|_| grant.authority.is_some());
+    domain.map_or_else(
+        || admin_url(node, grant),
+        |domain| format!("https://{domain}:{}", node.admin_port),
+    )
+}
+
 /// The token with the most scopes among those that may read.
 pub(super) fn best_token(grant: &NodeGrant) -> Option<&GrantedToken> {
     let readers =
@@ -154,7 +176,7 @@ fn client_settings(node: &NewNode, grant: &NodeGrant) -> String {
     variables.into_iter().filter_map(line).collect()
 }
 
-fn config(node: &NewNode, grant: &NodeGrant) -> String {
+pub(super) fn config(node: &NewNode, grant: &NodeGrant) -> String {
     let text = |text: &str| toml::Value::from(text);
     let [public, admin, peer] = node.addresses();
     let mut config = format!(
@@ -172,7 +194,8 @@ fn config(node: &NewNode, grant: &NodeGrant) -> String {
         let _ = write!(
             config,
             "[peer_tls]\nca = \"{CA}\"\nca_key = \"{CA_KEY}\"\n\n\
-             # Without `cert` and `key`, a listener shows the certificate that this node issues for itself.\n[admin_tls]\n\n"
+             # Without `cert` and `key`, a listener shows the certificate that this node issues for itself.\n[admin_tls]\n{}\n",
+            if node.domains.is_empty() { "" } else { "use_public = true\n" }
         );
     }
     if !node.domains.is_empty() {

@@ -1,7 +1,8 @@
 //! `stockraft setup` and `stockraft join`: from an empty machine to a node of a cluster.
 //!
-//! `files` writes the config and the keys.
+//! `files` writes the config and the keys. `adopt` takes over the node of a plain `serve`.
 
+mod adopt;
 mod files;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
@@ -57,7 +58,7 @@ struct NewNode {
     /// The config file to write. Keys and tokens are put beside it.
     #[arg(long, default_value = PACKAGED_CONFIG)]
     config: PathBuf,
-    /// The node's data directory, which must be empty.
+    /// The node's data directory, which must be empty, except for `setup --adopt`.
     #[arg(long, default_value = "/var/lib/stockraft")]
     data_dir: PathBuf,
     /// Runs the node in this process. Without it, systemd starts the package's service.
@@ -72,6 +73,9 @@ pub(crate) struct SetupArgs {
     /// Founds no cluster, so that `cluster restore` can.
     #[arg(long)]
     for_restore: bool,
+    /// Takes over the stopped node of a plain `stockraft serve` in --data-dir, with its data, tokens and settings.
+    #[arg(long, conflicts_with = "for_restore")]
+    adopt: bool,
 }
 
 #[derive(Args)]
@@ -136,9 +140,16 @@ impl NewNode {
     }
 }
 
-pub(crate) async fn setup(SetupArgs { node, for_restore }: SetupArgs) -> Result<(), CommandError> {
-    node.check()?;
+pub(crate) async fn setup(
+    SetupArgs { node, for_restore, adopt }: SetupArgs,
+) -> Result<(), CommandError> {
     let made = Authority::create(now_ms()).map_err(CommandError::Operation)?;
+    let authority = AuthorityFiles { certificate: made.cert, key: made.key };
+    if adopt {
+        return Box::pin(adopt::run(node, authority)).await;
+    }
+    node.check()?;
+    files::check_unused(&node.data_dir).map_err(CommandError::Operation)?;
     let token = |name: &str, scopes: &[&str]| {
         let secret = random_secret().map_err(|error| CommandError::Operation(error.to_string()))?;
         Ok::<_, CommandError>(GrantedToken {
@@ -150,12 +161,13 @@ pub(crate) async fn setup(SetupArgs { node, for_restore }: SetupArgs) -> Result<
     let grant = NodeGrant {
         id: 1,
         cluster: "stockraft".into(),
-        authority: Some(AuthorityFiles { certificate: made.cert, key: made.key }),
+        authority: Some(authority),
         tokens: vec![token("ops", &["read", "write", "admin"])?, token("monitoring", &["read"])?],
         sections_to_copy: Vec::new(),
     };
     let step = (!for_restore).then_some(FirstStart::Found);
-    files::write(&node, &grant, step).map_err(CommandError::Operation)?;
+    files::write(&node, &grant, files::config(&node, &grant), step)
+        .map_err(CommandError::Operation)?;
     start(node, &grant, step.is_some()).await
 }
 
@@ -177,6 +189,7 @@ pub(crate) async fn join(JoinArgs { token, node, ca }: JoinArgs) -> Result<(), C
             .trust();
     }
     node.check()?;
+    files::check_unused(&node.data_dir).map_err(CommandError::Operation)?;
     let request = JoinRequest {
         token: invitation.to_string(),
         attempt: random_secret().map_err(|error| CommandError::Operation(error.to_string()))?,
@@ -189,12 +202,14 @@ pub(crate) async fn join(JoinArgs { token, node, ca }: JoinArgs) -> Result<(), C
         ApiCall::post(&["cluster", "join"]).body(&request),
     );
     let grant: NodeGrant = patiently(async || client.fetch(&call).await).await?;
-    files::write(&node, &grant, Some(FirstStart::Vote)).map_err(|why| {
-        CommandError::Operation(format!(
-            "{why}. Run `stockraft cluster remove {}` on a member, and join with a new token",
-            grant.id
-        ))
-    })?;
+    files::write(&node, &grant, files::config(&node, &grant), Some(FirstStart::Vote)).map_err(
+        |why| {
+            CommandError::Operation(format!(
+                "{why}. Run `stockraft cluster remove {}` on a member, and join with a new token",
+                grant.id
+            ))
+        },
+    )?;
     if !grant.sections_to_copy.is_empty() {
         let sections = grant.sections_to_copy.join(", ");
         say_error(&format!(
@@ -211,11 +226,11 @@ async fn start(node: NewNode, grant: &NodeGrant, awaits_vote: bool) -> Result<()
     say(&format!("This is node {} ({}). Its config is {config}.", grant.id, node.region));
     say(&format!(
         "The console is at {}/. Its token and the settings for commands: . {}",
-        files::admin_url(&node, grant),
+        files::console_url(&node, grant),
         client_file.display()
     ));
     if node.serve {
-        return Box::pin(serve::run(Some(node.config), false)).await;
+        return Box::pin(serve::run(Some(node.config), serve::Ports::default(), false)).await;
     }
     if node.config != Path::new(PACKAGED_CONFIG) || !Path::new("/run/systemd/system").exists() {
         say(&format!("Start it: stockraft serve --config {config}"));

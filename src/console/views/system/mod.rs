@@ -1,5 +1,6 @@
 //! The page `system`, for the engineer. Each of its questions is answered by this node alone, without a majority.
 
+mod members;
 mod topic;
 
 use askama::Template;
@@ -21,6 +22,10 @@ pub(super) const ROUTES: &[Route] = routes![
     page "system/backup" => backup,
     page "system/health" => health,
     action "system/invite" => invite,
+    page "system/members" => members::show,
+    action "system/rotate" => members::rotate,
+    action "system/withdraw" => members::withdraw,
+    action "system/address" => members::update,
     page "system/topic" => topic::show,
     action "system/retry" => topic::retry,
     action "system/delete" => topic::delete,
