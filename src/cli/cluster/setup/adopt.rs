@@ -51,6 +51,9 @@ pub(super) async fn run(mut node: NewNode, authority: AuthorityFiles) -> Result<
         let mut new = parse(&files::config(&node, &grant))?;
         if keeps_public && let Some(Value::Table(listen)) = new.get_mut("listen") {
             listen.insert("public".into(), old.listen.public.to_string().into());
+            listen.extend(
+                old.listen.public_urls.clone().map(|urls| ("public_urls".into(), urls.into())),
+            );
             new.remove("public_tls");
         }
         new.extend(kept_sections(&path, !node.domains.is_empty())?);
