@@ -73,6 +73,7 @@ pub struct ChannelConfig {
     /// webhooks are made, and made anew when they are gone.
     pub webhook_url: Option<String>,
     /// The time for which the node at `webhook_url` may be down before the subscriptions move; 0 for never.
+    #[serde(default, deserialize_with = "super::sources::set_or_zero")]
     pub failover_after: Option<Millis>,
     /// The day on which a credential ends. It is announced 14 days before.
     pub credential_ends: Option<Day>,

@@ -110,7 +110,9 @@ impl PollConfig {
     }
 }
 
-fn set_or_zero<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Millis>, D::Error> {
+pub(super) fn set_or_zero<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<Millis>, D::Error> {
     Millis::or_zero(deserializer).map(Some)
 }
 
