@@ -92,12 +92,13 @@ async fn act(mut visit: Visit, view: views::View, body: Body) -> Response {
     task.await.unwrap_or_else(|error| Refusal::internal(&error).message())
 }
 
-pub(crate) async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Refusal> {
-    let too_large = |bytes: usize| {
-        let why =
-            format!("This is more than {} kB. Split it into several files.", grouped(bytes / 1000));
-        Refusal::with(StatusCode::PAYLOAD_TOO_LARGE, why)
-    };
+pub(crate) fn too_large(bytes: usize) -> Refusal {
+    let why =
+        format!("This is more than {} kB. Split it into several files.", grouped(bytes / 1000));
+    Refusal::with(StatusCode::PAYLOAD_TOO_LARGE, why)
+}
+
+async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Refusal> {
     if usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX) > bytes_max {
         return Err(too_large(bytes_max));
     }

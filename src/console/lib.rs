@@ -24,10 +24,12 @@ mod visit;
 use std::sync::Arc;
 
 use axum::Router;
+use axum::body::{Body, Bytes};
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::any;
+use futures::future::BoxFuture;
 use tokio::sync::Semaphore;
 
 use config::Config;
@@ -39,11 +41,15 @@ const HOME: &str = "/console/stock";
 /// Files that are in memory at once. Further ones wait.
 const FILES_MAX: usize = 2;
 
+/// Receives a file on disk, within the limits of the config. An error is a response of the API.
+pub type Spool = fn(Arc<Config>, Body) -> BoxFuture<'static, Result<Bytes, Response>>;
+
 /// The console under one config.
 struct Console {
     api: Router,
     config: Arc<Config>,
     sessions: Sessions,
+    spool: Spool,
     /// Room for files in memory.
     files: Semaphore,
     /// The `Content-Security-Policy` of each answer.
@@ -51,7 +57,7 @@ struct Console {
 }
 
 /// Adds the console to the routes of the admin API.
-pub fn beside(api: Router, config: Arc<Config>, sessions: Sessions) -> Router {
+pub fn beside(api: Router, config: Arc<Config>, sessions: Sessions, spool: Spool) -> Router {
     let policy = |pictures: &str| {
         HeaderValue::try_from(format!(
             "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; form-action 'self'; \
@@ -64,6 +70,7 @@ pub fn beside(api: Router, config: Arc<Config>, sessions: Sessions) -> Router {
         api: api.clone(),
         config,
         sessions,
+        spool,
         files: Semaphore::new(FILES_MAX),
         policy,
     });

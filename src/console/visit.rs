@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use axum::Router;
-use axum::body::{Body, Bytes};
+use axum::body::{Body, Bytes, HttpBody as _};
 use axum::http::header::{AUTHORIZATION, CONTENT_DISPOSITION, REFERER};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, Request, StatusCode, Uri};
@@ -86,14 +86,7 @@ impl ApiAccess {
         let request =
             request.map_err(|error| Refusal::new(format!("This is too long: {error}.")))?;
         let Ok(response) = self.api.call(request).await;
-        let status = response.status();
-        if status.is_success() {
-            return Ok(response);
-        }
-        let problem = serde_json::from_slice::<Problem>(&bytes(response).await?);
-        let Problem { detail, parameters } =
-            problem.unwrap_or_else(|_| Problem { detail: status.to_string(), parameters: None });
-        Err(Refusal::of_api(status, &detail, &parameters.unwrap_or_default()))
+        if response.status().is_success() { Ok(response) } else { Err(refusal(response).await) }
     }
 
     /// Sends a call, and returns the response's JSON.
@@ -113,6 +106,15 @@ impl ApiAccess {
     ) -> Result<T, Refusal> {
         decode(&self.json(call, key, None).await?)
     }
+}
+
+/// The refusal for an error of the API.
+async fn refusal(response: Response) -> Refusal {
+    let status = response.status();
+    let problem = serde_json::from_slice::<Problem>(&bytes(response).await.unwrap_or_default());
+    let Problem { detail, parameters } =
+        problem.unwrap_or_else(|_| Problem { detail: status.to_string(), parameters: None });
+    Refusal::of_api(status, &detail, &parameters.unwrap_or_default())
 }
 
 async fn bytes(response: Response) -> Result<Bytes, Refusal> {
@@ -216,7 +218,14 @@ impl Visit {
         }
         let turn = self.console.files.acquire().await.ok();
         let bytes_max = FILE_BYTES_MAX.min(self.console.config.ingest.max_file.as_len());
-        Ok(Some(ChosenFile { name, bytes: access::read(body, bytes_max).await?, _turn: turn }))
+        if usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX) > bytes_max {
+            return Err(access::too_large(bytes_max));
+        }
+        match (self.console.spool)(Arc::clone(&self.console.config), body).await {
+            Ok(bytes) if bytes.len() > bytes_max => Err(access::too_large(bytes_max)),
+            Ok(bytes) => Ok(Some(ChosenFile { name, bytes, _turn: turn })),
+            Err(response) => Err(refusal(response).await),
+        }
     }
 
     /// A text that is the same if this action is repeated, and differs for each other action.

@@ -396,7 +396,12 @@ fn scope_of(key: &str, turns_tls: bool) -> SettingScope {
 /// The API and the console, with the config in `admin`.
 fn admin_routes(admin: AdminApi, sessions: &console::Sessions) -> api::Api {
     let config = Arc::clone(&admin.config);
-    let router = console::beside(api::routed(admin.clone()), config, sessions.clone());
+    let router = console::beside(
+        api::routed(admin.clone()),
+        config,
+        sessions.clone(),
+        api::imports::spooled,
+    );
     api::Api::new(admin, router)
 }
 

@@ -44,6 +44,7 @@ use model::page::{ListPage, Paging};
 use model::{Named as _, OpenEnum};
 use pieces::{Lined, Plan, PlannedLevel, PlannedRows};
 use run::Import;
+pub use spool::spooled;
 pub use stock::{file_id, movement_input};
 pub use upload::{FILE_BYTES_MAX, WORKBOOK_COMMAND};
 

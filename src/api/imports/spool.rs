@@ -3,11 +3,14 @@
 use std::fmt::Display;
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, Write as _};
+use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::{Bytes, HttpBody};
+use axum::body::{Body, Bytes, HttpBody};
+use axum::response::{IntoResponse as _, Response};
 use cluster::durable::free_bytes;
 use config::Config;
+use futures::future::BoxFuture;
 use http_body_util::BodyExt as _;
 use tokio::time::timeout;
 
@@ -22,6 +25,12 @@ const BUFFER_BYTES: usize = 1 << 20;
 const SPARE_BYTES: u64 = 64 << 20;
 /// How long the rest of a refused upload is discarded. A client that is cut off while it sends misses the response.
 const LINGER: Duration = Duration::from_secs(5);
+
+/// Receives a file for the console, which passes it to several routes. An error is a response of the API.
+#[must_use]
+pub fn spooled(config: Arc<Config>, body: Body) -> BoxFuture<'static, Result<Bytes, Response>> {
+    Box::pin(async move { upload(&config, body).await.map_err(Problem::into_response) })
+}
 
 /// Receives the body of a request.
 pub(crate) async fn upload<B>(config: &Config, mut body: B) -> Result<Bytes, Problem>
