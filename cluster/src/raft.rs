@@ -373,14 +373,15 @@ impl Raft {
         if !self.0.installer.files.has_room() {
             return Err(NodeStartError::Restore("the disk has no room for a snapshot".to_owned()));
         }
+        self.0.core.trigger().snapshot().await.map_err(|e| stopped(&e))?;
         loop {
+            let built = metrics.borrow_and_update().snapshot.map(|id| id.index);
+            if let Some(built) = built.filter(|built| *built >= applied) {
+                return Ok(built);
+            }
             // A snapshot that began earlier may still be under way. In that case start another one after it.
             self.0.core.trigger().snapshot().await.map_err(|e| stopped(&e))?;
-            let built = metrics.borrow_and_update().snapshot.map(|id| id.index);
-            match built {
-                Some(built) if built >= applied => return Ok(built),
-                _ => metrics.changed().await.map_err(|e| stopped(&e))?,
-            }
+            metrics.changed().await.map_err(|e| stopped(&e))?;
             if let Err(error) = &metrics.borrow_watched().running_state {
                 return Err(stopped(error));
             }
