@@ -105,6 +105,9 @@ pub struct Preview {
     pub summary: String,
     /// Why the change is large; empty if it is not.
     pub large: Vec<String>,
+    /// A warning, if a file of levels seems older than recent movements, which it would take back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outdated: Option<String>,
     /// The levels whose units on hand rise, and by how many in all.
     pub levels_up: u64,
     pub units_up: i64,

@@ -21,6 +21,8 @@ pub(crate) enum Field {
     CountedAt,
     /// A part of a level: rows that differ only in it are added up.
     Lot,
+    /// The quantities at the time of our own export.
+    AsExported,
     Kind,
     Quantity,
     Id,
@@ -51,6 +53,7 @@ impl Field {
             Self::Available => "available",
             Self::CountedAt => "counted_at",
             Self::Lot => "lot",
+            Self::AsExported => "as_exported",
             Self::Kind => "kind",
             Self::Quantity => "quantity",
             Self::Id => "id",
@@ -67,6 +70,13 @@ impl Field {
             Self::Kit => "kit",
             Self::Component => "component",
         }
+    }
+
+    /// Returns true for one of its usual headings.
+    pub(crate) fn is_called(self, heading: &str) -> bool {
+        let own = key(heading);
+        !own.is_empty()
+            && self.headings().iter().copied().flatten().any(|keys| is_among(&own, keys))
     }
 
     /// Its usual headings as [keys](key), in ranks. A heading of an earlier rank wins, and two of one rank are ambiguous.
@@ -126,6 +136,7 @@ impl Field {
             }
             Self::Kit => &[&["kit"], &["kitsku bundle bundlesku set pack packsku"]],
             Self::Component => &[&["component"], &["componentsku part"], &["sku"]],
+            Self::AsExported => &[&["asexported"]],
             Self::Kind => &[&["kind"]],
             Self::Quantity => &[&[QUANTITY]],
             Self::Id => &[&["id"], &["listingid"]],
@@ -278,6 +289,10 @@ impl Columns {
     /// The first column with one of some keys.
     pub(crate) fn keyed(&self, keys: &str) -> Option<usize> {
         self.keys.iter().position(|key| is_among(key, keys))
+    }
+
+    pub(crate) fn assign(&mut self, field: Field, columns: Vec<usize>) {
+        self.found.insert(field, columns);
     }
 
     pub(crate) fn is_used(&self, column: usize) -> bool {

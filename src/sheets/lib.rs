@@ -9,10 +9,12 @@
 //! | `columns`, `shops` | the usual names of columns; the exports of shops |
 //! | `number`, `time`, `name` | cells: quantities, times, and SKUs or ids |
 //! | `stock`, `receipt`, `listings`, `skus`, `items` | the rows of each kind of file |
+//! | `exported`, `wide` | the original quantities in our own export; a column for each location |
 //! | `list`, `layout` | lists that were typed or scanned; the beginning of a file, to choose its columns |
 #![forbid(unsafe_code)]
 
 mod columns;
+pub mod exported;
 mod hint;
 pub mod items;
 pub mod layout;
@@ -27,6 +29,7 @@ pub mod stock;
 mod table;
 mod text;
 pub mod time;
+mod wide;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -72,6 +75,8 @@ pub struct FileOptions<'a> {
     pub time_zone: Option<&'a str>,
     /// Returns true for a SKU of the ledger. Its row is no sum, even if it is called `TOTAL`.
     pub is_sku: Option<&'a dyn Fn(&str) -> bool>,
+    /// Returns true for a name of a known location, which may be the heading of its units.
+    pub is_location: Option<&'a dyn Fn(&str) -> bool>,
 }
 
 /// An error in a file, and what to do about it.

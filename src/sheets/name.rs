@@ -5,6 +5,7 @@
 use std::borrow::Cow;
 
 use state::links::names::trimmed;
+use unicode_normalization::UnicodeNormalization as _;
 
 use crate::columns::is_among;
 use crate::quoted;
@@ -17,13 +18,13 @@ const VALUES: &str = "e t am pm true false jan feb mar apr may jun jul aug sep s
 /// The values of formulas that have failed.
 const ERRORS: &str = "#N/A #REF! #VALUE! #DIV/0! #NAME? #NUM! #NULL! #NV #BEZUG! #WERT!";
 
-/// The letters of a text in lower case, with full-width ones as their usual form.
+/// The letters of a text in lower case, with composed accents, and with full-width letters as their usual form.
 pub fn folded(text: &str) -> impl Iterator<Item = char> {
     let narrow = |c: char| match u32::from(c) {
         wide @ 0xff01..=0xff5e => char::from_u32(wide - 0xfee0).unwrap_or(c),
         _ => c,
     };
-    text.chars().map(narrow).flat_map(char::to_lowercase)
+    text.nfc().map(narrow).flat_map(char::to_lowercase)
 }
 
 /// Returns true if a spreadsheet may read a text as a formula, a number, a time or a truth value.

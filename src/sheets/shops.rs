@@ -28,11 +28,12 @@ pub(crate) const NEW_COUNT: &str = "onhandnew";
 const TRACKER: &str = "variantinventorytracker inventorytracker";
 pub(crate) const AMAZON: &str = "Amazon";
 pub(crate) const ODOO: &str = "Odoo";
+pub(crate) const SHOPIFY: &str = "Shopify";
 pub(crate) const WOOCOMMERCE: &str = "WooCommerce";
 
 pub(crate) static SHOPS: [Shop; 6] = [
     Shop {
-        name: "Shopify",
+        name: SHOPIFY,
         marks: &["handle urlhandle", "sku variantsku", "option1value"],
         columns: &[
             (OnHand, "onhandcurrent onhand onhandnew"),

@@ -4,17 +4,28 @@ use jiff::Timestamp;
 use state::limits::QUANTITY_MAX;
 
 use crate::columns::Field::{
-    self, Available, CountedAt, Location, OccurredAt, OnHand, Quantity, Sku,
+    self, AsExported, Available, CountedAt, Location, OccurredAt, OnHand, Quantity, Sku,
 };
 use crate::columns::{Columns, QUANTITY, is_among, key};
+use crate::exported::{ExportedLevel, ExportedRow};
+use crate::number::Numbers;
 use crate::shops::{NEW_COUNT, ODOO};
 use crate::table::{Row, Table};
 use crate::time::Times;
-use crate::{Document, FileOptions, Hint, LineFault, Reading};
+use crate::{Document, FileOptions, Hint, LineFault, Reading, quoted, wide};
 
 /// The columns of an export of levels.
-pub const LEVEL_COLUMNS: [&str; 8] =
-    ["sku", "location", "on_hand", "committed", "reserved", "escrowed", "incoming", "available"];
+pub const LEVEL_COLUMNS: [&str; 9] = [
+    "sku",
+    "location",
+    "on_hand",
+    "committed",
+    "reserved",
+    "escrowed",
+    "incoming",
+    "available",
+    "as_exported",
+];
 pub(crate) const MOVEMENT_FIELDS: [Field; 10] = [
     Field::Id,
     Field::Kind,
@@ -28,13 +39,14 @@ pub(crate) const MOVEMENT_FIELDS: [Field; 10] = [
     OccurredAt,
 ];
 /// The fields of levels come first, up to `Kind`, which tells movements from them.
-pub(crate) const FIELDS: [Field; 14] = [
+pub(crate) const FIELDS: [Field; 15] = [
     Sku,
     Location,
     OnHand,
     Available,
     CountedAt,
     Field::Lot,
+    AsExported,
     Field::Kind,
     Quantity,
     Field::Id,
@@ -45,8 +57,7 @@ pub(crate) const FIELDS: [Field; 14] = [
     OccurredAt,
 ];
 /// Further columns of exports, as keys.
-const EXPORTED: &str =
-    "committed reserved escrowed incoming available index time delivery kit onhand hash bookedby";
+const EXPORTED: &str = "committed reserved escrowed incoming available index time delivery kit onhand hash bookedby asexported";
 /// Headings of a file of goods that arrive.
 const OF_RECEIPT: &str = "ordered qtyordered orderedqty received qtyreceived receivedqty arrived po ponumber purchaseorder";
 /// The words with which a row of sums begins.
@@ -82,10 +93,12 @@ pub struct LevelRow {
     pub sku: String,
     /// The location, as the file calls it.
     pub location: Option<String>,
-    /// The units. Only a shop's export has fewer than 0.
+    /// The units. Only an export has fewer than 0.
     pub units: i64,
     /// When they were counted.
     pub counted_at: Option<u64>,
+    /// Set for a row of our own export.
+    pub exported: Option<Box<ExportedRow>>,
 }
 
 /// A movement, with the fields that a request has.
@@ -124,6 +137,12 @@ pub fn read(
         table.columns.note_unused(EXPORTED, reading);
         return movements(&table, options, reading).map(StockRows::Movements);
     }
+    if !has_level && columns.has(Sku) && !columns.has(Location) {
+        let places = wide::columns(&table, options);
+        if !places.is_empty() {
+            return wide::levels(table, &places, options, reading).map(StockRows::Levels);
+        }
+    }
     if !has_level || !columns.has(Sku) && columns.shop.is_none() {
         let why = "levels need the columns sku and on_hand, movements kind, sku and quantity";
         return Err(columns.lacking(why, "sku=Item,on_hand=Units"));
@@ -132,7 +151,12 @@ pub fn read(
     let is_available =
         !columns.has(OnHand) || columns.is_named(Available) && !columns.is_named(OnHand);
     let quantity = if is_available { Available } else { OnHand };
-    table.columns.settle(&[Sku, Location, quantity, CountedAt, Field::Lot], reading)?;
+    let mut fields = vec![Sku, Location, quantity, CountedAt, Field::Lot];
+    // A column that a person has chosen is a count of its own.
+    if columns.has(AsExported) && columns.of(quantity) == columns.keyed(&key(quantity.name())) {
+        fields.extend([AsExported, Available]);
+    }
+    table.columns.settle(&fields, reading)?;
     table.columns.note_unused(EXPORTED, reading);
     levels(&table, quantity, options, reading).map(StockRows::Levels)
 }
@@ -205,7 +229,8 @@ fn levels(
     options: FileOptions<'_>,
     reading: &mut Reading,
 ) -> Result<Levels, LineFault> {
-    let (numbers, mut times) = (table.numbers(&[quantity], reading), Times::new(options.time_zone));
+    let (numbers, mut times) =
+        (table.numbers(&[OnHand, Available], reading), Times::new(options.time_zone));
     table.survey(&[CountedAt], |cell| times.see(cell));
     let (shop, name) = (table.columns.shop, quantity.name());
     let (mut rows, mut sums) = (Vec::new(), Sums::new(options));
@@ -223,21 +248,44 @@ fn levels(
             reading.unread.push(sku);
             return Ok(());
         };
-        if units < 0 && shop.is_none() {
-            return Err(format!(
-                "{name}: nothing below zero can be counted; import 0, or an adjustment"
-            ));
-        } else if units.unsigned_abs() > QUANTITY_MAX.unsigned_abs() {
-            return Err(format!("{name}: {QUANTITY_MAX} at the most"));
-        }
+        let exported = exported(row, numbers)?;
+        check_units(name, units, shop.is_some() || exported.is_some())?;
         let counted_at = row.text(CountedAt).map(|cell| times.read("counted_at", cell, reading));
         let (line, location, counted_at) = (row.line, row.word(Location), counted_at.transpose()?);
-        rows.push(LevelRow { line, sku, location, units, counted_at });
+        rows.push(LevelRow { line, sku, location, units, counted_at, exported });
         Ok(())
     })?;
     let has_paths = reading.shop == Some(ODOO);
     let has_lots = has_paths || table.columns.has(Field::Lot);
     Ok(Levels { rows, is_available: quantity == Available, has_lots, has_paths })
+}
+
+/// Refuses units that cannot be counted.
+pub fn check_units(name: &str, units: i64, may_be_negative: bool) -> Result<(), String> {
+    if units < 0 && !may_be_negative {
+        Err(format!("{name}: nothing below zero can be counted; import 0, or an adjustment"))
+    } else if units.unsigned_abs() > QUANTITY_MAX.unsigned_abs() {
+        Err(format!("{name}: {QUANTITY_MAX} at the most"))
+    } else {
+        Ok(())
+    }
+}
+
+fn exported(row: &Row<'_>, numbers: Numbers) -> Result<Option<Box<ExportedRow>>, String> {
+    let Some(cell) = row.text(AsExported) else { return Ok(None) };
+    let original = ExportedLevel::parse(cell).ok_or_else(|| {
+        format!(
+            "as_exported: {} was changed; empty the cell to set this level anyway",
+            quoted(cell)
+        )
+    })?;
+    let edited = |field: Field, before: i64| {
+        let units = row.text(field).map(|cell| numbers.whole(field.name(), cell)).transpose();
+        units.map(|units| units.filter(|units| *units != before))
+    };
+    let (on_hand, available) =
+        (edited(OnHand, original.on_hand)?, edited(Available, original.available)?);
+    Ok(Some(Box::new(ExportedRow { original, on_hand, available })))
 }
 
 fn movements(

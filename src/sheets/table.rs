@@ -312,11 +312,19 @@ impl<'a> Table<'a> {
     }
 
     /// Passes the cells of some fields to `see`, so that one cell can tell how the others are written.
-    pub(crate) fn survey(&self, fields: &[Field], mut see: impl FnMut(&str)) {
-        if fields.iter().any(|field| self.columns.has(*field)) {
+    pub(crate) fn survey(&self, fields: &[Field], see: impl FnMut(&str)) {
+        self.survey_columns(&self.columns_of(fields), see);
+    }
+
+    fn columns_of(&self, fields: &[Field]) -> Vec<usize> {
+        fields.iter().filter_map(|field| self.columns.of(*field)).collect()
+    }
+
+    fn survey_columns(&self, columns: &[usize], mut see: impl FnMut(&str)) {
+        if !columns.is_empty() {
             // The pass that reads the rows reports their errors.
             let _ = self.rows(&mut Reading::default(), |row, _| {
-                fields.iter().filter_map(|field| row.text(*field)).for_each(&mut see);
+                columns.iter().filter_map(|column| row.at(*column)).for_each(&mut see);
                 Ok(())
             });
         }
@@ -324,8 +332,12 @@ impl<'a> Table<'a> {
 
     /// Finds out how the numbers of some fields are written.
     pub(crate) fn numbers(&self, fields: &[Field], reading: &mut Reading) -> Numbers {
+        self.numbers_in(&self.columns_of(fields), reading)
+    }
+
+    pub(crate) fn numbers_in(&self, columns: &[usize], reading: &mut Reading) -> Numbers {
         let (mut numbers, mut doubtful) = (Numbers::default(), None);
-        self.survey(fields, |cell| {
+        self.survey_columns(columns, |cell| {
             if numbers.see(cell) && doubtful.is_none() {
                 doubtful = Some(cell.to_owned());
             }

@@ -7,14 +7,17 @@
 //! | `list` | lists that were typed or scanned |
 //! | `names` | the ledger's SKUs and locations for the names in a file |
 //! | `stock`, `receipt`, `listings`, `skus` | the plan for each kind of file: its checked rows |
+//! | `edits`, `outdated` | the edited rows of our own export; rows of other files that recent movements have overtaken |
 //! | `links` | the plan for links to listings of a catalogue |
 //! | `pieces` | the commands for a plan |
 //! | `run` | previews a plan, and carries it out |
 
+pub(crate) mod edits;
 mod links;
 mod list;
 mod listings;
 pub(crate) mod names;
+mod outdated;
 mod pieces;
 mod receipt;
 pub(crate) mod run;

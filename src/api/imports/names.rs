@@ -89,6 +89,14 @@ impl Locations {
         Ok(locations)
     }
 
+    /// Returns a test for the names that stand for a known location, or that a person has given a meaning.
+    pub(super) fn matcher(&self) -> impl Fn(&str) -> bool + use<> {
+        let mut keys: BTreeSet<String> = self.known.iter().map(|known| key(known)).collect();
+        keys.extend(self.named.keys().cloned());
+        keys.remove("");
+        move |name| keys.contains(&key(name))
+    }
+
     /// A known location that differs at most by letter case and punctuation.
     fn find(&self, name: &str, reading: &mut Reading) -> Option<String> {
         self.known.get(name).cloned().or_else(|| {

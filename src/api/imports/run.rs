@@ -15,7 +15,7 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::pieces::{Piece, Pieces, Plan, PlannedRows};
 use super::upload::{Upload, named};
-use super::{receipt, spool};
+use super::{outdated, receipt, spool};
 use crate::changes::change_type;
 use crate::changes::preview::Rehearsal;
 use crate::http::view::count;
@@ -203,16 +203,9 @@ impl Import {
         let last = rehearsal.data().changes.last_like(&header);
         let is_resumed = last.is_some_and(|(_, last)| !last.is_finished());
         if let Some((id, _)) = last.filter(|_| kind == ChangeKind::Levels && !is_resumed) {
-            answer
-                .notes
-                .push(format!("it repeats change {id}, the latest import, so nothing is set"));
-            let repeated = if answer.dry_run { 0 } else { answer.rows };
-            return Ok(Rehearsed {
-                plan,
-                answer: Imported { change: Some(id), repeated, ..answer },
-                header: None,
-            });
+            return Ok(Rehearsed { plan, answer: repeating(id, answer), header: None });
         }
+        let outdated = self.outdated(rehearsal, &plan);
         let again = received_before(rehearsal.data(), &header);
         let receipt = |data: &Data| {
             let reference = plan.references.first().filter(|_| kind == ChangeKind::Receipt);
@@ -238,7 +231,7 @@ impl Import {
         }
         rehearsal.differences = page_size(self.query.differences.or(Some(rehearsal.differences)));
         let mut preview =
-            Preview { new_locations: plan.new_locations.clone(), ..rehearsal.preview() };
+            Preview { new_locations: plan.new_locations.clone(), outdated, ..rehearsal.preview() };
         note_counted(&plan, &mut preview);
         let new = plan
             .new_locations
@@ -257,6 +250,14 @@ impl Import {
         let answer =
             Imported { repeated, refused: tally.refused, preview: Some(preview), ..answer };
         Ok(Rehearsed { plan, answer, header: is_due.then_some(header) })
+    }
+
+    /// Warns of a file that seems older than the stock. A damaged history has a condition of its own, and stops no count.
+    fn outdated(&self, rehearsal: &Rehearsal, plan: &Plan) -> Option<String> {
+        let is_file = self.feed.is_none() && !plan.is_of_state;
+        let warning =
+            || outdated::warning(plan, rehearsal.data(), &rehearsal.history, rehearsal.index);
+        is_file.then(warning)?.ok()?
     }
 
     async fn carry_out(
@@ -333,6 +334,13 @@ impl Import {
         });
         named.await
     }
+}
+
+/// The answer for a file of levels that repeats the latest change.
+fn repeating(id: u64, mut answer: Imported) -> Imported {
+    answer.notes.push(format!("it repeats change {id}, the latest import, so nothing is set"));
+    let repeated = if answer.dry_run { 0 } else { answer.rows };
+    Imported { change: Some(id), repeated, ..answer }
 }
 
 /// Gives the counted units beside each level that ends with others, so that a person sees a wrong time of the count.

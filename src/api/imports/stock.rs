@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use sha2::{Digest as _, Sha256};
 use sheets::name::{is_long, is_rounded};
-use sheets::stock::{LevelRow, Levels, MovementRow, StockRows};
+use sheets::stock::{LevelRow, Levels, MovementRow, StockRows, check_units};
 use sheets::time::Times;
 use sheets::{Document, FileOptions, Hint, LineFault, Reading};
 use state::Data;
@@ -14,6 +14,7 @@ use state::command::MovementRequest;
 use state::ledger::{MovementKind, is_quantity};
 use state::limits::{CHANGE_KEEP_MS, CLOCKS_APART_MS, QUANTITY_MAX};
 
+use super::edits;
 use super::names::{self, Locations};
 use super::pieces::{Lined, Plan, PlannedLevel, PlannedRows};
 use super::upload::Upload;
@@ -64,10 +65,12 @@ pub(crate) fn plan(
     let mut reading = Reading::default();
     let whole = |why: String| file.refusal(&LineFault::new(1, why));
     let is_sku = |sku: &str| data.stock.get(sku).is_some();
-    let form = FileOptions { is_sku: Some(&is_sku), ..file.options() };
+    let mut locations = Locations::new(data, places, &mut reading)?;
+    let is_location = locations.matcher();
+    let form =
+        FileOptions { is_sku: Some(&is_sku), is_location: Some(&is_location), ..file.options() };
     let rows = sheets::stock::read(file.document(), form, &mut reading);
     let rows = rows.map_err(|fault| file.refusal(&fault))?;
-    let mut locations = Locations::new(data, places, &mut reading)?;
     let times = Times::new(file.options().time_zone);
     let counted_at = options
         .counted_at
@@ -76,28 +79,17 @@ pub(crate) fn plan(
     let counted_at =
         counted_at.transpose().map_err(|why| Problem::unprocessable("invalid", why))?;
     let id = file_id(file.bytes());
+    let mut edited = Vec::new();
     let rows = match rows {
         StockRows::Levels(levels) => {
-            if reading.shop.is_some() {
-                let outer = |name| if levels.has_paths { warehouse_of(name) } else { name };
-                let all = levels
-                    .rows
-                    .iter()
-                    .filter_map(|row| row.location.as_deref())
-                    .map(outer)
-                    .collect();
-                locations
-                    .of_shop(&all, places.location.is_some(), &mut reading)
-                    .map_err(|fault| file.refusal(&fault))?;
-            }
-            if places.location.is_none() {
-                check_ditto(&levels, file, &locations.usual, &mut reading)?;
-            }
+            check_locations(&levels, file, places, &mut locations, &mut reading)?;
             let is_available = levels.is_available;
             let mut plan = LevelPlan {
                 data,
                 feed,
                 counted_at,
+                is_available,
+                edited: &mut edited,
                 rows: Vec::new(),
                 places: HashMap::new(),
                 names: HashSet::new(),
@@ -115,7 +107,11 @@ pub(crate) fn plan(
             PlannedRows::Movements(requests(data, &id, rows, &mut locations, &mut reading))
         }
     };
-    let mut plan = Plan::new(rows, file.digest(&(places, counted_at)));
+    // An import that broke off goes on by the number of its rows, so other conflicts make it another import.
+    let meaning = (places, counted_at);
+    let digest =
+        if edited.is_empty() { file.digest(&meaning) } else { file.digest(&(meaning, &edited)) };
+    let mut plan = Plan { is_of_state: !edited.is_empty(), ..Plan::new(rows, digest) };
     // A feed whose form has changed must not go on with the few rows that still fit.
     if !options.skip_bad || feed.is_some() && reading.bad * 4 > count(plan.len()) {
         reading.hints.extend(feed.is_none().then_some(Hint::SkipBad));
@@ -132,6 +128,27 @@ pub(crate) fn plan(
     }
     let references = references(&plan.rows);
     Ok(Plan { reading, references, new_locations: locations.new, ..plan })
+}
+
+/// Refuses a file whose locations are in doubt.
+fn check_locations(
+    levels: &Levels,
+    file: &Upload,
+    places: &LocationQuery,
+    locations: &mut Locations,
+    reading: &mut Reading,
+) -> Result<(), Problem> {
+    if reading.shop.is_some() {
+        let outer = |name| if levels.has_paths { warehouse_of(name) } else { name };
+        let all = levels.rows.iter().filter_map(|row| row.location.as_deref()).map(outer).collect();
+        locations
+            .of_shop(&all, places.location.is_some(), reading)
+            .map_err(|fault| file.refusal(&fault))?;
+    }
+    if places.location.is_none() {
+        check_ditto(levels, file, &locations.usual, reading)?;
+    }
+    Ok(())
 }
 
 /// The first references under which movements receive goods.
@@ -184,6 +201,9 @@ struct LevelPlan<'a> {
     data: &'a Data,
     feed: Option<&'a FeedSettings>,
     counted_at: Option<u64>,
+    is_available: bool,
+    /// The lines of this cluster's export that were edited, and have no conflict.
+    edited: &'a mut Vec<u64>,
     rows: Vec<Lined<PlannedLevel>>,
     /// The index of each row, and the file's name of its location.
     places: HashMap<(String, String), (usize, Option<String>)>,
@@ -205,6 +225,32 @@ impl LevelPlan<'_> {
             // The sum of the other lots would be too small.
             self.rows.retain(|of| !unread.contains(of.row.sku.as_str()));
         }
+    }
+
+    /// The units that a row sets; `None` if it is of this cluster's export, and was not edited.
+    fn units(
+        &mut self,
+        row: &LevelRow,
+        level: &PlannedLevel,
+        reading: &mut Reading,
+    ) -> Result<Option<i64>, String> {
+        let Some(exported) = &row.exported else { return Ok(Some(row.units)) };
+        let is_own = self.feed.is_none()
+            && exported.original.checksum == edits::checksum(self.data, &row.sku, &level.location)
+            && self.data.level(&level.sku, &level.location).is_some();
+        if !is_own {
+            reading.assume(
+                "rows that were exported for another cluster or level are set as they stand".into(),
+            );
+            return check_units("quantity", row.units, false).map(|()| Some(row.units));
+        }
+        let units = edits::edited_units(self.data, level, exported, self.is_available)?;
+        if units.is_some() {
+            self.edited.push(row.line);
+        } else {
+            reading.leave_out(row.line, "with the exported on_hand and available");
+        }
+        Ok(units)
     }
 
     fn add(
@@ -240,11 +286,15 @@ impl LevelPlan<'_> {
         let is_other_name = reading.shop.is_none()
             && !self.data.names.renames.former(&sku).is_empty()
             && self.names.insert((state::links::names::trimmed(&row.sku).into(), location.clone()));
-        match self.places.entry((sku.clone(), location.clone())) {
+        let new = PlannedLevel { sku, location, units: row.units, at };
+        let Some(units) = self.units(row, &new, reading)? else { return Ok(()) };
+        match self.places.entry((new.sku.clone(), new.location.clone())) {
             Entry::Vacant(place) => {
-                place
-                    .insert((self.rows.len(), row.location.clone().filter(|own| *own != location)));
-                let level = PlannedLevel { sku, location, units: row.units, at };
+                place.insert((
+                    self.rows.len(),
+                    row.location.clone().filter(|own| *own != new.location),
+                ));
+                let level = PlannedLevel { units, ..new };
                 self.rows.push(Lined { line: row.line, row: level });
             }
             Entry::Occupied(place) => {
@@ -256,9 +306,9 @@ impl LevelPlan<'_> {
                     .is_some_and(|(one, other)| one != other);
                 // A shop names a SKU with each of its listings.
                 if has_lots || is_other_place || is_other_name {
-                    level.units = level.units.saturating_add(row.units).min(QUANTITY_MAX);
+                    level.units = level.units.saturating_add(units).min(QUANTITY_MAX);
                     reading.assume("rows of one SKU and location were added up".into());
-                } else if reading.shop.is_none() || level.units != row.units {
+                } else if reading.shop.is_none() || level.units != units {
                     return Err(format!(
                         "this SKU at this location stands in an earlier row too: line {line}"
                     ));

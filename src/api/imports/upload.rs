@@ -94,7 +94,7 @@ impl Upload {
         let FileQuery { columns, sheet, encoding, time_zone } = &self.query;
         let [columns, sheet, encoding, time_zone] =
             [columns, sheet, encoding, time_zone].map(Option::as_deref);
-        FileOptions { columns, sheet, encoding, time_zone, is_sku: None }
+        FileOptions { columns, sheet, encoding, time_zone, ..FileOptions::default() }
     }
 
     /// The same file with another content, whose columns have their usual names.

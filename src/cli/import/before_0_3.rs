@@ -47,7 +47,7 @@ fn read<T>(
     let zone = args.query().time_zone;
     let [columns, sheet, encoding, time_zone] =
         [&args.columns, &args.sheet, &args.encoding, &zone].map(Option::as_deref);
-    let options = FileOptions { columns, sheet, encoding, time_zone, is_sku: None };
+    let options = FileOptions { columns, sheet, encoding, time_zone, ..FileOptions::default() };
     rows(Document::Text(&file.bytes), options, reading).map_err(|fault| named(file, &fault))
 }
 

@@ -120,6 +120,7 @@ fn warnings(preview: &Preview) -> impl Iterator<Item = String> {
     new.into_iter()
         .flatten()
         .chain(sample)
+        .chain(preview.outdated.clone())
         .chain(preview.large.iter().map(|why| format!("large: {why}")))
 }
 

@@ -16,17 +16,22 @@ pub(crate) fn any(input: &[u8]) {
         time_zone: text.lines().next(),
         ..FileOptions::default()
     };
+    let is_location = |name: &str| name.contains('a');
     let text = Document::Text(input);
     for (document, options) in [
         (text, FileOptions::default()),
         (text, named),
+        (text, FileOptions { is_location: Some(&is_location), ..FileOptions::default() }),
         (Document::Sheets(&sheet), FileOptions::default()),
     ] {
         let mut reading = Reading::default();
         if let Ok(StockRows::Levels(levels)) = sheets::stock::read(document, options, &mut reading)
         {
-            let least = if reading.shop.is_some() { -QUANTITY_MAX } else { 0 };
-            assert!(levels.rows.iter().all(|row| (least..=QUANTITY_MAX).contains(&row.units)));
+            for row in &levels.rows {
+                let is_export = reading.shop.is_some() || row.exported.is_some();
+                let least = if is_export { -QUANTITY_MAX } else { 0 };
+                assert!((least..=QUANTITY_MAX).contains(&row.units));
+            }
             assert!(levels.rows.is_sorted_by_key(|row| row.line));
         }
         for row in sheets::receipt::read(document, options, "PO", &mut reading).unwrap_or_default()

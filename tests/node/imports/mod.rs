@@ -1,6 +1,7 @@
 //! Files, their previews and their undo.
 
 mod changes;
+mod edits;
 mod feeds;
 pub(crate) mod files;
 mod listings;

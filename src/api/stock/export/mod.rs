@@ -18,11 +18,13 @@ use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 
 use crate::http::extract::Query;
 use crate::http::view;
+use crate::imports::edits;
 use crate::{AdminApi, Problem};
 use model::export::{ExportFormat, ExportKind, ExportQuery};
 use node::replica::Frozen;
 use node::replica::history::History;
 use rows::RowWriter;
+use sheets::exported::ExportedLevel;
 use sheets::stock::LEVEL_COLUMNS;
 
 /// The columns of the movements, in the order of their fields in JSON.
@@ -119,7 +121,11 @@ fn write(
     wanted: ExportQuery,
     out: &mut ExportPieces,
 ) -> io::Result<()> {
+    // Programs may rely on the number of columns.
+    let (is_plain, at) = (matches!(wanted.format, ExportFormat::PlainCsv), base::clock::now_ms());
+    let [plain_columns @ .., _] = &LEVEL_COLUMNS;
     let columns = match wanted.what {
+        ExportKind::Levels if is_plain => &plain_columns[..],
         ExportKind::Levels => &LEVEL_COLUMNS[..],
         ExportKind::Movements => &MOVEMENT_COLUMNS,
     };
@@ -130,6 +136,13 @@ fn write(
             stock.sort_unstable_by_key(|(sku, _)| *sku);
             for (sku, stock) in stock {
                 for (location, level) in stock.levels.iter() {
+                    let checksum = edits::checksum(&frozen.data, sku, &location);
+                    let original = ExportedLevel {
+                        on_hand: level.on_hand,
+                        available: level.available(),
+                        at,
+                        checksum,
+                    };
                     rows.put_level(&rows::LevelRow {
                         sku,
                         location: &location,
@@ -139,6 +152,7 @@ fn write(
                         escrowed: level.escrowed,
                         incoming: level.incoming(),
                         available: level.available(),
+                        as_exported: (!is_plain).then(|| original.to_string()),
                     })?;
                 }
             }

@@ -21,6 +21,8 @@ pub(super) struct LevelRow<'a> {
     pub(super) escrowed: i64,
     pub(super) incoming: i64,
     pub(super) available: i64,
+    /// `None` in `plain-csv`.
+    pub(super) as_exported: Option<String>,
 }
 
 /// A cell of a table.
@@ -80,7 +82,9 @@ impl<'o> RowWriter<'o> {
         let units =
             [row.on_hand, row.committed, row.reserved, row.escrowed, row.incoming, row.available];
         let names = [row.sku, row.location].map(Cell::Name);
-        self.put(row, &[&names[..], &units.map(|units| Cell::Number(units.into()))].concat())
+        let original = row.as_exported.as_deref().map(Cell::Own);
+        let units = units.map(|units| Cell::Number(units.into()));
+        self.put(row, &[&names[..], &units, original.as_slice()].concat())
     }
 
     pub(super) fn put_movement(&mut self, row: &MovementDetails) -> io::Result<()> {

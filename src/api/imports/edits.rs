@@ -1,0 +1,65 @@
+//! The rows of our own export that a person has edited. The others are old quantities, and no count.
+
+use sha2::{Digest as _, Sha256};
+use sheets::exported::{ExportedLevel, ExportedRow};
+use sheets::stock::check_units;
+use state::links::names::trimmed;
+use state::{Data, Millis};
+
+use super::pieces::PlannedLevel;
+use base::clock::rfc3339;
+
+/// The checksum of a row of this cluster's export. A row of another cluster, or one that was copied for another level,
+/// does not match it.
+pub(crate) fn checksum(data: &Data, sku: &str, location: &str) -> u32 {
+    let cluster = Sha256::new().chain_update(data.identity.id.unwrap_or_default());
+    let hash =
+        cluster.chain_update(trimmed(sku)).chain_update([0]).chain_update(location).finalize();
+    hash.first_chunk().copied().map_or(0, u32::from_le_bytes)
+}
+
+/// The units to set for a row of this cluster's export; `None` if it was not edited. With `is_available`, they are the
+/// available ones.
+pub(super) fn edited_units(
+    data: &Data,
+    level: &PlannedLevel,
+    row: &ExportedRow,
+    is_available: bool,
+) -> Result<Option<i64>, String> {
+    let (sku, location) = (&level.sku, &level.location);
+    let (on_hand, available) =
+        data.level(sku, location).map_or((0, 0), |now| (now.on_hand, now.available()));
+    let ExportedLevel { on_hand: had, available: had_available, at, .. } = row.original;
+    let (field, exported, wanted, now) = match (row.on_hand, row.available) {
+        (None, None) => return Ok(None),
+        (Some(one), Some(other))
+            if one.saturating_sub(had) != other.saturating_sub(had_available) =>
+        {
+            return Err(
+                "on_hand and available were changed by different amounts; edit one of them".into(),
+            );
+        }
+        (Some(wanted), _) => ("on_hand", had, wanted, on_hand),
+        (None, Some(wanted)) => ("available", had_available, wanted, available),
+    };
+    check_units(field, wanted, false)?;
+    // A count with a time of its own is placed among the movements, so it cannot conflict with them.
+    if level.at.is_some() {
+        let is_read = is_available || row.on_hand.is_some();
+        return is_read
+            .then_some(Some(wanted))
+            .ok_or("available: a count with a time needs on_hand".into());
+    }
+    if now != wanted && (now != exported || is_counted_after(data, level, at)) {
+        return Err(format!(
+            "conflict: {field} of {sku:?} at {location:?} was {exported} at the export ({}). The file has {wanted}, but \
+             the stock has changed too, and is {now}. Export again, and repeat this edit",
+            rfc3339(at)
+        ));
+    }
+    Ok(Some((wanted - now).saturating_add(if is_available { available } else { on_hand })))
+}
+
+fn is_counted_after(data: &Data, level: &PlannedLevel, time: Millis) -> bool {
+    data.standing_count(&level.sku, &level.location).is_some_and(|count| count.at > time)
+}

@@ -1,0 +1,84 @@
+//! Finds the rows of a file without a time that may be older than the latest movements of their level.
+
+use std::collections::HashMap;
+
+use state::Data;
+use state::changes::is_count;
+use state::ledger::{Movement, MovementKind};
+use state::limits::DAY_MS;
+
+use super::pieces::{Plan, PlannedLevel, PlannedRows};
+use crate::http::view::count;
+use base::clock::now_ms;
+use base::text::counted;
+use node::replica::history::{History, HistoryError};
+
+/// The age of the oldest movement that is looked at, and the most movements.
+const AGE_MS_MAX: u64 = 7 * DAY_MS;
+const MOVEMENTS_MAX: usize = 100_000;
+/// Log entries that are read together.
+const STEP_ENTRIES: u64 = 32;
+/// SKUs that the warning names.
+const NAMED_MAX: usize = 5;
+
+/// A warning of rows that would take back recent movements: they have the quantity from before one of these. A shop shows other
+/// quantities than the ledger, so in its export any difference counts.
+pub(super) fn warning(
+    plan: &Plan,
+    data: &Data,
+    history: &History,
+    index: u64,
+) -> Result<Option<String>, HistoryError> {
+    let PlannedRows::Levels { rows, is_available, .. } = &plan.rows else { return Ok(None) };
+    let differs = |row: &&PlannedLevel| {
+        let level = data.level(&row.sku, &row.location);
+        level.is_some_and(|now| {
+            row.units != if *is_available { now.available() } else { now.on_hand }
+        })
+    };
+    let untimed = rows.iter().map(|of| &of.row).filter(|row| row.at.is_none()).filter(differs);
+    let levels: HashMap<_, _> = untimed.map(|row| ((&row.sku, &row.location), row)).collect();
+    let first = history.first_after(now_ms().saturating_sub(AGE_MS_MAX), index)?;
+    // The newest movement that decides on a level: a count clears it.
+    let mut is_outdated = HashMap::new();
+    let (mut end, mut read) = (index + 1, 0);
+    while end > first && read < MOVEMENTS_MAX && is_outdated.len() < levels.len() {
+        let from = end.saturating_sub(STEP_ENTRIES).max(first);
+        let lines: Vec<_> = history.between(from, end - 1).collect::<Result<_, _>>()?;
+        (end, read) = (from, read + lines.len());
+        for (_, movement, _) in lines.iter().rev() {
+            let Some(row) = levels.get(&(&movement.sku, &movement.location)) else { continue };
+            let Some(before) = units_before(movement, *is_available) else { continue };
+            if is_count(movement) || before == row.units || plan.reading.shop.is_some() {
+                is_outdated
+                    .entry((row.sku.clone(), row.location.clone()))
+                    .or_insert(!is_count(movement));
+            }
+        }
+    }
+    let outdated = is_outdated.into_iter().filter(|(_, is_outdated)| *is_outdated);
+    let mut names: Vec<String> =
+        outdated.map(|((sku, at), _)| format!("{sku:?} at {at:?}")).collect();
+    let levels = counted(count(names.len()), "level");
+    names.sort_unstable();
+    names.truncate(NAMED_MAX);
+    Ok((!names.is_empty()).then(|| {
+        format!(
+            "this file may be out of date: it would take back recent movements of {levels}, such as {}. If it is \
+             older than these, give the time of its count",
+            names.join(", ")
+        )
+    }))
+}
+
+/// The units before a movement; `None` if it did not change them.
+fn units_before(movement: &Movement, is_available: bool) -> Option<i64> {
+    let sign = match movement.kind {
+        MovementKind::Sale if is_available => -1,
+        MovementKind::Cancellation if is_available => 1,
+        MovementKind::Fulfilment if is_available => return None,
+        kind => kind.on_hand_sign()?,
+    };
+    let after = if is_available { movement.available } else { movement.on_hand };
+    Some(after - sign * movement.quantity)
+}
