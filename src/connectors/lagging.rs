@@ -20,6 +20,8 @@ use crate::outcome::{OfferAddress, QuantityRow};
 pub const LAG: Duration = Duration::from_secs(180);
 /// How long a channel may take to apply a quantity that it accepted. A push that is not shown by then never will be.
 pub const LANDS_WITHIN: Duration = Duration::from_millis(UNEXPLAINED_KEEP_MS);
+/// How long an expired setting is kept. The pusher asks whether a reading lagged only when its whole batch is read.
+const SETTLING: Duration = Duration::from_secs(60);
 /// The largest raise that a few sales can undo while readings may lag.
 const SMALL_RAISE_MAX: i64 = 5;
 
@@ -100,7 +102,8 @@ impl RecentSettings {
         let mut inner = self.inner.lock();
         if inner.swept.elapsed() >= LAG {
             inner.swept = Instant::now();
-            inner.offers.retain(|_, setting| setting.expire());
+            let is_needed = |(_, until): &(ReadStock, Instant)| Instant::now() < *until + SETTLING;
+            inner.offers.retain(|_, setting| setting.replaced.iter().any(is_needed));
         }
         inner
     }

@@ -131,6 +131,13 @@ fn a_restock_during_a_raise_is_offered_once() {
     assert!(is_reached, "{said}");
 }
 
+// A reading lags in the last moment in which it can. If it were believed, a sale would come off twice for three minutes.
+#[test]
+fn a_reading_at_the_end_of_its_lag_is_no_evidence() {
+    let (is_reached, said) = sell(1_798_615_585, "--sales 2 --modes split --troubles scarce+lag");
+    assert!(is_reached, "{said}");
+}
+
 // Hourly audits meet no customer in a short run. Sales must neither hide a wrong offer from an audit, nor alarm it.
 #[test]
 fn audits_among_sales_report_the_wrong_offers_and_no_others() {
