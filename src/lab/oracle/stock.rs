@@ -12,6 +12,8 @@ use crate::{Excuse, Millis, OversellCause, SharingPolicy, Units};
 pub(crate) const FOUND_MS: Millis = 660_000;
 /// How long a push that got no answer may still be applied.
 const UNANSWERED_MS: Millis = 60_000;
+/// The time within which a refused lowering is repeated.
+const REFUSED_MS: Millis = 20_000;
 
 /// One SKU at one location.
 #[derive(Debug, Default)]
@@ -43,8 +45,8 @@ pub(crate) struct Offer {
     pub(crate) free: Units,
     /// The units that it holds for unpaid orders.
     pub(crate) held: Units,
-    /// True if the marketplace refused a push, and has applied none since.
-    pub(crate) is_refused: bool,
+    /// The time at which the marketplace last refused a push, if it has applied none since.
+    pub(crate) refused_at: Option<Millis>,
     /// Changes of the offer's target, in `shared`.
     pub(crate) changes: Vec<PendingChange>,
     /// The time since when more units are on sale than there are.
@@ -156,7 +158,7 @@ impl TrueStock {
         channel: Option<&str>,
         difference: Units,
     ) -> Option<Excuse> {
-        if difference <= 0 && self.offers_of(channel).any(|(_, offer)| offer.is_refused) {
+        if difference <= 0 && self.offers_of(channel).any(|(_, offer)| offer.refused_at.is_some()) {
             return Some(Excuse::Refused);
         }
         self.untold.excuse(at, channel, difference)
@@ -169,7 +171,7 @@ impl TrueStock {
         channel: Option<&str>,
         difference: Units,
     ) -> u128 {
-        let is_refused = self.offers_of(channel).any(|(_, offer)| offer.is_refused);
+        let is_refused = self.offers_of(channel).any(|(_, offer)| offer.refused_at.is_some());
         if difference == 0 || difference < 0 && is_refused {
             return 0;
         }
@@ -332,10 +334,15 @@ impl TrueStock {
         let untold = self.untold.leeway(at, judged).more;
         // In `split`, one offer that shows too much lets any other sell the unit that does not exist.
         let of_others = || self.offers_of(judged).find_map(|(_, offer)| offer.above_cause);
+        let mut refusals = self.offers_of(judged).filter_map(|(_, offer)| offer.refused_at);
+        let is_refused = refusals.any(|refused| {
+            (since..=since + SALE_MS).contains(&refused) && at <= refused + REFUSED_MS
+        });
         match own.or_else(of_others) {
             None | Some(OversellCause::SaleOverwritten) if is_recent => OversellCause::SameSeconds,
             Some(cause) => cause,
             None if is_down => OversellCause::ChannelDown,
+            None if is_refused => OversellCause::Refused,
             None => match self.untold.excuse(at, judged, above) {
                 Some(Excuse::WebhookLost) => OversellCause::WebhookLost,
                 Some(Excuse::WebhookLate) => OversellCause::WebhookLate,

@@ -23,6 +23,8 @@ pub enum OversellCause {
     Edited,
     /// The channel's API did not answer.
     ChannelDown,
+    /// The channel had just refused a timely lowering.
+    Refused,
     /// The webhook of an order was lost.
     WebhookLost,
     /// The webhook of an order was late.
@@ -51,6 +53,7 @@ impl fmt::Display for OversellCause {
             Self::RaisedAboveStock => "raised above stock",
             Self::Edited => "edited by hand",
             Self::ChannelDown => "channel down",
+            Self::Refused => "lowering refused",
             Self::WebhookLost => "webhook lost",
             Self::WebhookLate => "webhook late",
             Self::Held => "held units on sale",

@@ -200,7 +200,7 @@ impl Judge {
             | StockEvent::Unconfirmed { .. } => {}
             StockEvent::Refused { channel } => {
                 self.with_offer(item, channel, |offer| {
-                    offer.is_refused = true;
+                    offer.refused_at = Some(at);
                     offer.changes.iter_mut().for_each(|change| change.is_excused = true);
                 });
             }
@@ -497,7 +497,7 @@ impl Judge {
         let Some(stock) = self.stocks.get_mut(item) else { return };
         let Some(offer) = stock.offers.get_mut(channel) else { return };
         let before = offer.shown();
-        (offer.free, offer.is_refused) = (quantity - offer.held, false);
+        (offer.free, offer.refused_at) = (quantity - offer.held, None);
         let (shown, is_raised) = (offer.shown(), offer.shown() > before);
         offer.changes.retain(|change| !change.is_in(shown, 0));
         offer.changes.iter_mut().for_each(|change| change.excuse_by(shown, 0));

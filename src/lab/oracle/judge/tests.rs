@@ -469,6 +469,17 @@ fn a_loss_excuses_only_its_units_of_a_raise_on_its_way() {
     assert!(is_blamed(SECOND, 6) && is_blamed(6 * SECOND, 5));
 }
 
+// A hub cannot lower an offer against the channel's will, but it must try at once, and soon again.
+#[test]
+fn a_refused_lowering_excuses_an_oversell_until_its_retry() {
+    use OversellCause::{Late, Refused};
+    for (refused, sold, cause) in [(2, 9, Refused), (2, 30, Late), (7, 9, Late)] {
+        let mut run = Run::shared(1);
+        run.sells(0, "a", 1).take(refused * SECOND, &StockEvent::Refused { channel: "b".into() });
+        assert_eq!(run.sells(sold * SECOND, "b", 1).oversold(MINUTE), [(cause, 1)]);
+    }
+}
+
 // Each unit may have an excuse, and the merchant still has to cancel all these orders.
 #[test]
 fn excused_oversells_have_a_ceiling() {
