@@ -68,6 +68,8 @@ pub enum Feature {
     Trust,
     /// The cluster keeps the results of audits.
     Audits,
+    /// A level keeps its recent counts, and a correction or an undo has the time of the movement that it corrects.
+    Counts,
     /// The cluster keeps erasure requests, seals the URLs of feeds, and records an attempt to read a feed's file.
     Privacy,
     /// A catalogue says which listings keep selling at 0, and a person says whether that is intended.
@@ -97,6 +99,7 @@ impl Feature {
             | Self::WebhookFailover
             | Self::Trust
             | Self::Audits
+            | Self::Counts
             | Self::Privacy
             | Self::Backorders
             | Self::ProductPolls
