@@ -72,6 +72,8 @@ pub enum Feature {
     Counts,
     /// The cluster keeps erasure requests, seals the URLs of feeds, and records an attempt to read a feed's file.
     Privacy,
+    /// A shipment keeps its goods, location and time, and an order outlives the name of its channel.
+    Shipments,
     /// A catalogue says which listings keep selling at 0, and a person says whether that is intended.
     Backorders,
     /// The cluster keeps the cursor of product polls, and a deleted listing starts a search for its successor.
@@ -101,6 +103,7 @@ impl Feature {
             | Self::Audits
             | Self::Counts
             | Self::Privacy
+            | Self::Shipments
             | Self::Backorders
             | Self::ProductPolls
             | Self::LateEvents => 3,
