@@ -35,6 +35,10 @@ pub const PICTURE_LEN_MAX: usize = 1_024;
 pub const ORDER_LINES_MAX: usize = 1_000;
 /// Removals (refund lines) kept for one order line.
 pub const LINE_REMOVALS_MAX: usize = 100;
+/// Former products, and moves between locations, that are kept for one order line.
+pub const LINE_CHANGES_MAX: usize = 8;
+/// Recipes kept for the units of one kit at one location that were sold without an order.
+pub const SOLD_RECIPES_MAX: usize = 8;
 /// Movements in one request.
 pub const REQUEST_MOVEMENTS_MAX: usize = 1_000;
 /// References of shipments that are on their way to one SKU at one location.

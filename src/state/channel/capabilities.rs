@@ -15,6 +15,8 @@ pub struct Capabilities {
     pub holds_unpaid: bool,
     /// It puts the units of a shipped order back on sale, until the next push.
     pub resells_shipped: bool,
+    /// An order line of a deleted variant names the variant's product instead.
+    pub names_parent_of_deleted: bool,
 }
 
 impl Capabilities {
@@ -30,7 +32,12 @@ impl Capabilities {
             // must not be set back meanwhile.
             "odoo" => Self { shows_on_hand: true, ..none },
             "walmart" => Self { resells_shipped: true, ..none },
-            "woocommerce" => Self { lists_at_once: true, holds_unpaid: true, ..none },
+            "woocommerce" => Self {
+                lists_at_once: true,
+                holds_unpaid: true,
+                names_parent_of_deleted: true,
+                ..none
+            },
             _ => none,
         }
     }

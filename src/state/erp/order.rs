@@ -1,16 +1,18 @@
 //! Orders of an ERP. Their shipments and returns are movements with ids of their own, and may be at any location.
 
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
 use crate::Millis;
-use crate::command::StockMove;
+use crate::command::{StockMove, Text};
 use crate::ledger::MovementKind;
 use crate::limits;
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
-use crate::order::{LineImage, Order, Removal};
+use crate::order::{LineImage, Order, OrderPlace, OrderTraits, Removal};
 
 /// What an ERP says about an order in one image, besides its lines.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -111,6 +113,51 @@ impl Order {
 }
 
 impl State {
+    /// An ERP's image with the ids under which its lines are stored; `None` if it has them already. An ERP calls the current
+    /// product of a line `LINE`, and any other `LINE/PRODUCT`. So a change of the product swaps ids, and their shipments.
+    pub(crate) fn with_stable_ids(
+        &self,
+        place: &OrderPlace,
+        lines: &[LineImage<impl Text>],
+        traits: &OrderTraits,
+    ) -> Option<(Vec<LineImage>, OrderTraits)> {
+        let erp = traits.erp.as_ref().filter(|_| self.uses(Feature::Shipments))?;
+        let known = self.order(place)?.lines;
+        let mut ids: BTreeMap<&str, String> = BTreeMap::new();
+        for image in lines {
+            let Some(product) = image.listing.as_deref() else { continue };
+            let own = image.id.split('/').next().unwrap_or_default();
+            let further = [own, "/", product].concat();
+            let stored = match known.get(own).and_then(|line| line.listing.as_deref()) {
+                Some(first) if first == product => own.into(),
+                None if !known.contains_key(&further) => continue,
+                _ => further,
+            };
+            ids.extend((stored != *image.id).then_some((&*image.id, stored)));
+        }
+        // Release 0.3 has booked such a shipment under the id that the ERP gave it.
+        let is_booked = |of: &OrderMove| {
+            ids.contains_key(of.line.as_str())
+                && known.get(&of.line).is_some_and(|line| line.removals.contains_key(&of.id))
+        };
+        if ids.is_empty() || erp.moves.iter().any(is_booked) {
+            return None;
+        }
+        let mut lines: Vec<LineImage> =
+            lines.iter().map(crate::collections::packed::convert).collect();
+        let mut erp = erp.clone();
+        let named = lines
+            .iter_mut()
+            .map(|of| &mut of.id)
+            .chain(erp.moves.iter_mut().map(|of| &mut of.line));
+        for id in named.chain(erp.locations.iter_mut().map(|of| &mut of.line)) {
+            if let Some(stored) = ids.get(id.as_str()) {
+                id.clone_from(stored);
+            }
+        }
+        Some((lines, OrderTraits { erp: Some(erp), ..traits.clone() }))
+    }
+
     /// Merges what an ERP says in an image, after its lines. `is_newest` is false if a later image came first.
     pub(crate) fn merge_erp(
         &mut self,

@@ -12,10 +12,11 @@ use crate::allocation::sums::{Reach, Router, is_sum};
 use crate::ledger::MovementKind;
 use crate::limits::MOVED_PER_COMMAND_MAX;
 use crate::machine::data::Data;
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::order::drawn::by_location;
 use crate::order::{
-    CloseAs, DrawnUnits, LinePlaces, LineUnits, Order, OrderLine, OrderPlace, OrderSet,
+    CloseAs, DrawnMove, DrawnUnits, LinePlaces, LineUnits, Order, OrderLine, OrderPlace, OrderSet,
 };
 use crate::stock::booking::Booking;
 use crate::stock::kits::Parts;
@@ -106,6 +107,11 @@ impl Data {
             for (location, committed) in taken {
                 places.draw(site, &location, LineUnits { committed, ..LineUnits::default() });
             }
+            if let Some(at) =
+                line.goods_time().filter(|_| wanted.shipped > places.drawn_for(site).shipped)
+            {
+                places.undo_moves_after(site, at);
+            }
             places.follow(site, *wanted, rank);
             let returned = wanted.returned - places.drawn_for(site).returned;
             if let Some(first) = sources.first().filter(|_| returned > 0) {
@@ -174,7 +180,7 @@ impl State {
                     occurred: Some(happened.unwrap_or(line.version)),
                     ..context.booking((number, id), line, MovementKind::Sale, 0)
                 };
-                self.book_drawn(work, &sale, before, &after);
+                self.book_drawn(work, &sale, line, before, &after);
             }
         }
     }
@@ -184,6 +190,7 @@ impl State {
         &mut self,
         work: &mut Work,
         booking: &Booking<'_>,
+        line: &OrderLine,
         before: &[DrawnUnits],
         after: &[DrawnUnits],
     ) {
@@ -205,7 +212,7 @@ impl State {
                     ..*booking
                 };
                 // A level at its limit stays as it is. Somebody must count it in any case.
-                if self.book(work, &booking).is_ok() {
+                if self.book_dated(work, &booking, line).is_ok() {
                     self.note_on_hand(&booking);
                 }
             }
@@ -309,9 +316,17 @@ impl State {
         if moves.is_empty() {
             return false;
         }
-        for (to, committed) in moves {
-            places.draw(site, &to, LineUnits { committed, ..LineUnits::default() });
-            places.draw(site, from, LineUnits { committed: -committed, ..LineUnits::default() });
+        for (to, units) in moves {
+            places.shift(site, from, &to, units);
+            if self.uses(Feature::Shipments) {
+                places.note_move(DrawnMove {
+                    site: site.clone(),
+                    from: from.into(),
+                    to,
+                    units,
+                    at: work.stamp.now,
+                });
+            }
         }
         places.drawn.retain(|of| of.units != LineUnits::default());
         let delivery = alloc::format!("move:{}:{}", place.0, place.1);
@@ -324,7 +339,7 @@ impl State {
         let reason = Some("the order moves, because its location lacks units");
         let sale = OrderContext::new(cause).booking((&place.1, id), line, MovementKind::Sale, 0);
         let booking = Booking { reason, is_reported: false, ..sale };
-        self.book_drawn(work, &booking, &before, &places.everywhere(line));
+        self.book_drawn(work, &booking, line, &before, &places.everywhere(line));
         self.put_order(place.clone(), &order);
         if order.delivery.is_some() {
             work.drawn_deliveries.push(place.clone());

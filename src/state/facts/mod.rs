@@ -7,9 +7,12 @@
 //! | `numbers`, `copies` | numbers that are given out again, and copies of orders |
 //! | `endings` | units that will never be shipped, and orders that a person closes |
 //! | `places`, `renaming` | units of orders that move to another location, or to another SKU |
+//! | `products` | lines that change their product |
+//! | `adoption` | orders of a shop that is connected again under another name |
 //! | `drawing` | orders at a sum of locations |
 //! | `moved` | stock that moved outside of any order |
 
+mod adoption;
 mod context;
 mod copies;
 mod drawing;
@@ -18,6 +21,7 @@ mod moved;
 mod numbers;
 mod orders;
 mod places;
+mod products;
 mod renaming;
 mod settling;
 

@@ -71,12 +71,12 @@ impl State {
             return Identified { place: if is_it { keyless } else { former }, displaced: None };
         }
         let to = former_place(&place, known.key);
-        self.displace(&place, &to, known);
+        self.move_order(&place, &to, Order { former_number: Some(place.1.to_string()), ..known });
         Identified { place, displaced: Some(to) }
     }
 
-    /// Stores an order under another id.
-    fn displace(&mut self, from: &OrderPlace, to: &OrderPlace, mut order: Order) {
+    /// Stores an order under another id or channel.
+    pub(super) fn move_order(&mut self, from: &OrderPlace, to: &OrderPlace, mut order: Order) {
         self.data.orders.remove(from);
         self.forget_order(from, &order);
         let whole = order.whole;
@@ -90,7 +90,6 @@ impl State {
             other.same_sale.iter_mut().filter(|of| *of == from).for_each(|of| of.clone_from(to));
             self.put_order(place.clone(), &other);
         }
-        order.former_number = Some(from.1.to_string());
         self.put_order(to.clone(), &order);
     }
 

@@ -4,6 +4,7 @@ use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use super::adoption::Likeness;
 use super::context::OrderContext;
 use super::numbers::Identified;
 use super::{Cause, NotApplied, next_letter};
@@ -41,6 +42,24 @@ impl State {
             return Err("an order line's quantity is out of range".into());
         }
         let none = OrderTraits::default();
+        let (place, said) = ((cause.channel.into(), order.into()), traits.unwrap_or(&none));
+        self.adopt_order(work, &place, |known| known.likeness(version, said, lines));
+        let head = (order, version, whole);
+        match self.with_stable_ids(&place, lines, said) {
+            Some((lines, traits)) => self.merge_image(work, cause, head, &lines, Some(&traits)),
+            None => self.merge_image(work, cause, head, lines, traits),
+        }
+    }
+
+    fn merge_image<T: Text>(
+        &mut self,
+        work: &mut Work,
+        cause: Cause<'_>,
+        (order, version, whole): (&str, u64, bool),
+        lines: &[LineImage<T>],
+        traits: Option<&OrderTraits>,
+    ) -> Result<(), NotApplied> {
+        let none = OrderTraits::default();
         let traits = self.uses(Feature::Orders).then(|| traits.unwrap_or(&none));
         let numbered = (cause.channel.into(), order.into());
         let Identified { place, displaced } =
@@ -57,6 +76,13 @@ impl State {
         let (is_before, is_new) = (known.is_before(version), known.version() == 0);
         let is_newest = version >= known.version();
         for image in lines {
+            self.follow_product(
+                work,
+                OrderContext::new(cause),
+                (&place, &mut known),
+                version,
+                image,
+            );
             let Some(line) = known.lines.get_mut(&*image.id) else { continue };
             let unbooked = line.unbooked(version, known.whole, image.quantity);
             line.merge(version, image);
@@ -110,6 +136,7 @@ impl State {
             return Err("a removed quantity is out of range".into());
         }
         let place = work.order_place(cause.channel, order);
+        self.adopt_order(work, &place, |_| Likeness::Number);
         let named: Vec<Named<'_>> = lines
             .iter()
             .map(|line| (line.line.as_str(), line.listing.as_deref(), line.sku.as_deref()))
@@ -121,6 +148,14 @@ impl State {
             if line.removals.len() < limits::LINE_REMOVALS_MAX
                 || line.removals.contains_key(&removal.id)
             {
+                if self.uses(Feature::Shipments)
+                    && !is_before
+                    && removal.removal.shipped_sign() != 0
+                    && !line.removals.contains_key(&removal.id)
+                {
+                    line.note_waiting_goods(version);
+                    self.note_removed_product(cause.channel, line, removal);
+                }
                 let what = (removal.removal, removal.quantity);
                 let known_removal = line.removals.entry(removal.id.clone()).or_insert(what);
                 // A removal can only shrink later. So the lowest quantity counts, in any order of arrival.
@@ -200,18 +235,32 @@ impl State {
             if line.listing.is_none() {
                 line.listing = listing.map(ToString::to_string);
             }
-            if line.sku.is_none()
-                && let Some(named) = self.sku_of_line(work, &place.0, line, *sku)
-            {
-                let own = sku.filter(|own| *own != named && self.uses(Feature::Orders));
-                line.own_sku = own.map(ToString::to_string);
-                line.name(&self.data.kits, named);
+            // A late fact may name the product that the line had before.
+            let is_late = version < line.version && self.uses(Feature::Shipments);
+            let is_former = line.listing.as_deref() != *listing
+                && (is_late && listing.is_some() || !line.other_goods.is_empty());
+            if line.sku.is_none() && !is_former {
+                self.name_line(work, &place.0, line, *sku);
             }
             if let Some(id) = sku.filter(|id| self.tells_listing(&place.0, line, id)) {
                 line.listing = Some(id.to_string());
             }
         }
         Ok(known)
+    }
+
+    /// Gives a line its SKU, if that is known. `text` is the SKU in the payload.
+    pub(super) fn name_line(
+        &mut self,
+        work: &mut Work,
+        channel: &str,
+        line: &mut OrderLine,
+        text: Option<&str>,
+    ) {
+        let Some(named) = self.sku_of_line(work, channel, line, text) else { return };
+        let own = text.filter(|own| *own != named && self.uses(Feature::Orders));
+        line.own_sku = own.map(ToString::to_string);
+        line.name(&self.data.kits, named);
     }
 
     /// Returns true if the SKU in a payload is the id of one of several listings of the SKU, and nothing else tells

@@ -211,7 +211,7 @@ impl State {
                 ..context.booking((order, id), line, kind, units.saturating_mul(each))
             };
             // A level at its limit stays as it is. Somebody must count it in any case.
-            if !context.is_by_site && self.book(work, &booking).is_err() {
+            if !context.is_by_site && self.book_dated(work, &booking, line).is_err() {
                 continue;
             }
             if kind == MovementKind::Cancellation && context.placed.contains(id) {

@@ -1,5 +1,5 @@
 //! Open orders move with a new mapping. The shop sells the stock of the new SKU for them, so that SKU must owe their
-//! units. Units that were shipped stay booked as they were.
+//! units. Units that were shipped stay booked as they were, and are returned there.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -67,6 +67,12 @@ impl State {
             let before = line.clone();
             line.own_sku =
                 line.own_sku.take().or_else(|| line.sku.clone()).filter(|own| *own != sku);
+            // A SKU that only orders have named has no shelf to which goods could return.
+            if self.uses(Feature::Shipments)
+                && line.sku.as_ref().is_some_and(|of| self.data.is_established(of))
+            {
+                line.retire_goods(order.whole);
+            }
             line.name(&self.data.kits, sku);
             for (location, quantity) in line.committed_at(order.places.get(line_id)) {
                 for (kind, of) in

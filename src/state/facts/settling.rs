@@ -8,10 +8,12 @@ use core::fmt::Write as _;
 use super::context::{LineId, OrderContext};
 use super::drawing::ChangedLines;
 use super::{Cause, NotApplied};
-use crate::ledger::MovementKind;
+use crate::ledger::{BookingRefusal, MovementKind};
 use crate::limits;
 use crate::listing::Stale;
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
+use crate::order::dating::date_goods;
 use crate::order::{CloseAs, Order, OrderLine, OrderPlace, sale};
 use crate::stock::booking::Booking;
 use crate::{Millis, Packed};
@@ -57,6 +59,7 @@ impl State {
         happened: Option<Millis>,
     ) -> Result<(), NotApplied> {
         self.data.names.renames.follow_order(&mut order);
+        let keeps_shipments = self.uses(Feature::Shipments);
         let others = order.same_sale.iter().map(|of| Some((of.clone(), self.order(of)?)));
         let Some(mut orders) = others.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())
         else {
@@ -64,6 +67,9 @@ impl State {
             let mut alone = [(place, order)];
             if alone[0].1.same_sale.is_empty() {
                 self.plan_delivery(&mut alone);
+            }
+            if keeps_shipments {
+                date_goods(&mut alone, happened);
             }
             let [order] = alone;
             return self.settle_lines(work, context, order, lines, happened);
@@ -73,7 +79,10 @@ impl State {
         let channels = &self.data.channels;
         let has_places =
             |name: &str| channels.get(name).is_some_and(|of| !of.places.known.is_empty());
-        sale::divide(&mut orders, has_places);
+        sale::divide(&mut orders, has_places, keeps_shipments);
+        if keeps_shipments {
+            date_goods(&mut orders, happened);
+        }
         self.plan_delivery(&mut orders);
         let is_sale_in_erp = orders.iter().any(|(_, order)| order.erp.is_some());
         let mut outcome = Ok(());
@@ -107,7 +116,7 @@ impl State {
         let whole = order.whole;
         let is_before = happened.is_some_and(|at| order.is_before(at));
         let (mut outcome, mut waits, mut still) = (Ok(()), Vec::new(), false);
-        let mut at_sums = ChangedLines::new();
+        let (mut at_sums, mut of_other_goods) = (ChangedLines::new(), Vec::new());
         for id in lines {
             let Some(line) = order.lines.get_mut(id) else { continue };
             let moves = line.sku.is_none() && line.due(whole).net() != (0, 0);
@@ -128,6 +137,9 @@ impl State {
             if context.is_by_site {
                 at_sums.insert(id.clone(), places.everywhere(line));
             }
+            if !line.other_goods.is_empty() {
+                of_other_goods.push((id, places.by_location(line)));
+            }
             if context.closing == Some(CloseAs::Booked) {
                 (line.moved, places.booked) = (line.due(whole), wanted.clone());
             }
@@ -142,6 +154,9 @@ impl State {
             }
         }
         self.draw_order(work, context, (&place.1, &mut order), &at_sums, happened);
+        for (id, before) in of_other_goods {
+            self.carry_other_goods(work, context, (&place.1, id), &mut order, &before);
+        }
         if waits.is_empty() {
             self.unlist_order(work, &mut order);
             outcome = if still { outcome.and(Err(NotApplied::Waits)) } else { outcome };
@@ -172,7 +187,7 @@ impl State {
                 kind == MovementKind::Fulfilment && line.written_off(to_book.whole) > 0;
             let (reason, is_reported) = (context.reason(is_written_off), context.closing.is_none());
             let booking = Booking { is_reported, reason, ..to_book.booking(line, kind, quantity) };
-            if !context.is_by_site && self.book(work, &booking).is_err() {
+            if !context.is_by_site && self.book_dated(work, &booking, line).is_err() {
                 is_booked = false;
                 continue;
             }
@@ -185,6 +200,20 @@ impl State {
             line.moved.book(kind, quantity);
         }
         is_booked
+    }
+
+    /// Books a movement of a line. One that changes the units on hand gets the time at which the goods moved.
+    pub(super) fn book_dated(
+        &mut self,
+        work: &mut Work,
+        booking: &Booking<'_>,
+        line: &OrderLine,
+    ) -> Result<(), BookingRefusal> {
+        let occurred = line.goods_time().filter(|_| booking.kind.changes_on_hand());
+        if occurred.is_none() || occurred == booking.occurred {
+            return self.book(work, booking);
+        }
+        self.book(work, &Booking { occurred, reference: booking.reference.clone(), ..*booking })
     }
 
     /// Notes what a channel did to its own quantity for a movement of an order line.

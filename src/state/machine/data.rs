@@ -284,6 +284,9 @@ impl Data {
         for (n, writes, entries) in self.summaries.known.buckets() {
             visitor.bucket("summaries", n, writes, &entries);
         }
+        for (n, writes, entries) in self.kits.sold.buckets() {
+            visitor.bucket("sold kits", n, writes, &entries);
+        }
         if !self.names.spaced().is_empty() {
             visitor.part("spaced", self.names.spaced());
         }

@@ -10,7 +10,7 @@ use crate::ledger::{Level, Movement, MovementKind};
 use crate::links::catalogue::{LinkState, Presence};
 use crate::machine::State;
 use crate::machine::data::Data;
-use crate::order::{LineUnits, Order};
+use crate::order::{LineUnits, Order, OrderSet};
 use crate::queue::MessageId;
 
 /// Sums of movements, by SKU and location: on hand, committed, reserved, escrowed.
@@ -131,6 +131,41 @@ pub fn committed_is_orders(data: &Data) -> Result<(), String> {
     let lines: Vec<_> = lines.collect();
     let lines = lines.iter().map(|(sku, at, parts, units)| ((*sku, at.as_str()), *parts, *units));
     adds_up(data, "orders", lines, |level| level.committed)
+}
+
+/// Every committed unit has an owner: an open order, or a sale without an order. A level has fewer units than its open orders
+/// only as far as movements without an order have freed some. `movements` must be all of them.
+pub fn committed_has_owners(state: &State, movements: &[Movement]) -> Result<(), String> {
+    let data = state.data();
+    let is_of_order = |of: &Movement| {
+        of.channel.is_some() && of.reference.as_ref().is_some_and(|line| line.contains('/'))
+    };
+    // The sold and the freed units of each level.
+    let mut direct: BTreeMap<(&str, &str), (i64, i64)> = BTreeMap::new();
+    for movement in movements.iter().filter(|of| !is_of_order(of)) {
+        let (sold, freed) =
+            direct.entry((data.current_sku(&movement.sku), &movement.location)).or_default();
+        match movement.kind {
+            MovementKind::Sale => *sold += movement.quantity,
+            MovementKind::Cancellation | MovementKind::Fulfilment => *freed += movement.quantity,
+            _ => {}
+        }
+    }
+    let ordered =
+        data.ordered_units(&state.order_index().ranks(OrderSet::Open, None).collect::<Vec<_>>());
+    for (sku, stock) in data.stock.iter().filter(|(_, stock)| !stock.status.is_stockless) {
+        for (location, Level { committed, .. }) in stock.levels.iter() {
+            let (sold, freed) =
+                direct.get(&(sku.as_str(), location.as_str())).copied().unwrap_or_default();
+            let ordered = ordered.get(&(sku.clone(), location.clone())).copied().unwrap_or(0);
+            if !(ordered - freed..=ordered + sold).contains(&committed) {
+                return Err(alloc::format!(
+                    "{sku} at {location}: {committed} committed and {ordered} ordered; {sold} were sold and {freed} freed without an order"
+                ));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// No SKU, set id or kit has a name that was given up.

@@ -7,7 +7,9 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::{BookedUnitsByKind, LinePlaces, OrderLine};
+use crate::Millis;
 use crate::allocation::sums::is_sum;
+use crate::limits::{LINE_CHANGES_MAX, SECOND_MS};
 
 /// The units of a line at a site or a location.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +31,17 @@ pub struct DrawnUnits {
     pub location: String,
     /// The units.
     pub units: LineUnits,
+}
+
+/// A move of committed units from a location that ran short to another of their sum.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DrawnMove {
+    pub(crate) site: String,
+    pub(crate) from: String,
+    pub(crate) to: String,
+    pub(crate) units: i64,
+    /// When, in cluster time.
+    pub(crate) at: Millis,
 }
 
 impl LineUnits {
@@ -110,6 +123,28 @@ impl LinePlaces {
         }
     }
 
+    /// Moves committed units of a site to another location.
+    pub(crate) fn shift(&mut self, site: &str, from: &str, to: &str, committed: i64) {
+        self.draw(site, to, LineUnits { committed, ..LineUnits::default() });
+        self.draw(site, from, LineUnits { committed: -committed, ..LineUnits::default() });
+    }
+
+    pub(crate) fn note_move(&mut self, moved: DrawnMove) {
+        self.moves.push(moved);
+        self.moves.drain(..self.moves.len().saturating_sub(LINE_CHANGES_MAX));
+    }
+
+    /// Undoes the moves of a site that came after a shipment, whose units had left by then. Many channels give whole seconds
+    /// only, so a shipment within the second of a move is taken to be later.
+    pub(crate) fn undo_moves_after(&mut self, site: &str, shipped: Millis) {
+        let is_later = |of: &DrawnMove| of.site == site && of.at / SECOND_MS > shipped / SECOND_MS;
+        while let Some(at) = self.moves.iter().rposition(is_later) {
+            let DrawnMove { from, to, units, .. } = self.moves.remove(at);
+            let there = self.drawn.iter().find(|of| of.site == site && of.location == to);
+            self.shift(site, &to, &from, there.map_or(0, |of| of.units.committed).min(units));
+        }
+    }
+
     /// The units that a site has at all its locations.
     pub(crate) fn drawn_for(&self, site: &str) -> LineUnits {
         let mut all = LineUnits::default();
@@ -160,6 +195,7 @@ impl LinePlaces {
             units.returned += take(&mut returned, units.shipped - units.returned);
         }
         self.drawn.retain(|of| of.units != LineUnits::default());
+        self.moves.retain(|of| of.site != site || wanted.committed > 0);
     }
 }
 

@@ -13,10 +13,14 @@
 //! | `sale` | one sale that several channels report |
 //! | `places` | units at other locations than their line's |
 //! | `drawn` | units at the locations of a sum |
+//! | `goods` | units that were shipped as another product than their line has now |
+//! | `dating` | the time of shipments and returns |
 //! | `index` | the search for open orders and for copies |
 
+pub(crate) mod dating;
 pub(crate) mod drawn;
 mod ending;
+mod goods;
 mod index;
 mod places;
 pub(crate) mod sale;
@@ -34,11 +38,12 @@ use crate::erp::{ErpOrder, OrderDelivery};
 use crate::ledger::MovementKind;
 use crate::limits::LATE_MS;
 use crate::listing::UNKNOWN_UNITS_MAX;
-use crate::stock::kits::{Kits, Parts};
+use crate::stock::kits::Parts;
 use crate::{Id, Millis};
 
-pub use drawn::{DrawnUnits, LineUnits};
+pub use drawn::{DrawnMove, DrawnUnits, LineUnits};
 pub use ending::{CloseAs, Closing, RemainingUnits, WriteOff};
+pub use goods::OtherGoods;
 pub use index::{OrderIndex, OrderSet};
 pub use places::{BookedUnits, LinePlaces};
 pub use sale::LinePart;
@@ -161,7 +166,7 @@ pub struct OrderLine {
     pub returned: i64,
     /// The line in images from before [`Order::since`].
     pub before: LineBefore,
-    /// The channel's id of the item, from the first fact that names one.
+    /// The channel's id of the item, from the first fact that names one or the image that changed the product.
     pub listing: Option<String>,
     /// The SKU, from the first fact that names one or from a mapping. Without a SKU the line waits.
     pub sku: Option<String>,
@@ -195,6 +200,12 @@ pub struct OrderLine {
     /// Set if another order reports the same sale, or if a person closed the line.
     #[serde(with = "formats::since_3")]
     pub part: Option<Box<LinePart>>,
+    /// The goods that it had before, or that a shipment names instead, oldest first.
+    #[serde(with = "formats::since_4")]
+    pub other_goods: Vec<OtherGoods>,
+    /// When its goods last left or came back, by the channel's clock; 0 if unknown.
+    #[serde(with = "formats::since_4")]
+    pub moved_at: Millis,
 }
 
 /// A line as it was before [`Order::since`], merged from the images of that time.
@@ -349,12 +360,6 @@ impl BookedUnitsByKind {
 }
 
 impl OrderLine {
-    /// Sets the SKU, and with it the composition of a kit.
-    pub(crate) fn name(&mut self, kits: &Kits, sku: String) {
-        self.parts = kits.recipe(&sku);
-        self.sku = Some(sku);
-    }
-
     /// The stock that one unit takes, by SKU.
     #[must_use]
     pub fn takes(&self) -> Parts {

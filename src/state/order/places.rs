@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::{BookedUnitsByKind, DrawnUnits, LineUnits, OrderLine, Removal};
+use super::{BookedUnitsByKind, DrawnMove, DrawnUnits, LineUnits, OrderLine, Removal};
 
 /// The places of one line by the channel, and the units that are booked away from the line's location.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +29,9 @@ pub struct LinePlaces {
     /// Its units by location when another order of its sale took them over. A delivery in an ERP stays with these.
     #[serde(with = "formats::since_3")]
     pub handed_over: BTreeMap<String, LineUnits>,
+    /// The moves of its committed units within sums, oldest first.
+    #[serde(with = "formats::since_4")]
+    pub moves: Vec<DrawnMove>,
 }
 
 /// Units of a line that are booked at one location.
@@ -53,6 +56,12 @@ impl LinePlaces {
     /// Returns true if there is nothing to keep.
     pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
+    }
+
+    /// Returns true if the channel has named the location of a shipment.
+    pub(crate) fn has_shipment(&self, line: &OrderLine) -> bool {
+        let mut removals = self.removed_at.keys().filter_map(|id| line.removals.get(id));
+        removals.any(|(removal, units)| *removal == Removal::Fulfilled && *units > 0)
     }
 
     /// The location that ships the most units; `None` if the channel has not said.

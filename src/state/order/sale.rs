@@ -65,11 +65,14 @@ impl SaleUnits {
 }
 
 /// A line of one of the orders of a sale.
+#[expect(clippy::struct_excessive_bools, reason = "each is a question of its own")]
 struct SaleLine<'a> {
     channel: &'a str,
     is_copy: bool,
     /// True if it is a copy whose location is known. A channel with several places names that only later.
     is_placed_copy: bool,
+    /// True if its channel has named the location of a shipment.
+    has_placed_shipment: bool,
     /// Its location; `None` for a line at a sum that has drawn from none, and so can follow the others.
     location: Option<String>,
     /// True if some of its units are at another location than the line.
@@ -150,7 +153,15 @@ impl Order {
 }
 
 /// Sets the parts of all lines of one sale's orders. `has_places` tells channels with several places.
-pub(crate) fn divide(orders: &mut [(OrderPlace, Order)], has_places: impl Fn(&str) -> bool) {
+/// `keeps_shipments` is false under the rules of release 0.3.
+pub(crate) fn divide(
+    orders: &mut [(OrderPlace, Order)],
+    has_places: impl Fn(&str) -> bool,
+    keeps_shipments: bool,
+) {
+    if keeps_shipments {
+        pass_on_recipes(orders);
+    }
     pass_on_closings(orders);
     let mut by_sku: BTreeMap<String, Vec<SaleLine<'_>>> = BTreeMap::new();
     for ((channel, _), order) in orders {
@@ -163,8 +174,9 @@ pub(crate) fn divide(orders: &mut [(OrderPlace, Order)], has_places: impl Fn(&st
                 continue;
             };
             let spread = order.places.get(id);
-            let is_placed =
-                !has_places(channel) || spread.is_some_and(|at| !at.assigned.is_empty());
+            let is_placed = !has_places(channel)
+                || spread.is_some_and(|at| !at.assigned.is_empty())
+                || keeps_shipments && own.fulfilled > 0;
             let location = match spread.map(|at| at.drawn.as_slice()).unwrap_or_default() {
                 [] if is_sum(&line.location) => None,
                 [drawn] => Some(drawn.location.clone()),
@@ -175,6 +187,8 @@ pub(crate) fn divide(orders: &mut [(OrderPlace, Order)], has_places: impl Fn(&st
                 channel,
                 is_copy: order.is_copy,
                 is_placed_copy: order.is_copy && is_placed,
+                has_placed_shipment: keeps_shipments
+                    && spread.is_some_and(|at| at.has_shipment(line)),
                 is_spread: spread.is_some_and(|at| !at.wanted(line, own).is_empty()),
                 own: SaleUnits::of(own),
                 written_off: line.written_off(order.whole).min(own.fulfilled),
@@ -236,6 +250,19 @@ fn most(lines: &[SaleLine<'_>]) -> SaleUnits {
     by_channel(lines).into_values().fold(SaleUnits::default(), |most, of| most.with(of, i64::max))
 }
 
+/// Gives lines that are new in a sale the components that its kits were sold with.
+fn pass_on_recipes(orders: &mut [(OrderPlace, Order)]) {
+    let is_new = |line: &OrderLine| line.moved == BookedUnitsByKind::default();
+    let lines = orders.iter().flat_map(|(_, order)| order.lines.values());
+    let kits = lines.filter(|line| !is_new(line) && !line.parts.is_empty());
+    let sold: BTreeMap<_, _> = kits.map(|line| (line.sku.clone(), line.parts.clone())).collect();
+    for line in orders.iter_mut().flat_map(|(_, order)| order.lines.values_mut()) {
+        if let Some(parts) = sold.get(&line.sku).filter(|_| is_new(line)) {
+            line.parts.clone_from(parts);
+        }
+    }
+}
+
 /// Gives lines that are new in a sale the decisions that its units have left the stock on hand already. Otherwise such a
 /// line would take them a second time.
 fn pass_on_closings(orders: &mut [(OrderPlace, Order)]) {
@@ -280,7 +307,13 @@ fn divide_sku(mut lines: Vec<SaleLine<'_>>, in_erp: Option<ErpUnits>) {
         let shipped = |line: &SaleLine<'_>| by_channel.get(line.channel).map(|of| of.shipped);
         lines.sort_by_key(|line| {
             let is_final = line.is_final == Some(true);
-            Reverse((is_final, shipped(line), line.is_placed_copy, !line.is_copy))
+            Reverse((
+                is_final,
+                line.has_placed_shipment,
+                shipped(line),
+                line.is_placed_copy,
+                !line.is_copy,
+            ))
         });
     } else {
         // The line that has booked the units keeps them, which saves movements.

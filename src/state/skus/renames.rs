@@ -146,6 +146,10 @@ impl Renames {
             return;
         }
         for line in order.lines.values_mut() {
+            for other in &mut line.other_goods {
+                self.follow(&mut other.sku, index);
+                self.follow_parts(&mut other.parts, index);
+            }
             let Some(sku) = &mut line.sku else { continue };
             let own = line.own_sku.take().unwrap_or_else(|| sku.clone());
             self.follow(sku, index);

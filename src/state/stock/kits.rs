@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use super::sold_kits::SoldKits;
 use crate::collections::buckets::Buckets;
 use crate::limits::{KIT_COMPONENTS_MAX, KIT_DEPTH_MAX, KIT_UNITS_MAX, KITS_OF_SKU_MAX};
 use crate::skus::change_parts;
@@ -23,6 +24,9 @@ pub type Parts = Vec<(String, i64)>;
 pub struct Kits {
     /// The direct components of each kit.
     recipes: Buckets<String, Parts>,
+    /// The open units of each kit that were sold without an order.
+    #[serde(with = "formats::since_4")]
+    pub(crate) sold: Buckets<String, Vec<SoldKits>>,
     /// The kits of which a SKU is a direct component. Derived.
     #[serde(skip)]
     parents: Arc<BTreeMap<String, BTreeSet<String>>>,
@@ -178,16 +182,30 @@ impl Kits {
         }
         for kit in self.parents.get(from).cloned().unwrap_or_default() {
             let mut components = self.components(&kit).cloned().unwrap_or_default();
-            change_parts(&mut components, |part| {
-                if part == from {
-                    *part = into.into();
-                }
-            });
+            replace_part(&mut components, from, into);
             self.replace(&kit, components);
         }
+        self.merge_sold(from, into);
         let mut changed = self.containing(into);
         changed.extend([from.into(), into.into()]);
         self.add_up_all(&changed).and_then(|()| self.check_kits_of_parts(into))
+    }
+
+    fn merge_sold(&mut self, from: &str, into: &str) {
+        if self.sold.is_empty() {
+            return;
+        }
+        if let Some(sales) = self.sold.remove(&from.to_string()) {
+            self.sold.entry(into.into()).extend(sales);
+        }
+        let has_part = |sale: &SoldKits| sale.parts.iter().any(|(part, _)| part == from);
+        let kits = self.sold.iter().filter(|(_, sales)| sales.iter().any(has_part));
+        for kit in kits.map(|(kit, _)| kit.clone()).collect::<Vec<_>>() {
+            for sale in self.sold.entry(kit) {
+                replace_part(&mut sale.parts, from, into);
+                sale.parts.sort();
+            }
+        }
     }
 
     /// Replaces the components of a kit, and returns the old ones.
@@ -228,6 +246,14 @@ impl Kits {
             let _ = self.add_up(&kit, 1);
         }
     }
+}
+
+fn replace_part(parts: &mut Parts, from: &str, into: &str) {
+    change_parts(parts, |part| {
+        if part == from {
+            *part = into.into();
+        }
+    });
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 //! | `request` | checks and applies API requests |
 //! | `reservation`, `escrow` | reservations; quotas from which a node reserves by itself |
 //! | `kits`, `preorders` | SKUs that consist of others; selling ahead of stock |
+//! | `sold_kits` | the components of kits that were sold without an order |
 
 pub(crate) mod booking;
 pub mod escrow;
@@ -13,6 +14,7 @@ pub mod kits;
 pub(crate) mod preorders;
 pub(crate) mod request;
 pub mod reservation;
+mod sold_kits;
 
 use serde::{Deserialize, Serialize};
 

@@ -107,7 +107,7 @@ impl State {
         let mut levels: BTreeMap<String, Stock> = BTreeMap::new();
         let mut ids: BTreeMap<Key, Key> = BTreeMap::new();
         let mut all_good = true;
-        let mut outcomes = Vec::new();
+        let (mut outcomes, mut earlier) = (Vec::new(), Vec::new());
         for request in requests {
             let verdict = match ids.insert(request.key, request.body) {
                 None => self.data.movement_verdict(&request.key, &request.body),
@@ -120,9 +120,10 @@ impl State {
                     all_good = false;
                     MovementOutcome::Conflict
                 }
-                KeyMeaning::New => match self.tried(stamp, request, &levels) {
+                KeyMeaning::New => match self.tried(stamp, request, &earlier, &levels) {
                     Ok(changed) => {
                         levels.extend(changed);
+                        earlier.push(request);
                         let others = "another movement of the request was refused";
                         MovementOutcome::Rejected(others.into())
                     }
@@ -141,11 +142,12 @@ impl State {
         &self,
         stamp: Stamp,
         request: &MovementRequest,
+        earlier: &[&MovementRequest],
         changed: &BTreeMap<String, Stock>,
     ) -> Result<Vec<(String, Stock)>, String> {
         let known = |sku: &str| self.data.stock.get(sku).map(Arc::as_ref);
         let stock = |sku: &str| changed.get(sku).or_else(|| known(sku));
-        let ValidRequest { quantity, parts } = self.judge(request, stock)?;
+        let ValidRequest { quantity, parts } = self.judge(request, earlier, stock)?;
         let (to, reference) = (request.to_location.as_deref(), request.reference.as_deref());
         let whole = alloc::vec![(request.sku.clone(), 1)];
         let moved = if parts.is_empty() { whole } else { parts };
@@ -174,12 +176,13 @@ impl State {
             KeyMeaning::Duplicate => return MovementOutcome::Duplicate,
             KeyMeaning::Conflict => return MovementOutcome::Conflict,
         }
-        let judged = self.judge(request, |sku| self.data.stock.get(sku).map(Arc::as_ref));
+        let judged = self.judge(request, &[], |sku| self.data.stock.get(sku).map(Arc::as_ref));
         let ValidRequest { quantity, parts } = match judged {
             Ok(judged) => judged,
             Err(why) => return MovementOutcome::Rejected(why),
         };
         let (sku, location) = (&request.sku, &request.location);
+        let sold_kits = self.sold_kits(sku, location);
         let booking = Booking {
             parts: &parts,
             to_location: request.to_location.as_deref(),
@@ -198,6 +201,7 @@ impl State {
         {
             return MovementOutcome::Rejected(refusal.reason().into());
         }
+        self.note_sold_kits(&booking, sold_kits);
         if request.kind == MovementKind::Adjustment {
             self.count_in(work, &request.sku, &request.location);
         }
@@ -238,6 +242,7 @@ impl State {
     fn judge<'a>(
         &'a self,
         request: &MovementRequest,
+        earlier: &[&MovementRequest],
         stock: impl Fn(&str) -> Option<&'a Stock>,
     ) -> Result<ValidRequest, String> {
         let (kind, sku) = (request.kind, &request.sku);
@@ -282,9 +287,12 @@ impl State {
         if kind.is_physical() {
             self.data.check_may_have_stock(sku).map_err(BookingRefusal::reason)?;
         }
-        let parts = self.data.kits.parts(sku);
+        let parts = self.requested_parts(request, earlier)?;
         if matches!(kind, MovementKind::Cancellation | MovementKind::Fulfilment) {
-            for (part, units) in parts.iter().filter(|(part, _)| !self.data.is_stockless(part)) {
+            let own = parts.is_empty().then(|| (sku.clone(), 1));
+            for (part, units) in
+                parts.iter().chain(&own).filter(|(part, _)| !self.data.is_stockless(part))
+            {
                 let level =
                     stock(part).and_then(|stock| stock.levels.get(request.location.as_str()));
                 let committed = level.map_or(0, |level| level.committed);
@@ -294,7 +302,7 @@ impl State {
                 }
             }
         }
-        Ok(ValidRequest { quantity, parts: if is_kit { parts } else { Parts::new() } })
+        Ok(ValidRequest { quantity, parts })
     }
 }
 

@@ -289,7 +289,11 @@ impl State {
             reason: expired.then_some("expired"),
             ..Booking::new(work, kind, &line.sku, quantity, &line.location, id)
         };
-        self.book(work, &booking)
+        if kind != MovementKind::Sale {
+            return self.book(work, &booking);
+        }
+        let sales = self.sold_kits(&line.sku, &line.location);
+        self.book(work, &booking).map(|()| self.note_sold_kits(&booking, sales))
     }
 
     /// Sells the held units, or a part of them.

@@ -15,5 +15,6 @@ mod properties;
 mod queue;
 mod rules;
 mod scripts;
+mod shipments;
 mod summaries;
 mod warehouses;

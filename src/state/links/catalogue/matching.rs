@@ -6,6 +6,7 @@ use super::{CatalogueEntry, EntrySet, Hindrance, LinkMode, LinkState, Presence, 
 use crate::ledger::Level;
 use crate::links::names::Listed;
 use crate::machine::State;
+use crate::machine::versions::Feature;
 use crate::{Data, Id, limits};
 
 impl Data {
@@ -76,7 +77,7 @@ impl State {
             .ok_or(Hindrance::NoMatch)
     }
 
-    /// The SKU of the deleted listing that had the same text, or else that of the text.
+    /// The SKU of the last deleted listing that had the same text, or else that of the text.
     fn sku_by_text(&self, key: &Listed, entry: &CatalogueEntry) -> Result<Option<Id>, Hindrance> {
         let Some(text) = entry.text() else { return Ok(None) };
         let (data, own) = (&self.data, self.data.sku_named(text));
@@ -84,7 +85,7 @@ impl State {
             |twin: &CatalogueEntry| Some(data.names.firm(&key.0, &twin.item.spec.id)?.sku.clone());
         let twins = self.others_in(EntrySet::Text(&key.0, text), key);
         let twins = twins.iter().filter(|twin| twin.parent().is_none());
-        let (live, deleted): (Vec<_>, Vec<_>) =
+        let (live, mut deleted): (Vec<_>, Vec<_>) =
             twins.partition(|twin| twin.presence == Presence::Listed);
         let is_excluded = |twin: &&CatalogueEntry| twin.link == LinkState::Excluded;
         // It may replace that listing, whose deletion is reported later.
@@ -95,6 +96,23 @@ impl State {
             return Err(Hindrance::SharedSku);
         } else if deleted.iter().any(is_excluded) {
             return Err(Hindrance::Successor);
+        }
+        if self.uses(Feature::Shipments) {
+            // A person may have linked the last of them to other goods than its predecessors had.
+            let deleted_at = |twin: &CatalogueEntry| match twin.presence {
+                Presence::Deleted(at) => at,
+                Presence::Listed | Presence::Unreported => 0,
+            };
+            deleted.retain(|twin| sku_of(twin).is_some());
+            let last = deleted.iter().copied().map(deleted_at).max();
+            deleted.retain(|twin| Some(deleted_at(twin)) == last);
+            if deleted
+                .iter()
+                .zip(deleted.iter().skip(1))
+                .any(|(one, next)| sku_of(one) != sku_of(next))
+            {
+                return Err(Hindrance::SharedSku);
+            }
         }
         let mut former = deleted.into_iter().filter_map(sku_of);
         let former = former

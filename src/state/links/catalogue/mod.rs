@@ -46,6 +46,7 @@ pub use entry::{CatalogueEntry, Hindrance, LinkState, Presence};
 pub(crate) use index::CatalogueIndex;
 pub use index::{CatalogueCounts, EntrySet};
 pub use product::{CatalogueFact, CatalogueItem, Description, Product, Tracking};
+pub(crate) use sweep::ShopMatch;
 
 /// The catalogues of all channels.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

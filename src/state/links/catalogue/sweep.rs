@@ -32,6 +32,15 @@ pub(super) struct ShopIdentity {
     address: Option<String>,
 }
 
+/// The result of comparing the shops of two channels.
+#[derive(Clone, Copy)]
+pub(crate) enum ShopMatch {
+    Same,
+    Other,
+    /// An address is missing.
+    Unknown,
+}
+
 impl ShopIdentity {
     fn of(definition: &Definition) -> Self {
         Self {
@@ -129,6 +138,17 @@ impl State {
         {
             self.catalogue_mut(channel).former = Some(ShopIdentity::of(definition));
             self.begin_sweep(channel, self.data.now + limits::LINKS_KEEP_MS);
+        }
+    }
+
+    /// Compares the shop of a removed channel with that of a present one.
+    pub(crate) fn match_shop(&self, removed: &str, channel: &str) -> ShopMatch {
+        let former = self.data.catalogues.channels.get(removed).and_then(|of| of.former.as_ref());
+        let shop = self.data.channels.get(channel).map(|of| ShopIdentity::of(&of.definition));
+        match former.zip(shop) {
+            Some((former, shop)) if former.is_not(&shop) => ShopMatch::Other,
+            Some((former, shop)) if shop.address.is_some() && *former == shop => ShopMatch::Same,
+            _ => ShopMatch::Unknown,
         }
     }
 

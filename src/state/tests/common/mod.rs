@@ -112,6 +112,7 @@ impl Node {
         let sums = self.movements.iter().collect();
         state::machine::invariant::levels_are_sums(self.state.data(), sums)?;
         state::machine::invariant::orders_are_settled(self.state.data())?;
+        state::machine::invariant::committed_has_owners(&self.state, &self.movements)?;
         state::machine::invariant::reserved_is_held(self.state.data())?;
         state::machine::invariant::names_are_current(self.state.data())?;
         state::machine::invariant::shares_add_up(self.state.data())?;

@@ -360,6 +360,10 @@ pub fn defined(location: &str, more: &[&str]) -> state::channel::Definition {
         sells_from: option(more, "from")
             .map(|sum| sum.split('+').map(Into::into).collect())
             .unwrap_or_default(),
+        settings: option(more, "url")
+            .map(|url| ("base_url".into(), url.into()))
+            .into_iter()
+            .collect(),
         ..definition(location)
     }
 }

@@ -156,6 +156,16 @@ fn play(script: &str) -> String {
     story
 }
 
+/// Plays the commands of a script, and returns the node after them.
+pub(crate) fn played(commands: impl Iterator<Item = String>) -> Node {
+    let mut player = Player { node: Node { now: START + SECOND_MS, ..Node::default() }, serial: 0 };
+    for command in commands {
+        player.block(&command.lines().collect::<Vec<_>>());
+    }
+    player.node.check().unwrap();
+    player.node
+}
+
 struct Player {
     node: Node,
     serial: u64,

@@ -1,0 +1,95 @@
+//! A shop that is connected again under another name takes over its orders, each with the first fact about it. Otherwise
+//! their units would be committed and shipped twice.
+
+use alloc::string::String;
+
+use crate::Data;
+use crate::command::Text;
+use crate::limits::DISTINCT_NUMBER_LEN;
+use crate::links::catalogue::ShopMatch;
+use crate::machine::versions::Feature;
+use crate::machine::{State, Work};
+use crate::order::{LineImage, Order, OrderPlace, OrderTraits};
+
+/// The signs that a fact is about a stored order with its number.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Likeness {
+    /// Nothing but the number.
+    Number,
+    /// A line with the same id and product.
+    Line,
+    /// Such a line, and the same key or time.
+    Certain,
+}
+
+impl Order {
+    pub(super) fn likeness(
+        &self,
+        version: u64,
+        traits: &OrderTraits,
+        lines: &[LineImage<impl Text>],
+    ) -> Likeness {
+        let has_line = lines.iter().any(|image| {
+            self.lines.get(&*image.id).is_some_and(|line| match image.listing.as_deref() {
+                Some(listing) => line.listing.as_deref() == Some(listing),
+                None => line.own_sku.as_deref().or(line.sku.as_deref()) == image.sku.as_deref(),
+            })
+        });
+        let marks = [
+            (traits.key.unwrap_or(0), self.key),
+            (traits.placed, self.placed),
+            (version, self.version()),
+        ];
+        match marks.into_iter().find(|(named, known)| *named != 0 && *known != 0) {
+            _ if !has_line => Likeness::Number,
+            Some((named, known)) if named == known => Likeness::Certain,
+            _ => Likeness::Line,
+        }
+    }
+}
+
+impl Data {
+    /// Returns true if no channel can report the end of an order: its own is removed, and so are those of its copies.
+    #[must_use]
+    pub fn is_orphan(&self, place: &OrderPlace, order: &Order) -> bool {
+        let mut sale = order.same_sale.iter().chain([place]);
+        !sale.any(|(channel, _)| self.channels.contains_key(channel.as_str()))
+    }
+}
+
+impl State {
+    /// Moves an order of a removed channel to `place`, if both channels are one shop and nothing is stored there.
+    pub(super) fn adopt_order(
+        &mut self,
+        work: &Work,
+        place: &OrderPlace,
+        likeness: impl Fn(&Order) -> Likeness,
+    ) {
+        let data = &self.data;
+        if data.former.is_empty()
+            || !self.uses(Feature::Shipments)
+            || data.orders.get(place).is_some()
+        {
+            return;
+        }
+        let same_order = |former: &String| {
+            let from: OrderPlace = (former.into(), place.1.clone());
+            let order = self.order(&from)?;
+            let is_same = match (self.match_shop(former, &place.0), likeness(&order)) {
+                (ShopMatch::Same, _) | (_, Likeness::Certain) => true,
+                // Every shop has an order 1001.
+                (ShopMatch::Unknown, Likeness::Line) => place.1.len() >= DISTINCT_NUMBER_LEN,
+                _ => false,
+            };
+            is_same.then_some((from, order))
+        };
+        let Some((from, order)) = data.former.iter().find_map(same_order) else { return };
+        if order.erp.is_some() {
+            // An ERP also reports these shipments apart from their order.
+            for id in order.places.values().flat_map(|places| places.removed_at.keys()) {
+                self.note_told(work, &place.0, id, true);
+            }
+        }
+        self.move_order(&from, place, order);
+    }
+}

@@ -1,0 +1,116 @@
+//! The goods that a line had before its product or its link changed.
+//!
+//! All units of a line are first booked on its current SKU. Then those that were shipped as other goods are carried over,
+//! as far as that was not done before.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::{OrderLine, Removal};
+use crate::limits::LINE_CHANGES_MAX;
+use crate::stock::kits::{Kits, Parts};
+
+/// Goods of a line besides its current ones.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OtherGoods {
+    /// The SKU.
+    pub sku: String,
+    /// Its components at the sale, if it is a kit. They apply again if the line gets the SKU back.
+    pub parts: Parts,
+    /// Version of the newest image in which the line had these goods; 0 without one.
+    pub version: u64,
+    /// Shipped units less returned ones.
+    pub shipped: i64,
+    /// The part of `shipped` that is booked on this SKU.
+    pub booked: i64,
+}
+
+impl Removal {
+    /// The factor of its units in the shipped ones.
+    pub(crate) const fn shipped_sign(self) -> i64 {
+        match self {
+            Self::Fulfilled => 1,
+            Self::Returned => -1,
+            Self::Cancelled | Self::NoRestock => 0,
+        }
+    }
+}
+
+impl OrderLine {
+    /// Sets the SKU, and with it the composition of a kit.
+    pub(crate) fn name(&mut self, kits: &Kits, sku: String) {
+        let recipe = kits.recipe(&sku);
+        // A SKU that has become a kit has no stock of its own any more.
+        let is_same =
+            |of: &OtherGoods| of.sku == sku && (recipe.is_empty() || !of.parts.is_empty());
+        let former = self.other_goods.iter().position(is_same);
+        self.parts = former.map_or(recipe, |at| self.other_goods.remove(at).parts);
+        self.sku = Some(sku);
+    }
+
+    /// Takes the SKU off the line. The shipped units stay with it.
+    pub(crate) fn retire_goods(&mut self, whole: u64) {
+        let Some(sku) = self.sku.take() else { return };
+        let (mut shipped, mut booked) = (self.shipped(whole), -self.moved.net().1);
+        for other in &self.other_goods {
+            (shipped, booked) = (shipped - other.shipped, booked - other.booked);
+        }
+        let (parts, version) = (core::mem::take(&mut self.parts), self.version);
+        self.add_goods(OtherGoods { sku, parts, version, shipped, booked });
+    }
+
+    /// The entry of a SKU that a fact names instead of the line's.
+    pub(crate) fn other_goods_mut(&mut self, kits: &Kits, sku: &str) -> Option<&mut OtherGoods> {
+        if !self.other_goods.iter().any(|of| of.sku == sku) {
+            self.add_goods(OtherGoods {
+                sku: sku.into(),
+                parts: kits.recipe(sku),
+                ..OtherGoods::default()
+            });
+        }
+        self.other_goods.iter_mut().find(|of| of.sku == sku)
+    }
+
+    fn add_goods(&mut self, goods: OtherGoods) {
+        if self.other_goods.len() >= LINE_CHANGES_MAX {
+            let unshipped =
+                self.other_goods.iter().position(|of| of.shipped == 0 && of.booked == 0);
+            self.other_goods.remove(unshipped.unwrap_or(0));
+        }
+        self.other_goods.push(goods);
+    }
+
+    /// Shipped units less returned ones, with those that wait for the first image.
+    fn shipped(&self, whole: u64) -> i64 {
+        if self.version > 0 {
+            return -self.decided(whole).net().1;
+        }
+        let removals = self.removals.iter().filter(|(id, _)| !self.early.contains(*id));
+        removals.map(|(_, (removal, units))| removal.shipped_sign() * units).sum()
+    }
+
+    /// Marks the shipped units of the other goods as booked. Returns the stock that one unit of each takes, and the units that
+    /// must leave it instead of the line's SKU. Returns beyond the shipments of the current goods are of the latest others.
+    pub(crate) fn settle_other_goods(&mut self, whole: u64) -> Vec<(Parts, i64)> {
+        if self.version == 0 {
+            return Vec::new();
+        }
+        let early_returns: i64 = self.other_goods.iter().map(|of| of.shipped.min(0)).sum();
+        let [mut reported, mut booked] =
+            [self.shipped(whole), -self.moved.net().1].map(|units| (units - early_returns).max(0));
+        let mut carried = Vec::new();
+        for other in &mut self.other_goods {
+            other.shipped = other.shipped.min(reported);
+            let due = other.shipped.min(booked);
+            (reported, booked) = (reported - other.shipped.max(0), booked - due.max(0));
+            let units = due - core::mem::replace(&mut other.booked, due);
+            if units != 0 {
+                let own = other.parts.is_empty().then(|| (other.sku.clone(), 1));
+                carried.push((own.into_iter().chain(other.parts.clone()).collect(), units));
+            }
+        }
+        carried
+    }
+}

@@ -1,0 +1,124 @@
+//! Kits that were sold without an order: by a requested movement, or from a reservation.
+//!
+//! Their shipment or cancellation frees the components that the sale committed, oldest sale first. Components can also be
+//! freed one by one, so a sale counts only while they are committed beyond the open orders.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::booking::Booking;
+use super::kits::Parts;
+use crate::command::MovementRequest;
+use crate::ledger::MovementKind;
+use crate::limits::SOLD_RECIPES_MAX;
+use crate::machine::State;
+use crate::machine::versions::Feature;
+use crate::order::OrderSet;
+
+/// Open units of a kit that were sold with the same components.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SoldKits {
+    pub(super) location: String,
+    pub(super) parts: Parts,
+    pub(super) units: i64,
+}
+
+/// Returns true if a movement of this kind frees committed units.
+const fn frees(kind: MovementKind) -> bool {
+    matches!(kind, MovementKind::Cancellation | MovementKind::Fulfilment)
+}
+
+/// Takes units off the oldest sales.
+fn free_oldest(sales: &mut Vec<SoldKits>, mut units: i64) {
+    sales.retain_mut(|sale| {
+        let freed = sale.units.min(units);
+        (sale.units, units) = (sale.units - freed, units - freed);
+        sale.units > 0
+    });
+}
+
+impl State {
+    /// The open sales of a kit at a location, oldest first.
+    pub(crate) fn sold_kits(&self, kit: &str, location: &str) -> Vec<SoldKits> {
+        let Some(all) = self.data.kits.sold.get(kit) else { return Vec::new() };
+        let mut sales: Vec<_> = all.iter().filter(|of| of.location == location).cloned().collect();
+        let recipe = self.data.kits.recipe(kit);
+        if sales.iter().all(|sale| sale.parts == recipe) {
+            return sales;
+        }
+        let unordered = |part: &str| {
+            let committed = self.data.level(part, location).map_or(0, |level| level.committed);
+            let open: Vec<u64> = self.order_index.ranks(OrderSet::OpenOf(part), None).collect();
+            committed
+                - self.data.ordered_units(&open).get(&(part.into(), location.into())).unwrap_or(&0)
+        };
+        let mut left: BTreeMap<String, i64> = BTreeMap::new();
+        for SoldKits { parts, units, .. } in sales.iter_mut().rev() {
+            for (part, each) in parts.iter().filter(|(part, _)| !self.data.is_stockless(part)) {
+                let left = left.entry(part.clone()).or_insert_with(|| unordered(part));
+                *units = (*left / (*each).max(1)).min(*units).max(0);
+            }
+            for (part, each) in &*parts {
+                left.entry(part.clone()).and_modify(|left| *left -= *units * each);
+            }
+        }
+        sales.retain(|sale| sale.units > 0);
+        sales
+    }
+
+    /// The components that a requested movement takes; none if its SKU is no kit. `earlier` are the movements before it in
+    /// its request that are not booked yet.
+    pub(crate) fn requested_parts(
+        &self,
+        request: &MovementRequest,
+        earlier: &[&MovementRequest],
+    ) -> Result<Parts, String> {
+        let MovementRequest { sku, location, kind, quantity, .. } = request;
+        let recipe = self.data.kits.recipe(sku);
+        let mut sales = if frees(*kind) { self.sold_kits(sku, location) } else { Vec::new() };
+        if sales.iter().all(|sale| sale.parts == recipe) {
+            return Ok(recipe);
+        }
+        let earlier = earlier
+            .iter()
+            .filter(|of| frees(of.kind) && of.sku == *sku && of.location == *location);
+        free_oldest(&mut sales, earlier.map(|of| of.quantity).sum());
+        let is_mixed = sales.iter().any(|sale| sale.parts != recipe);
+        match sales.into_iter().next() {
+            Some(SoldKits { units, .. }) if is_mixed && units < *quantity => Err(alloc::format!(
+                "the components of {sku:?} changed after {units} of these units were sold: send these as a movement of their own first"
+            )),
+            oldest => Ok(oldest.map_or(recipe, |sale| sale.parts)),
+        }
+    }
+
+    /// Notes a booking that belongs to no order. `sales` are the [open ones](Self::sold_kits) from before it.
+    pub(crate) fn note_sold_kits(&mut self, booking: &Booking<'_>, mut sales: Vec<SoldKits>) {
+        let Booking { sku, location, parts, quantity, kind, .. } = *booking;
+        let is_known = self.data.kits.sold.get(sku).is_some();
+        if parts.is_empty() && !is_known || !self.uses(Feature::Shipments) {
+            return;
+        }
+        if frees(kind) {
+            free_oldest(&mut sales, quantity);
+        } else if kind == MovementKind::Sale && !parts.is_empty() {
+            match sales.last_mut().filter(|sale| sale.parts == parts) {
+                Some(sale) => sale.units = sale.units.saturating_add(quantity),
+                None => sales.push(SoldKits {
+                    location: location.into(),
+                    parts: parts.into(),
+                    units: quantity,
+                }),
+            }
+        }
+        sales.drain(..sales.len().saturating_sub(SOLD_RECIPES_MAX));
+        let (sold, kit) = (&mut self.data.kits.sold, String::from(sku));
+        sales.extend(sold.remove(&kit).into_iter().flatten().filter(|of| of.location != location));
+        if !sales.is_empty() {
+            sold.insert(kit, sales);
+        }
+    }
+}

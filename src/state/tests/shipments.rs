@@ -1,0 +1,220 @@
+//! Promise: a shipment keeps its goods, its location and its time, and each committed unit keeps an owner.
+
+use std::collections::BTreeMap;
+
+use state::ledger::MovementKind;
+use state::machine::invariant::committed_has_owners;
+
+use crate::common::{Node, START};
+use crate::scripts::played;
+
+/// The committed units, and the net change that orders made to the units on hand at each second.
+fn outcome(node: &Node) -> String {
+    let mut sums: BTreeMap<String, i64> = BTreeMap::new();
+    for of in node.movements.iter().filter(|of| of.channel.is_some()) {
+        let Some(sign) = of.kind.on_hand_sign() else { continue };
+        let second = (of.occurred.unwrap_or(of.time) - START) / 1_000;
+        *sums.entry(format!("{}@{} at {second}s", of.sku, of.location)).or_default() +=
+            sign * of.quantity;
+    }
+    for (sku, stock) in node.state.data().stock.iter() {
+        sums.extend(
+            stock
+                .levels
+                .iter()
+                .map(|(at, level)| (format!("{sku}@{at} committed"), level.committed)),
+        );
+    }
+    sums.retain(|_, units| *units != 0);
+    sums.iter().map(|(what, units)| format!("{what} {units}")).collect::<Vec<_>>().join(", ")
+}
+
+/// Plays the commands of a script, separated by `;`. `CHANNEL: FACT, FACT` is a delivery.
+fn story(text: &str) -> Node {
+    let stock = "channel shop main silent; receipt A 9; receipt B 9; receipt A 7 @north; wait 60s";
+    let commands =
+        stock.split(';').chain(text.split(';')).map(str::trim).filter(|of| !of.is_empty());
+    played(commands.enumerate().map(|(n, command)| {
+        let delivery = command
+            .split_once(": ")
+            .map(|(channel, facts)| format!("deliver {channel} d{n}, {facts}"));
+        delivery.as_deref().unwrap_or(command).replace(", ", "\n")
+    }))
+}
+
+#[track_caller]
+fn ends(text: &str, expected: &str) {
+    assert_eq!(outcome(&story(text)), expected, "{text}");
+}
+
+fn in_any_order(before: &str, events: &[&str], expected: &str) {
+    if events.is_empty() {
+        ends(before, expected);
+    }
+    for n in 0..events.len() {
+        let mut rest = events.to_vec();
+        in_any_order(&format!("{before}; {}", rest.remove(n)), &rest, expected);
+    }
+}
+
+// The old product stayed committed and was shipped, while the new one stayed on sale.
+#[test]
+fn a_line_changes_its_product() {
+    let images = ["shop: order 1 v1s L=A?1*3", "shop: order 1 v3s L=B?2*3"];
+    in_any_order("", &images, "B@main committed 3");
+    in_any_order("channel shop main silent from=north+main", &images, "B@main committed 3");
+    in_any_order("", &[images[0], images[1], "shop: order 1 v4s L=A?1*2"], "A@main committed 2");
+    in_any_order(
+        "",
+        &[images[0], "shop: order 1 v3s L=?2*3", "shop: listed 2 B v1"],
+        "B@main committed 3",
+    );
+    in_any_order("", &[images[0], "shop: order 1 v3s L=B?2*3+shipped:3"], "B@main at 3s -3");
+    let events = [
+        "shop: order 1 v1s L=A*3",
+        "shop: refund 1 v2s S L=A*1 shipped",
+        "shop: order 1 v3s L=B*3",
+        "shop: refund 1 v2s T L=B*1 shipped",
+    ];
+    in_any_order("", &events, "A@main at 2s -1, B@main at 2s -1, B@main committed 1");
+    let events = ["shop: order 1 v2s L=A?1*3+shipped:1", "shop: order 1 v2001 L=B?2*3+shipped:1"];
+    in_any_order("", &events, "A@main at 2s -1, B@main committed 2");
+}
+
+// An order would move to other goods because its product was renamed or deleted.
+#[test]
+fn another_name_is_no_other_product() {
+    ends("shop: order 1 v1s L=A?1*3; shop: order 1 v2s L=B?1*3", "A@main committed 3");
+    ends(
+        "shop: order 1 v1s L=A*3; shop: order 1 v2s L=NEW*3; shop: order 1 v3s L=?*3",
+        "A@main committed 3",
+    );
+    let sold = "channel woo main kind=woocommerce; woo: order 1 v1s L=A?11*3";
+    ends(&format!("{sold}; woo: order 1 v2s L=PARENT?10*3"), "A@main committed 3");
+    ends(
+        &format!("{sold}; woo: product 10 v1 11=A; woo: order 1 v2s L=B?10*3"),
+        "A@main committed 3",
+    );
+    ends(&format!("{sold}; woo: order 1 v2s L=B?12*3"), "B@main committed 3");
+}
+
+// The shipment of the first product would count for the second one too.
+#[test]
+fn an_exchange_in_an_erp_commits_the_new_product() {
+    let events = [
+        "erp: sale 1 v1s L=A?1*2 out:M1=L*2 back:M2=L*2",
+        "erp: sale 1 v2s L=B?2*2 L/1=A?1*2 out:M1=L/1*2 back:M2=L/1*2",
+    ];
+    in_any_order("channel erp main kind=odoo silent", &events, "B@main committed 2");
+}
+
+// The original, which names no location, took the shipment back to its own.
+#[test]
+fn a_copy_ships_from_the_location_that_it_names() {
+    let events = [
+        "shop: order 1234567890 v1s L=A*2",
+        "store: copy 7 v2s of=1234567890 L=A*2",
+        "store: places S=2, refund 7 v3s S L=A*2 shipped",
+        "shop: order 1234567890 v3001 L=A*2+shipped:2",
+    ];
+    for sum in ["", "from=main+north"] {
+        let store = format!("channel store main silent {sum}; places store 2=north");
+        in_any_order(&store, &events, "A@north at 3s -2");
+        let later = events[3].replace("v3001", "v9s");
+        in_any_order(
+            &format!("{store}; {}", events[0]),
+            &[events[1], events[2], &later],
+            "A@north at 3s -2",
+        );
+    }
+}
+
+// A count of 0 moved the order to the north, and its earlier shipment came off both locations.
+#[test]
+fn a_shipment_leaves_where_its_order_was_then() {
+    let sold = "channel shop main silent from=main+north; shop: order 1 v1s L=A*2; adjustment A -9; wait 60s";
+    ends(sold, "A@north committed 2");
+    ends(&format!("{sold}; shop: order 1 v5s L=A*2+shipped:2"), "A@main at 5s -2");
+    ends(
+        &format!("{sold}; shop: order 1 v5s L=A*2+shipped:1"),
+        "A@main at 5s -1, A@north committed 1",
+    );
+    ends(&format!("{sold}; shop: order 1 v61s L=A*2+shipped:2"), "A@north at 61s -2");
+}
+
+// A return during a wrong link stayed on the wrong SKU.
+#[test]
+fn a_return_is_of_the_goods_that_were_shipped() {
+    let linked = "shop: order 1 v1s L=A?1*2+shipped:1; list B shop 1";
+    let returned = "shop: order 1 v2s L=A?1*2+shipped:1+returned:1";
+    in_any_order(
+        linked,
+        &[returned, "list A shop 1"],
+        "A@main at 1s -1, A@main at 2s 1, A@main committed 1",
+    );
+    ends(
+        &format!("{linked}; rename A C; {returned}"),
+        "A@main at 1s -1, B@main committed 1, C@main at 2s 1",
+    );
+}
+
+// A corrected link, or a copy, gave a sold kit today's components.
+#[test]
+fn an_ordered_kit_keeps_its_components() {
+    let sold = "kit K A*2; shop: order 1234567890 v1s L=K?1*1; kit K A*1 B*1";
+    ends(&format!("{sold}; list B shop 1; list K shop 1"), "A@main committed 2");
+    ends(
+        &format!("{sold}; channel store north; store: copy 7 v2s of=1234567890 L=K*1"),
+        "A@north committed 2",
+    );
+}
+
+// Its shipment took today's components, and left a unit committed for nobody.
+#[test]
+fn a_kit_without_an_order_keeps_its_components() {
+    for sale in ["sale K 1", "reserve r K*1; sell r"] {
+        let after = |rest: &str, expected| {
+            ends(&format!("kit K A*2; {sale}; kit K A*1 B*1; {rest}"), expected);
+        };
+        after("fulfilment K 1", "");
+        after("rename A C; rename K L; cancellation L 1", "");
+        after("sale K 1; atomic, fulfilment K 1, fulfilment K 1", "");
+        after("sale K 1; fulfilment K 2", "A@main committed 3, B@main committed 1");
+        after(
+            "shop: order 1 v1s L=A*5; fulfilment A 2; sale K 1; fulfilment K 1",
+            "A@main committed 5",
+        );
+    }
+}
+
+// The text won over a person's link, and sales came off other goods.
+#[test]
+fn a_product_that_is_recreated_twice_keeps_its_link() {
+    ends(
+        "shop: product P1 v1 1=A; shop: deleted 1; shop: product P2 v2 2=A; list B shop 2; wait 1s; shop: deleted 2; \
+         shop: product P3 v3 3=A; shop: order 1 v4 L=A?3*1",
+        "B@main committed 1",
+    );
+}
+
+// Both names committed the order, and the first one's units stayed committed for good.
+#[test]
+fn a_shop_keeps_its_orders_under_another_name() {
+    let again = |address: &str, facts: &str, expected| {
+        let removed = "channel old main url=a; old: product P v1 1=A, order 1 v1s L=A?1*3; remove old abandon";
+        ends(&format!("{removed}; channel new main {address}; new: {facts}"), expected);
+    };
+    again("url=a", "order 1 v2s L=A?1*3", "A@main committed 3");
+    again("url=a", "refund 1 v2s S L=A*3 shipped", "A@main at 2s -3");
+    again("", "order 1 v1s L=A?1*3", "A@main committed 3");
+    again("", "order 1 v2s L=A?1*3", "A@main committed 6");
+    again("url=b", "order 1 v2s L=A?1*3", "A@main committed 6");
+}
+
+// Every other test relies on this check.
+#[test]
+fn a_unit_without_an_owner_is_found() {
+    let mut node = story("sale A 1");
+    node.movements.retain(|of| of.kind != MovementKind::Sale);
+    assert!(committed_has_owners(&node.state, &node.movements).is_err());
+}
