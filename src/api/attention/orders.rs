@@ -17,7 +17,11 @@ const OPEN_DAYS_MAX: u64 = 14;
 
 /// The open orders by rank, each with the time from which it waits. So an order is unpacked once, not for each list.
 #[derive(Default)]
-pub(super) struct OpenOrders(Vec<(u64, Millis)>);
+pub(super) struct OpenOrders {
+    times: Vec<(u64, Millis)>,
+    /// The channels that existed when the times were computed.
+    channels: Vec<String>,
+}
 
 /// The ranks of all open orders in ascending order, except those of SKUs with pre-orders that wait for their goods.
 pub(super) fn open_ranks(state: &State) -> Vec<u64> {
@@ -33,9 +37,14 @@ pub(super) fn order_name(data: &Data, channel: &str, id: &str) -> String {
     format!("{} of {}", named(number.as_deref().unwrap_or(id)), named(channel))
 }
 
-/// An order whose shop has given its number to another one never ends, so it waits from 0.
-fn waits_from(order: &Order) -> Millis {
-    if order.former_number.is_some() {
+/// Returns true if no shop will end an order: its number was given to another one, or its channel is removed.
+fn is_lost(data: &Data, place: &OrderPlace, order: &Order) -> bool {
+    order.former_number.is_some() || data.is_orphan(place, order)
+}
+
+/// The time from which an order needs attention; 0 for a lost one.
+fn waits_from(data: &Data, place: &OrderPlace, order: &Order) -> Millis {
+    if is_lost(data, place, order) {
         0
     } else {
         order.placed_at().saturating_add(OPEN_DAYS_MAX * DAY_MS)
@@ -55,15 +64,20 @@ fn products(data: &Data, order: &Order) -> String {
 impl OpenOrders {
     /// Lists the orders that have been open for too long, the latest first.
     pub(super) fn list(&mut self, found: &mut Findings, data: &Data, open: &[u64]) {
-        let at_rank = |rank| data.orders.entries().at_rank(rank).map(|(at, of)| (at, of.get()));
-        let mut known = std::mem::take(&mut self.0).into_iter().peekable();
-        self.0.extend(open.iter().filter_map(|rank| {
+        if !data.channels.keys().eq(&self.channels) {
+            *self = Self { times: Vec::new(), channels: data.channels.keys().cloned().collect() };
+        }
+        let time_of = |rank| {
+            data.orders.entries().at_rank(rank).map(|(at, of)| waits_from(data, at, &of.get()))
+        };
+        let mut known = std::mem::take(&mut self.times).into_iter().peekable();
+        self.times.extend(open.iter().filter_map(|rank| {
             while known.next_if(|(earlier, _)| earlier < rank).is_some() {}
             let known = known.next_if(|(known, _)| known == rank);
-            known.or_else(|| Some((*rank, waits_from(&at_rank(*rank)?.1))))
+            known.or_else(|| Some((*rank, time_of(*rank)?)))
         }));
         let now = found.now;
-        let mut waiting: Vec<_> = self.0.iter_mut().filter(|(_, from)| *from <= now).collect();
+        let mut waiting: Vec<_> = self.times.iter_mut().filter(|(_, from)| *from <= now).collect();
         waiting.sort_unstable_by_key(|(rank, from)| Reverse((*from, *rank)));
         let lost = waiting.split_off(waiting.partition_point(|(_, from)| *from > 0));
         for (code, waiting) in [(Code::OrderOpen, waiting), (Code::OrderLost, lost)] {
@@ -79,7 +93,7 @@ impl OpenOrders {
                 |((place, order), from)| {
                     let order = order.get();
                     // A later order with the same number has the same rank.
-                    *from = waits_from(&order);
+                    *from = waits_from(data, place, &order);
                     Some(open_order(data, place, &order))
                         .filter(|of| *from <= now && of.code == code)
                 },
@@ -88,9 +102,10 @@ impl OpenOrders {
     }
 }
 
-fn open_order(data: &Data, (channel, id): &OrderPlace, order: &Order) -> Condition {
+fn open_order(data: &Data, place: &OrderPlace, order: &Order) -> Condition {
+    let (channel, id) = place;
     let (name, products) = (order_name(data, channel, id), products(data, order));
-    let condition = if order.former_number.is_some() {
+    let condition = if is_lost(data, place, order) {
         Condition::order_lost(name, order.open(), products)
     } else {
         Condition::order_open(name, OPEN_DAYS_MAX, order.open(), products)

@@ -278,6 +278,9 @@ pub(super) fn summary(data: &Data, place: &OrderPlace, order: &Order) -> OrderSu
         OrderStatus::Open if order.former_number.is_some() => {
             Some("the shop gave its number to another order, and no longer knows it: close it")
         }
+        OrderStatus::Open if data.is_orphan(place, order) => {
+            Some("its channel is removed: close it, or connect the shop again")
+        }
         OrderStatus::Open if order.lines.values().any(|line| line.waits) => {
             Some("a line has no SKU, so its units are still on sale: map its listing")
         }

@@ -8,11 +8,13 @@ use hyper::StatusCode;
 use crate::cli::ask::{ask, ask_all, client};
 use crate::cli::import::change::{Consent, confirm};
 use crate::cli::output::{cell, line, progress, show, table};
-use crate::cli::{CommandError, NodeAddress, channel};
+use crate::cli::{CommandError, NodeAddress, channel, one_of};
 use base::terminal::say_error;
 use client::{Answer, ApiCall, ClientError};
+use model::OpenEnum;
 use model::channels::ChannelDetails;
 use model::manage::{ChannelEdit, CloseRequest, MissingChannels, RemovalProgress};
+use model::orders::{ClosingOutcome, OrderClosing, OrderSummary};
 use node::leader::chores::missing_channel_hint;
 
 /// The pause between two looks at a removal.
@@ -79,6 +81,9 @@ pub(crate) struct RemoveArgs {
     /// Remove it at once, and leave the quantities that it shows.
     #[arg(long)]
     abandon: bool,
+    /// Close its open orders after the removal, as `order close --as` does. Without this, they keep their units.
+    #[arg(long, value_name = "OUTCOME", value_parser = one_of::<ClosingOutcome>())]
+    open_orders: Option<OpenEnum<ClosingOutcome>>,
     #[command(flatten)]
     consent: Consent,
     #[command(flatten)]
@@ -200,11 +205,61 @@ fn removal_effect(channel: &ChannelDetails, abandon: bool) -> String {
     )
 }
 
+/// The open orders of a channel that no copy on another channel can end.
+async fn own_open_orders(
+    target: &NodeAddress,
+    channel: &str,
+) -> Result<Vec<Answer<OrderSummary>>, CommandError> {
+    let call = ApiCall::get(&["v1", "orders"]).query(&[("channel", channel)]);
+    let mut orders = ask_all::<OrderSummary>(target, call).await?.items;
+    orders.retain(|order| order.same_sale.is_empty());
+    Ok(orders)
+}
+
+/// The effect of a removal on the open orders, as a further line.
+fn orders_effect(orders: &[Answer<OrderSummary>], closing: Option<&OrderClosing>) -> String {
+    if orders.is_empty() {
+        return String::new();
+    }
+    let kept = "They need attention until you close them (--open-orders, or `stockraft order close`) or connect the shop again";
+    let outcome = closing
+        .map_or_else(|| kept.into(), |of| format!("They are closed as {}", cell(&of.outcome)));
+    let units: i64 = orders.iter().map(|order| order.open).sum();
+    format!("\nOpen orders: {}. Their committed units: {units}. {outcome}.", orders.len())
+}
+
+/// Closes the open orders of a removed channel, also after one was refused.
+async fn close_orders(
+    target: &NodeAddress,
+    channel: &str,
+    closing: &OrderClosing,
+) -> Result<(), CommandError> {
+    let (client, mut refusals) = (client(target)?, Vec::new());
+    for open in own_open_orders(target, channel).await? {
+        let call = ApiCall::post(&["v1", "orders", channel, &open.order, "close"]).body(closing);
+        match client.fetch::<OrderSummary>(&call).await {
+            Err(why @ ClientError::Refused { .. }) => {
+                refusals.push(format!("{}: {why}", cell(&open.order)));
+            }
+            closed => drop(closed?),
+        }
+    }
+    if refusals.is_empty() {
+        return Ok(());
+    }
+    Err(CommandError::Operation(format!(
+        "{channel} is removed, but these orders are still open:\n{}",
+        refusals.join("\n")
+    )))
+}
+
 pub(crate) async fn remove(args: RemoveArgs) -> Result<(), CommandError> {
-    let RemoveArgs { channel, abandon, consent, target } = args;
+    let RemoveArgs { channel, abandon, open_orders, consent, target } = args;
+    let closing = open_orders.map(|outcome| OrderClosing { outcome });
     let path = ["v1", "channels", &channel];
     let known = ask::<ChannelDetails>(&target, ApiCall::get(&path)).await?;
-    let effect = removal_effect(&known, abandon);
+    let orders = own_open_orders(&target, &channel).await?;
+    let effect = removal_effect(&known, abandon) + &orders_effect(&orders, closing.as_ref());
     if consent.dry_run {
         show(&target, &known, |_| vec![vec![effect]]);
         return Ok(());
@@ -243,6 +298,9 @@ pub(crate) async fn remove(args: RemoveArgs) -> Result<(), CommandError> {
         bar.set_position(all.saturating_sub(left));
     }
     bar.finish_and_clear();
+    if let Some(closing) = &closing {
+        close_orders(&target, &channel, closing).await?;
+    }
     done.amend(|done| *done = RemovalProgress { removed: true, listings_left: 0 });
     show(&target, &done, |_| vec![vec![format!("{channel} is removed")]]);
     Ok(())

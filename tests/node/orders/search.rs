@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use testkit::orders::{self, Webhook};
 use testkit::{CHANNEL, Cluster, Node, READER, TOKEN, senders, stockraft, until_true};
 
+use crate::support::api::{attention, await_attention};
 use crate::support::mugs;
 
 /// Runs a command, and returns all that it prints: as the error if it fails.
@@ -50,6 +51,29 @@ async fn place(node: &Node, id: u64, days_ago: u64, more: Value) {
     order.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
     let webhook = Webhook::new("orders/updated", format!("order-{id}"), order.to_string());
     assert_eq!(node.webhook(&webhook).await.unwrap().status, 200);
+}
+
+// The orders of a removed channel kept their units off sale, and nobody was told.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removed_channel_settles_its_open_orders() {
+    let cluster = Cluster::start(1, |_| ()).await;
+    let node = &cluster.nodes[0];
+    mugs::receive(node, "first", 10).await;
+    place(node, 1, 0, json!({})).await;
+    has(node, 10, 1).await;
+    assert_eq!(attention(node, "open_order").await, None);
+    let remove = ["channel", "remove", CHANNEL, "--abandon"];
+    let said = run(node, &remove).await.unwrap();
+    assert!(said.contains("Open orders: 1."), "{said}");
+    await_attention(node, "open_order").await;
+
+    run(node, &["channel", "add", CHANNEL]).await.unwrap();
+    until_true("the order has its shop again", async || {
+        attention(node, "open_order").await.is_none()
+    })
+    .await;
+    run(node, &[&remove[..], &["--open-orders", "shipped"]].concat()).await.unwrap();
+    has(node, 9, 0).await;
 }
 
 // An order that its shop never ends would keep its units off sale, and nobody could tell which order it is.
