@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::limits::{INCOMING_REFERENCES_MAX, LEVEL_MAX, QUANTITY_MAX};
-use crate::{Id, Millis, PackedMap};
+use crate::{Id, Millis, PackedMap, Stamp};
 
 /// The levels of one SKU, by location.
 pub type Levels = PackedMap<Id, Level>;
@@ -50,9 +50,12 @@ pub struct Level {
     /// Set once an ERP has reported its own quantity.
     #[serde(with = "formats::since_3")]
     pub compared: Option<Box<Comparison>>,
-    /// Its newest count.
+    /// Its newest count, unless that is of one side of a merge.
     #[serde(with = "formats::since_3")]
     pub count: Option<LevelCount>,
+    /// Its other recent counts.
+    #[serde(with = "formats::since_4")]
+    pub earlier_counts: Vec<KeptCount>,
 }
 
 impl Level {
@@ -83,7 +86,7 @@ impl Level {
     }
 }
 
-/// The newest count of a level.
+/// A count of a level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LevelCount {
     /// The id of its change, or else the log index at which it was booked.
@@ -92,6 +95,56 @@ pub struct LevelCount {
     pub at: Millis,
     /// True if somebody stated that time. Otherwise the count may be older, and a late report may be missing in it.
     pub is_timed: bool,
+    /// True if a feed only confirmed its previous count. The next such count replaces it.
+    #[serde(with = "formats::since_4")]
+    pub is_repeat: bool,
+    /// True if a correction was booked while all kept counts were undone. A count before them may include it.
+    #[serde(with = "formats::since_4")]
+    pub is_crossed: bool,
+}
+
+impl LevelCount {
+    /// A count that is no part of a change, and has no stated time.
+    pub(crate) const fn single(stamp: Stamp) -> Self {
+        Self {
+            index: stamp.index,
+            at: stamp.now,
+            is_timed: false,
+            is_repeat: false,
+            is_crossed: false,
+        }
+    }
+}
+
+/// A recent count of a level.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeptCount {
+    pub(crate) count: LevelCount,
+    /// The counted SKU, if it was merged with another since. The count lacks the units of the other.
+    pub(crate) side: Option<SkuAt>,
+}
+
+/// A SKU, by the name that it had right after a log entry.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SkuAt {
+    pub(crate) name: Id,
+    pub(crate) index: u64,
+}
+
+/// The place of a movement among the counts of its level.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Occurrence {
+    /// The first time at which a count includes it.
+    pub at: Millis,
+    /// The log index of its booking.
+    pub index: u64,
+    pub(crate) sku: SkuAt,
+}
+
+impl Occurrence {
+    pub(crate) fn new(sku: &str, index: u64, at: Millis) -> Self {
+        Self { at, index, sku: SkuAt { name: sku.into(), index } }
+    }
 }
 
 /// The comparison of a level with an ERP.
@@ -241,6 +294,9 @@ pub struct Movement {
     /// Who booked it. `None` if the cluster did so by itself, as when a reservation expires, or before release 0.3.
     #[serde(with = "formats::since_3")]
     pub booked_by: Option<Booker>,
+    /// The movement that it corrects or undoes. A count includes both or neither.
+    #[serde(with = "formats::since_4")]
+    pub corrects: Option<Box<Occurrence>>,
 }
 
 /// The origin of a movement.

@@ -149,6 +149,14 @@ pub const CHANGE_ROWS_MAX: usize = 2 * RECEIPT_LINES_MAX;
 pub const UNDONE_PER_COMMAND_MAX: usize = 1_000;
 /// Rows that an undo names among those that it cannot undo.
 pub const UNDO_REASONS_MAX: usize = 20;
+/// Counts that a level keeps. A late movement is placed exactly while one of them stands.
+pub const LEVEL_COUNTS_MAX: usize = 5;
+/// Counts that a level keeps of each of two merged SKUs.
+pub const SIDE_COUNTS_MAX: usize = 4 * LEVEL_COUNTS_MAX;
+/// Listings, and lines of open orders, by which a late report finds its side of a merge.
+pub const SIDE_SOURCES_MAX: usize = 100;
+/// Raises of a delivery's total that keep their own time. Beyond it the two oldest become one.
+pub const ARRIVAL_BATCHES_MAX: usize = 8;
 /// Lines of one reference that goods are received against.
 pub const RECEIPT_LINES_MAX: usize = 10_000;
 /// Such references, and the lines of single receipts. Beyond it the oldest is forgotten.

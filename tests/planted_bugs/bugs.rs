@@ -25,6 +25,7 @@ const SEGMENTS: Test = state("properties::segments_apply_once_each_and_in_order"
 const REPLAY: Test = state("properties::a_log_gives_one_state");
 const SENSIBLE: Test = state("properties::sensible_commands_keep_what_must_hold");
 const RULES: Test = state("rules::");
+const COUNTS: Test = state("counts::model::any_order_of_arrival_gives_the_true_stock");
 const EXPOSURE: Test = state("exposure::");
 const OVERSELLS: Test = state("oversells::");
 const RESTART: Test = Test("cluster", "nodes", "counter::a_restart_of_all_nodes_forgets_nothing");
@@ -294,10 +295,66 @@ pub(crate) static BUGS: &[Bug] = &[
     },
     Bug {
         breaks: "the undo of a count restores the shipments that the count absorbed",
-        file: "src/state/changes/counts.rs",
-        right: "self.data.changes.keep(count.index, &row.into_iter().collect());",
+        file: "src/state/stock/on_hand.rs",
+        right: "self.data.changes.keep_absorbed(count.index, &sku, location, units, occurrence);",
         wrong: "",
         caught_by: state("changes::a_shipment_from_before_a_count_is_deducted_once"),
+    },
+    Bug {
+        breaks: "an undone count includes no movement",
+        file: "src/state/stock/on_hand.rs",
+        right: "data.stands(&kept.count) && kept.count.includes(occurrence)",
+        wrong: "kept.count.includes(occurrence)",
+        caught_by: COUNTS,
+    },
+    Bug {
+        breaks: "a wrong import does not hide the count before it",
+        file: "src/state/stock/on_hand.rs",
+        right: "newest.is_repeat && count.is_repeat",
+        wrong: "true",
+        caught_by: COUNTS,
+    },
+    Bug {
+        breaks: "a count from before a merge has the units of one side",
+        file: "src/state/stock/on_hand.rs",
+        right: "self.names.renames.were_one(side, sku)",
+        wrong: "true",
+        caught_by: COUNTS,
+    },
+    Bug {
+        breaks: "a late shipment finds its side of a merge",
+        file: "src/state/skus/sides.rs",
+        right: "side.has_sold(booking)",
+        wrong: "false",
+        caught_by: COUNTS,
+    },
+    Bug {
+        breaks: "a correction has the time of its receipt",
+        file: "src/state/changes/receipts.rs",
+        right: "batch.occurrence.clone()",
+        wrong: "Occurrence::new(sku, work.stamp.index, work.stamp.now)",
+        caught_by: COUNTS,
+    },
+    Bug {
+        breaks: "the undo of a count leaves a later count alone",
+        file: "src/state/changes/counts.rs",
+        right: "self.stands(&kept.count) || hides_another(&kept.count)",
+        wrong: "false",
+        caught_by: COUNTS,
+    },
+    Bug {
+        breaks: "an accepted drift has its own time",
+        file: "src/state/sync/drift.rs",
+        right: "self.uses(Feature::Counts).then_some(drift.since)",
+        wrong: "None",
+        caught_by: COUNTS,
+    },
+    Bug {
+        breaks: "an undo frees no units of an order",
+        file: "src/state/changes/undo.rs",
+        right: "ordered.get(location).copied().unwrap_or(0)",
+        wrong: "0",
+        caught_by: state("counts::an_undo_leaves_the_units_of_orders_committed"),
     },
     Bug {
         breaks: "an order is committed at a location that can ship all of it",

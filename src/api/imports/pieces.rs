@@ -11,10 +11,9 @@ use sheets::{LineFault, Reading};
 use state::allocation::policy::Policy;
 use state::changes::{
     ChangeKind, ChangeRows, ChangeStep, CountedLevel, ReceivedLine, SkuListings, SkuRow, is_count,
-    later_than,
 };
 use state::command::MovementRequest;
-use state::ledger::MovementKind;
+use state::ledger::{MovementKind, Occurrence};
 use state::{Data, Key, Millis};
 
 use crate::Problem;
@@ -42,7 +41,7 @@ pub(crate) struct PlannedLevel {
 }
 
 pub(crate) enum PlannedRows {
-    /// `id` begins the ids of the movements. `is_available` is true if the units lack the committed ones.
+    /// `id` begins the ids of the movements. `is_available` is true if the units lack the committed and reserved ones.
     Levels {
         rows: Vec<Lined<PlannedLevel>>,
         is_available: bool,
@@ -121,7 +120,7 @@ pub(super) struct Piece {
 /// A movement that may have come after a count.
 struct LaterMovement {
     index: u64,
-    /// See [`later_than`].
+    /// See [`Occurrence`].
     happened: Millis,
     units: i64,
 }
@@ -239,8 +238,12 @@ impl Pieces {
             // Under today's name, the two sides of a rename cancel each other out.
             movement.sku = data.names.renames.since(&movement.sku, index.saturating_sub(1)).into();
             let sign = match movement.kind {
-                MovementKind::Sale if is_available => -1,
-                MovementKind::Cancellation if is_available => 1,
+                MovementKind::Sale | MovementKind::Hold | MovementKind::Grant if is_available => -1,
+                MovementKind::Cancellation | MovementKind::Release | MovementKind::Surrender
+                    if is_available =>
+                {
+                    1
+                }
                 MovementKind::Fulfilment if is_available => 0,
                 kind => kind.on_hand_sign().unwrap_or(0),
             };
@@ -248,8 +251,8 @@ impl Pieces {
                 && !is_count(&movement)
                 && self.skus.contains(&self.hasher.hash_one(&movement.sku))
             {
-                let (happened, units) =
-                    (later_than(movement.occurred, movement.time), sign * movement.quantity);
+                let Occurrence { at: happened, index, .. } = movement.occurrence(index);
+                let units = sign * movement.quantity;
                 let later = self.later.entry((movement.sku, movement.location)).or_default();
                 later.push(LaterMovement { index, happened, units });
             }
@@ -286,10 +289,11 @@ impl Pieces {
         let later = self.later.get(&place).into_iter().flatten().filter(is_later);
         let later = later.map(|of| of.units).fold(0, i64::saturating_add);
         let level = data.level(sku, location);
-        let (on_hand, committed) =
-            level.as_ref().map_or((0, 0), |level| (level.on_hand, level.committed));
+        let (on_hand, unavailable) = level
+            .as_ref()
+            .map_or((0, 0), |level| (level.on_hand, level.on_hand - level.available()));
         let now = if is_available {
-            units.saturating_add(later).saturating_add(committed).max(0)
+            units.saturating_add(later).saturating_add(unavailable).max(0)
         } else {
             later.saturating_add(*units.max(&0))
         };

@@ -18,10 +18,11 @@ pub struct OperatorNotice {
     /// explains. `large_change`: a large change was made. `feed`: a feed's file is held, or cannot be had. `twin`: the SKU
     /// differs from another only by spaces around it. `relabelled`: a listing of the SKU got the text or the barcode
     /// of another SKU. `connection`: a channel's webhooks were made anew or cannot be made, or its credential ends.
+    /// `recount`: the ledger cannot tell whether a count includes a late movement.
     event: &'static str,
     /// Empty for a large change, a feed and a connection.
     sku: String,
-    /// For a shortfall and its end: the location.
+    /// For a shortfall, its end and a recount: the location.
     location: Option<String>,
     /// For a drift, a relabelled listing and a connection: the channel.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -118,6 +119,12 @@ impl OperatorNotice {
                 event: "connection",
                 channel: Some(channel.clone()),
                 detail: Some(why.clone()),
+                ..empty
+            },
+            NoticeEvent::Recount { location } => Self {
+                event: "recount",
+                location: Some(location.clone()),
+                detail: Some("a count may or may not include a late movement: count again".into()),
                 ..empty
             },
             NoticeEvent::Twin(other) => {

@@ -1,7 +1,7 @@
-//! A level has a time. Movements from after that time come on top of it, and those from before are in it.
+//! Counts that are rows of a change.
 //!
-//! The node adds the later movements that are booked already, because only it has the history. An earlier movement that
-//! is reported after the count is booked as usual, and an adjustment takes it back.
+//! The node adds the later movements that are booked already, because only it has the history. `stock::on_hand` places
+//! those that are reported after the count.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -9,17 +9,18 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::undo::UndoRow;
-use crate::ledger::{BookingRefusal, LevelCount, Movement, MovementKind};
+use crate::ledger::{BookingRefusal, KeptCount, Level, LevelCount, Movement, MovementKind, SkuAt};
 use crate::machine::data::Data;
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
+use crate::notices::NoticeEvent;
 use crate::stock::booking::Booking;
 use crate::{Millis, MovementOutcome};
 
 /// The reasons of the adjustment to a count, of its undo, and of the one that takes an earlier movement back.
 const COUNTED: &str = "import";
 pub(super) const COUNT_UNDONE: &str = "undo of an import";
-pub(super) const WAS_COUNTED: &str = "the last count has this movement already";
+pub(crate) const WAS_COUNTED: &str = "the last count has this movement already";
 
 /// A row of a count.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,13 +54,30 @@ pub fn is_count(movement: &Movement) -> bool {
 }
 
 impl Data {
-    /// The newest count of a level, unless its change is undone.
-    #[must_use]
-    pub fn standing_count(&self, sku: &str, location: &str) -> Option<LevelCount> {
-        let is_undone = |count: &LevelCount| {
-            self.changes.known.get(&count.index).is_some_and(|change| change.undo.is_some())
+    fn feed_of(&self, change: u64) -> Option<&String> {
+        self.changes.known.get(&change)?.header.feed.as_ref()
+    }
+
+    /// The position of a change's count among those of its level. `row` is the SKU at the index of that change.
+    fn position(&self, counts: &[KeptCount], row: &SkuAt) -> Option<usize> {
+        counts.iter().position(|kept| kept.count.index == row.index && self.is_count_of(kept, row))
+    }
+
+    /// The index of the count that has replaced that of a change. It is right, whatever the ledger had before it.
+    pub(super) fn later_count(&self, row: &SkuAt, sku: &str, location: &str) -> Option<u64> {
+        let mut counts = self.counts(sku, location);
+        match self.position(&counts, row) {
+            Some(own) => drop(counts.drain(..=own)),
+            None => counts.retain(|kept| kept.count.index > row.index),
+        }
+        // Release 0.3 did not mark a feed's repeated count, and dropped the count that it repeated.
+        let hides_another = |count: &LevelCount| {
+            let feed = self.feed_of(count.index);
+            !count.is_repeat && feed.is_some() && feed != self.feed_of(row.index)
         };
-        self.level(sku, location)?.count.filter(|count| !is_undone(count))
+        let mut later = counts.iter().filter(|kept| self.is_count_of(kept, row));
+        let newest = later.rfind(|kept| self.stands(&kept.count) || hides_another(&kept.count));
+        newest.map(|kept| kept.count.index)
     }
 }
 
@@ -72,9 +90,10 @@ impl State {
         done: &mut Vec<UndoRow>,
     ) -> MovementOutcome {
         let CountedLevel { id, sku, location, difference, .. } = row;
-        let former = self.data.level(sku, location).and_then(|level| level.count);
+        let Level { count: former, earlier_counts, .. } =
+            self.data.level(sku, location).unwrap_or_default();
         let index = former.map_or(0, |count| count.index);
-        if index == change {
+        if index == change || earlier_counts.iter().any(|kept| kept.count.index == change) {
             return MovementOutcome::Duplicate;
         } else if index != row.seen {
             return MovementOutcome::Rejected(
@@ -85,66 +104,62 @@ impl State {
         }
         let began = self.data.changes.known.get(&change).map_or(work.stamp.now, |known| known.at);
         let at = row.at.unwrap_or(began).min(work.stamp.now);
-        // An earlier count must not take this one back.
-        self.stock_mut(sku).levels.entry(location).count = None;
+        // The level exists from now on, even if its booking is refused.
+        self.stock_mut(sku).levels.entry(location).count = former;
         let booking = Booking {
             reference: Some(alloc::format!("change {change}")),
             reason: Some(COUNTED),
             occurred: row.at,
             ..Booking::new(work, MovementKind::Adjustment, sku, *difference, location, id)
         };
-        if *difference != 0
-            && let Err(refusal) = self.book_and_hear(work, &booking)
-        {
-            self.stock_mut(sku).levels.entry(location).count = former;
+        if let Err(refusal) = self.book_difference(work, &booking) {
             return MovementOutcome::Rejected(refusal.reason().into());
         }
         // An undo must bring the former count back. To keep that for each unchanged row of a feed would take all the room.
-        let feed = |id| self.data.changes.known.get(&id).and_then(|of| of.header.feed.as_ref());
-        if *difference != 0 || feed(change).is_none() || feed(change) != feed(index) {
+        let feed = self.data.feed_of(change);
+        let is_repeat = *difference == 0 && feed.is_some() && feed == self.data.feed_of(index);
+        if !is_repeat {
             let (sku, location) = (sku.clone(), location.clone());
             done.push(UndoRow::Count { sku, location, difference: *difference, at, former });
         }
         self.count_in(work, sku, location);
-        let count = LevelCount { index: change, at, is_timed: row.at.is_some() };
-        self.stock_mut(sku).levels.entry(location).count = Some(count);
+        let count = LevelCount {
+            index: change,
+            at,
+            is_timed: row.at.is_some(),
+            is_repeat,
+            is_crossed: false,
+        };
+        self.add_count(sku, location, count);
         MovementOutcome::Applied
     }
 
-    /// Notes a count that is no part of a change. No undo and no older file may overrule it.
-    pub(crate) fn note_single_count(&mut self, work: &Work, sku: &str, location: &str) {
-        if self.uses(Feature::Changes) {
-            let count = LevelCount { index: work.stamp.index, at: work.stamp.now, is_timed: false };
-            self.stock_mut(sku).levels.entry(location).count = Some(count);
+    /// Takes the count of a change off its level, with the adjustment to it. `former` is the count that it followed.
+    pub(super) fn undo_count(
+        &mut self,
+        work: &mut Work,
+        row: &SkuAt,
+        booking: &Booking<'_>,
+        former: Option<LevelCount>,
+    ) -> Result<(), BookingRefusal> {
+        if !self.uses(Feature::Counts) {
+            return self.undo_only_count(work, booking, former);
         }
-    }
-
-    /// Takes back the units on hand that a movement changed, where a count has them already.
-    pub(crate) fn take_back_counted(&mut self, work: &mut Work, booking: &Booking<'_>) {
-        let Some(sign) = booking.kind.on_hand_sign() else { return };
-        let happened = later_than(booking.occurred, work.stamp.now);
-        for (sku, units) in booking.moves().filter(|_| booking.occurred.is_some()) {
-            let count = self.data.standing_count(sku, booking.location);
-            let Some(count) = count.filter(|count| count.is_timed && happened <= count.at) else {
-                continue;
-            };
-            let (kind, units) = (MovementKind::Adjustment, -sign * units);
-            let back = Booking {
-                reference: booking.reference.clone(),
-                reason: Some(WAS_COUNTED),
-                occurred: booking.occurred,
-                is_sale_in_erp: booking.is_sale_in_erp,
-                ..Booking::new(work, kind, sku, units, booking.location, booking.cause)
-            };
-            if self.write_lines(work, &back).is_ok() {
-                self.note_on_hand(&back);
-                let row = work
-                    .effects
-                    .movements
-                    .last()
-                    .map(|line| UndoRow::of(line, None).added_at(work.stamp.index));
-                self.data.changes.keep(count.index, &row.into_iter().collect());
+        let (Booking { sku, location, .. }, data) = (booking, &self.data);
+        let mut counts = data.counts(sku, location);
+        let own = data.position(&counts, row).map(|own| counts.remove(own));
+        let (side, is_crossed) = own.map_or((None, false), |own| (own.side, own.count.is_crossed));
+        let is_kept = |count: &LevelCount| {
+            counts.iter().any(|kept| kept.count.index == count.index && data.is_count_of(kept, row))
+        };
+        if let Some(count) = former.filter(|count| !is_kept(count)) {
+            counts.insert(0, KeptCount { count, side });
+            if is_crossed {
+                let event = NoticeEvent::Recount { location: (*location).into() };
+                work.noted.push(((*sku).into(), event));
             }
         }
+        self.stock_mut(sku).levels.entry(location).put_counts(counts);
+        self.book_difference(work, booking)
     }
 }

@@ -5,14 +5,16 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `counts` | levels that were counted at a time, and movements from before that time |
+//! | `counts` | counted levels, and their undo |
 //! | `receipts` | goods that are expected and have arrived under a reference |
 //! | `listings` | mappings |
 //! | `skus` | texts of SKUs, and kits |
 //! | `live` | going live, and the quantities from before |
 //! | `undo` | the opposite of each row |
 //! | `feeds` | sources that send their levels again and again |
+//! | `before_0_4` | the rules with which old logs replay |
 
+mod before_0_4;
 mod counts;
 mod feeds;
 mod listings;
@@ -43,6 +45,7 @@ use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
 use crate::{Id, Key, Millis, MovementOutcome, Packed, Reply};
 
+pub(crate) use counts::WAS_COUNTED;
 pub use counts::{CountedLevel, is_count, later_than};
 pub use feeds::{
     FeedAttempts, FeedEvent, FeedSettings, FeedSource, HeldFile, HeldLevels, StockFeed,
@@ -439,7 +442,7 @@ impl State {
                 let book = |request: &MovementRequest| {
                     let before = work.effects.movements.len();
                     let outcome = self.movement(work, request);
-                    done.extend(UndoRow::of_movements(work, before, Some(request.key)));
+                    done.extend(self.rows_of_movements(work, before, Some(request.key)));
                     outcome
                 };
                 requests.iter().map(book).collect()

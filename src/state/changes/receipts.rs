@@ -9,13 +9,16 @@ use serde::{Deserialize, Serialize};
 
 use super::Changes;
 use super::undo::UndoRow;
-use crate::ledger::{BookingRefusal, MovementKind};
-use crate::limits::{QUANTITY_MAX, RECEIPT_KEEP_MS, RECEIPT_LINES_MAX, RECEIPTS_MAX};
+use crate::ledger::{BookingRefusal, LevelCount, MovementKind, Occurrence};
+use crate::limits::{
+    ARRIVAL_BATCHES_MAX, QUANTITY_MAX, RECEIPT_KEEP_MS, RECEIPT_LINES_MAX, RECEIPTS_MAX,
+};
 use crate::machine::data::Data;
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::skus::Renames;
 use crate::stock::booking::Booking;
-use crate::{Id, Millis, MovementOutcome, Packed, Stamp};
+use crate::{Id, Millis, MovementOutcome, Packed};
 
 /// The delivery of the units that single movements have received.
 const SINGLE: &str = "without a file";
@@ -47,12 +50,10 @@ impl Receipt {
                 sum.expected.into_iter().chain(line.expected).reduce(i64::saturating_add);
             for (delivery, more) in line.arrived {
                 let known = sum.arrived.entry(delivery).or_default();
-                *known = Arrival {
-                    units: known.units.saturating_add(more.units),
-                    at: known.at.max(more.at),
-                    uncounted: known.uncounted.saturating_add(more.uncounted),
-                    change: known.change.max(more.change),
-                };
+                known.units = known.units.saturating_add(more.units);
+                known.uncounted = known.uncounted.saturating_add(more.uncounted);
+                (known.at, known.change) = (known.at.max(more.at), known.change.max(more.change));
+                known.add_batches(more.batches);
             }
         }
     }
@@ -68,16 +69,55 @@ pub struct ReceiptLine {
 }
 
 /// The units of a line in one delivery.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Arrival {
     /// The units.
     pub units: i64,
     /// When the last of them were booked.
     pub at: Millis,
-    /// Those of them that were booked after the count which the level had then.
+    /// Those of them that release 0.3 booked after the count which the level had then.
     pub uncounted: i64,
     /// The change of the last file that had them.
     pub change: u64,
+    /// The units by the file that added them, oldest first. Those of release 0.3 are missing until the total changes.
+    #[serde(with = "formats::since_4")]
+    batches: Vec<ArrivedBatch>,
+}
+
+/// Units by which one file raised the total of a delivery.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct ArrivedBatch {
+    units: i64,
+    occurrence: Occurrence,
+}
+
+impl Arrival {
+    fn add_batches(&mut self, more: impl IntoIterator<Item = ArrivedBatch>) {
+        self.batches.extend(more.into_iter().filter(|batch| batch.units > 0));
+        self.batches.sort_by_key(|batch| batch.occurrence.index);
+        while self.batches.len() > ARRIVAL_BATCHES_MAX {
+            let oldest = self.batches.remove(0);
+            if let Some(next) = self.batches.first_mut() {
+                next.units = next.units.saturating_add(oldest.units);
+            }
+        }
+    }
+
+    /// Adds batches for the units of release 0.3: those that the level's count includes, and the others.
+    fn complete_batches(&mut self, today: &Occurrence, count: Option<LevelCount>) {
+        let missing =
+            self.batches.iter().fold(self.units, |left, of| left.saturating_sub(of.units));
+        let (counted, at) = match count {
+            Some(count) if count.at < self.at => ((missing - self.uncounted).max(0), count.at),
+            Some(_) => (missing, self.at),
+            None => (0, self.at),
+        };
+        let batch = |units, at, index| ArrivedBatch {
+            units,
+            occurrence: Occurrence { at, index, ..today.clone() },
+        };
+        self.add_batches([batch(counted, at, 0), batch(missing - counted, self.at, self.change)]);
+    }
 }
 
 /// The units that single movements have received of a SKU at a location, under one reference.
@@ -245,8 +285,15 @@ impl State {
             let mut line = known.clone();
             let booked = if receipt.lines.len() < RECEIPT_LINES_MAX {
                 let elsewhere = self.data.unexpected_elsewhere(reference, &receipt, told);
-                self.receive_line(work, &cause, (reference, delivery), (told, elsewhere), &mut line)
-                    .map_err(BookingRefusal::reason)
+                self.receive_line(
+                    work,
+                    &cause,
+                    (reference, delivery),
+                    (told, elsewhere),
+                    &mut line,
+                    done,
+                )
+                .map_err(BookingRefusal::reason)
             } else {
                 Err("the reference has too many lines")
             };
@@ -265,7 +312,7 @@ impl State {
         if receipt != former {
             (receipt.change, receipt.kept_until) = (change, work.stamp.now + RECEIPT_KEEP_MS);
             self.data.changes.put_receipt(reference, &receipt);
-            done.extend(UndoRow::of_movements(work, before, None));
+            done.extend(self.rows_of_movements(work, before, None));
             done.push(UndoRow::Receipt { reference: reference.into(), former });
         }
         outcomes
@@ -278,6 +325,7 @@ impl State {
         (reference, delivery): (&str, &str),
         (told, elsewhere): (&ReceivedLine, i64),
         line: &mut ReceiptLine,
+        done: &mut Vec<UndoRow>,
     ) -> Result<(), BookingRefusal> {
         let ReceivedLine { sku, location, expected, arrived } = told;
         if self.data.kits.components(sku).is_some() {
@@ -285,14 +333,9 @@ impl State {
         } else if expected.iter().chain(arrived).any(|units| !(0..=QUANTITY_MAX).contains(units)) {
             return Err(BookingRefusal::Quantity);
         }
-        let Stamp { index, now } = work.stamp;
-        let mut book = |state: &mut Self, kind, units, reason| {
-            let booking = Booking {
-                reference: Some(reference.into()),
-                reason,
-                ..Booking::new(work, kind, sku, units, location, cause)
-            };
-            if units == 0 { Ok(()) } else { state.book_and_hear(work, &booking) }
+        let booking = |work: &Work, kind, units| Booking {
+            reference: Some(reference.into()),
+            ..Booking::new(work, kind, sku, units, location, cause)
         };
         // A movement of the kind `incoming` may have said what is expected.
         let announced = self.data.incoming(sku, location, reference);
@@ -300,27 +343,9 @@ impl State {
         let announced = is_news.then(|| announced.saturating_add(line.total()));
         let expected = expected.or(announced).or(line.expected);
         if let Some(units) = *arrived {
-            let mut arrival = line.arrived.get(delivery).copied().unwrap_or_default();
-            let more = units - arrival.units;
-            if self.data.has_counted(sku, location, &arrival) {
-                arrival.uncounted = 0;
-            } else if self.data.standing_count(sku, location).is_none() {
-                arrival.uncounted = arrival.units;
-            }
-            let moved = more.max(-arrival.uncounted);
-            if more > 0 {
-                book(self, MovementKind::Receipt, more, None)?;
-                arrival.at = now;
-            } else {
-                book(self, MovementKind::Adjustment, moved, Some("the receipt was corrected"))?;
-            }
-            arrival.uncounted += moved;
-            // The count has made the rest of the correction, so its undo must leave that.
-            if let Some(count) = self.data.standing_count(sku, location).filter(|_| moved > more) {
-                let row =
-                    UndoRow::adjusted(sku, location, moved - more, arrival.at).added_at(index);
-                self.data.changes.keep(count.index, &alloc::vec![row]);
-            }
+            let mut arrival = line.arrived.get(delivery).cloned().unwrap_or_default();
+            let receipt = booking(work, MovementKind::Receipt, units - arrival.units);
+            self.change_arrival(work, &receipt, &mut arrival, done)?;
             line.arrived.insert(delivery.into(), Arrival { units, ..arrival });
             line.arrived.retain(|_, arrival| arrival.units > 0);
         }
@@ -330,9 +355,55 @@ impl State {
             // Units that have arrived elsewhere are off the incoming ones already, and must not come on top again.
             let left = incoming - (line.expected.unwrap_or(0) - expected).max(0);
             let open = left.clamp((open - elsewhere).max(0), open);
-            book(self, MovementKind::Incoming, open - incoming, None)?;
+            if open != incoming {
+                let announced = booking(work, MovementKind::Incoming, open - incoming);
+                self.book_and_hear(work, &announced)?;
+            }
         }
         line.expected = expected.filter(|units| *units > 0);
+        Ok(())
+    }
+
+    /// Books the difference to a delivery's total. Further units arrive now. A lower total corrects the newest batches.
+    fn change_arrival(
+        &mut self,
+        work: &mut Work,
+        receipt: &Booking<'_>,
+        arrival: &mut Arrival,
+        done: &mut Vec<UndoRow>,
+    ) -> Result<(), BookingRefusal> {
+        if !self.uses(Feature::Counts) {
+            return self.change_arrival_by_newest_count(work, receipt, arrival);
+        }
+        let Booking { sku, location, quantity: more, .. } = *receipt;
+        let today = Occurrence::new(sku, work.stamp.index, work.stamp.now);
+        if more != 0 {
+            arrival.complete_batches(&today, self.data.standing_count(sku, location));
+        }
+        if more > 0 {
+            self.book_and_hear(work, receipt)?;
+            arrival.at = today.at;
+            arrival.add_batches([ArrivedBatch { units: more, occurrence: today }]);
+        }
+        let mut surplus = -more;
+        while surplus > 0
+            && let Some(batch) = arrival.batches.last_mut()
+        {
+            let (units, corrected) = (surplus.min(batch.units), batch.occurrence.clone());
+            let correction = Booking {
+                kind: MovementKind::Adjustment,
+                quantity: -units,
+                reference: receipt.reference.clone(),
+                reason: Some("the receipt was corrected"),
+                occurred: Some(corrected.at),
+                ..*receipt
+            };
+            if self.correct(work, &correction, &corrected)?.is_some() {
+                done.push(UndoRow::adjusted(sku, location, -units, corrected.at).placed(corrected));
+            }
+            (surplus, batch.units) = (surplus - units, batch.units - units);
+            arrival.batches.pop_if(|batch| batch.units == 0);
+        }
         Ok(())
     }
 }

@@ -3,6 +3,7 @@
 //! A row that a later change has overruled waits. It is tried again whenever a later change has been undone.
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -13,12 +14,14 @@ use super::listings::Mapped;
 use super::skus::Edited;
 use super::{ChangeKind, Changes, KeptRows, Receipt, Undo};
 use crate::allocation::policy::Policy;
-use crate::ledger::{LevelCount, Movement, MovementKind};
+use crate::ledger::{LevelCount, Movement, MovementKind, Occurrence, SkuAt};
 use crate::limits::UNDONE_PER_COMMAND_MAX;
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
+use crate::order::OrderSet;
 use crate::skus::Renames;
 use crate::stock::booking::Booking;
-use crate::{Key, Millis, Packed, Reply};
+use crate::{Id, Key, Millis, Packed, Reply};
 
 /// The number of a change's first piece of rows that wait.
 pub(super) const WAITING: u32 = 1 << 31;
@@ -68,9 +71,25 @@ pub(super) struct Moved {
     key: Option<Key>,
     /// The log index at which the row was added to an earlier change; otherwise 0.
     added: u64,
+    /// `None` if it leaves the units on hand as they are, or before release 0.4.
+    #[serde(with = "formats::since_4")]
+    occurrence: Option<Occurrence>,
 }
 
+/// The units that open orders commit, by SKU and location. An undo does not change them, so it looks each SKU up once.
+type OrderedUnits = BTreeMap<String, BTreeMap<Id, i64>>;
+
 impl UndoRow {
+    /// The SKU of a count or a movement, as the change knew it. Other rows have an empty name.
+    fn named(&self, change: u64) -> SkuAt {
+        let (name, added) = match self {
+            Self::Count { sku, .. } => (sku.as_str(), 0),
+            Self::Moved(moved) => (moved.sku.as_str(), moved.added),
+            _ => ("", 0),
+        };
+        SkuAt { name: name.into(), index: change.max(added) }
+    }
+
     /// The row of a change, with the names that its SKUs have today.
     fn renamed(&self, renames: &Renames, change: u64) -> Self {
         let mut row = self.clone();
@@ -97,6 +116,14 @@ impl UndoRow {
         self
     }
 
+    /// The row with the occurrence of its movement.
+    pub(super) fn placed(mut self, occurrence: Occurrence) -> Self {
+        if let Self::Moved(moved) = &mut self {
+            moved.occurrence = Some(occurrence);
+        }
+        self
+    }
+
     /// An adjustment that a count has, although it was never booked.
     pub(super) fn adjusted(sku: &str, location: &str, quantity: i64, at: Millis) -> Self {
         Self::Moved(Moved {
@@ -110,6 +137,7 @@ impl UndoRow {
             at,
             key: None,
             added: 0,
+            occurrence: None,
         })
     }
 
@@ -125,18 +153,25 @@ impl UndoRow {
             at: movement.occurred.unwrap_or(movement.time),
             key,
             added: 0,
+            occurrence: None,
         })
-    }
-
-    /// The movements of a command from the number `first` on. Those that a count took back are the count's.
-    pub(super) fn of_movements(work: &Work, first: usize, key: Option<Key>) -> Vec<Self> {
-        let movements = work.effects.movements.iter().skip(first);
-        let own = movements.filter(|movement| movement.reason.as_deref() != Some(WAS_COUNTED));
-        own.map(|movement| Self::of(movement, key)).collect()
     }
 }
 
 impl Changes {
+    /// Keeps a movement that the count of a change includes, so that the undo of that change books it.
+    pub(crate) fn keep_absorbed(
+        &mut self,
+        change: u64,
+        sku: &SkuAt,
+        location: &str,
+        units: i64,
+        occurrence: &Occurrence,
+    ) {
+        let row = UndoRow::adjusted(&sku.name, location, -units, occurrence.at);
+        self.keep(change, &alloc::vec![row.added_at(sku.index).placed(occurrence.clone())]);
+    }
+
     /// Takes the next rows of a change that is being undone, and ends its turn if they are the last.
     fn take_rows(&mut self, id: u64, most: usize) -> Vec<UndoRow> {
         let mut rows = Vec::new();
@@ -189,6 +224,23 @@ impl Changes {
 }
 
 impl State {
+    /// The movements of a command from the number `first` on. Those that a count took back are the count's.
+    pub(super) fn rows_of_movements(
+        &self,
+        work: &Work,
+        first: usize,
+        key: Option<Key>,
+    ) -> Vec<UndoRow> {
+        let movements = work.effects.movements.iter().skip(first);
+        let own = movements.filter(|movement| movement.reason.as_deref() != Some(WAS_COUNTED));
+        let rows = own.map(|movement| {
+            let row = UndoRow::of(movement, key);
+            let is_placed = movement.kind.changes_on_hand() && self.uses(Feature::Counts);
+            if is_placed { row.placed(movement.occurrence(work.stamp.index)) } else { row }
+        });
+        rows.collect()
+    }
+
     /// Begins an undo. A second request for it changes nothing.
     pub(super) fn begin_undo(&mut self, work: &mut Work, id: u64) -> Reply {
         let changes = &mut self.data.changes;
@@ -241,17 +293,20 @@ impl State {
     fn undo_rows(&mut self, work: &mut Work, id: u64, rows: Vec<UndoRow>) {
         let Some(change) = self.data.changes.known.get(&id) else { return };
         let (mut undo, mut waiting) = (change.undo.clone().unwrap_or_default(), Vec::new());
-        // The goods of a receipt stay for good, because its reference keeps them.
+        // Before release 0.4, the counted goods of a receipt stay for good.
         let may_wait = change.header.kind != ChangeKind::Receipt;
+        let mut ordered = OrderedUnits::new();
         for kept in rows {
-            let row = kept.renamed(&self.data.names.renames, id);
-            match self.obstacle(id, &row) {
+            let (named, row) = (kept.named(id), kept.renamed(&self.data.names.renames, id));
+            match self.obstacle(id, &named, &row) {
                 Some(why) if may_wait => {
                     undo.waits.add(why);
                     waiting.push(kept);
                 }
                 Some(why) => undo.stays.add(why),
-                None => self.undo_row(work, id, row).unwrap_or_else(|why| undo.stays.add(why)),
+                None => self
+                    .undo_row(work, id, &named, row, &mut ordered)
+                    .unwrap_or_else(|why| undo.stays.add(why)),
             }
         }
         self.data.changes.let_wait(id, waiting);
@@ -261,8 +316,13 @@ impl State {
     }
 
     /// Says what has overruled a row since.
-    fn obstacle(&self, change: u64, row: &UndoRow) -> Option<String> {
+    fn obstacle(&self, change: u64, named: &SkuAt, row: &UndoRow) -> Option<String> {
         let (sku, location, at) = match row {
+            UndoRow::Count { sku, location, .. } if self.uses(Feature::Counts) => {
+                let later = self.data.later_count(named, sku, location)?;
+                return Some(self.counted_since(sku, location, later));
+            }
+            UndoRow::Moved(_) if self.uses(Feature::Counts) => return None,
             UndoRow::Count { sku, location, .. } => (sku, location, 0),
             UndoRow::Moved(of) if of.kind.changes_on_hand() => (&of.sku, &of.location, of.at),
             UndoRow::Edited(edited) => return edited.obstacle(&self.data),
@@ -273,17 +333,27 @@ impl State {
             _ => return None,
         };
         let later = self.overruling(change, sku, location, at)?;
-        Some(if self.data.changes.known.contains_key(&later) {
+        Some(self.counted_since(sku, location, later))
+    }
+
+    fn counted_since(&self, sku: &str, location: &str, later: u64) -> String {
+        if self.data.changes.known.contains_key(&later) {
             alloc::format!("{sku:?} at {location}: change {later} has counted it since")
         } else {
             alloc::format!("{sku:?} at {location}: it was counted since")
-        })
+        }
     }
 
-    fn undo_row(&mut self, work: &mut Work, change: u64, row: UndoRow) -> Result<(), String> {
+    fn undo_row(
+        &mut self,
+        work: &mut Work,
+        change: u64,
+        named: &SkuAt,
+        row: UndoRow,
+        ordered: &mut OrderedUnits,
+    ) -> Result<(), String> {
         match row {
             UndoRow::Count { sku, location, difference, at, former } => {
-                self.stock_mut(&sku).levels.entry(location.as_str()).count = None;
                 let (kind, cause) = (MovementKind::Adjustment, alloc::format!("undo:{change}"));
                 let booking = Booking {
                     reference: Some(alloc::format!("change {change}")),
@@ -291,23 +361,16 @@ impl State {
                     occurred: Some(at),
                     ..Booking::new(work, kind, &sku, -difference, &location, &cause)
                 };
-                let booked =
-                    if difference == 0 { Ok(()) } else { self.book_and_hear(work, &booking) };
-                self.stock_mut(&sku).levels.entry(location.as_str()).count = former;
+                let booked = self.undo_count(work, named, &booking, former);
                 booked.map_err(|refusal| {
                     alloc::format!("{sku:?} at {location}: {}", refusal.reason())
                 })
             }
-            UndoRow::Moved(moved) => self.undo_moved(work, change, &moved),
+            UndoRow::Moved(moved) => self.undo_moved(work, change, named, &moved, ordered),
             UndoRow::Receipt { reference, mut former } => {
-                let mut now = self.data.changes.receipt(&reference).unwrap_or_default();
-                now.follow(&self.data.names.renames);
-                for ((sku, location), line) in now.lines {
-                    let at = line.arrived.values().map(|of| of.at).max().unwrap_or(0);
-                    // Otherwise the same file would receive the units that stay once more.
-                    if line.total() > 0 && self.overruling(change, &sku, &location, at).is_some() {
-                        former.lines.entry((sku, location)).or_default().arrived = line.arrived;
-                    }
+                let now = self.data.changes.receipt(&reference).unwrap_or_default();
+                if !self.uses(Feature::Counts) {
+                    self.keep_counted_goods(change, now.clone(), &mut former);
                 }
                 former.kept_until = now.kept_until;
                 self.data.changes.put_receipt(&reference, &former);
@@ -323,26 +386,35 @@ impl State {
         }
     }
 
-    /// The index of a later count that has what happened at a time. It is right, whatever the ledger had before it.
-    fn overruling(&self, change: u64, sku: &str, location: &str, at: Millis) -> Option<u64> {
-        let (count, known) = (self.data.level(sku, location)?.count?, &self.data.changes.known);
-        let feed = |id| known.get(&id).and_then(|of| of.header.feed.as_ref());
-        // The count of an undone file stays at a level where it agreed with the feed's file before it.
-        let is_void = self.data.standing_count(sku, location).is_none()
-            && (feed(count.index).is_none() || feed(count.index) == feed(change));
-        (count.index > change && !is_void && (!count.is_timed || at <= count.at))
-            .then_some(count.index)
+    /// The committed units of a level that belong to no order.
+    fn unordered_units(&self, sku: &str, location: &str, ordered: &mut OrderedUnits) -> i64 {
+        let committed = self.data.level(sku, location).map_or(0, |level| level.committed);
+        if !self.uses(Feature::Counts) {
+            return committed;
+        }
+        let ordered = ordered.entry(sku.into()).or_insert_with(|| {
+            let open: Vec<u64> = self.order_index.ranks(OrderSet::OpenOf(sku), None).collect();
+            let all = self.data.ordered_units(&open).into_iter();
+            all.filter_map(|((of, at), units)| (of == sku).then_some((at, units))).collect()
+        });
+        committed.saturating_sub(ordered.get(location).copied().unwrap_or(0))
     }
 
-    fn undo_moved(&mut self, work: &mut Work, change: u64, moved: &Moved) -> Result<(), String> {
+    fn undo_moved(
+        &mut self,
+        work: &mut Work,
+        change: u64,
+        named: &SkuAt,
+        moved: &Moved,
+        ordered: &mut OrderedUnits,
+    ) -> Result<(), String> {
         use MovementKind::{Adjustment, Cancellation, Incoming, Sale};
         let Moved { kind, sku, quantity, location, .. } = moved;
         let (units, here) = (*quantity, location.as_str());
         let there = moved.to_location.as_deref().unwrap_or(here);
         let on_the_way = |at| self.data.incoming(sku, at, moved.reference.as_deref().unwrap_or(""));
-        let committed = self.data.level(sku, here).map_or(0, |level| level.committed);
         let left = match kind {
-            Sale => committed,
+            Sale => self.unordered_units(sku, here, ordered),
             Incoming => on_the_way(here),
             MovementKind::Transfer => on_the_way(there),
             _ => units,
@@ -359,6 +431,8 @@ impl State {
         };
         let (cause, reason) =
             (alloc::format!("undo:{change}"), alloc::format!("undo of change {change}"));
+        let unplaced = || Occurrence::new(&named.name, named.index, moved.at);
+        let (occurrence, mut count) = (moved.occurrence.clone().unwrap_or_else(unplaced), None);
         for (kind, units, location) in opposites.iter().filter(|(_, units, _)| *units != 0) {
             let booking = Booking {
                 reference: moved.reference.clone(),
@@ -366,7 +440,12 @@ impl State {
                 occurred: Some(moved.at),
                 ..Booking::new(work, *kind, sku, *units, location, &cause)
             };
-            self.book_and_hear(work, &booking)
+            let booked = if *kind == Adjustment && self.uses(Feature::Counts) {
+                self.correct(work, &booking, &occurrence).map(|later| count = later)
+            } else {
+                self.book_and_hear(work, &booking)
+            };
+            booked
                 .map_err(|refusal| alloc::format!("{sku:?} at {location}: {}", refusal.reason()))?;
         }
         if back != units {
@@ -384,6 +463,9 @@ impl State {
                 self.data.changes.note_single(work.stamp.now, [reference, sku, here], -units);
             }
         }
-        Ok(())
+        // A movement that only passes from one count to another is no row of the file.
+        count.filter(|_| moved.added == 0).map_or(Ok(()), |later| {
+            Err(self.counted_since(sku, here, later) + ", so the undo moves no units on hand")
+        })
     }
 }

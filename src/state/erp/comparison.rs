@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ErpChannel;
 use crate::channel::Channel;
-use crate::ledger::{Comparison, Level, MovementKind, OtherMovement};
+use crate::ledger::{Comparison, Level, LevelCount, MovementKind, OtherMovement};
 use crate::limits::{COUNT_POLLS_MS, LEVEL_MAX, LISTED_WITHIN_MS, OTHER_MOVEMENTS_MAX};
 use crate::listing::{ListingKey, Place};
 use crate::machine::data::Data;
@@ -236,6 +236,12 @@ impl State {
         let (channel, sku) = (place.0.channel(), place.1.as_str());
         let gets_others = |known: &Channel| known.definition.is_told() || known.erp.delivers;
         let gets_others = self.data.channels.get(channel).is_some_and(gets_others);
+        // An ERP that gets the movements of others also gets the late ones, so its count does not include them.
+        let is_timed = !gets_others && self.uses(Feature::Counts);
+        let is_newer = |count: LevelCount| count.at / 1_000 > at / 1_000;
+        if is_timed && self.data.standing_count(sku, location).is_some_and(is_newer) {
+            return self.comparison(channel, sku, location, |compared| compared.counted = None);
+        }
         let quantity = self.comparison(channel, sku, location, |compared| {
             // An ERP's times are whole seconds.
             compared.others.retain(|other| other.at / 1_000 > at / 1_000 && !gets_others);
@@ -255,11 +261,11 @@ impl State {
         };
         // A SKU that must have no stock books nothing.
         let _ = self.admit_stock(work, sku);
-        self.note_single_count(work, sku, location);
-        if quantity != 0 {
-            // The units are within the bounds of a level.
-            let _ = self.book_and_hear(work, &booking);
-        }
+        let single = LevelCount::single(work.stamp);
+        let count = if is_timed { LevelCount { at, is_timed, ..single } } else { single };
+        self.add_count(sku, location, count);
+        // The units are within the bounds of a level.
+        let _ = self.book_difference(work, &booking);
         self.data.drifts.forget(place);
         self.count_in(work, sku, location);
     }

@@ -101,6 +101,12 @@ pub enum NoticeEvent {
         /// The cause and the cure.
         why: String,
     },
+    /// The ledger cannot tell whether a count includes a late movement, so the SKU needs a new count.
+    #[serde(rename = "since 4: Recount")]
+    Recount {
+        /// The location.
+        location: String,
+    },
 }
 
 /// A SKU as it was before a command.

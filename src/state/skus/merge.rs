@@ -3,6 +3,7 @@
 //! One command moves the stock together with the listings, so no channel is told another quantity in between. The units
 //! leave the old name and arrive under the new one as movements, so levels stay the sums of their movements.
 
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
@@ -10,6 +11,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use super::sides::{MergeSide, merged_counts};
 use super::{FormerSku, SkuTexts, TextSource};
 use crate::allocation::{Mode, policy_of};
 use crate::ledger::{Level, Movement, MovementKind};
@@ -79,6 +81,8 @@ struct MergePlan {
     is_rename: bool,
     /// The key that each listing gets.
     keys: BTreeMap<ListingKey, ListingKey>,
+    /// The source and the target, if each keeps its counts.
+    sides: Option<Box<[MergeSide; 2]>>,
 }
 
 impl Data {
@@ -152,7 +156,7 @@ impl Data {
 impl State {
     /// Renames a SKU, or merges it into another: all of it or nothing. A repeated request changes nothing.
     pub(crate) fn merge_sku(&mut self, work: &mut Work, asked: &SkuMerge) -> Result<(), String> {
-        let Some(plan) = self.plan_merge(asked)? else { return Ok(()) };
+        let Some(plan) = self.plan_merge(asked, work.stamp.index)? else { return Ok(()) };
         let kits = self.data.kits_after(&plan)?;
         let MergePlan { from, into, source, .. } = &plan;
         // The old components of a kit lose the exposure of its listings.
@@ -170,7 +174,7 @@ impl State {
         let earlier = self.data.names.renames.last();
         self.data.names.renames.add(
             work.stamp.index,
-            FormerSku { name: from.clone(), newest },
+            FormerSku { name: from.clone(), newest, sides: plan.sides.clone() },
             into,
         );
         self.data.names.merge(from, into);
@@ -189,7 +193,7 @@ impl State {
     }
 
     /// Returns `None` if the merge is done already.
-    fn plan_merge(&self, asked: &SkuMerge) -> Result<Option<MergePlan>, String> {
+    fn plan_merge(&self, asked: &SkuMerge, index: u64) -> Result<Option<MergePlan>, String> {
         let (data, is_rename) = (&self.data, asked.is_rename);
         if !self.uses(Feature::Catalogue) {
             return Err("not all nodes can rename SKUs yet".into());
@@ -230,7 +234,13 @@ impl State {
         }
         let keys = data.keys_in(source, &target)?;
         let (from, into, source) = (from.into(), into.into(), Arc::clone(source));
-        Ok(Some(MergePlan { from, into, source, target, is_rename, keys }))
+        let sides = (!is_rename && self.uses(Feature::Counts)).then(|| {
+            Box::new([
+                self.merge_side(&from, &source, index),
+                self.merge_side(&into, &target, index),
+            ])
+        });
+        Ok(Some(MergePlan { from, into, source, target, is_rename, keys, sides }))
     }
 
     /// The SKU that stays keeps its settings and texts, and gets those that it lacks.
@@ -273,10 +283,12 @@ impl State {
                 }
             }
             let mut sum = self.stock_mut(into).levels.entry(&location);
-            if target.levels.contains_key(&location) {
+            if let Some(own) = target.levels.get(location.as_str()) {
                 sum.is_counted |= level.is_counted;
-                // Only a movement from before both counts is in their sum.
-                sum.count = sum.count.into_iter().chain(level.count).min_by_key(|count| count.at);
+                match &plan.sides {
+                    None => sum.keep_older_count(&level),
+                    Some(sides) => sum.put_counts(merged_counts(sides, &level, &own)),
+                }
                 sum.compared = sum.compared.take().or(level.compared);
             } else {
                 *sum = level;

@@ -5,12 +5,14 @@
 //! | `texts` | names, barcodes and pictures, and who may set them |
 //! | `stockless` | SKUs without stock, such as services and downloads |
 //! | `merge` | renames a SKU, or merges it into another |
+//! | `sides` | the counts of merged SKUs, and the side that a late report concerns |
 //! | `renames` | former names, and the orders and commands that still have them |
 //! | `search` | searches and sorts all SKUs |
 
 mod merge;
 mod renames;
 mod search;
+mod sides;
 mod stockless;
 mod texts;
 

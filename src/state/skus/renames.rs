@@ -4,18 +4,21 @@
 //! many to rewrite in one command. Each has a log index up to which its names are current, and follows the later renames
 //! when it is used. So it finds its SKU even if two SKUs have swapped their names since.
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use super::sides::MergeSide;
 use crate::allocation::policy::Policy;
 use crate::changes::{ChangeRows, ChangeStep};
 use crate::collections::Visitor;
 use crate::collections::buckets::Buckets;
 use crate::command::{ApiRequest, Command, Fact, Segment};
 use crate::erp::DeliveryLine;
+use crate::ledger::SkuAt;
 use crate::limits::FORMER_NAMES_MAX;
 use crate::order::Order;
 use crate::stock::escrow::events::QuotaEventKind;
@@ -49,6 +52,9 @@ pub struct FormerSku {
     pub name: Id,
     /// Log index of the newest of these movements; 0 without one.
     pub newest: u64,
+    /// This SKU and the one that it was merged into; `None` for a rename.
+    #[serde(with = "formats::since_4")]
+    pub(super) sides: Option<Box<[MergeSide; 2]>>,
 }
 
 impl Renames {
@@ -60,10 +66,21 @@ impl Renames {
 
     /// Today's name of the SKU that had this name right after a log entry.
     #[must_use]
-    pub fn since<'a>(&'a self, mut name: &'a str, mut index: u64) -> &'a str {
-        while index < self.last
+    pub fn since<'a>(&'a self, name: &'a str, index: u64) -> &'a str {
+        self.between(name, index, self.last)
+    }
+
+    /// Returns true if two SKUs were the same one at the later of their log entries.
+    pub(crate) fn were_one(&self, one: &SkuAt, other: &SkuAt) -> bool {
+        let end = one.index.max(other.index);
+        self.between(&one.name, one.index, end) == self.between(&other.name, other.index, end)
+    }
+
+    /// Follows a name through the renames after one log entry, up to another.
+    fn between<'a>(&'a self, mut name: &'a str, mut index: u64, end: u64) -> &'a str {
+        while index < end
             && let Some((at, into)) =
-                self.by_name.get(name).and_then(|known| known.into.range(index + 1..).next())
+                self.by_name.get(name).and_then(|known| known.into.range(index + 1..=end).next())
         {
             (name, index) = (into, *at);
         }
@@ -272,8 +289,11 @@ impl Data {
     /// The names under which the history has the movements of a SKU, its own first.
     #[must_use]
     pub fn history_names(&self, sku: &str) -> Vec<FormerSku> {
-        let own =
-            self.stock.get(sku).map(|stock| FormerSku { name: sku.into(), newest: stock.newest });
+        let own = self.stock.get(sku).map(|stock| FormerSku {
+            name: sku.into(),
+            newest: stock.newest,
+            sides: None,
+        });
         own.into_iter().chain(self.names.renames.former(sku).iter().rev().cloned()).collect()
     }
 }

@@ -118,6 +118,7 @@ impl<'a> Booking<'a> {
                 kit: (!self.parts.is_empty()).then(|| (self.sku.to_string(), self.quantity)),
                 arrived,
                 booked_by,
+                corrects: None,
             }
         };
         let movement = stock.levels.book_then(

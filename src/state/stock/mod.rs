@@ -3,6 +3,7 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `booking` | writes movements to the ledger, and notes them at the listings |
+//! | `on_hand` | places counts, late reports and corrections in time |
 //! | `request` | checks and applies API requests |
 //! | `reservation`, `escrow` | reservations; quotas from which a node reserves by itself |
 //! | `kits`, `preorders` | SKUs that consist of others; selling ahead of stock |
@@ -11,6 +12,7 @@
 pub(crate) mod booking;
 pub mod escrow;
 pub mod kits;
+mod on_hand;
 pub(crate) mod preorders;
 pub(crate) mod request;
 pub mod reservation;

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use crate::collections::dedup::{KeyMeaning, Seen};
 use crate::command::reply::{AnsweredRequest, RequestRefusal};
 use crate::command::{ApiRequest, Confirm, MovementRequest, Movements, StockCount};
-use crate::ledger::{BookingRefusal, MovementKind, is_quantity};
+use crate::ledger::{BookingRefusal, LevelCount, MovementKind, is_quantity};
 use crate::machine::answers::{FirstAnswer, Of};
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
@@ -192,13 +192,13 @@ impl State {
             occurred: request.occurred_ms,
             ..Booking::new(work, request.kind, sku, quantity, location, &request.id)
         };
-        // A count that agrees with the ledger moves nothing.
-        if request.count.is_some() {
-            self.note_single_count(work, &request.sku, &request.location);
-        }
-        if quantity != 0
-            && let Err(refusal) = self.book_and_hear(work, &booking)
-        {
+        let booked = if request.count.is_some() {
+            self.add_count(sku, location, LevelCount::single(work.stamp));
+            self.book_difference(work, &booking)
+        } else {
+            self.book_and_hear(work, &booking)
+        };
+        if let Err(refusal) = booked {
             return MovementOutcome::Rejected(refusal.reason().into());
         }
         self.note_sold_kits(&booking, sold_kits);

@@ -357,10 +357,12 @@ impl State {
         }
         let (recipe, cause) =
             (self.data.kits.recipe(sku), alloc::format!("drift:{}", drift.number));
+        let occurred = self.uses(Feature::Counts).then_some(drift.since);
         let bookings = parts.iter().map(|(location, units)| Booking {
             parts: &recipe,
             channel: Some(channel),
             reason: Some("a person found that the channel was right"),
+            occurred,
             ..Booking::new(work, MovementKind::Adjustment, sku, *units, location, &cause)
         });
         let bookings: Vec<Booking<'_>> = bookings.collect();

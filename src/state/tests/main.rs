@@ -6,6 +6,7 @@ mod audits;
 mod changes;
 mod common;
 mod connected;
+mod counts;
 mod exposure;
 mod formats;
 mod layers;

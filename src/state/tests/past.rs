@@ -29,8 +29,13 @@ const KINDS: [MovementKind; 12] = [
 /// The quantities that matter. A location where nothing is or is expected equals no location.
 fn quantities(stock: &Stock) -> BTreeMap<String, Level> {
     let levels = stock.levels.iter().filter(|(_, level)| !level.is_zero());
-    let quantities =
-        |level: &Level| Level { counted: 0, is_counted: false, count: None, ..level.clone() };
+    let quantities = |level: &Level| Level {
+        counted: 0,
+        is_counted: false,
+        count: None,
+        earlier_counts: Vec::new(),
+        ..level.clone()
+    };
     levels.map(|(at, level)| (at.to_string(), quantities(&level))).collect()
 }
 
@@ -58,6 +63,7 @@ fn movement() -> impl Strategy<Value = Movement> {
         kit: None,
         arrived: 0,
         booked_by: None,
+        corrects: None,
     })
 }
 

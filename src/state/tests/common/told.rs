@@ -115,6 +115,7 @@ pub fn noticed(notice: &Notice) -> String {
             let outcome = if *is_moved { "moves" } else { "stays" };
             format!("notice: {listing} of {sku} is called {other}, and {outcome}\n")
         }
+        NoticeEvent::Recount { location } => format!("notice: count {sku} @{location} again\n"),
         NoticeEvent::Twin(other) => format!("notice: {sku:?} is a twin of {other:?}\n"),
     }
 }

@@ -119,6 +119,7 @@ fn movement(previous: u64) -> Movement {
         kit: None,
         arrived: 0,
         booked_by: None,
+        corrects: None,
     }
 }
 

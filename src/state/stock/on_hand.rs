@@ -1,0 +1,184 @@
+//! The units on hand are the newest count that stands, plus the movements that happened after it.
+//!
+//! A level stores that sum, and its recent counts. Each late report, correction and undo has an [`Occurrence`], and changes
+//! the sum unless a standing count includes that occurrence. The change of that count then keeps the movement, and its
+//! undo places the movement again by the same rule. So the order of arrival does not matter.
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+
+use crate::changes::{WAS_COUNTED, later_than};
+use crate::ledger::{
+    BookingRefusal, KeptCount, Level, LevelCount, Movement, MovementKind, Occurrence, SkuAt,
+};
+use crate::limits::LEVEL_COUNTS_MAX;
+use crate::machine::data::Data;
+use crate::machine::versions::Feature;
+use crate::machine::{State, Work};
+use crate::notices::NoticeEvent;
+use crate::stock::booking::Booking;
+
+impl Movement {
+    /// The occurrence of a movement in this log entry. A correction has that of the movement that it corrects.
+    #[must_use]
+    pub fn occurrence(&self, index: u64) -> Occurrence {
+        let own = || Occurrence::new(&self.sku, index, later_than(self.occurred, self.time));
+        self.corrects.as_deref().cloned().unwrap_or_else(own)
+    }
+}
+
+impl LevelCount {
+    /// Returns true if the counted units include a movement. Without a stated time, they include those booked before.
+    const fn includes(&self, movement: &Occurrence) -> bool {
+        if self.is_timed { movement.at <= self.at } else { movement.index < self.index }
+    }
+}
+
+impl Level {
+    /// Removes and returns its counts. Those of the same units are in the order of their booking.
+    pub(crate) fn take_counts(&mut self) -> Vec<KeptCount> {
+        let mut counts = core::mem::take(&mut self.earlier_counts);
+        counts.extend(self.count.take().map(|count| KeptCount { count, side: None }));
+        counts
+    }
+
+    pub(crate) fn put_counts(&mut self, mut counts: Vec<KeptCount>) {
+        self.count = counts.pop_if(|newest| newest.side.is_none()).map(|newest| newest.count);
+        self.earlier_counts = counts;
+    }
+
+    fn add_count(&mut self, count: LevelCount) {
+        self.count.take_if(|newest| newest.is_repeat && count.is_repeat);
+        let mut counts = self.take_counts();
+        counts.push(KeptCount { count, side: None });
+        let mut whole = counts.iter().enumerate().filter(|(_, kept)| kept.side.is_none());
+        if let Some((surplus, _)) = whole.nth_back(LEVEL_COUNTS_MAX) {
+            counts.drain(..=surplus);
+        }
+        self.put_counts(counts);
+    }
+}
+
+impl Data {
+    /// The recent counts of a level, also those whose change is undone.
+    pub(crate) fn counts(&self, sku: &str, location: &str) -> Vec<KeptCount> {
+        self.level(sku, location).map(|mut level| level.take_counts()).unwrap_or_default()
+    }
+
+    /// Returns true unless the change of a count is undone.
+    pub(crate) fn stands(&self, count: &LevelCount) -> bool {
+        self.changes.known().get(&count.index).is_none_or(|change| change.undo.is_none())
+    }
+
+    /// The newest count of a level that stands.
+    #[must_use]
+    pub fn standing_count(&self, sku: &str, location: &str) -> Option<LevelCount> {
+        let counts = self.counts(sku, location).into_iter().map(|kept| kept.count);
+        counts.filter(|count| self.stands(count)).max_by_key(|count| count.at)
+    }
+
+    /// Returns false if a count is of another SKU, with which this one was merged later.
+    pub(crate) fn is_count_of(&self, kept: &KeptCount, sku: &SkuAt) -> bool {
+        kept.side.as_ref().is_none_or(|side| self.names.renames.were_one(side, sku))
+    }
+}
+
+impl State {
+    /// Books the adjustment to a count, which may be 0. No other count includes it, because no goods moved.
+    pub(crate) fn book_difference(
+        &mut self,
+        work: &mut Work,
+        booking: &Booking<'_>,
+    ) -> Result<(), BookingRefusal> {
+        if booking.quantity == 0 {
+            return Ok(());
+        }
+        self.write_lines(work, booking).map(|()| self.hear(booking))
+    }
+
+    /// Makes a count the newest of its level.
+    pub(crate) fn add_count(&mut self, sku: &str, location: &str, count: LevelCount) {
+        if !self.uses(Feature::Counts) {
+            return self.replace_count(sku, location, count);
+        }
+        self.stock_mut(sku).levels.entry(location).add_count(count);
+    }
+
+    /// Gives units to the standing count that includes their movement, and returns the count's index.
+    fn absorb(
+        &mut self,
+        work: &mut Work,
+        (sku, units): (&str, i64),
+        location: &str,
+        occurrence: &Occurrence,
+    ) -> Option<u64> {
+        let data = &self.data;
+        let mut counts = data.counts(sku, location);
+        counts.retain(|kept| data.stands(&kept.count) && kept.count.includes(occurrence));
+        counts.retain(|kept| data.is_count_of(kept, &occurrence.sku));
+        let KeptCount { count, side } = counts.first()?;
+        let may_be_other_side = side.as_ref().is_some_and(|side| side.index < occurrence.sku.index);
+        if may_be_other_side && counts.iter().all(|kept| kept.side == *side) {
+            work.noted.push((sku.into(), NoticeEvent::Recount { location: location.into() }));
+        }
+        let sku = SkuAt { name: sku.into(), index: work.stamp.index };
+        self.data.changes.keep_absorbed(count.index, &sku, location, units, occurrence);
+        Some(count.index)
+    }
+
+    /// Takes back the units on hand that a late report changed, where a count includes them.
+    pub(super) fn take_back_counted(&mut self, work: &mut Work, booking: &Booking<'_>) {
+        if !self.uses(Feature::Counts) {
+            return self.take_back_by_newest_count(work, booking);
+        }
+        let Some(sign) = booking.kind.on_hand_sign() else { return };
+        let (index, at) = (work.stamp.index, later_than(booking.occurred, work.stamp.now));
+        for (sku, units) in booking.moves().filter(|_| booking.occurred.is_some()) {
+            let occurrence = Occurrence { at, index, sku: self.data.side_of(sku, booking, index) };
+            if self.absorb(work, (sku, sign * units), booking.location, &occurrence).is_none() {
+                continue;
+            }
+            let (kind, units) = (MovementKind::Adjustment, -sign * units);
+            let back = Booking {
+                reference: booking.reference.clone(),
+                reason: Some(WAS_COUNTED),
+                occurred: booking.occurred,
+                is_sale_in_erp: booking.is_sale_in_erp,
+                ..Booking::new(work, kind, sku, units, booking.location, booking.cause)
+            };
+            if self.write_lines(work, &back).is_ok() {
+                self.note_on_hand(&back);
+            }
+        }
+    }
+
+    /// Books an adjustment that corrects or undoes an earlier movement. If a count includes that movement, books nothing and
+    /// returns the count's index.
+    pub(crate) fn correct(
+        &mut self,
+        work: &mut Work,
+        booking: &Booking<'_>,
+        corrected: &Occurrence,
+    ) -> Result<Option<u64>, BookingRefusal> {
+        let count = self.absorb(work, (booking.sku, booking.quantity), booking.location, corrected);
+        if count.is_none() {
+            self.write_lines(work, booking)?;
+            if let Some(line) = work.effects.movements.last_mut() {
+                line.corrects = Some(Box::new(corrected.clone()));
+            }
+            self.hear(booking);
+            self.mark_crossed(booking.sku, booking.location);
+        }
+        Ok(count)
+    }
+
+    fn mark_crossed(&mut self, sku: &str, location: &str) {
+        let mut counts = self.data.counts(sku, location);
+        if !counts.is_empty() && self.data.standing_count(sku, location).is_none() {
+            for kept in &mut counts {
+                kept.count.is_crossed = true;
+            }
+            self.stock_mut(sku).levels.entry(location).put_counts(counts);
+        }
+    }
+}

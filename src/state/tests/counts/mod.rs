@@ -1,0 +1,200 @@
+//! Promise: the units on hand are the newest count that stands plus the later movements, in any order of arrival.
+
+mod model;
+mod warehouse;
+
+use state::channel::Definition;
+use state::command::{Command, Fact, StockMove};
+use state::ledger::MovementKind::{Adjustment, Fulfilment, Sale};
+use state::limits::LEVEL_COUNTS_MAX;
+use state::machine::versions::KNOWN;
+
+use crate::common;
+use warehouse::{OPENING, Warehouse};
+
+/// A ledger with 9 `MUG` and 3 `TWIN`.
+fn counted(version: u32) -> Warehouse {
+    let mut ledger = Warehouse::new(version);
+    ledger.count_now("MUG", 9);
+    ledger.count_now("TWIN", 3);
+    ledger
+}
+
+#[track_caller]
+fn assert_mugs(ledger: &Warehouse, units: i64) {
+    assert_eq!((ledger.level("MUG").on_hand, ledger.asks_for_count()), (units, false));
+    assert_eq!(ledger.node.check(), Ok(()));
+}
+
+// The correction would count as goods that left after the count. The receipt may be from before an upgrade.
+#[test]
+fn a_correction_has_the_time_of_its_receipt() {
+    for version in [2, KNOWN] {
+        let mut ledger = counted(version);
+        ledger.receive("PO", "MUG", 8);
+        let at = ledger.node.now;
+        ledger.apply(Command::UseVersion(KNOWN));
+        ledger.receive("PO", "MUG", 0);
+        ledger.count("MUG", 9, Some(at));
+        assert_mugs(&ledger, 9);
+    }
+}
+
+// Only the units that came after the count may come off.
+#[test]
+fn a_lower_total_corrects_the_newest_units_first() {
+    for version in [2, KNOWN] {
+        let mut ledger = counted(version);
+        ledger.receive("PO", "MUG", 8);
+        let count = ledger.count("MUG", 20, None).unwrap();
+        ledger.receive("PO", "MUG", 11);
+        ledger.apply(Command::UseVersion(KNOWN));
+        ledger.receive("PO", "MUG", 6);
+        assert_mugs(&ledger, 20);
+        ledger.undo(count);
+        assert_eq!(ledger.level("MUG").on_hand, 15);
+    }
+}
+
+// The reference would keep the goods: it would ignore their real delivery, and they would outlast the count.
+#[test]
+fn a_counted_receipt_is_undone() {
+    for version in [2, KNOWN] {
+        let mut ledger = counted(version);
+        let receipt = ledger.receive("PO", "MUG", 8);
+        let count = ledger.count("MUG", 90, None).unwrap();
+        ledger.apply(Command::UseVersion(KNOWN));
+        ledger.undo(receipt);
+        assert_mugs(&ledger, 90);
+        ledger.receive("PO", "MUG", 8);
+        assert_mugs(&ledger, 98);
+        ledger.undo(count);
+        assert_eq!(ledger.level("MUG").on_hand, 17);
+    }
+}
+
+// With the older count alone, the undo would take 81 units off, and the shipment would come off twice.
+#[test]
+fn a_merge_keeps_the_counts_of_both_sides() {
+    for (from, into) in [("TWIN", "MUG"), ("MUG", "TWIN")] {
+        let mut ledger = counted(KNOWN);
+        let wrong = ledger.count("MUG", 90, None).unwrap();
+        let (shipped, broken) = (ledger.moment(), ledger.moment());
+        ledger.count_now("MUG", 7);
+        ledger.merge(from, into);
+        ledger.undo(wrong);
+        assert_mugs(&ledger, 10);
+        ledger.order(shipped, &[("MUG", 2), ("TWIN", 1)], true);
+        assert_mugs(&ledger, 9);
+        // Nothing tells the side of this one.
+        ledger.book(Adjustment, "MUG", -1, Some(broken));
+        assert_eq!((ledger.level("MUG").on_hand, ledger.asks_for_count()), (9, true));
+    }
+}
+
+// The wrong imports would hide the count that includes the shipment.
+#[test]
+fn undone_imports_leave_no_trace_or_ask_for_a_count() {
+    for imports in 1..=LEVEL_COUNTS_MAX {
+        let mut ledger = counted(KNOWN);
+        let shipped = ledger.moment();
+        ledger.count_now("MUG", 7);
+        let wrong: Vec<_> = (0..imports).map(|_| ledger.count_now("MUG", 90)).collect();
+        ledger.order(shipped, &[("MUG", 2)], true);
+        for change in wrong {
+            ledger.undo(change);
+        }
+        if imports < LEVEL_COUNTS_MAX {
+            assert_mugs(&ledger, 7);
+        } else {
+            assert!(ledger.asks_for_count());
+        }
+    }
+}
+
+// The bound on a level's counts must not limit undos.
+#[test]
+fn more_counts_are_undone_than_a_level_keeps() {
+    for is_oldest_first in [false, true] {
+        let mut ledger = counted(KNOWN);
+        let mut wrong: Vec<_> = (20..40).map(|units| ledger.count_now("MUG", units)).collect();
+        assert_eq!(ledger.level("MUG").earlier_counts.len(), LEVEL_COUNTS_MAX - 1);
+        if !is_oldest_first {
+            wrong.reverse();
+        }
+        for change in wrong {
+            ledger.undo(change);
+        }
+        assert_mugs(&ledger, 9);
+    }
+}
+
+// A feed repeats millions of levels with each file.
+#[test]
+fn a_feed_that_repeats_a_level_keeps_two_counts() {
+    let mut ledger = Warehouse::new(KNOWN);
+    ledger.feed = Some("north".into());
+    let files: Vec<_> = (0..9).map(|_| ledger.count_now("MUG", 7)).collect();
+    assert_eq!(ledger.level("MUG").earlier_counts.len(), 1);
+    for change in files {
+        assert_mugs(&ledger, 7);
+        ledger.undo(change);
+    }
+    assert_mugs(&ledger, OPENING);
+}
+
+// The units of the shop's order would go on sale again.
+#[test]
+fn an_undo_leaves_the_units_of_orders_committed() {
+    let mut ledger = counted(KNOWN);
+    let file = ledger.import(Sale, "MUG", 3);
+    ledger.book(Fulfilment, "MUG", 2, None);
+    let at = ledger.moment();
+    ledger.order(at, &[("MUG", 2), ("SET", 1)], false);
+    ledger.undo(file);
+    assert_eq!(ledger.level("MUG").committed, 4);
+    let undo = ledger.node.state.data().changes.known()[&file].undo.clone().unwrap();
+    assert_eq!(
+        undo.stays.reasons,
+        ["\"MUG\" at main: 2 of 3 have been shipped or cancelled since"]
+    );
+}
+
+/// Reports that an ERP, which is only listened to, has counted 7 `MUG`.
+fn count_in_erp(ledger: &mut Warehouse, version: u64) {
+    let moved = StockMove {
+        id: "count".into(),
+        kind: Adjustment,
+        listing: Some("MUG".into()),
+        sku: Some("MUG".into()),
+        quantity: -2,
+        location: None,
+        to_location: None,
+        reference: None,
+        own_order: false,
+        version,
+        is_count: true,
+    };
+    ledger.report("erp", Fact::Moved(moved));
+    for _ in 0..2 {
+        let began = ledger.moment();
+        ledger.report("erp", common::erp::on_hand(began, &["MUG*7"]));
+    }
+}
+
+// A late shipment would come off twice, and the ERP's count would overrule a newer one.
+#[test]
+fn the_count_of_an_erp_has_its_time() {
+    for newer in [None, Some(6)] {
+        let mut ledger = counted(KNOWN);
+        let definition = Definition { pushes: false, ..Definition::new("odoo", "main") };
+        ledger.apply(Command::PutChannel { name: "erp".into(), definition });
+        let (shipped, at) = (ledger.moment(), ledger.moment());
+        if let Some(units) = newer {
+            ledger.count_now("MUG", units);
+        }
+        count_in_erp(&mut ledger, at);
+        ledger.order(shipped, &[("MUG", 2)], true);
+        assert_mugs(&ledger, newer.unwrap_or(7));
+    }
+}
