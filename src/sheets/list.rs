@@ -1,5 +1,7 @@
 //! Lists as people type or scan them. They have no header, and each line has a code, with a quantity or for one unit.
+//! A line may end with ` @` and the time at which it was counted.
 
+use jiff::Timestamp;
 use state::limits::QUANTITY_MAX;
 use state::links::names::trimmed;
 
@@ -14,6 +16,8 @@ pub struct ListLine {
     pub code: String,
     /// Its units: `0 <= units <= QUANTITY_MAX`.
     pub units: i64,
+    /// The time at which it was counted.
+    pub counted_at: Option<Timestamp>,
 }
 
 /// Reads a list. `is_code` returns true for a known SKU or barcode, which may contain spaces or end with a number.
@@ -25,6 +29,7 @@ pub fn read(
     let text = text::decode(bytes, None, reading)?.replace("\r\n", "\n");
     let mut lines = Vec::new();
     for (line, text) in (1..).zip(text.split(['\n', '\r'])) {
+        let (text, counted_at) = split_time(text);
         // A tab at the end is an empty cell, which is not one unit.
         let text = if text.ends_with('\t') { text.trim_start() } else { trimmed(text) };
         if lines.len() > ROWS_MAX {
@@ -34,12 +39,21 @@ pub fn read(
             ));
         } else if !text.is_empty() {
             match split(text, is_code) {
-                Ok((code, units)) => lines.push(ListLine { line, code: code.into(), units }),
+                Ok((code, units)) => {
+                    lines.push(ListLine { line, code: code.into(), units, counted_at });
+                }
                 Err(why) => reading.fault(line, why),
             }
         }
     }
     Ok(lines)
+}
+
+/// A line without its time, and that time.
+fn split_time(line: &str) -> (&str, Option<Timestamp>) {
+    let parts = line.rsplit_once(" @");
+    let timed = parts.and_then(|(rest, time)| Some((rest, Some(time.trim().parse().ok()?))));
+    timed.unwrap_or((line, None))
 }
 
 const fn is_separator(letter: char) -> bool {

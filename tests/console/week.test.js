@@ -164,13 +164,18 @@ task("count stock", async () => {
     await type(field("Scan"), code);
     await page.keyboard.press("Enter");
   }
-  // Goods that arrive during a count come on top of it.
+  // Goods that arrive after their line come on top of it. A later line includes them.
   const began = Date.now();
   await eventually(() => assert.ok(Date.now() > began + 2000));
   await node.run("stock", "receive", "SIM-006", "10");
+  await node.run("stock", "receive", "SIM-007", "4");
+  const received = Date.now();
+  await eventually(() => assert.ok(Date.now() > received + 2000));
+  await type(field("Scan"), "SIM-007 20");
+  await page.keyboard.press("Enter");
   await click(role("button", "Show the differences"));
   await sees(page, "SIM-005 at main 20 3 −17");
-  await sees(page, "17 counted, and 10 booked since counting began");
+  await sees(page, "17 counted, and 10 booked since then");
   await inspect(page, "count");
   await click(role("button", "Book it"));
   await bothShow({ "SIM-005": 3, "SIM-006": 27, "SIM-007": 20 });

@@ -25,7 +25,8 @@ pub(super) fn as_table(
     field: &str,
     new_skus: Option<bool>,
 ) -> Result<Upload, Problem> {
-    let kind = if field == "on_hand" { LayoutKind::Stock } else { LayoutKind::Receipt };
+    let is_count = field == "on_hand";
+    let kind = if is_count { LayoutKind::Stock } else { LayoutKind::Receipt };
     if sheets::is_workbook(file.bytes())
         || file.layout(Some(kind)).is_ok_and(|table| table.has_header)
     {
@@ -69,7 +70,11 @@ pub(super) fn as_table(
     let (mut table, mut written) = (String::new(), 1);
     for (sku, sum) in rows {
         table.extend((written..sum.line).map(|_| '\n'));
-        table.push_str(&json!({ "sku": sku, field: sum.units }).to_string());
+        let row = match sum.counted_at.filter(|_| is_count) {
+            Some(at) => json!({ "sku": sku, field: sum.units, "counted_at": at.to_string() }),
+            None => json!({ "sku": sku, field: sum.units }),
+        };
+        table.push_str(&row.to_string());
         written = sum.line;
     }
     Ok(file.replaced(table.into_bytes()))

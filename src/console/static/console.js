@@ -9,7 +9,7 @@
 // | data-preview in a form | the element is emptied when a field outside of it changes |
 // | data-draft="NAME" on a form | its input outlasts a reload, until its action has succeeded |
 // | data-scan="ID" on a field | Enter adds its text as a line to the textarea with that id |
-// | data-began="ID" on a field | it gets the time at which the textarea with that id is first written in |
+// | data-times="ID" on a field | it gets the time at which each line of the textarea with that id was written |
 // | data-start on a form | it is sent when the page opens, for a preview that takes long. It is not refreshed |
 // | <time datetime> | written in the browser's zone and language |
 "use strict";
@@ -280,12 +280,22 @@ function prepare() {
   document.querySelector("[type=search][autofocus]")?.select();
 }
 
-// The server's clock counts, since it has the times of shipments and receipts.
-function noteBeginning(list) {
-  for (const field of all(`[data-began="${list.id}"]`).filter((field) => !field.value || !list.value)) {
-    const now = Date.now() + clockOffset;
-    field.value = list.value && new Date(now - new Date(now).getTimezoneOffset() * 60000).toISOString().slice(0, 19);
+// The text of a list before the input that is being handled.
+let formerList = "";
+
+// An unchanged line keeps its time. The server's clock counts, since it has the times of shipments and receipts.
+function noteLineTimes(list) {
+  for (const field of all(`[data-times="${list.id}"]`)) {
+    const times = field.value.split(",");
+    const known = new Map();
+    for (const [n, line] of [...formerList.split("\n").entries()].reverse()) {
+      if (!known.has(line)) known.set(line, []);
+      known.get(line).push(times[n]);
+    }
+    const now = Math.round(Date.now() + clockOffset);
+    field.value = list.value.split("\n").map((line) => known.get(line)?.pop() || now).join();
   }
+  formerList = list.value;
 }
 
 function saveDraft(form) {
@@ -299,6 +309,7 @@ function saveDraft(form) {
 function addScan(field) {
   const list = byId(field.dataset.scan);
   if (!field.value.trim()) return;
+  formerList = list.value;
   list.value += `${/(^|\n)$/.test(list.value) ? "" : "\n"}${field.value.trim()}\n`;
   field.value = "";
   list.scrollTop = list.scrollHeight;
@@ -327,7 +338,7 @@ document.addEventListener("input", ({ target }) => {
   // The button of a message would act on the earlier input.
   if (form === refusedForm) document.querySelector("#messages .bad form")?.remove();
   if (isAction(form)) form.dataset.changed = "";
-  if (target.tagName === "TEXTAREA") noteBeginning(target);
+  if (target.tagName === "TEXTAREA") noteLineTimes(target);
   if (form.dataset.draft) saveDraft(form);
   for (const preview of all("[data-preview]", form)) {
     if (!preview.contains(target)) preview.replaceChildren();
@@ -340,8 +351,7 @@ document.addEventListener("input", ({ target }) => {
 
 // A list that is overwritten as a whole is a new count.
 document.addEventListener("beforeinput", ({ target: list }) => {
-  if (list.tagName !== "TEXTAREA" || !list.value || list.selectionEnd - list.selectionStart < list.value.trimEnd().length) return;
-  for (const field of all(`[data-began="${list.id}"]`)) field.value = "";
+  if (list.tagName === "TEXTAREA") formerList = list.selectionEnd - list.selectionStart < list.value.trimEnd().length ? list.value : "";
 });
 
 document.addEventListener("submit", (event) => {

@@ -33,6 +33,8 @@ struct ImportForm {
     /// `count`, or a kind of the API's imports.
     kind: String,
     list: String,
+    /// The time at which each line of the list was written, in Unix milliseconds with commas between them.
+    line_times: String,
     location: Option<String>,
     locations: Option<String>,
     sheet: Option<String>,
@@ -150,6 +152,26 @@ impl ImportForm {
                 "There is nothing to book yet. Fill in the list, or choose a file.",
             )),
         }
+    }
+
+    /// Dates a typed count by its lines, unless the person stated a time. Returns the list with the time of each line. A
+    /// table gets that of its oldest line.
+    fn date_lines(&mut self, is_table: bool) -> Option<Bytes> {
+        let time = |ms: &str| jiff::Timestamp::from_millisecond(ms.parse().ok()?).ok();
+        let times: Vec<_> = self.line_times.split(',').map(time).collect::<Option<_>>()?;
+        if self.counted_at.is_some() || times.len() != self.list.split('\n').count() {
+            return None;
+        }
+        let lines = self.list.lines().zip(times);
+        let written = lines.clone().filter(|(line, _)| !line.trim().is_empty());
+        self.counted_at = Some(written.map(|(_, time)| time).min()?.to_string());
+        let dated =
+            lines.map(
+                |(line, time)| {
+                    if line.contains(" @") { line.into() } else { format!("{line} @{time}") }
+                },
+            );
+        (!is_table).then(|| dated.collect::<Vec<String>>().join("\n").into())
     }
 
     /// The columns that the person has chosen. Goods that are only ordered have no column of arrived units.
@@ -272,6 +294,7 @@ pub(super) async fn import(visit: &Visit) -> Outcome {
         layout => layout?,
     };
     file.columns = form.columns(visit, &layout);
+    let bytes = form.date_lines(layout.has_header || file.columns.is_some()).unwrap_or(bytes);
     let earlier = form.earlier(visit).await?;
     // Another delivery may have taken the name since the preview, perhaps this very list. Then the person is asked again.
     let is_free = |name: &String| {

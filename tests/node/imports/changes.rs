@@ -133,6 +133,53 @@ async fn a_level_has_a_time() {
     assert_eq!(stock(node), "CUP=8 MUG=7");
 }
 
+// With one time for a whole count, goods that moved between two of its lines would count twice.
+#[tokio::test(flavor = "multi_thread")]
+async fn each_line_of_a_count_has_its_time() {
+    let cluster = Cluster::start(1, |_| ()).await;
+    let node = &cluster.nodes[0];
+    let now = base::clock::now_ms();
+    let [first, received, last] =
+        [3, 2, 1].map(|minutes| base::clock::rfc3339(now - minutes * 60_000));
+    let movements = ["A", "B", "C"].map(|sku| {
+        json!({ "id": sku, "kind": "receipt", "sku": sku, "quantity": 24, "occurred_at": received })
+    });
+    node.post("/v1/movements", &json!({ "movements": movements })).await;
+    let list = format!("C 30\nA 2 @{first}\nB 68 @{last}\nA @{last}\n");
+    sent(node, "stock import FILE --list", &list);
+    assert_eq!(stock(node), "A=27 B=68 C=30");
+}
+
+// The correction would count as goods that left after the count.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_count_includes_the_later_correction_of_a_receipt() {
+    let cluster = Cluster::start(1, |_| ()).await;
+    let node = &cluster.nodes[0];
+    let receive = "stock receive --file FILE --new-skus --replace --reference PO";
+    sent(node, receive, "sku,arrived\nMUG,80\n");
+    let counted = node.list("/v1/stock/MUG/movements", 9).await[0]["time"].clone();
+    sent(node, receive, "sku,arrived\nMUG,8\n");
+    let import = format!("stock import FILE --counted-at {}", counted.as_str().unwrap());
+    sent(node, &import, "sku,on_hand\nMUG,9\n");
+    assert_eq!(stock(node), "MUG=9");
+}
+
+// The reserved units would be taken off the stock on hand.
+#[tokio::test(flavor = "multi_thread")]
+async fn available_units_lack_the_reserved_ones() {
+    let cluster = Cluster::start(1, |_| ()).await;
+    let node = &cluster.nodes[0];
+    done(node, &["stock", "receive", "MUG", "10"]);
+    let before = node.list("/v1/stock/MUG/movements", 9).await[0]["time"].clone();
+    let hold = json!({ "ttl_s": 3_600, "lines": [{ "sku": "MUG", "quantity": 3 }] });
+    node.post("/v1/reservations", &hold).await;
+    let import = format!("stock import FILE --counted-at {}", before.as_str().unwrap());
+    sent(node, &import, "sku,available\nMUG,11\n");
+    assert_eq!(stock(node), "MUG=11");
+    sent(node, "stock import FILE", "sku,available\nMUG,7\n");
+    assert_eq!(stock(node), "MUG=10");
+}
+
 // A purchase order with one corrected cell must not be received twice.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_receipt_books_what_differs() {
@@ -190,8 +237,10 @@ async fn deliveries_counts_and_undos_cross() {
     sent(node, "stock import FILE", "sku,on_hand\nA,25\nB,25\n");
     assert_says(&receive("PO-2", "sku,arrived\nA,20\n"), &["its correction moves no units"]);
     undo(node, &received);
+    assert_eq!(stock(node), "A=25 B=25 C=5 D=50");
+    // The undo says that the goods never came, so their real delivery comes on top of the count.
     receive("PO-3", "sku,arrived\nB,20\n");
-    // A count from before a receipt has not.
+    // A count from before a receipt lacks its units.
     let before = base::clock::rfc3339(base::clock::now_ms());
     let received = receive("PO-4", "sku,arrived\nC,500\n");
     sent(node, &format!("stock import FILE --counted-at {before}"), "sku,on_hand\nC,6\n");
@@ -202,14 +251,14 @@ async fn deliveries_counts_and_undos_cross() {
     for said in &imports {
         undo(node, said);
     }
-    assert_eq!(stock(node), "A=25 B=25 C=6 D=50");
+    assert_eq!(stock(node), "A=25 B=45 C=6 D=50");
     // A single receipt before the first file is part of its total.
     done(node, &["stock", "receive", "TOTAL", "5", "--reference", "po-5"]);
     receive("PO-5", "sku,arrived\nTOTAL,100\n");
     let counted = sent(node, "stock import FILE", "sku,on_hand\nTOTAL,0\n");
     receive("PO-5 --replace", "sku,arrived\nTOTAL,15\n");
     undo(node, &counted);
-    assert_eq!(stock(node), "A=25 B=25 C=6 D=50 TOTAL=15");
+    assert_eq!(stock(node), "A=25 B=45 C=6 D=50 TOTAL=15");
 }
 
 // Nobody watches a feed at night. A broken file must not close the shops, and must not go unnoticed.
