@@ -145,8 +145,8 @@ async fn each_line_of_a_count_has_its_time() {
         json!({ "id": sku, "kind": "receipt", "sku": sku, "quantity": 24, "occurred_at": received })
     });
     node.post("/v1/movements", &json!({ "movements": movements })).await;
-    let list = format!("C 30\nA 2 @{first}\nB 68 @{last}\nA @{last}\n");
-    sent(node, "stock import FILE --list", &list);
+    let typed = format!("C 30\nA 2 @{first}\nB 68 @{last}\nA @{last}\n");
+    sent(node, "stock import FILE --list", &typed);
     assert_eq!(stock(node), "A=27 B=68 C=30");
 }
 
