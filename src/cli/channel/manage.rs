@@ -7,6 +7,7 @@ use hyper::StatusCode;
 
 use crate::cli::ask::{ask, ask_all, client};
 use crate::cli::import::change::{Consent, confirm};
+use crate::cli::import::has_changes;
 use crate::cli::output::{cell, line, progress, show, table};
 use crate::cli::{CommandError, NodeAddress, channel, one_of};
 use base::terminal::say_error;
@@ -258,7 +259,9 @@ pub(crate) async fn remove(args: RemoveArgs) -> Result<(), CommandError> {
     let closing = open_orders.map(|outcome| OrderClosing { outcome });
     let path = ["v1", "channels", &channel];
     let known = ask::<ChannelDetails>(&target, ApiCall::get(&path)).await?;
-    let orders = own_open_orders(&target, &channel).await?;
+    // A node of release 0.2 cannot list orders.
+    let lists = closing.is_some() || has_changes(&client(&target)?).await?;
+    let orders = if lists { own_open_orders(&target, &channel).await? } else { Vec::new() };
     let effect = removal_effect(&known, abandon) + &orders_effect(&orders, closing.as_ref());
     if consent.dry_run {
         show(&target, &known, |_| vec![vec![effect]]);

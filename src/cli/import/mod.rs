@@ -243,7 +243,7 @@ async fn newest(api: &ApiClient) -> Result<ListPage<ChangeDetails>, ClientError>
 }
 
 /// Returns false if a member of the cluster may still run release 0.2.
-async fn has_changes(api: &ApiClient) -> Result<bool, CommandError> {
+pub(crate) async fn has_changes(api: &ApiClient) -> Result<bool, CommandError> {
     match patiently(async || newest(api).await).await {
         // A token may be allowed to write and not to read.
         Ok(_) | Err(ClientError::Refused { status: StatusCode::FORBIDDEN, .. }) => Ok(true),
