@@ -199,9 +199,10 @@ impl<'a> Sums<'a> {
         let begins_as_sum = |cell: &str| cell.split([' ', ':']).next().is_some_and(is_word);
         let names_sum =
             |cell: &str| begins_as_sum(cell) || cell.rsplit(' ').next().is_some_and(is_word);
-        // In an export of a ledger, each row is a SKU. So is each movement.
+        // In an export of a ledger, each row that nobody has added is a SKU. So is each movement.
+        let is_added = row.columns.has(AsExported) && row.text(AsExported).is_none();
         let is_sku = |sku| {
-            row.columns.are_ours()
+            row.columns.are_ours() && !is_added
                 || row.text(Field::Kind).is_some()
                 || self.options.is_sku.is_some_and(|is_sku| is_sku(sku))
         };

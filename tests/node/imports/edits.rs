@@ -61,7 +61,9 @@ async fn only_the_edited_rows_of_an_export_count() {
     assert_eq!(done(node, &["stock", "import", workbook.to_str().unwrap()])["passed_over"], 4);
 
     let copied = csv.lines().last().unwrap().replace("D,main", "E,main");
-    let edited = csv.replace("B,main,10", "B,main,12").replace(",3,0,0,7,", ",3,0,0,2,") + &copied;
+    let edited = csv.replace("B,main,10", "B,main,12").replace(",3,0,0,7,", ",3,0,0,2,")
+        + &copied
+        + "\nTotal,,52";
     assert_eq!(import(node, &edited, &[])["imported"], 3);
     assert_eq!(units(node), [6, 12, 5, 10, 10]);
     assert_eq!(node.get("/v1/stock/C").await["available"], 2);
