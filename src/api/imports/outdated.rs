@@ -4,10 +4,10 @@ use std::collections::HashMap;
 
 use state::Data;
 use state::changes::is_count;
-use state::ledger::{Movement, MovementKind};
+use state::ledger::Movement;
 use state::limits::DAY_MS;
 
-use super::pieces::{Plan, PlannedLevel, PlannedRows};
+use super::pieces::{Plan, PlannedLevel, PlannedRows, sign_of};
 use crate::http::view::count;
 use base::clock::now_ms;
 use base::text::counted;
@@ -73,12 +73,7 @@ pub(super) fn warning(
 
 /// The units before a movement; `None` if it did not change them.
 fn units_before(movement: &Movement, is_available: bool) -> Option<i64> {
-    let sign = match movement.kind {
-        MovementKind::Sale if is_available => -1,
-        MovementKind::Cancellation if is_available => 1,
-        MovementKind::Fulfilment if is_available => return None,
-        kind => kind.on_hand_sign()?,
-    };
+    let sign = sign_of(movement.kind, is_available);
     let after = if is_available { movement.available } else { movement.on_hand };
-    Some(after - sign * movement.quantity)
+    (sign != 0).then_some(after - sign * movement.quantity)
 }

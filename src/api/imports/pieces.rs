@@ -141,6 +141,17 @@ pub(super) struct Pieces {
     later: HashMap<(String, String), Vec<LaterMovement>>,
 }
 
+/// The direction in which a movement changes the available units, or else those on hand; 0 if it leaves them.
+pub(super) fn sign_of(kind: MovementKind, is_available: bool) -> i64 {
+    use MovementKind::{Cancellation, Fulfilment, Grant, Hold, Release, Sale, Surrender};
+    match kind {
+        Sale | Hold | Grant if is_available => -1,
+        Cancellation | Release | Surrender if is_available => 1,
+        Fulfilment if is_available => 0,
+        _ => kind.on_hand_sign().unwrap_or(0),
+    }
+}
+
 fn copied<T: Clone>(rows: &[Lined<T>]) -> (Vec<T>, Vec<u64>) {
     rows.iter().map(|of| (of.row.clone(), of.line)).unzip()
 }
@@ -237,16 +248,7 @@ impl Pieces {
             let (index, mut movement, _) = line?;
             // Under today's name, the two sides of a rename cancel each other out.
             movement.sku = data.names.renames.since(&movement.sku, index.saturating_sub(1)).into();
-            let sign = match movement.kind {
-                MovementKind::Sale | MovementKind::Hold | MovementKind::Grant if is_available => -1,
-                MovementKind::Cancellation | MovementKind::Release | MovementKind::Surrender
-                    if is_available =>
-                {
-                    1
-                }
-                MovementKind::Fulfilment if is_available => 0,
-                kind => kind.on_hand_sign().unwrap_or(0),
-            };
+            let sign = sign_of(movement.kind, is_available);
             if sign != 0
                 && !is_count(&movement)
                 && self.skus.contains(&self.hasher.hash_one(&movement.sku))

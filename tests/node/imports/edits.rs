@@ -106,6 +106,7 @@ async fn the_preview_warns_of_an_outdated_file() {
         assert!(warning(old).as_str().unwrap().contains("1 level, such as \"A\" at"), "{old}");
     }
     assert_eq!(warning("sku,on_hand\nA,7\nB,0\n"), Value::Null);
+    assert!(warning("sku,available\nC,10\n").is_string(), "it is older than the reservation");
 }
 
 #[tokio::test(flavor = "multi_thread")]
