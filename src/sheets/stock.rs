@@ -140,6 +140,12 @@ pub fn read(
     if !has_level && columns.has(Sku) && !columns.has(Location) {
         let places = wide::columns(&table, options);
         if !places.is_empty() {
+            if looks_like_receipt(columns) {
+                return Err(columns.fault(
+                    "these may be goods that arrive. Receive them for one location at a time, or delete the \
+                     purchase order's columns if this is all that is on hand",
+                ));
+            }
             return wide::levels(table, &places, options, reading).map(StockRows::Levels);
         }
     }
@@ -161,11 +167,14 @@ pub fn read(
     levels(&table, quantity, options, reading).map(StockRows::Levels)
 }
 
+fn looks_like_receipt(columns: &Columns) -> bool {
+    columns.shop.is_none() && (columns.has(Field::Reference) || columns.keyed(OF_RECEIPT).is_some())
+}
+
 /// To set the levels to the quantities of a purchase order would lose the stock that was there.
 fn check_is_no_receipt(columns: &Columns) -> Result<(), LineFault> {
     let is_bare = columns.of(OnHand) == columns.keyed(QUANTITY) && !columns.is_named(OnHand);
-    let is_receipt = columns.has(Field::Reference) || columns.keyed(OF_RECEIPT).is_some();
-    if is_bare && columns.has(OnHand) && is_receipt && columns.shop.is_none() {
+    if is_bare && columns.has(OnHand) && looks_like_receipt(columns) {
         return Err(columns.fault(
             "the quantity may be of goods that arrive, or all that is on hand. Receive the file for the first, \
              and name the column for the second").with(Hint::Columns("on_hand=Qty".into())));

@@ -113,6 +113,7 @@ async fn the_preview_warns_of_an_outdated_file() {
 async fn each_location_may_have_a_column() {
     let cluster = stocked().await;
     let node = &cluster.nodes[0];
+    assert!(refusal(node, "PO,SKU,Main\nPO-7,A,2\n").contains("goods that arrive"));
     let known = json!({ "locations": ["main", "Orl\u{e9}ans"] });
     node.call("PUT", "/v1/locations", Some(&known)).await.unwrap();
     let table =
