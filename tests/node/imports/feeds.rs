@@ -98,7 +98,7 @@ async fn an_attempt_without_an_outcome_is_not_repeated_at_once() {
     until_true("the node fetches it", async || fatal.asked().len() == 1).await;
     node.kill();
     node.start().await;
-    // Of two new feeds, the first by name is fetched first.
+    // New feeds are fetched in the order of their names.
     set(node, "b", &good.url).await;
     assert_eq!(outcome(node, "b").await["status"], "ok");
     assert_eq!(fatal.asked().len(), 1);
