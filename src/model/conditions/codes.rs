@@ -232,6 +232,15 @@ codes! {
     OrderLost = order_lost(order, open, products): OpenOrder, Warning, CloseOrder,
         "Order {order} is no longer known to its shop, and keeps {open:unit} off sale<: {products}>.",
         "Say here how it ended.";
+    OrderOrphaned = order_orphaned(order, open, products): OpenOrder, Warning, CloseOrder,
+        "Order {order} was open when its shop was disconnected, and keeps {open:unit} off sale<: {products}>.",
+        "Say here how it ended, or connect the shop again.";
+    CopiesDiffer = copies_differ(order, others, products): Mismatch, Warning, OpenOrder,
+        "Order {order} is the same sale as {others}, but has other products<: {products}>. The products of both are off sale.",
+        "Give the orders the same products in their shops.";
+    Recount = recount(product, location): Mismatch, Warning, OpenSku,
+        "{product} may have a wrong quantity at {location}: a late or conflicting event could not be recorded exactly.",
+        "Count it.";
     DeliveryWaits = delivery_waits(delivery, order, products): ErpDelivery, Warning, OpenOrder,
         "The delivery< {delivery}> for order {order} waits<: {products}>.",
         "Finish the delivery in the ERP.";
@@ -353,6 +362,15 @@ codes! {
     ChannelClosed = channel_closed(channel, until, unlinked, refused): ShopWarning, Info, Reopen,
         "{channel} is closed< until {until}>: its listings go to 0, and its orders still count.< It keeps selling \
          {unlinked:unlinked listing}.>< It keeps selling {refused:listing} whose updates it refuses.>", "";
+    ClosedButSelling = closed_but_selling(channel, products): Unlinked, Warning, LinkListings,
+        "{channel} should have stopped selling, but these listings get no quantities: {products}.",
+        "Link them, or stop their sales in the shop.";
+    ChannelLeaving = channel_leaving(channel, listings): ShopWarning, Info, None,
+        "{channel} is being removed, and has {listings:listing} left.", "";
+    RemovalStalled = removal_stalled(channel, listings, until): ShopWarning, Warning, OpenChannel,
+        "{channel} is being removed, and may still sell {listings:listing}.< At {until} it is removed as it is.>",
+        "Fix the cause that its status names. Or end the listings in the shop, and disconnect it leaving its quantities \
+         (--abandon).";
     ClosedWithoutPushes = closed_without_pushes(channel): ShopWarning, Warning, OpenChannel,
         "{channel} should have stopped selling, but gets no quantities.",
         "Stop the sales in the shop.";

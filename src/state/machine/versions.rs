@@ -74,6 +74,8 @@ pub enum Feature {
     Privacy,
     /// A shipment keeps its goods, location and time, and an order outlives the name of its channel.
     Shipments,
+    /// The removal of a channel lowers its uncounted listings too, and has a deadline.
+    Removals,
     /// A catalogue says which listings keep selling at 0, and a person says whether that is intended.
     Backorders,
     /// The cluster keeps the cursor of product polls, and a deleted listing starts a search for its successor.
@@ -104,6 +106,7 @@ impl Feature {
             | Self::Counts
             | Self::Privacy
             | Self::Shipments
+            | Self::Removals
             | Self::Backorders
             | Self::ProductPolls
             | Self::LateEvents => 3,
