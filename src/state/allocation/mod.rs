@@ -2,14 +2,17 @@
 //!
 //! | module | holds |
 //! | --- | --- |
+//! | `kit_shares`, `turns` | each split kit's part of its components |
 //! | `policy` | an operator's rules |
 //! | `shares` | each listing's part of a split SKU |
 //! | `sums` | selling from several locations |
 //! | `velocity` | sales rates and lags |
 
+pub(crate) mod kit_shares;
 pub mod policy;
 pub mod shares;
 pub mod sums;
+mod turns;
 pub mod velocity;
 
 use alloc::collections::BTreeMap;
@@ -372,9 +375,8 @@ impl Data {
         Some((share, is_split))
     }
 
-    /// The units that a listing of a kit must give up. When stock falls, each listing falls to its own share. Shares of
-    /// kits overlap with those of their components, so together they may still show more than there is. Then the kits
-    /// give way.
+    /// The units that a listing of a kit must give up. When stock falls, each listing falls to its own share. Beside
+    /// missing units or a kit that is not split, they may still show more than there is. Then the kits give way.
     fn gives_way(
         &self,
         of: (&str, &ListingKey),

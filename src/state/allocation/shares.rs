@@ -1,7 +1,7 @@
 //! Shares: the units of a split SKU that each listing was allotted and has not sold.
 //!
 //! Shares are replicated, as [`Listing::allocated`](crate::listing::Listing::allocated). After every command, the
-//! shares of a SKU at one location, or at those that sums join, add up to what is free there. A channel's own changes (a sale, a cancellation,
+//! shares of a SKU at one location, or at those that sums join, add up to its part of what is free there. A channel's own changes (a sale, a cancellation,
 //! a reservation for it) come off its own share, so a sale costs no push elsewhere. Any other change is divided so that
 //! shares come nearer to their targets, without needless moves. A receipt, a low share while others have too much, a
 //! request, and a periodic rebalance bring shares to their targets.
@@ -41,10 +41,12 @@ pub(crate) struct SharingListing<'a> {
     /// Units of its share that may have been sold already. No move takes them.
     kept: i64,
     velocity: u64,
+    /// Its automatic buffer.
+    pub(super) buffer: i64,
     /// True if the others get its share, because it is leaving or closed, or nobody buys there.
     gives_up: bool,
     /// False if the channel gets no pushes, so that it cannot be told to show less.
-    is_told: bool,
+    pub(super) is_told: bool,
 }
 
 /// Changes of shares that follow from a command, besides the usual division of available units.
@@ -58,6 +60,12 @@ pub(crate) struct PendingShares {
 }
 
 impl PendingShares {
+    /// A listing's share after its own changes.
+    pub(super) fn share_of(&self, sku: &str, listing: &SharingListing<'_>) -> i64 {
+        let own = self.own.get(&(sku.into(), listing.key.clone()));
+        listing.allocated.saturating_add(own.copied().unwrap_or(0)).max(0)
+    }
+
     /// Books a change of free units on the share of the listing that caused it.
     pub(crate) fn charge(&mut self, sku: &Id, key: &ListingKey, units: i64) {
         let own = self.own.entry((sku.clone(), key.clone())).or_default();
@@ -96,6 +104,7 @@ impl Data {
                 allocated: listing.allocated,
                 kept: if is_kept { listing.missing() + listing.doubtful() } else { 0 },
                 velocity: listing.pace.velocity,
+                buffer: listing.pace.buffer,
                 gives_up: listing.leaves
                     || leaving.is_some()
                     || channel.closed.is_some()
@@ -112,9 +121,11 @@ impl Data {
         groups
     }
 
-    /// The free units at the locations of a group.
+    /// The units that a group shares at each of its locations.
     pub(crate) fn supplies_of(&self, sku: &str, parts: &[SharingListing<'_>]) -> Supplies {
-        supplies(parts.iter().map(|part| part.sources), |at, is_first| self.free(sku, at, is_first))
+        supplies(parts.iter().map(|part| part.sources), |at, is_first| {
+            self.own_supply(sku, at, is_first)
+        })
     }
 
     /// The current target of a listing's share, by the listing's [name](ListingKey::name) on its channel.

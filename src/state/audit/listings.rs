@@ -15,7 +15,8 @@ use crate::links::names::NameSource;
 use crate::listing::{Listing, ListingKey, Suspect};
 use crate::{Data, Id, Millis, State};
 
-/// The shares of split kits and of their components overlap, so such a listing is right with one in this many units of its share.
+/// A split kit or component may lack room for its share: in a sum, or beside a related SKU that is not split. It is then right with
+/// one in this many units of its share.
 const OVERLAPPING_PARTS: i64 = 4;
 
 /// The quantities that are right for a listing, without the units that its channel has set aside. `least <= most`.
@@ -73,8 +74,10 @@ impl Data {
         // The channel subtracts its held units itself, so they come on top, as far as they are there.
         let held = listing.held().saturating_add(free.min(0)).max(0);
         let most = (by_policy.saturating_add(held) - listing.set_aside).max(0);
-        let overlaps =
-            is_split && (self.kits.is_component(sku) || self.kits.components(sku).is_some());
+        let overlaps = is_split
+            && (self.kits.is_component(sku) || self.kits.components(sku).is_some())
+            && (self.is_summed(sources)
+                || !self.kits.related(sku).iter().all(|of| self.is_split(of)));
         Some(TargetRange { least: if overlaps { most / OVERLAPPING_PARTS } else { most }, most })
     }
 

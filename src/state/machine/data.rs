@@ -287,6 +287,9 @@ impl Data {
         for (n, writes, entries) in self.kits.sold.buckets() {
             visitor.bucket("sold kits", n, writes, &entries);
         }
+        for (n, writes, entries) in self.kits.shares.buckets() {
+            visitor.bucket("kit shares", n, writes, &entries);
+        }
         if !self.names.spaced().is_empty() {
             visitor.part("spaced", self.names.spaced());
         }

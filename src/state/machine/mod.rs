@@ -443,6 +443,7 @@ impl State {
             self.plan_delivery_again(&order, |_| {});
         }
         self.touch_related(work);
+        self.divide_among_kits(work);
         let touched = core::mem::take(&mut work.touched);
         for sku in touched.keys() {
             self.remove_leaving_listings(sku);

@@ -66,6 +66,8 @@ pub enum Feature {
     WebhookFailover,
     /// The cluster lists its invitations and its removed nodes, and rotates its keys.
     Trust,
+    /// Split kits and their components have separate shares of the same stock.
+    KitShares,
     /// The cluster keeps the results of audits.
     Audits,
     /// A level keeps its recent counts, and a correction or an undo has the time of the movement that it corrects.
@@ -99,6 +101,7 @@ impl Feature {
             | Self::Summaries
             | Self::Catalogue => 2,
             Self::Conditions
+            | Self::KitShares
             | Self::Identity
             | Self::WebhookFailover
             | Self::Trust
@@ -195,7 +198,11 @@ impl State {
 
     pub(crate) fn use_version(&mut self, work: &mut Work, version: u32) -> Reply {
         let (trims, audits) = (self.uses(Feature::Changes), self.uses(Feature::Audits));
+        let divides = self.uses(Feature::KitShares);
         self.data.versions.switch(version);
+        if !divides && self.uses(Feature::KitShares) && !self.data.kits.recipes().is_empty() {
+            self.walk(work);
+        }
         if !audits && self.uses(Feature::Audits) {
             self.data.audits.since = work.stamp.now;
         }

@@ -12,6 +12,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::sold_kits::SoldKits;
+use crate::allocation::kit_shares::KitUnits;
 use crate::collections::buckets::Buckets;
 use crate::limits::{KIT_COMPONENTS_MAX, KIT_DEPTH_MAX, KIT_UNITS_MAX, KITS_OF_SKU_MAX};
 use crate::skus::change_parts;
@@ -27,6 +28,9 @@ pub struct Kits {
     /// The open units of each kit that were sold without an order.
     #[serde(with = "formats::since_4")]
     pub(crate) sold: Buckets<String, Vec<SoldKits>>,
+    /// The units of each split kit that has listings.
+    #[serde(with = "formats::since_4")]
+    pub(crate) shares: Buckets<String, KitUnits>,
     /// The kits of which a SKU is a direct component. Derived.
     #[serde(skip)]
     parents: Arc<BTreeMap<String, BTreeSet<String>>>,

@@ -9,6 +9,7 @@ mod connected;
 mod counts;
 mod exposure;
 mod formats;
+mod kit_shares;
 mod layers;
 mod oversells;
 mod past;

@@ -267,7 +267,12 @@ impl ExplainPath<'_> {
         match policy.filter(|policy| policy.mode == Mode::Split) {
             Some(_) => {
                 let target = data.target(channel, name);
-                step("target", target, "its part of that by the policy's weights".into());
+                let why = if data.kits.related(sku).len() > 1 {
+                    "its part of that, after kits and components have divided it"
+                } else {
+                    "its part of that by the policy's weights"
+                };
+                step("target", target, why.into());
                 let moved = "its share: what it was allotted and has not sold";
                 step("allocated", Some(allocation.allocated), moved.into());
             }

@@ -422,12 +422,9 @@ impl World {
             if self.markets[at].unlisted {
                 return Err(format!("{name} was taken out, and never goes"));
             }
-            // Shares of kits overlap with those of their components, so not all listings can have theirs.
-            let alone = self.each == [1; 3];
-            let (shows, most) = (self.markets[at].shown, allocation.available_to_sell);
-            let should = if alone { most } else { allocation.desired };
+            let (shows, should) = (self.markets[at].shown, allocation.available_to_sell);
             if shows != should {
-                return Err(format!("{name} shows {shows} for good, not {should} of {most}"));
+                return Err(format!("{name} shows {shows} for good, not {should}"));
             }
         }
         // If the SKU has a shortfall, nothing can cover the exposure.

@@ -1,0 +1,172 @@
+//! Takers of several components take whole units in turns, until none can take another (progressive filling).
+//!
+//! A taker's next turn comes later by the size of its unit, divided by its weight. The turn at which a component runs out is found by
+//! bisection, so the work does not grow with the number of units.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+
+use super::sums::narrow;
+use crate::stock::kits::Parts;
+
+/// The time between two turns for a size and a weight of 1. All weights up to 8 divide it.
+const INTERVAL: i128 = 840;
+
+/// A SKU that takes stock.
+#[derive(Clone, Debug)]
+pub(super) struct Taker {
+    /// The components of one unit.
+    pub(super) parts: Parts,
+    /// Its stock is proportional to this. At least 1.
+    pub(super) weight: i64,
+    /// The units that it takes before any turn, as far as they are there.
+    pub(super) least: i64,
+    /// The units beyond which it takes no turn.
+    pub(super) most: i64,
+}
+
+impl Taker {
+    fn size(&self) -> i128 {
+        self.parts.iter().map(|(_, each)| i128::from(*each)).max().unwrap_or(1)
+    }
+}
+
+/// The turns of a taker: `first`, `first + interval`, and so on. No two takers have the same turn.
+#[derive(Clone, Copy, Default)]
+struct Turns {
+    first: i128,
+    interval: i128,
+    least: i128,
+    most: i128,
+}
+
+impl Turns {
+    fn units_before(&self, turn: i128) -> i128 {
+        ((turn - self.first + self.interval - 1) / self.interval).min(self.most).max(self.least)
+    }
+}
+
+struct Component {
+    stock: i128,
+    /// The position of each taker, with the units that it needs.
+    takers: Vec<(usize, i128)>,
+}
+
+impl Component {
+    fn taken_before(&self, turn: i128, all: &[Turns]) -> i128 {
+        self.takers
+            .iter()
+            .filter_map(|(n, each)| Some(all.get(*n)?.units_before(turn) * each))
+            .sum()
+    }
+
+    /// The first turn for which the stock is too small, between one that it lasts for and the end.
+    fn runs_out(&self, mut from: i128, mut end: i128, all: &[Turns]) -> Option<i128> {
+        if self.taken_before(end, all) <= self.stock {
+            return None;
+        }
+        // It mostly runs out again within a few turns, so the steps begin small.
+        let mut step = 1;
+        while end - from > 1 {
+            let middle = from.midpoint(end).min(from + step);
+            if self.taken_before(middle, all) <= self.stock {
+                (from, step) = (middle, (step * 16).min(end));
+            } else {
+                end = middle;
+            }
+        }
+        Some(from)
+    }
+}
+
+/// The units of each taker. At equal times the smaller unit has its turn first, and then the earlier taker.
+pub(super) fn take_in_turns(takers: &[Taker], stock: impl Fn(&str) -> i64) -> Vec<i64> {
+    let mut ranked: Vec<_> = takers.iter().enumerate().collect();
+    ranked.sort_by_key(|(_, taker)| taker.size());
+    let count = i128::try_from(takers.len()).unwrap_or(1);
+    let mut components = BTreeMap::<&str, Component>::new();
+    let mut all = alloc::vec![Turns::default(); takers.len()];
+    for (first, (n, taker)) in (0..).zip(ranked) {
+        let mut least = if taker.parts.is_empty() { 0 } else { i128::from(taker.least) };
+        let mut most = if taker.parts.is_empty() { 0 } else { i128::from(taker.most) };
+        for (part, each) in &taker.parts {
+            let new = || Component { stock: stock(part).max(0).into(), takers: Vec::new() };
+            let (component, each) = (components.entry(part).or_insert_with(new), i128::from(*each));
+            if least > 0 {
+                least = least.min((component.stock - component.taken_before(0, &all)) / each);
+            }
+            most = most.min(component.stock / each);
+            component.takers.push((n, each));
+        }
+        let interval = (taker.size() * INTERVAL / i128::from(taker.weight)).max(1) * count;
+        all.get_mut(n)
+            .into_iter()
+            .for_each(|turns| *turns = Turns { first, interval, least, most });
+    }
+    let end = all.iter().map(|turns| (turns.most + 1) * turns.interval).max().unwrap_or(0);
+    // Each component lasts at least until its turn here, since a taker that drops out only postpones its end.
+    let mut open: BTreeSet<(i128, &str)> = components.keys().map(|part| (0, *part)).collect();
+    while let Some((from, part)) = open.pop_first() {
+        let Some(turn) = components.get(part).and_then(|of| of.runs_out(from, end, &all)) else {
+            continue;
+        };
+        if turn == from
+            && let Some(turns) = all.iter_mut().find(|turns| turns.first == turn % count)
+        {
+            turns.most = turns.units_before(turn);
+        }
+        open.insert((turn, part));
+    }
+    all.iter().map(|turns| narrow(turns.units_before(end))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::{btree_map, vec};
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn taker() -> impl Strategy<Value = Taker> {
+        let most = prop_oneof![3 => Just(i64::MAX), 1 => 0..9i64];
+        (btree_map("[0-3]", 1..7i64, 1..4), 1..5i64, most).prop_map(|(parts, weight, most)| Taker {
+            parts: parts.into_iter().collect(),
+            weight,
+            least: 0,
+            most,
+        })
+    }
+
+    proptest! {
+        // A skipped or repeated turn would give a unit to two SKUs, or to none.
+        #[test]
+        fn bisection_gives_the_same_as_single_turns(takers in vec(taker(), 1..7), stock in vec(-3..90i64, 4)) {
+            let at = |part: &str| part.parse::<usize>().unwrap();
+            let (mut left, mut units) = (stock.clone(), alloc::vec![0; takers.len()]);
+            loop {
+                let able = takers.iter().enumerate().filter(|(n, taker)| {
+                    units[*n] < taker.most && taker.parts.iter().all(|(part, each)| left[at(part)] >= *each)
+                });
+                let next = able.min_by_key(|(n, of)| (i128::from(units[*n] * 12 / of.weight) * of.size(), of.size()));
+                let Some((n, taker)) = next else { break };
+                units[n] += 1;
+                taker.parts.iter().for_each(|(part, each)| left[at(part)] -= each);
+            }
+            prop_assert_eq!(take_in_turns(&takers, |part| stock[at(part)]), units);
+        }
+    }
+
+    // Nobody can lower the listing of a channel without pushes.
+    #[test]
+    fn kept_units_come_first_as_far_as_they_are_there() {
+        let taker = |each, least| Taker {
+            parts: [("MUG".into(), each)].into(),
+            weight: 1,
+            least,
+            most: i64::MAX,
+        };
+        let takers = [taker(1, 0), taker(2, 15)];
+        let taken = [9, 40, 100, 4 << 60].map(|units| take_in_turns(&takers, |_| units));
+        assert_eq!(taken, [[1, 4], [10, 15], [50, 25], [2 << 60, 1 << 60]]);
+    }
+}
