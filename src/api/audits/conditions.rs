@@ -37,9 +37,8 @@ pub(crate) fn list(found: &mut Findings, data: &Data, views: &[AuditView]) {
         if let Some(condition) = of_audit(view) {
             found.add(condition);
         }
-        // The catalogue asks about listings that sell at 0, without waiting for an audit.
         let open = located(view).filter(|of| !of.finding.is_repaired);
-        for one in open.filter(|of| of.finding.defect != Defect::SellsAtZero) {
+        for one in open.filter(|of| !of.is_asked_by_catalogue(data)) {
             by_code.entry(one.code()).or_default().push(one);
         }
     }
@@ -103,6 +102,21 @@ const fn advice(obstacle: Obstacle) -> (&'static str, &'static str) {
 }
 
 impl LocatedFinding<'_> {
+    /// Returns true if the catalogue has a condition for the same cause, which does not wait for an audit.
+    fn is_asked_by_catalogue(&self, data: &Data) -> bool {
+        match (&self.finding.defect, &self.view.channel, self.subject) {
+            (
+                Defect::Uncontrolled(Uncontrolled::OtherSku),
+                Some(channel),
+                FindingSubject::Listing(id),
+            ) => {
+                let entry = data.catalogues.entries.get(&(channel.as_str().into(), id.clone()));
+                entry.is_some_and(|entry| entry.get().needs_person())
+            }
+            (defect, ..) => *defect == Defect::SellsAtZero,
+        }
+    }
+
     pub(super) fn code(&self) -> Code {
         let Finding { defect, found, expected, since, .. } = self.finding;
         match defect {
