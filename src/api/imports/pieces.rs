@@ -71,6 +71,8 @@ pub(crate) struct Plan {
     pub(super) references: Vec<String>,
     /// True if its counts are computed from the state, so that they have all movements up to then.
     pub(super) is_of_state: bool,
+    /// The lines that a person has edited in this cluster's export, in ascending order.
+    pub(super) edited: Vec<u64>,
 }
 
 impl Plan {
@@ -82,6 +84,7 @@ impl Plan {
             new_locations: Vec::new(),
             references: Vec::new(),
             is_of_state: false,
+            edited: Vec::new(),
         }
     }
 

@@ -254,7 +254,7 @@ impl Import {
 
     /// Warns of a file that seems older than the stock. A damaged history has a condition of its own, and stops no count.
     fn outdated(&self, rehearsal: &Rehearsal, plan: &Plan) -> Option<String> {
-        let is_file = self.feed.is_none() && !plan.is_of_state;
+        let is_file = self.feed.is_none() && (!plan.is_of_state || !plan.edited.is_empty());
         let warning =
             || outdated::warning(plan, rehearsal.data(), &rehearsal.history, rehearsal.index);
         is_file.then(warning)?.ok()?

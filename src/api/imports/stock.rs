@@ -111,7 +111,7 @@ pub(crate) fn plan(
     let meaning = (places, counted_at);
     let digest =
         if edited.is_empty() { file.digest(&meaning) } else { file.digest(&(meaning, &edited)) };
-    let mut plan = Plan { is_of_state: !edited.is_empty(), ..Plan::new(rows, digest) };
+    let mut plan = Plan { is_of_state: !edited.is_empty(), edited, ..Plan::new(rows, digest) };
     // A feed whose form has changed must not go on with the few rows that still fit.
     if !options.skip_bad || feed.is_some() && reading.bad * 4 > count(plan.len()) {
         reading.hints.extend(feed.is_none().then_some(Hint::SkipBad));
