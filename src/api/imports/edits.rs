@@ -3,7 +3,7 @@
 use sha2::{Digest as _, Sha256};
 use sheets::exported::{ExportedLevel, ExportedRow};
 use sheets::stock::check_units;
-use state::links::names::trimmed;
+use state::links::names::{composed, trimmed};
 use state::{Data, Millis};
 
 use super::pieces::PlannedLevel;
@@ -13,8 +13,11 @@ use base::clock::rfc3339;
 /// does not match it.
 pub(crate) fn checksum(data: &Data, sku: &str, location: &str) -> u32 {
     let cluster = Sha256::new().chain_update(data.identity.id.unwrap_or_default());
-    let hash =
-        cluster.chain_update(trimmed(sku)).chain_update([0]).chain_update(location).finalize();
+    let hash = cluster
+        .chain_update(&*composed(trimmed(sku)))
+        .chain_update([0])
+        .chain_update(location)
+        .finalize();
     hash.first_chunk().copied().map_or(0, u32::from_le_bytes)
 }
 

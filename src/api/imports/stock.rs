@@ -13,6 +13,7 @@ use state::changes::FeedSettings;
 use state::command::MovementRequest;
 use state::ledger::{MovementKind, is_quantity};
 use state::limits::{CHANGE_KEEP_MS, CLOCKS_APART_MS, QUANTITY_MAX};
+use state::links::names::{composed, trimmed};
 
 use super::edits;
 use super::names::{self, Locations};
@@ -285,10 +286,13 @@ impl LevelPlan<'_> {
         // A warehouse may still count SKUs apart that were merged.
         let is_other_name = reading.shop.is_none()
             && !self.data.names.renames.former(&sku).is_empty()
-            && self.names.insert((state::links::names::trimmed(&row.sku).into(), location.clone()));
+            && self.names.insert((trimmed(&row.sku).into(), location.clone()));
         let new = PlannedLevel { sku, location, units: row.units, at };
         let Some(units) = self.units(row, &new, reading)? else { return Ok(()) };
-        match self.places.entry((new.sku.clone(), new.location.clone())) {
+        // A new SKU may stand in the file in two spellings.
+        let is_plain = new.sku.is_ascii() || self.data.stock.get(new.sku.as_str()).is_some();
+        let name = if is_plain { new.sku.clone() } else { composed(&new.sku).into() };
+        match self.places.entry((name, new.location.clone())) {
             Entry::Vacant(place) => {
                 place.insert((
                     self.rows.len(),

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use axum::extract::State;
 use state::channel::Channel;
 use state::limits::{LOCATIONS_MAX, NAME_LEN_MAX};
+use state::links::names::composed;
 use state::{Command, Data};
 
 use crate::http::extract::Json;
@@ -31,7 +32,7 @@ pub(crate) async fn put(
 ) -> Result<Json<Locations>, Problem> {
     let Locations { locations } = &wanted;
     let length = |name: &String| (1..=NAME_LEN_MAX).contains(&name.len());
-    let different: BTreeSet<&String> = locations.iter().collect();
+    let different: BTreeSet<_> = locations.iter().map(|name| composed(name)).collect();
     let why = if locations.len() > LOCATIONS_MAX {
         format!("locations: {LOCATIONS_MAX} at the most")
     } else if !locations.iter().all(length) {
@@ -75,7 +76,7 @@ pub(crate) async fn check_sum(admin: &AdminApi, sum: &[String]) -> Result<(), Pr
     let sum = sum.to_vec();
     let checked = admin.look(move |frozen, _| {
         let known = known(&frozen.data);
-        let Some(unknown) = sum.iter().find(|at| !known.contains(at.as_str())) else { return Ok(()) };
+        let Some(unknown) = sum.iter().find(|at| !known.contains(frozen.data.location_named(at))) else { return Ok(()) };
         let some = known.iter().take(NAMED_MAX).map(|at| format!("{at:?}")).collect::<Vec<_>>().join(", ");
         Err(wrong(format!(
             "sells_from: there is no location {unknown:?}. Count stock there first, or name one of {some}"

@@ -105,11 +105,12 @@ fn takes(wanted: &SkuFilters, data: &Data, sku: &str) -> bool {
     }
     let Some(found) = view::quantities(data, sku) else { return false };
     let here: Vec<&UnitsByKind> = match &wanted.location {
-        Some(location) => found.get(location).into_iter().collect(),
+        Some(location) => found.get(data.location_named(location)).into_iter().collect(),
         None => found.values().collect(),
     };
     let is_short = |at: &String| {
-        wanted.location.as_ref().is_none_or(|of| of == at) && view::shortfall(data, sku, at) > 0
+        wanted.location.as_ref().is_none_or(|of| data.location_named(of) == at)
+            && view::shortfall(data, sku, at) > 0
     };
     let available: i64 = here.iter().map(|quantities| quantities.available).sum();
     (wanted.location.is_none() || !here.is_empty())

@@ -151,7 +151,7 @@ pub(crate) fn check(
         sku,
         quantity,
         count,
-        location: input.location.unwrap_or_else(|| main.to_string()),
+        location: data.location_named(input.location.as_deref().unwrap_or(main)).into(),
         to_location: input.to_location,
         channel: input.channel,
         reference: input.reference,

@@ -63,7 +63,7 @@ pub(crate) fn page(
         text: wanted.search.as_deref().unwrap_or_default(),
         order,
         is_descending: sort.starts_with('-'),
-        location: wanted.location.as_deref(),
+        location: wanted.location.as_deref().map(|name| data.location_named(name)),
         with_archived: wanted.archived
             || wanted.shortfall
             || only == Some(StockCondition::Oversold),

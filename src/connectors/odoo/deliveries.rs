@@ -11,6 +11,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use state::erp::DeliveryLine;
+use state::links::names::composed;
 
 use super::client::fault;
 use super::{OdooErp, id};
@@ -167,7 +168,8 @@ impl OdooErp {
         if let Some(known) = warehouses().get(location) {
             return Ok(*known);
         }
-        let named = self.known.locations.iter().filter(|(_, name)| *name == location);
+        let named =
+            self.known.locations.iter().filter(|(_, name)| composed(name) == composed(location));
         let ids: Vec<&u64> = named.map(|(id, _)| id).collect();
         let places: Vec<Value> =
             self.list("stock.location", json!([["id", "in", ids]]), &["warehouse_id"]).await?;
@@ -250,8 +252,9 @@ impl Run<'_> {
         let Self { erp, plan, delivery, .. } = self;
         let gone = self.sent.iter().filter(|line| line.among(&plan.due).is_none());
         let gone = gone.map(|line| DeliveryLine { wanted: 0, shipped: 0, ..line.clone() });
-        let is_in_odoo =
-            |line: &DeliveryLine| erp.known.locations.values().any(|of| *of == line.location);
+        let is_in_odoo = |line: &DeliveryLine| {
+            erp.known.locations.values().any(|of| composed(of) == composed(&line.location))
+        };
         let (lines, mut others): (Vec<_>, Vec<_>) =
             plan.due.iter().cloned().chain(gone).partition(is_in_odoo);
         let products = erp.products(plan, &lines).await?;

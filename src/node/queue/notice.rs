@@ -129,7 +129,7 @@ impl OperatorNotice {
             },
             NoticeEvent::Twin(other) => {
                 let detail = format!(
-                    "orders and files name {other:?}: count its stock there, and this SKU to 0"
+                    "{other:?} is the same name: merge this SKU into it with `stockraft sku merge`"
                 );
                 Self { event: "twin", detail: Some(detail), ..empty }
             }

@@ -15,6 +15,7 @@ impl State {
             return Reply::Rejected("too many locations".into());
         }
         self.data.locations = locations;
+        self.note_set_locations();
         Reply::Done
     }
 
@@ -46,6 +47,7 @@ impl State {
         self.data.policies = policies;
         self.data.policies_version = work.stamp.index;
         self.data.locations = locations;
+        self.note_set_locations();
         self.data.seeded = true;
         self.walk(work);
         Reply::Done
@@ -55,8 +57,9 @@ impl State {
         &mut self,
         work: &mut Work,
         name: &str,
-        definition: Definition,
+        mut definition: Definition,
     ) -> Reply {
+        self.data.respell_channel(&mut definition);
         let known = self.data.channels.get(name);
         if known.is_some_and(|known| known.definition.location != definition.location) {
             return Reply::Rejected("the location of a channel cannot be changed".into());
@@ -90,6 +93,7 @@ impl State {
             self.data.channels.insert(name.into(), Channel::new(definition, work.stamp.now));
             self.resume_catalogue(name);
         }
+        self.note_set_locations();
         Reply::Done
     }
 
@@ -130,6 +134,7 @@ impl State {
             known.places.known.insert(place.clone(), first.or(location).unwrap_or_default());
             known.places.sums.extend(sum.map(|sum| (place, sum)));
         }
+        self.note_set_locations();
         self.walk(work);
         Reply::Done
     }

@@ -91,6 +91,7 @@ impl State {
             SequenceVerdict::Next => {}
         }
         self.data.names.renames.update_segment(&mut segment);
+        self.data.respell_segment(&mut segment);
         work.effects.durable_ms = segment.durable_ms;
         for delivery in segment.deliveries {
             self.delivery(work, delivery);

@@ -290,6 +290,13 @@ impl Data {
         for (n, writes, entries) in self.kits.shares.buckets() {
             visitor.bucket("kit shares", n, writes, &entries);
         }
+        for (part, spellings) in
+            [("SKU spellings", &self.names.skus), ("location spellings", &self.names.locations)]
+        {
+            for (n, writes, entries) in spellings.0.buckets() {
+                visitor.bucket(part, n, writes, &entries);
+            }
+        }
         if !self.names.spaced().is_empty() {
             visitor.part("spaced", self.names.spaced());
         }

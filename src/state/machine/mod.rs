@@ -84,7 +84,7 @@ pub(crate) struct Work {
     /// The name of the token whose request is being carried out.
     pub(crate) token: Option<String>,
     /// The changed SKUs, each with the change that its channels have to show: see [`touch`](Self::touch).
-    touched: BTreeMap<String, Option<Stale>>,
+    pub(crate) touched: BTreeMap<String, Option<Stale>>,
     /// The changed SKUs as they were before the command.
     pub(crate) before: BTreeMap<String, SkuBefore>,
     /// Changes that concern shares.
@@ -359,7 +359,7 @@ impl State {
 
     pub(crate) fn carry_out(&mut self, work: &mut Work, mut command: Command) -> Reply {
         let now = work.stamp.now;
-        self.data.names.renames.update(&mut command);
+        self.update_names(&mut command);
         match command {
             Command::Segment(segment) => self.segment(work, segment),
             Command::Request { idempotency, asked, token } => {
@@ -429,6 +429,14 @@ impl State {
         }
     }
 
+    /// Replaces other spellings and former names in a command. It must not make a SKU under such a name.
+    fn update_names(&self, command: &mut Command) {
+        self.respell(command);
+        if self.data.names.renames.last() > 0 {
+            command.for_each_sku(|sku| *sku = self.data.current_sku(sku).into());
+        }
+    }
+
     /// Updates what depends on the changed SKUs: shares, stale listings and notices.
     fn settle_what_follows(&mut self, work: &mut Work) {
         let changed: Vec<_> = work.touched.keys().cloned().collect();
@@ -441,6 +449,9 @@ impl State {
         self.move_short_orders(work, &changed);
         for order in core::mem::take(&mut work.drawn_deliveries) {
             self.plan_delivery_again(&order, |_| {});
+        }
+        for movement in &work.effects.movements {
+            self.note_location(&movement.location);
         }
         self.touch_related(work);
         self.divide_among_kits(work);
@@ -547,7 +558,7 @@ impl State {
     /// The stock of a SKU, to be changed. Creates the SKU if it is new.
     pub(crate) fn stock_mut(&mut self, sku: &str) -> &mut Stock {
         if self.data.stock.get(sku).is_none() {
-            self.catalogue.add_sku(sku);
+            self.note_new_sku(sku);
         }
         Arc::make_mut(self.data.stock.entry(sku.into()))
     }

@@ -68,6 +68,8 @@ pub enum Feature {
     Trust,
     /// Split kits and their components have separate shares of the same stock.
     KitShares,
+    /// Names that differ only in Unicode normalisation are one name.
+    Spellings,
     /// The cluster keeps the results of audits.
     Audits,
     /// A level keeps its recent counts, and a correction or an undo has the time of the movement that it corrects.
@@ -102,6 +104,7 @@ impl Feature {
             | Self::Catalogue => 2,
             Self::Conditions
             | Self::KitShares
+            | Self::Spellings
             | Self::Identity
             | Self::WebhookFailover
             | Self::Trust
@@ -198,8 +201,11 @@ impl State {
 
     pub(crate) fn use_version(&mut self, work: &mut Work, version: u32) -> Reply {
         let (trims, audits) = (self.uses(Feature::Changes), self.uses(Feature::Audits));
-        let divides = self.uses(Feature::KitShares);
+        let (divides, respells) = (self.uses(Feature::KitShares), self.uses(Feature::Spellings));
         self.data.versions.switch(version);
+        if !respells && self.uses(Feature::Spellings) {
+            self.find_spellings(work);
+        }
         if !divides && self.uses(Feature::KitShares) && !self.data.kits.recipes().is_empty() {
             self.walk(work);
         }

@@ -203,7 +203,12 @@ impl State {
             ));
         }
         let from = data.sku_named(&asked.from);
-        let into = if is_rename { trimmed(&asked.into) } else { data.sku_named(&asked.into) };
+        let new = trimmed(&asked.into);
+        let into = if is_rename {
+            data.names.skus.find(new).unwrap_or(new)
+        } else {
+            data.sku_named(&asked.into)
+        };
         let source =
             data.stock.get(from).ok_or_else(|| alloc::format!("there is no SKU {from:?}"))?;
         if from == into {

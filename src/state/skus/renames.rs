@@ -180,14 +180,33 @@ impl Renames {
         }
     }
 
-    /// Replaces the former names in a command, which may have been proposed before a rename. It must not make a SKU
-    /// under such a name. Segments have [`update_segment`](Self::update_segment).
-    pub(crate) fn update(&self, command: &mut Command) {
+    /// Replaces the former names in the facts that nodes make. Those of channels are [resolved](crate::links::names::Names::resolve) later.
+    pub(crate) fn update_segment<T>(&self, segment: &mut Segment<T>) {
         if self.last == 0 {
             return;
         }
         let update = |sku: &mut String| *sku = self.current(sku).into();
-        match command {
+        for fact in segment.deliveries.iter_mut().flat_map(|delivery| &mut delivery.facts) {
+            match fact {
+                Fact::Escrow(event) => {
+                    if let QuotaEventKind::Held(held) = &mut event.what {
+                        held.lines.iter_mut().for_each(|line| update(&mut line.sku));
+                    }
+                }
+                Fact::Erp(crate::erp::ErpFact::Delivered(report)) => {
+                    change_lines(&mut report.due, update);
+                    change_lines(&mut report.sent, update);
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+impl Command {
+    /// Changes each SKU that it names. Segments have [`Renames::update_segment`].
+    pub(crate) fn for_each_sku(&mut self, mut update: impl FnMut(&mut String)) {
+        match self {
             Command::Map { sku, settings } => {
                 update(sku);
                 settings.components.iter_mut().flatten().for_each(|(part, _)| update(part));
@@ -225,28 +244,6 @@ impl Renames {
                 | ChangeRows::Live { .. } => {}
             },
             _ => {}
-        }
-    }
-
-    /// The same for the facts that nodes make. Those of channels are [resolved](crate::links::names::Names::resolve) later.
-    pub(crate) fn update_segment<T>(&self, segment: &mut Segment<T>) {
-        if self.last == 0 {
-            return;
-        }
-        let update = |sku: &mut String| *sku = self.current(sku).into();
-        for fact in segment.deliveries.iter_mut().flat_map(|delivery| &mut delivery.facts) {
-            match fact {
-                Fact::Escrow(event) => {
-                    if let QuotaEventKind::Held(held) = &mut event.what {
-                        held.lines.iter_mut().for_each(|line| update(&mut line.sku));
-                    }
-                }
-                Fact::Erp(crate::erp::ErpFact::Delivered(report)) => {
-                    change_lines(&mut report.due, update);
-                    change_lines(&mut report.sent, update);
-                }
-                _ => {}
-            }
         }
     }
 }

@@ -6,6 +6,7 @@ use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
 
 use super::texts::barcode_key;
+use crate::links::names::composed;
 use crate::stock::Stock;
 use crate::{Data, Id};
 
@@ -89,11 +90,11 @@ impl Data {
     /// One page of the SKUs that match a search and that `takes` accepts. Only candidates for the page are passed to it.
     #[must_use]
     pub fn search(&self, search: &SkuSearch<'_>, takes: impl Fn(&str) -> bool) -> Vec<SkuPosition> {
-        let words: Vec<Word> = search.text.split_whitespace().map(Word::new).collect();
+        let words: Vec<Word> = composed(search.text).split_whitespace().map(Word::new).collect();
         let (renamed, barcode) = (self.current_sku(search.text.trim()), barcode_key(search.text));
         let matches = |sku: &str, stock: &Stock| {
             let texts = stock.texts();
-            let all = [sku, texts.name.text, texts.barcode.text];
+            let all = [sku, texts.name.text, texts.barcode.text].map(composed);
             words.iter().all(|word| all.iter().any(|text| word.is_in(text)))
                 || sku == renamed
                 || !barcode.is_empty() && texts.barcode.text.trim_start_matches('0') == barcode

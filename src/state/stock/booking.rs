@@ -246,7 +246,7 @@ impl State {
     fn put_stock(&mut self, work: &mut Work, sku: &str, stock: Arc<Stock>) {
         let short = stock.owes();
         let before = self.data.stock.insert(sku.into(), stock).unwrap_or_else(|| {
-            self.catalogue.add_sku(sku);
+            self.note_new_sku(sku);
             Arc::default()
         });
         work.note(&self.data, sku, &before);

@@ -18,5 +18,6 @@ mod queue;
 mod rules;
 mod scripts;
 mod shipments;
+mod spellings;
 mod summaries;
 mod warehouses;

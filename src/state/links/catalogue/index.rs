@@ -10,7 +10,7 @@ use super::entry::Tie;
 use super::{CatalogueEntry, Hindrance, LinkState, Presence};
 use crate::collections::buckets::{hash_of, rank_of};
 use crate::collections::ranks::{Member, RankIndex};
-use crate::links::names::Listed;
+use crate::links::names::{Listed, composed};
 use crate::machine::State;
 use crate::{Data, Id, Packed, limits};
 
@@ -45,7 +45,7 @@ impl EntrySet<'_> {
             Self::Below(channel, id) => (1, channel, id),
             Self::Text(channel, text) => (2, channel, text),
             Self::Barcode(channel, code) => (3, channel, code.trim_start_matches('0')),
-            Self::AwaitingSku(sku) => (4, "", sku),
+            Self::AwaitingSku(sku) => return hash_of(&(4_u32, "", &*composed(sku))),
             Self::AwaitingBarcode(code) => (5, "", code.trim_start_matches('0')),
             Self::Unlinked(channel) => (6, channel, ""),
             Self::SellingAtZero(channel, None) => (7, channel, ""),

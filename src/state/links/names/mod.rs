@@ -3,6 +3,7 @@
 //! An id is *set* by a person, *linked* by the [catalogue](crate::links::catalogue), or *learned* from a payload that names both
 //! id and SKU. A set or linked id is *firm*. It wins over the SKU in a payload, and that SKU over a learned id.
 
+mod spellings;
 mod table;
 
 use alloc::collections::{BTreeMap, VecDeque};
@@ -20,6 +21,8 @@ use crate::order::{Order, OrderLine};
 use crate::skus::Renames;
 use crate::{Id, Millis, limits};
 
+use spellings::Spellings;
+pub use spellings::composed;
 pub use table::NameTable;
 
 /// The SKU behind one id of a channel.
@@ -85,6 +88,12 @@ pub struct Names {
     /// The former names of SKUs.
     #[serde(with = "formats::since_3")]
     pub renames: Renames,
+    /// The spellings of SKUs, former ones included.
+    #[serde(with = "formats::since_4")]
+    pub(crate) skus: Spellings,
+    /// The spellings of locations.
+    #[serde(with = "formats::since_4")]
+    pub(crate) locations: Spellings,
 }
 
 /// A stored SKU with spaces around it.
@@ -186,6 +195,7 @@ impl Names {
 
     /// The SKU that a trimmed name stands for.
     fn stored<'a>(&'a self, name: &'a str) -> &'a str {
+        let name = self.skus.find(name).unwrap_or(name);
         let spaced = self.spaced.get(name).filter(|spaced| !spaced.has_twin);
         self.renames.current(spaced.map_or(name, |spaced| &spaced.sku))
     }

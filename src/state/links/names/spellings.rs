@@ -1,0 +1,188 @@
+//! Names that differ only in Unicode normalisation are one name, such as `é` as one character or as two.
+//!
+//! The first spelling is stored, and the others stand for it. So a channel or a script always gets back the name that it wrote.
+
+use alloc::borrow::Cow;
+use alloc::collections::BTreeMap;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+use unicode_normalization::{UnicodeNormalization as _, is_nfc};
+
+use crate::changes::{ChangeRows, ChangeStep};
+use crate::channel::{Channel, Definition};
+use crate::collections::buckets::Buckets;
+use crate::command::{ApiRequest, Command, Fact, Segment};
+use crate::erp::ErpFact;
+use crate::machine::versions::Feature;
+use crate::machine::{State, Work};
+use crate::notices::NoticeEvent;
+use crate::{Data, Id};
+
+/// A text with composed accents (NFC).
+#[must_use]
+pub fn composed(text: &str) -> Cow<'_, str> {
+    if text.is_ascii() || is_nfc(text) { text.into() } else { text.nfc().collect() }
+}
+
+/// The stored names outside ASCII, by their [`composed`] form. Releases up to 0.3 could store several for one form.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Spellings(pub(crate) Buckets<Id, Vec<Id>>);
+
+impl Spellings {
+    /// The stored spelling of a name.
+    pub(crate) fn find(&self, name: &str) -> Option<&str> {
+        if self.0.is_empty() {
+            return None;
+        }
+        let known = self.0.get(&*composed(name))?;
+        known.iter().find(|known| *known == name).or(known.first()).map(Id::as_str)
+    }
+
+    fn add(&mut self, name: &str) {
+        if !name.is_ascii() && self.find(name) != Some(name) {
+            self.0.entry(composed(name).into()).push(name.into());
+        }
+    }
+
+    /// Returns a function that gives names their stored spelling. A new name gets the first one that it is called with.
+    fn respeller(&self) -> impl FnMut(&mut String) {
+        let mut new = BTreeMap::<String, String>::new();
+        move |name| match self.find(name) {
+            Some(stored) => *name = stored.into(),
+            None if name.is_ascii() => {}
+            None => {
+                let first = new.entry(composed(name).into()).or_insert_with(|| name.clone());
+                name.clone_from(first);
+            }
+        }
+    }
+}
+
+impl Data {
+    /// The stored spelling of a location.
+    #[must_use]
+    pub fn location_named<'a>(&'a self, name: &'a str) -> &'a str {
+        self.names.locations.find(name).unwrap_or(name)
+    }
+
+    /// Gives the locations of a channel their stored spelling.
+    pub(crate) fn respell_channel(&self, definition: &mut Definition) {
+        for location in locations_of(definition) {
+            *location = self.location_named(location).into();
+        }
+    }
+
+    /// The same for the locations in facts, which come from the config of an ERP or from a payload.
+    pub(crate) fn respell_segment<T>(&self, segment: &mut Segment<T>) {
+        if self.names.locations.0.is_empty() {
+            return;
+        }
+        let mut respell = self.names.locations.respeller();
+        for fact in segment.deliveries.iter_mut().flat_map(|delivery| &mut delivery.facts) {
+            match fact {
+                Fact::Moved(moved) => {
+                    moved.location.iter_mut().chain(&mut moved.to_location).for_each(&mut respell);
+                }
+                Fact::Erp(ErpFact::OnHand { rows, .. }) => {
+                    rows.iter_mut().map(|row| &mut row.location).for_each(&mut respell);
+                }
+                Fact::Image { traits: Some(traits), .. }
+                | Fact::Erp(ErpFact::Copy { traits, .. }) => {
+                    let Some(erp) = &mut traits.erp else { continue };
+                    let moves = erp.moves.iter_mut().map(|of| &mut of.location);
+                    erp.locations
+                        .iter_mut()
+                        .map(|of| &mut of.location)
+                        .chain(moves)
+                        .for_each(&mut respell);
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+fn locations_of(definition: &mut Definition) -> impl Iterator<Item = &mut String> {
+    definition.sells_from.iter_mut().chain([&mut definition.location])
+}
+
+impl State {
+    /// Gives the SKUs and locations in a command their stored spelling.
+    pub(crate) fn respell(&self, command: &mut Command) {
+        if !self.uses(Feature::Spellings) {
+            return;
+        }
+        let (mut sku, location) =
+            (self.data.names.skus.respeller(), self.data.names.locations.respeller());
+        command.for_each_sku(&mut sku);
+        match command {
+            Command::PutPolicies { policies, .. }
+            | Command::Change {
+                step: ChangeStep::Piece { rows: ChangeRows::Policies { policies, .. }, .. },
+                ..
+            } => {
+                policies.iter_mut().map(|policy| &mut policy.sku).for_each(sku);
+            }
+            Command::Seed { channels, locations, .. } => {
+                locations
+                    .iter_mut()
+                    .chain(channels.values_mut().flat_map(locations_of))
+                    .for_each(location);
+            }
+            Command::PutLocations(locations) => locations.iter_mut().for_each(location),
+            Command::PutPlaces { places, sums, .. } => {
+                places.values_mut().flatten().chain(sums.values_mut().flatten()).for_each(location);
+            }
+            Command::Request { asked: ApiRequest::Movements(asked), .. } => {
+                let movements = asked.movements.iter_mut();
+                movements
+                    .flat_map(|of| of.to_location.iter_mut().chain([&mut of.location]))
+                    .for_each(location);
+            }
+            Command::Request { asked: ApiRequest::Hold(asked), .. } => {
+                asked.lines.iter_mut().filter_map(|line| line.location.as_mut()).for_each(location);
+            }
+            _ => {}
+        }
+    }
+
+    /// Indexes the name of a new SKU.
+    pub(crate) fn note_new_sku(&mut self, sku: &str) {
+        self.catalogue.add_sku(sku);
+        if self.uses(Feature::Spellings) {
+            self.data.names.skus.add(sku);
+        }
+    }
+
+    /// Stores the spelling of a location that has a level.
+    pub(crate) fn note_location(&mut self, location: &str) {
+        if self.uses(Feature::Spellings) {
+            self.data.names.locations.add(location);
+        }
+    }
+
+    /// Stores the spelling of the locations that the settings name.
+    pub(crate) fn note_set_locations(&mut self) {
+        if self.uses(Feature::Spellings) {
+            let Data { names, locations, channels, .. } = &mut self.data;
+            for location in locations.iter().chain(channels.values().flat_map(Channel::locations)) {
+                names.locations.add(location);
+            }
+        }
+    }
+
+    /// Stores the spellings of an older release, and gives notice of the SKUs that it has stored twice.
+    pub(crate) fn find_spellings(&mut self, work: &mut Work) {
+        self.note_set_locations();
+        let Data { stock, names, .. } = &mut self.data;
+        for (sku, stock) in stock.iter() {
+            if let Some(other) = names.skus.find(sku) {
+                work.noted.push((sku.to_string(), NoticeEvent::Twin(other.into())));
+            }
+            names.skus.add(sku);
+            stock.levels.texts().for_each(|location| names.locations.add(location));
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! Promise: names that differ only in Unicode normalisation are one name.
+
+use state::State;
+use state::allocation::{Mode, Policy};
+use state::command::{Command, MovementRequest};
+use state::ledger::MovementKind::Receipt;
+use state::machine::versions;
+
+use crate::common::{
+    Node, START, definition, delivery, image, map, movements, policy, put_policies, request,
+    segment,
+};
+
+/// Composed, decomposed and mixed.
+const SKUS: [&str; 3] = ["\u{c9}T\u{c9}", "E\u{301}TE\u{301}", "\u{c9}TE\u{301}"];
+const LOCATIONS: [&str; 3] = ["\u{c5}rhus", "A\u{30a}rhus", "\u{212b}rhus"];
+
+fn receipt(form: usize) -> MovementRequest {
+    MovementRequest {
+        location: LOCATIONS[form].into(),
+        ..request(&form.to_string(), Receipt, SKUS[form], 5)
+    }
+}
+
+// The shop would sell a second SKU at a second location, and the counted stock would stay unsold.
+#[test]
+fn requests_settings_and_orders_find_the_first_spelling() {
+    for [first, second, third] in [[0, 1, 2], [1, 2, 0], [2, 0, 1]] {
+        let mut node = Node { now: START, ..Node::default() };
+        node.apply(movements(vec![receipt(first), receipt(second)]));
+        node.apply(movements(vec![receipt(third)]));
+        node.apply(Command::PutChannel {
+            name: "shop".into(),
+            definition: definition(LOCATIONS[second]),
+        });
+        node.apply(map(SKUS[third], &["shop"]));
+        node.apply(put_policies(vec![Policy {
+            sku: SKUS[third].into(),
+            ..policy(Mode::Shared, &[], &[("shop", 1)])
+        }]));
+        let order = image("1", START, &[("1", Some(SKUS[second]), 2)]);
+        node.apply(Command::Segment(segment(
+            1,
+            1,
+            vec![delivery("1", "shop", START, vec![order])],
+        )));
+        node.check().unwrap();
+        let data = node.state.data();
+        assert_eq!((data.stock.len(), data.available(SKUS[first], LOCATIONS[first])), (1, 13));
+        assert_eq!(data.allocation("shop", SKUS[first]).unwrap().available_to_sell, 12);
+        assert_eq!(SKUS.map(|text| data.sku_named(text)), [SKUS[first]; 3]);
+    }
+}
+
+// If one stood for the other, its stock could no longer be reached.
+#[test]
+fn two_spellings_of_an_older_release_stay_apart_and_are_reported() {
+    let mut node = Node { now: START, state: State::default(), ..Node::default() };
+    node.apply(Command::UseVersion(2));
+    node.apply(movements(vec![receipt(0), receipt(1)]));
+    node.apply(Command::UseVersion(versions::KNOWN));
+    let data = node.state.data();
+    for form in 0..2 {
+        assert_eq!(data.sku_named(SKUS[form]), SKUS[form]);
+        assert_eq!(data.available(SKUS[form], data.location_named(LOCATIONS[form])), 5);
+    }
+    assert!(SKUS[..2].contains(&data.sku_named(SKUS[2])));
+    let mut notices =
+        data.notices.entries().iter().map(|(_, notice)| crate::common::told::noticed(notice));
+    assert!(notices.any(|notice| notice.contains("is a twin of")));
+}
