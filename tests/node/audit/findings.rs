@@ -95,6 +95,20 @@ async fn listings_beyond_control_are_found() {
     ends(node, "listing_unlinked").await;
 }
 
+// The merchant would get two items for one question.
+#[tokio::test]
+async fn a_link_that_the_catalogue_doubts_is_one_condition() {
+    let seller = connect(woocommerce(&["MUG", "CUP"]), |_| ()).await;
+    let (node, shop) = (seller.node(), &seller.shops[0]);
+    stock(&seller, &["MUG", "CUP"]).await;
+    for (from, into) in [("MUG", "SPARE"), ("CUP", "MUG")] {
+        shop.rename(from, into).unwrap();
+    }
+    audit(node, &[]).await.names(&["listing_other_sku woocommerce CUP"]);
+    assert!(has_condition(node, "listings_unlinked").await);
+    assert!(!has_condition(node, "listing_other_sku").await);
+}
+
 // Every shop shows its target, so only the ledger itself tells that these numbers cannot be true.
 #[tokio::test]
 async fn impossible_levels_are_found() {

@@ -98,11 +98,14 @@ async fn a_row_that_changed_on_both_sides_is_a_conflict() {
 async fn the_preview_warns_of_an_outdated_file() {
     let cluster = stocked().await;
     let node = &cluster.nodes[0];
-    let plain = export(node, "plain-csv");
+    let (plain, csv) = (export(node, "plain-csv"), export(node, "csv"));
+    // The row of A has lost its original values, beside a valid edit.
+    let of_a = csv.lines().find(|line| line.starts_with("A,")).unwrap();
+    let edited = csv.replace(of_a, "A,main,10,0,0,0,0,10,").replace("B,main,10", "B,main,12");
     assert!(plain.contains(",available\r\nA,main,10,0,0,0,0,10\r\n"), "{plain}");
     lose(node, "A", 4);
     let warning = |text: &str| import(node, text, &["--dry-run"])["preview"]["outdated"].clone();
-    for old in [&plain, "ID,Type,SKU,In stock?,Stock\n1,simple,A,1,9\n2,simple,B,1,9\n"] {
+    for old in [&plain, &edited, "ID,Type,SKU,In stock?,Stock\n1,simple,A,1,9\n2,simple,B,1,9\n"] {
         assert!(warning(old).as_str().unwrap().contains("1 level, such as \"A\" at"), "{old}");
     }
     assert_eq!(warning("sku,on_hand\nA,7\nB,0\n"), Value::Null);
@@ -126,4 +129,18 @@ async fn each_location_may_have_a_column() {
         levels.join(", "),
         "A Orl\u{e9}ans 2, A main 1, A van 3, B Orl\u{e9}ans 4, B main 10, C main 10, D main 10"
     );
+}
+
+// Some programs save accents decomposed. The file would create a second SKU, or revive the exported quantity.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_may_encode_accents_differently() {
+    let cluster = stocked().await;
+    let (node, one, two) = (&cluster.nodes[0], "TH\u{c9}", "THE\u{301}");
+    assert!(refusal(node, &format!("sku,on_hand\n{one},1\n{two},2\n")).contains("earlier row"));
+    import(node, &format!("sku,on_hand\n{one},7\n"), &[]);
+    let csv = export(node, "csv");
+    lose(node, two, 2);
+    import(node, &csv.replace(one, two).replace("B,main,10", "B,main,12"), &[]);
+    assert_eq!(units(node), [10, 12, 10, 10, 5]);
+    assert_eq!(node.get("/v1/stock?search=e%CC%81").await["items"][0]["sku"], one);
 }
