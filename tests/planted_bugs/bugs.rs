@@ -179,7 +179,14 @@ pub(crate) static BUGS: &[Bug] = &[
         file: "src/state/allocation/mod.rs",
         right: "over.saturating_sub(self.saleable_at(part, None, location, true).max(0))",
         wrong: "over.min(0)",
-        caught_by: state("scripts::stock::kits"),
+        caught_by: state("scripts::allocation::kits_of_release_0_3"),
+    },
+    Bug {
+        breaks: "the units in the share of a kit are in no other share",
+        file: "src/state/allocation/kit_shares.rs",
+        right: "self.taken_by_kits(part, location, kits)",
+        wrong: "0",
+        caught_by: state("kit_shares::a_long_chain_of_kits_comes_to_rest_within_its_stock"),
     },
     Bug {
         breaks: "a sale comes off the share of its channel, and nobody else's",

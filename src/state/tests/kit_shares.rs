@@ -28,7 +28,7 @@ fn seller(commands: impl IntoIterator<Item = Command>) -> Node {
     for name in SHOPS {
         node.apply(Command::PutChannel { name: name.into(), definition: definition("main") });
     }
-    for command in commands {
+    for command in [map("MUG", &[]), map("BOX", &[])].into_iter().chain(commands) {
         node.apply(command);
     }
     node.check().unwrap();

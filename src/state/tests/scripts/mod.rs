@@ -76,7 +76,7 @@ macro_rules! scripts {
 
 scripts! {
     allocation: a_kit_and_its_parts a_sum_and_its_places a_sum_is_split a_sum_of_locations escrow_and_shares
-        pre_orders_by_policy raises shares two_channels_sell_the_last_unit;
+        kits_of_release_0_3 pre_orders_by_policy raises shares two_channels_sell_the_last_unit;
     channels: closed_channels going_live listings_taken_out owners paused places removed_channels;
     deliveries: dead_letters deliveries movements_told origins reloads;
     erp: a_copy_in_an_erp a_sum_in_an_erp an_erp_is_compared an_erp_of_release_0_2;
