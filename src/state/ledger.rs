@@ -56,6 +56,9 @@ pub struct Level {
     /// Its other recent counts.
     #[serde(with = "formats::since_4")]
     pub earlier_counts: Vec<KeptCount>,
+    /// Log index of the newest event that could not be recorded exactly; 0 without one.
+    #[serde(with = "formats::since_4")]
+    pub doubted: u64,
 }
 
 impl Level {

@@ -13,7 +13,6 @@ use crate::ledger::{BookingRefusal, KeptCount, Level, LevelCount, Movement, Move
 use crate::machine::data::Data;
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
-use crate::notices::NoticeEvent;
 use crate::stock::booking::Booking;
 use crate::{Millis, MovementOutcome};
 
@@ -155,8 +154,7 @@ impl State {
         if let Some(count) = former.filter(|count| !is_kept(count)) {
             counts.insert(0, KeptCount { count, side });
             if is_crossed {
-                let event = NoticeEvent::Recount { location: (*location).into() };
-                work.noted.push(((*sku).into(), event));
+                self.ask_for_count(work, sku, location);
             }
         }
         self.stock_mut(sku).levels.entry(location).put_counts(counts);

@@ -15,6 +15,7 @@ use crate::allocation::sums::is_sum;
 use crate::machine::State;
 use crate::machine::data::Data;
 use crate::order::{LinePlaces, LineUnits, Order, OrderLine, OrderPlace, OrderSet};
+use crate::stock::kits::Parts;
 use crate::sync::owners::shortened;
 
 /// The delivery of an order.
@@ -140,13 +141,23 @@ fn sum<'a>(
     {
         let Some(sku) = &line.sku else { continue };
         let parts = if line.parts.is_empty() { data.kits.parts(sku) } else { line.parts.clone() };
-        for (location, units) in located(line, places, units(line)) {
-            for (part, each) in &parts {
-                let sum = sums.entry((part.clone(), location.clone())).or_default();
-                for (sum, units) in sum.iter_mut().zip(units) {
-                    *sum = sum.saturating_add(units.saturating_mul(*each));
+        let [wanted, shipped] = units(line);
+        let mut others: Vec<_> = line.shipped_as_others(shipped).collect();
+        for (location, mut units) in located(line, places, [wanted, shipped]) {
+            let mut add = |parts: &Parts, units: [i64; 2]| {
+                for (part, each) in parts {
+                    let sum = sums.entry((part.clone(), location.clone())).or_default();
+                    for (sum, units) in sum.iter_mut().zip(units) {
+                        *sum = sum.saturating_add(units.saturating_mul(*each));
+                    }
                 }
+            };
+            for (other, rest) in &mut others {
+                let here = units[1].min(*rest);
+                add(&other.takes(), [here; 2]);
+                (units, *rest) = (units.map(|all| all - here), *rest - here);
             }
+            add(&parts, units);
         }
     }
     let lines = sums.into_iter().filter(|(_, [wanted, _])| *wanted > 0);

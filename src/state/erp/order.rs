@@ -196,6 +196,9 @@ impl State {
                 let has_sale = told == Some(false) || self.told(channel, &sale).is_some();
                 order.credit(moved, was_committed && !has_sale);
             } else {
+                if !moved.is_return && self.uses(Feature::Shipments) {
+                    line.note_shipment(moved.version, moved.quantity);
+                }
                 self.note_told(work, channel, &moved.id, true);
             }
         }

@@ -4,9 +4,10 @@
 //! | module | applies |
 //! | --- | --- |
 //! | `orders`, `settling`, `context` | facts about orders, and the movements that follow |
-//! | `numbers`, `copies` | numbers that are given out again, and copies of orders |
+//! | `numbers`, `copies`, `differing` | numbers that are given out again, and copies of orders |
 //! | `endings` | units that will never be shipped, and orders that a person closes |
 //! | `places`, `renaming` | units of orders that move to another location, or to another SKU |
+//! | `shipments` | the times at which goods moved |
 //! | `products` | lines that change their product |
 //! | `adoption` | orders of a shop that is connected again under another name |
 //! | `drawing` | orders at a sum of locations |
@@ -15,6 +16,7 @@
 mod adoption;
 mod context;
 mod copies;
+mod differing;
 mod drawing;
 mod endings;
 mod moved;
@@ -24,6 +26,7 @@ mod places;
 mod products;
 mod renaming;
 mod settling;
+mod shipments;
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;

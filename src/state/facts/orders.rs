@@ -14,7 +14,9 @@ use crate::ledger::MovementKind;
 use crate::limits;
 use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
-use crate::order::{LineImage, Order, OrderLine, OrderPlace, OrderTraits, Removal, RemovalLine};
+use crate::order::{
+    DatedUnits, LineImage, Order, OrderLine, OrderPlace, OrderTraits, Removal, RemovalLine,
+};
 use crate::stock::booking::Booking;
 
 /// A line as a fact names it: its id, the listing and the SKU.
@@ -76,20 +78,16 @@ impl State {
         let (is_before, is_new) = (known.is_before(version), known.version() == 0);
         let is_newest = version >= known.version();
         for image in lines {
-            self.follow_product(
-                work,
-                OrderContext::new(cause),
-                (&place, &mut known),
-                version,
-                image,
-            );
+            let (context, id) = (OrderContext::new(cause), (order, &*image.id));
+            self.follow_product(work, context, (&place, &mut known), version, image);
+            let shipped = DatedUnits { at: version, units: image.fulfilled - image.returned };
+            self.backdate_shipments(work, context, id, &mut known, shipped);
             let Some(line) = known.lines.get_mut(&*image.id) else { continue };
             let unbooked = line.unbooked(version, known.whole, image.quantity);
             line.merge(version, image);
             if unbooked > 0 && !is_before && !work.is_unpaid {
                 // The channel took these units off sale, and may have put them back.
                 for units in [-unbooked, unbooked] {
-                    let (context, id) = (OrderContext::new(cause), (order, &*image.id));
                     let booking = context.booking(id, line, MovementKind::Adjustment, units);
                     self.note_unbooked(work, &Booking { occurred: Some(version), ..booking });
                 }
@@ -143,7 +141,16 @@ impl State {
             .collect();
         let mut known = self.open_order(work, &place, version, &named)?;
         let (is_before, mut full) = (known.is_before(version), false);
+        let context = OrderContext::new(cause);
         for removal in lines {
+            let is_in_image =
+                |line: &OrderLine| line.removals.is_empty() && removal.quantity <= line.fulfilled;
+            if removal.removal == Removal::Fulfilled
+                && known.lines.get(&removal.line).is_some_and(is_in_image)
+            {
+                let shipped = DatedUnits { at: version, units: removal.quantity };
+                self.backdate_shipments(work, context, (order, &removal.line), &mut known, shipped);
+            }
             let Some(line) = known.lines.get_mut(&removal.line) else { continue };
             if line.removals.len() < limits::LINE_REMOVALS_MAX
                 || line.removals.contains_key(&removal.id)
@@ -153,7 +160,8 @@ impl State {
                     && removal.removal.shipped_sign() != 0
                     && !line.removals.contains_key(&removal.id)
                 {
-                    line.note_waiting_goods(version);
+                    let units = removal.removal.shipped_sign() * removal.quantity;
+                    line.note_waiting_goods(version, units - line.fulfilled);
                     self.note_removed_product(cause.channel, line, removal);
                 }
                 let what = (removal.removal, removal.quantity);
@@ -174,7 +182,6 @@ impl State {
             }
         }
         let changed = lines.iter().map(|line| line.line.clone()).collect();
-        let context = OrderContext::new(cause);
         match self.settle_order(work, context, (place, known), &changed, Some(version)) {
             Ok(()) | Err(NotApplied::Waits) if full => {
                 Err("an order line has too many refunds or shipments".into())

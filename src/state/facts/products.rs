@@ -153,7 +153,7 @@ impl State {
         });
     }
 
-    /// Carries the shipments and returns of a line's other goods from its current SKU to theirs. `before` has the line's units
+    /// Carries the shipments and returns of a line's other goods from its current SKU to theirs. `before` has the line's shipped units
     /// before it was settled.
     pub(super) fn carry_other_goods(
         &mut self,
@@ -161,13 +161,12 @@ impl State {
         context: OrderContext<'_>,
         id: LineId<'_>,
         order: &mut Order,
-        before: &BTreeMap<String, LineUnits>,
+        before: &BTreeMap<String, i64>,
     ) {
-        let Some(line) = order.lines.get_mut(id.1) else { return };
-        let after = order.places.get(id.1).unwrap_or(&LinePlaces::default()).by_location(line);
-        let shipped = |all: &BTreeMap<String, LineUnits>, at: &str| {
-            all.get(at).map_or(0, |of| of.shipped - of.returned)
-        };
+        let line = order.lines.get_mut(id.1).filter(|line| !line.other_goods.is_empty());
+        let Some(line) = line else { return };
+        let after = line.shipped_at(order.places.get(id.1));
+        let shipped = |all: &BTreeMap<String, i64>, at: &str| all.get(at).copied().unwrap_or(0);
         for (other, units) in line.settle_other_goods(order.whole) {
             // The units have just been booked on the current SKU, or else were shipped earlier.
             let location = after.keys().chain(before.keys()).max_by_key(|at| {

@@ -8,7 +8,7 @@ use core::fmt::Write as _;
 use super::context::{LineId, OrderContext};
 use super::drawing::ChangedLines;
 use super::{Cause, NotApplied};
-use crate::ledger::{BookingRefusal, MovementKind};
+use crate::ledger::MovementKind;
 use crate::limits;
 use crate::listing::Stale;
 use crate::machine::versions::Feature;
@@ -64,6 +64,7 @@ impl State {
         let Some(mut orders) = others.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())
         else {
             order.keep_parts();
+            order.differs_from_copies = false;
             let mut alone = [(place, order)];
             if alone[0].1.same_sale.is_empty() {
                 self.plan_delivery(&mut alone);
@@ -84,6 +85,7 @@ impl State {
             date_goods(&mut orders, happened);
         }
         self.plan_delivery(&mut orders);
+        let doubted = if keeps_shipments { self.compare_copies(&mut orders) } else { Vec::new() };
         let is_sale_in_erp = orders.iter().any(|(_, order)| order.erp.is_some());
         let mut outcome = Ok(());
         for (of, mut order) in orders {
@@ -102,6 +104,9 @@ impl State {
                 outcome = settled;
             }
         }
+        for place in doubted {
+            self.doubt_shipped(work, &place);
+        }
         outcome
     }
 
@@ -116,7 +121,7 @@ impl State {
         let whole = order.whole;
         let is_before = happened.is_some_and(|at| order.is_before(at));
         let (mut outcome, mut waits, mut still) = (Ok(()), Vec::new(), false);
-        let (mut at_sums, mut of_other_goods) = (ChangedLines::new(), Vec::new());
+        let (mut at_sums, mut shipped) = (ChangedLines::new(), Vec::new());
         for id in lines {
             let Some(line) = order.lines.get_mut(id) else { continue };
             let moves = line.sku.is_none() && line.due(whole).net() != (0, 0);
@@ -137,8 +142,8 @@ impl State {
             if context.is_by_site {
                 at_sums.insert(id.clone(), places.everywhere(line));
             }
-            if !line.other_goods.is_empty() {
-                of_other_goods.push((id, places.by_location(line)));
+            if !line.other_goods.is_empty() || !line.shipments.is_empty() {
+                shipped.push((id, line.shipped_at(Some(&places))));
             }
             if context.closing == Some(CloseAs::Booked) {
                 (line.moved, places.booked) = (line.due(whole), wanted.clone());
@@ -154,8 +159,11 @@ impl State {
             }
         }
         self.draw_order(work, context, (&place.1, &mut order), &at_sums, happened);
-        for (id, before) in of_other_goods {
+        for (id, before) in shipped {
             self.carry_other_goods(work, context, (&place.1, id), &mut order, &before);
+            let Some(line) = order.lines.get_mut(id) else { continue };
+            self.doubt_divided_shipments(work, (line, order.places.get(id)), &before);
+            line.trim_shipments(whole);
         }
         if waits.is_empty() {
             self.unlist_order(work, &mut order);
@@ -200,20 +208,6 @@ impl State {
             line.moved.book(kind, quantity);
         }
         is_booked
-    }
-
-    /// Books a movement of a line. One that changes the units on hand gets the time at which the goods moved.
-    pub(super) fn book_dated(
-        &mut self,
-        work: &mut Work,
-        booking: &Booking<'_>,
-        line: &OrderLine,
-    ) -> Result<(), BookingRefusal> {
-        let occurred = line.goods_time().filter(|_| booking.kind.changes_on_hand());
-        if occurred.is_none() || occurred == booking.occurred {
-            return self.book(work, booking);
-        }
-        self.book(work, &Booking { occurred, reference: booking.reference.clone(), ..*booking })
     }
 
     /// Notes what a channel did to its own quantity for a movement of an order line.

@@ -25,6 +25,16 @@ pub struct OtherGoods {
     pub shipped: i64,
     /// The part of `shipped` that is booked on this SKU.
     pub booked: i64,
+    /// The most units that were shipped, with those that came back since.
+    pub delivered: i64,
+}
+
+impl OtherGoods {
+    /// The stock that one unit takes, by SKU.
+    pub(crate) fn takes(&self) -> Parts {
+        let own = self.parts.is_empty().then(|| (self.sku.clone(), 1));
+        own.into_iter().chain(self.parts.clone()).collect()
+    }
 }
 
 impl Removal {
@@ -58,7 +68,21 @@ impl OrderLine {
             (shipped, booked) = (shipped - other.shipped, booked - other.booked);
         }
         let (parts, version) = (core::mem::take(&mut self.parts), self.version);
-        self.add_goods(OtherGoods { sku, parts, version, shipped, booked });
+        let all = self.decided(whole).fulfilled;
+        let delivered = all - self.shipped_as_others(all).map(|(_, units)| units).sum::<i64>();
+        self.add_goods(OtherGoods { sku, parts, version, shipped, booked, delivered });
+    }
+
+    /// The other goods among so many shipped units, each with its units.
+    pub(crate) fn shipped_as_others(
+        &self,
+        mut shipped: i64,
+    ) -> impl Iterator<Item = (&OtherGoods, i64)> {
+        self.other_goods.iter().filter_map(move |other| {
+            let units = other.delivered.max(other.shipped).min(shipped);
+            shipped -= units;
+            (units > 0).then_some((other, units))
+        })
     }
 
     /// The entry of a SKU that a fact names instead of the line's.
@@ -103,12 +127,12 @@ impl OrderLine {
         let mut carried = Vec::new();
         for other in &mut self.other_goods {
             other.shipped = other.shipped.min(reported);
+            other.delivered = other.delivered.max(other.shipped);
             let due = other.shipped.min(booked);
             (reported, booked) = (reported - other.shipped.max(0), booked - due.max(0));
             let units = due - core::mem::replace(&mut other.booked, due);
             if units != 0 {
-                let own = other.parts.is_empty().then(|| (other.sku.clone(), 1));
-                carried.push((own.into_iter().chain(other.parts.clone()).collect(), units));
+                carried.push((other.takes(), units));
             }
         }
         carried

@@ -24,6 +24,8 @@ pub enum OrderSet<'a> {
     Undelivered,
     /// Orders whose delivery waits for a person.
     DeliveryWaits,
+    /// Orders that [differ from their copies](Order::differs_from_copies).
+    Differing,
     /// Orders with committed units that a sum of a channel has drawn from a location.
     Drawn {
         /// The channel.
@@ -53,6 +55,7 @@ impl OrderSet<'_> {
             Self::Naming(number) => (3, number),
             Self::Undelivered => (4, ""),
             Self::DeliveryWaits => (5, ""),
+            Self::Differing => (6, ""),
             Self::Drawn { channel, site, sku, location } => {
                 return hash_of(&[channel, site, sku, location]);
             }
@@ -109,6 +112,7 @@ fn sets(channel: &str, order: &Order) -> BTreeSet<u64> {
     let numbers = order.originals.iter().map(|of| &of.number).chain(&order.former_number);
     let numbers = numbers.chain(&order.name);
     let mut sets: BTreeSet<u64> = numbers.map(|number| OrderSet::Naming(number).hash()).collect();
+    sets.extend(order.differs_from_copies.then(|| OrderSet::Differing.hash()));
     if let Some(delivery) = &order.delivery {
         sets.extend(delivery.is_due().then(|| OrderSet::Undelivered.hash()));
         sets.extend(delivery.waits.as_ref().map(|_| OrderSet::DeliveryWaits.hash()));

@@ -41,6 +41,7 @@ use crate::listing::UNKNOWN_UNITS_MAX;
 use crate::stock::kits::Parts;
 use crate::{Id, Millis};
 
+pub use dating::DatedUnits;
 pub use drawn::{DrawnMove, DrawnUnits, LineUnits};
 pub use ending::{CloseAs, Closing, RemainingUnits, WriteOff};
 pub use goods::OtherGoods;
@@ -151,6 +152,9 @@ pub struct Order {
     /// Log index of the last [rename](crate::skus::Renames) that its SKUs have followed.
     #[serde(with = "formats::since_3")]
     pub renamed: u64,
+    /// Set on one open order of a sale that takes more goods than any of its channels has ordered.
+    #[serde(with = "formats::since_4")]
+    pub differs_from_copies: bool,
 }
 
 /// One line, merged.
@@ -206,6 +210,9 @@ pub struct OrderLine {
     /// When its goods last left or came back, by the channel's clock; 0 if unknown.
     #[serde(with = "formats::since_4")]
     pub moved_at: Millis,
+    /// Its shipments in the order of their arrival, until goods come back.
+    #[serde(with = "formats::since_4")]
+    pub shipments: Vec<DatedUnits>,
 }
 
 /// A line as it was before [`Order::since`], merged from the images of that time.

@@ -79,6 +79,8 @@ struct SaleLine<'a> {
     is_spread: bool,
     /// The units that its channel reports, with the decisions of persons.
     own: SaleUnits,
+    /// The units that it books besides its part: see [`set_other_goods_aside`].
+    aside: SaleUnits,
     /// The units of `own` that its channel wrote off.
     written_off: i64,
     /// Set if the line is an ERP's: true if the warehouse is done with it.
@@ -191,12 +193,14 @@ pub(crate) fn divide(
                     && spread.is_some_and(|at| at.has_shipment(line)),
                 is_spread: spread.is_some_and(|at| !at.wanted(line, own).is_empty()),
                 own: SaleUnits::of(own),
+                aside: SaleUnits::default(),
                 written_off: line.written_off(order.whole).min(own.fulfilled),
                 is_final: order.erp.as_ref().map(|erp| erp.has_shipped && own.net().0 <= 0),
                 line,
             });
         }
     }
+    set_other_goods_aside(&mut by_sku);
     let kit_of = |lines: &[SaleLine<'_>]| {
         let kit = lines.iter().find(|of| !of.line.parts.is_empty())?;
         Some((kit.line.sku.clone()?, kit.line.parts.clone()))
@@ -209,6 +213,50 @@ pub(crate) fn divide(
     for lines in by_sku.into_values() {
         let in_erp = ErpUnits::of(&lines);
         divide_sku(lines, in_erp);
+    }
+}
+
+/// A line books the units that it shipped as other goods. Another channel may report them as lines of these goods, as the
+/// delivery in an ERP does. Takes them out of the division on both sides, so that they count once.
+fn set_other_goods_aside(by_sku: &mut BTreeMap<String, Vec<SaleLine<'_>>>) {
+    let mut changed = Vec::new();
+    for (sku, lines) in by_sku.iter() {
+        for (position, of) in lines.iter().enumerate() {
+            for (other, units) in of.line.shipped_as_others(of.own.shipped) {
+                let returned = (units - other.shipped).min(of.own.returned).max(0);
+                let is_named = by_sku.contains_key(&other.sku);
+                let parts =
+                    if is_named { alloc::vec![(other.sku.clone(), 1)] } else { other.takes() };
+                let units = SaleUnits { returned, ..SaleUnits::all(units) };
+                changed.push((sku.clone(), position, of.channel, parts, units));
+            }
+        }
+    }
+    for (sku, position, channel, parts, mut units) in changed {
+        for (part, each) in &parts {
+            let lines = by_sku.get(part).map(Vec::as_slice).unwrap_or_default();
+            let own = by_channel(lines).get(channel).map_or(0, |of| of.wanted);
+            units = units.with(SaleUnits::all((most(lines).wanted - own) / each.max(&1)), i64::min);
+        }
+        let Some(line) = by_sku.get_mut(&sku).and_then(|lines| lines.get_mut(position)) else {
+            continue;
+        };
+        units = units.with(line.own, i64::min);
+        line.own = line.own.with(units, i64::saturating_sub);
+        line.aside = line.aside.with(units, i64::saturating_add);
+        for (part, each) in &parts {
+            let (all, mut rests) =
+                (units.with(SaleUnits::all(*each), i64::saturating_mul), BTreeMap::new());
+            for line in
+                by_sku.get_mut(part).into_iter().flatten().filter(|of| of.channel != channel)
+            {
+                let rest = rests.entry(line.channel).or_insert(all);
+                let taken = line.own.with(*rest, i64::min);
+                line.own = line.own.with(taken, i64::saturating_sub);
+                line.written_off = line.written_off.min(line.own.shipped);
+                *rest = rest.with(taken, i64::saturating_sub);
+            }
+        }
     }
 }
 
@@ -327,11 +375,12 @@ fn divide_sku(mut lines: Vec<SaleLine<'_>>, in_erp: Option<ErpUnits>) {
         kept
     };
     let kept: Vec<i64> = lines.iter_mut().map(keep).collect();
-    for (SaleLine { own, line, .. }, kept) in lines.into_iter().zip(kept) {
+    for (SaleLine { own, aside, line, .. }, kept) in lines.into_iter().zip(kept) {
         let wanted = own.wanted.min(rest.wanted);
         let returned = (own.returned + core::mem::take(&mut unclaimed)).min(rest.returned);
         let part = SaleUnits { wanted, shipped: wanted.min(rest.shipped), returned };
         rest = rest.with(part, i64::saturating_sub);
-        line.part_mut().due = SaleUnits { returned: returned + kept, ..part }.movements();
+        let part = SaleUnits { returned: returned + kept, ..part };
+        line.part_mut().due = part.with(aside, i64::saturating_add).movements();
     }
 }

@@ -287,8 +287,11 @@ impl State {
                     let _ = self.write_lines(work, &booking);
                 }
             }
+            let own = target.levels.get(location.as_str());
+            let is_doubted = own.iter().chain([&level]).any(|side| self.data.needs_count(side));
             let mut sum = self.stock_mut(into).levels.entry(&location);
-            if let Some(own) = target.levels.get(location.as_str()) {
+            if let Some(own) = own {
+                sum.doubted = if is_doubted { work.stamp.index } else { 0 };
                 sum.is_counted |= level.is_counted;
                 match &plan.sides {
                     None => sum.keep_older_count(&level),

@@ -7,6 +7,7 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
+use crate::Millis;
 use crate::changes::{WAS_COUNTED, later_than};
 use crate::ledger::{
     BookingRefusal, KeptCount, Level, LevelCount, Movement, MovementKind, Occurrence, SkuAt,
@@ -77,6 +78,20 @@ impl Data {
         counts.filter(|count| self.stands(count)).max_by_key(|count| count.at)
     }
 
+    /// Returns true if a level is in doubt, and no later count stands.
+    #[must_use]
+    pub fn needs_count(&self, level: &Level) -> bool {
+        let mut counts = level.earlier_counts.iter().map(|kept| &kept.count).chain(&level.count);
+        level.doubted > 0 && !counts.any(|count| count.index > level.doubted && self.stands(count))
+    }
+
+    /// Returns true if a standing count includes a late report of the first time, and none of the second.
+    pub(crate) fn is_counted_between(&self, sku: &str, location: &str, times: [Millis; 2]) -> bool {
+        let [from, to] = times.map(|at| later_than(Some(at), self.now));
+        let mut counts = self.counts(sku, location).into_iter().map(|kept| kept.count);
+        counts.any(|count| count.is_timed && (from..to).contains(&count.at) && self.stands(&count))
+    }
+
     /// Returns false if a count is of another SKU, with which this one was merged later.
     pub(crate) fn is_count_of(&self, kept: &KeptCount, sku: &SkuAt) -> bool {
         kept.side.as_ref().is_none_or(|side| self.names.renames.were_one(side, sku))
@@ -104,6 +119,15 @@ impl State {
         self.stock_mut(sku).levels.entry(location).add_count(count);
     }
 
+    /// Marks a level whose units on hand may be wrong.
+    pub(crate) fn ask_for_count(&mut self, work: &mut Work, sku: &str, location: &str) {
+        let Some(level) = self.data.level(sku, location) else { return };
+        if !self.data.needs_count(&level) {
+            work.noted.push((sku.into(), NoticeEvent::Recount { location: location.into() }));
+        }
+        self.stock_mut(sku).levels.entry(location).doubted = work.stamp.index;
+    }
+
     /// Gives units to the standing count that includes their movement, and returns the count's index.
     fn absorb(
         &mut self,
@@ -119,7 +143,7 @@ impl State {
         let KeptCount { count, side } = counts.first()?;
         let may_be_other_side = side.as_ref().is_some_and(|side| side.index < occurrence.sku.index);
         if may_be_other_side && counts.iter().all(|kept| kept.side == *side) {
-            work.noted.push((sku.into(), NoticeEvent::Recount { location: location.into() }));
+            self.ask_for_count(work, sku, location);
         }
         let sku = SkuAt { name: sku.into(), index: work.stamp.index };
         self.data.changes.keep_absorbed(count.index, &sku, location, units, occurrence);

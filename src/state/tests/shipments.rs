@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use state::ledger::MovementKind;
 use state::machine::invariant::committed_has_owners;
+use state::order::OrderSet;
 
+use crate::common::erp::deliveries;
 use crate::common::{Node, START};
 use crate::scripts::played;
 
@@ -30,7 +32,7 @@ fn outcome(node: &Node) -> String {
 }
 
 /// Plays the commands of a script, separated by `;`. `CHANNEL: FACT, FACT` is a delivery.
-fn story(text: &str) -> Node {
+pub(crate) fn story(text: &str) -> Node {
     let stock = "channel shop main silent; receipt A 9; receipt B 9; receipt A 7 @north; wait 60s";
     let commands =
         stock.split(';').chain(text.split(';')).map(str::trim).filter(|of| !of.is_empty());
@@ -209,6 +211,99 @@ fn a_shop_keeps_its_orders_under_another_name() {
     again("", "order 1 v1s L=A?1*3", "A@main committed 3");
     again("", "order 1 v2s L=A?1*3", "A@main committed 6");
     again("url=b", "order 1 v2s L=A?1*3", "A@main committed 6");
+}
+
+/// The units of a SKU on hand at `main`, and true if they need a count.
+fn shelf(text: &str, sku: &str) -> (i64, bool) {
+    let node = story(text);
+    let level = node.state.data().level(sku, "main").unwrap();
+    (level.on_hand, node.state.data().needs_count(&level))
+}
+
+// Both shipments got the later time, so a count between them lost the first one's units twice.
+#[test]
+fn each_partial_shipment_keeps_its_time() {
+    let events = [
+        "shop: order 1234567890 v1s L=A*3",
+        "shop: refund 1234567890 v2s S L=A*1 shipped",
+        "shop: refund 1234567890 v8s T L=A*2 shipped",
+    ];
+    for before in ["", "channel shop main silent from=main+north"] {
+        in_any_order(before, &events, "A@main at 2s -1, A@main at 8s -2");
+    }
+    let returned = [events[0], events[1], "shop: refund 1234567890 v8s R L=A*1 returned"];
+    in_any_order(events[1], &returned, "A@main at 2s -1, A@main at 8s 1, A@main committed 2");
+    let copied = "channel store north; store: copy 7 v9s of=1234567890 L=A*3+shipped:3";
+    ends(&format!("{}; {copied}", events.join("; ")), "A@north at 2s -1, A@north at 8s -2");
+    ends(&format!("{}; {copied}", events[..2].join("; ")), "A@north at 2s -1, A@north at 9s -2");
+}
+
+// An image has only the sum of its shipments. An older report that came after it was ignored.
+#[test]
+fn a_late_report_dates_a_shipment_back() {
+    let all = "file count A 8 5s; shop: order 1 v8s L=A*3+shipped:3";
+    for late in ["shop: order 1 v2s L=A*3+shipped:1", "shop: refund 1 v2s S L=A*1 shipped"] {
+        assert_eq!(shelf(&format!("{all}; {late}; {late}"), "A"), (6, false));
+        assert_eq!(shelf(&format!("{all}; {late}; undo"), "A"), (6, false));
+    }
+}
+
+// A line does not know which of its times belongs to which location.
+#[test]
+fn shipments_that_cannot_be_placed_ask_for_a_count() {
+    let (before, order) = ("places shop 2=north; file count A 9 5s", "shop: order 1 v1s L=A*2");
+    let both = "shop: places S=2, refund 1 v2s S L=A*1 shipped; shop: refund 1 v8s T L=A*1 shipped";
+    assert_eq!(shelf(&format!("{before}; {order}; {both}"), "A"), (8, false));
+    assert!(shelf(&format!("{before}; {both}; {order}"), "A").1);
+}
+
+// Both products were committed and shipped, and nobody was told.
+#[test]
+fn copies_with_other_products_are_found() {
+    let sold = "channel store main silent; shop: order 1234567890 v1s L=A?1*2 F=FEE*1";
+    let copy = |lines: &str| format!("{sold}; store: copy 7 v2s of=1234567890 {lines}");
+    let differing = |text: &str| story(text).state.orders_in(OrderSet::Differing).count();
+    for alike in ["L=A*2", "L=A*1", "L=A*2 GIFT=B*1"] {
+        assert_eq!(differing(&copy(alike)), 0, "{alike}");
+    }
+    let changed = copy("L=A?1*2; store: order 7 v3s L=B?2*2");
+    assert_eq!(differing(&changed), 1);
+    assert_eq!(differing(&format!("{changed}; shop: order 1234567890 v4s L=B?2*2")), 0);
+    let one = format!("{changed}; store: order 7 v4s L=B?2*2+shipped:2");
+    assert_eq!((differing(&one), shelf(&one, "B")), (1, (7, false)));
+    let both = format!("{one}; shop: order 1234567890 v5s L=A?1*2+shipped:2 F=FEE*1+shipped:1");
+    assert_eq!((differing(&both), shelf(&both, "A")), (0, (7, true)));
+    let counted = format!("{both}; file count A 9");
+    assert_eq!(shelf(&counted, "A"), (9, false));
+    assert_eq!(shelf(&format!("{counted}; undo"), "A"), (7, true));
+    assert_eq!(shelf(&format!("{counted}; merge B A"), "A"), (16, true));
+}
+
+// The warehouse was asked to ship the unit that had left once more, as the new product.
+#[test]
+fn a_delivery_keeps_the_product_that_was_shipped() {
+    let reported = |version, lines| {
+        format!("erp: sale stockraft/shop/1 {version} delivery of=1 from=shop {lines} out:M1=L1*1")
+    };
+    let changed = format!(
+        "channel erp main kind=odoo silent; erp: delivers; shop: order 1 v1s L=A?1*3; \
+         shop: order 1 v2s L=A?1*3+shipped:1; {}; shop: order 1 v4s L=B?2*3+shipped:1",
+        reported("v3s", "L1=A*3")
+    );
+    for more in ["", "shop: order 1 v5s L=B?2*3+shipped:1+returned:1"] {
+        let node = story(&format!("{changed}; {more}"));
+        assert_eq!(
+            deliveries(node.state.data()),
+            "stockraft/shop/1: 1 A, 1 shipped; 2 B, 0 shipped;\n"
+        );
+        assert_eq!(node.state.orders_in(OrderSet::Differing).count(), 0);
+    }
+    let followed = format!("{changed}; {}", reported("v5s", "L1=A*1 L2=B*2"));
+    ends(&followed, "A@main at 2s -1, B@main committed 2");
+    let shipped = reported("v6s", "L1=A*1 L2=B*2 out:M2=L2*2");
+    let done = format!("{followed}; {shipped}; shop: order 1 v7s L=B?2*3+shipped:3");
+    ends(&done, "A@main at 2s -1, B@main at 6s -2");
+    assert_eq!(shelf(&done, "B"), (7, false));
 }
 
 // Every other test relies on this check.

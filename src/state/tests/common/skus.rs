@@ -78,7 +78,8 @@ fn row(node: &Node, what: &str, sku: String, rest: &[&str]) -> (ChangeKind, Chan
         }
         "count" => {
             let difference = units() - node.state.data().level(&sku, "main").unwrap().on_hand;
-            let level = CountedLevel { id, sku, location, difference, seen: 0, at: None };
+            let at = rest.get(1).map(|time| super::START + super::words::duration(time));
+            let level = CountedLevel { id, sku, location, difference, seen: 0, at };
             (ChangeKind::Levels, ChangeRows::Levels(vec![level]))
         }
         "name" => {

@@ -69,8 +69,12 @@ impl Warehouse {
     }
 
     pub(super) fn asks_for_count(&self) -> bool {
-        let mut notices = self.node.state.data().notices.entries().iter();
-        notices.any(|(_, notice)| matches!(notice.event, NoticeEvent::Recount { .. }))
+        let data = self.node.state.data();
+        let mut notices = data.notices.entries().iter();
+        let is_noticed =
+            notices.any(|(_, notice)| matches!(notice.event, NoticeEvent::Recount { .. }));
+        assert_eq!(data.needs_count(&self.level("MUG")), is_noticed);
+        is_noticed
     }
 
     fn request(&self, kind: MovementKind, sku: &str, units: i64) -> MovementRequest {

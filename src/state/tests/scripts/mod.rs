@@ -33,7 +33,7 @@
 //!   names a SKU and a listing;
 //! * `reserve`, `sell`, `release`, `extend`; `escrow`, `grant`, `destroyed`, and `at HOLDER` with its report;
 //! * `rename OLD NEW`, `merge FROM INTO`; `sku MUG name=Mug barcode=1 stock=no archived=yes`; `find WORD... sort=-sales`;
-//! * `file ROW` is a change with a row such as `receipt MUG 5`, `po MUG 5`, `count MUG 5`, `name MUG Mug` and `kit SET
+//! * `file ROW` is a change with a row such as `receipt MUG 5`, `po MUG 5`, `count MUG 5 [TIME]`, `name MUG Mug` and `kit SET
 //!   MUG*2`; `undo` undoes the newest change that stands;
 //! * `close CHANNEL for=7d`, `open CHANNEL`; `live CHANNEL MUG*5` goes live, and keeps that the channel showed 5;
 //! * queries: `exported`, `wakes` (the next tick of an idle cluster), `show`, `drifts`, `reloads`, `cursor`, `due`, `idle`, `judge`.
