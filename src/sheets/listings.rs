@@ -81,7 +81,10 @@ pub fn read(
     // WooCommerce names a parent by its SKU, or else as `id:12`.
     let parents = rows.iter_mut().filter_map(|row| row.spec.settings.get_mut("parent_id"));
     for parent in parents.filter(|_| is_woocommerce) {
-        let id = ids.get(parent).map(String::as_str).or(parent.strip_prefix("id:"));
+        let id = ids
+            .get(&state::links::names::entities::decoded(parent))
+            .map(String::as_str)
+            .or(parent.strip_prefix("id:"));
         *parent = id.unwrap_or(parent).to_string();
     }
     Ok(rows)

@@ -8,7 +8,7 @@ use state::links::names::trimmed;
 
 use crate::columns::{Columns, Field, Wanted, key};
 use crate::number::Numbers;
-use crate::shops::AMAZON;
+use crate::shops::{AMAZON, WOOCOMMERCE};
 use crate::{
     Document, FileOptions, Hint, LineFault, ROWS_MAX, Reading, decimal, name, quoted, text,
 };
@@ -406,7 +406,13 @@ impl Row<'_> {
 
     /// Such a text without the spaces around it.
     pub(crate) fn word(&self, field: Field) -> Option<String> {
-        self.exact(field).map(|text| trimmed(text).into())
+        self.exact(field).map(|text| self.decoded(trimmed(text)))
+    }
+
+    /// `WooCommerce` exports its texts as they are stored, which may be with HTML entities.
+    fn decoded(&self, text: &str) -> String {
+        let is_encoded = self.columns.shop.is_some_and(|shop| shop.name == WOOCOMMERCE);
+        if is_encoded { state::links::names::entities::decoded(text) } else { text.into() }
     }
 
     /// The SKU, which is checked unless JSON, a guard or our own workbook says that it is meant as it stands.
@@ -422,7 +428,7 @@ impl Row<'_> {
                 name::check_is_text("sku", sku)?;
             }
         }
-        Ok(Some(sku.into()))
+        Ok(Some(self.decoded(sku)))
     }
 
     /// Files that were put together have their header again.

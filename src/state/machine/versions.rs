@@ -68,7 +68,7 @@ pub enum Feature {
     Trust,
     /// Split kits and their components have separate shares of the same stock.
     KitShares,
-    /// Names that differ only in Unicode normalisation are one name.
+    /// Names that differ only in Unicode normalisation are one name. A stored SKU with HTML entities is found without them.
     Spellings,
     /// The cluster keeps the results of audits.
     Audits,
@@ -205,6 +205,7 @@ impl State {
         self.data.versions.switch(version);
         if !respells && self.uses(Feature::Spellings) {
             self.find_spellings(work);
+            self.find_encoded_skus();
         }
         if !divides && self.uses(Feature::KitShares) && !self.data.kits.recipes().is_empty() {
             self.walk(work);

@@ -86,7 +86,8 @@ impl ProductRow {
     pub(super) fn of(value: &Value) -> Result<Self, String> {
         let mut row: Self = json::shaped(value)?;
         row.sku =
-            row.sku.map(|text| json::sku(Some(&text))).transpose()?.map(Option::unwrap_or_default);
+            row.sku.map(|text| super::sku(Some(&text))).transpose()?.map(Option::unwrap_or_default);
+        row.name = row.name.as_deref().map(super::decoded);
         Ok(row)
     }
 

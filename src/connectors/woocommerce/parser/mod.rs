@@ -17,9 +17,15 @@ use serde::Deserialize;
 use serde_json::Value;
 use state::command::Fact;
 use state::links::catalogue::CatalogueFact;
+use state::links::names::entities::decoded;
 
 pub use bundle::is_bundle_type;
 pub use settings::OrderSettings;
+
+/// A SKU as the shop's pages show it. The API returns it as it is stored, which may be with HTML entities.
+fn sku(stored: Option<&str>) -> Result<Option<String>, String> {
+    json::sku(stored.map(decoded).as_deref())
+}
 
 /// Takes a verified webhook apart. The topic is not signed, so it is checked against the body's shape.
 ///

@@ -314,7 +314,7 @@ impl Line {
         Ok(Some(LineImage {
             id: self.id.to_string(),
             listing: listing.map(|id| id.to_string()),
-            sku: json::sku(self.sku.as_deref())?,
+            sku: super::sku(self.sku.as_deref())?,
             quantity,
             fulfilled,
             returned,

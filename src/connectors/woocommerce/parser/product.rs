@@ -45,7 +45,7 @@ pub(super) fn understand(product: &Value) -> Result<Understood, String> {
     }
     let version = modified_ms(&product.date_modified_gmt)?;
     let listing = product.id.to_string();
-    let sku = json::sku(product.sku.as_deref())?;
+    let sku = super::sku(product.sku.as_deref())?;
     let mut facts = Vec::new();
     if let Some(sku) = sku.clone() {
         facts.push(Fact::Listed { listing: listing.clone(), sku, version });

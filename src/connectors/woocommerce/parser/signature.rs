@@ -46,15 +46,7 @@ const SIGNATURE: &str = "x-wc-webhook-signature";
 /// Decodes a text as `wp_specialchars_decode` with `ENT_QUOTES` does. It makes a single pass, so `&amp;lt;` becomes
 /// `&lt;`. It knows names only in lower case, numbers with any leading zeros, and no other entities.
 fn specialchars_decoded(text: &str) -> String {
-    let mut parts = text.split('&');
-    let mut decoded = String::from(parts.next().unwrap_or_default());
-    for part in parts {
-        let entity = part.split_once(';').and_then(|(name, rest)| Some((character(name)?, rest)));
-        let (character, rest) = entity.unwrap_or(('&', part));
-        decoded.push(character);
-        decoded.push_str(rest);
-    }
-    decoded
+    state::links::names::entities::decoded_by(text, character)
 }
 
 /// The character that `WordPress` decodes from this name between `&` and `;`.

@@ -32,6 +32,7 @@ const PATH: &str = "/wp-json/wc/v3/products";
 const FIELDS: &str = "id,type,manage_stock,stock_quantity";
 const UNMANAGED: &str = "its stock is not managed: tick \"Stock management\" of the product, and in \
     WooCommerce > Settings > Products > Inventory";
+const OTHER_PRODUCTS: &str = "the response lists other products than were requested: exclude /wp-json/ from the site's cache";
 const BUNDLE: &str = "it is a bundle, and shows how often its parts suffice: map the parts instead";
 const OF_PARENT: &str = "it sells its parent's stock: tick \"Manage stock?\" of the variation, or map the \
     parent and name the variation in its column \"also\"";
@@ -146,6 +147,10 @@ impl ReadFirst for WoocommerceClient {
                 }
                 Err(error) => return Err(compared::unset(error)),
             };
+            let is_asked = |product: &&Product| members.iter().any(|(_, id)| *id == product.id);
+            if listed.iter().filter(is_asked).count() < listed.len().min(members.len()) {
+                return Err(PushError::Refused(OTHER_PRODUCTS.into()));
+            }
             for (place, id) in members {
                 let product = listed.iter().find(|product| product.id == id);
                 put(&mut shown, place, product.map_or_else(|| Err(UNKNOWN.into()), Product::shown));

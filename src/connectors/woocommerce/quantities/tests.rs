@@ -242,3 +242,13 @@ async fn no_two_readings_have_one_url() {
     client.read(&places).await.unwrap();
     assert_ne!(fake.asked()[0].target, fake.asked()[1].target);
 }
+
+/// A cache that ignores the query made a listing look deleted, and it got no more pushes.
+#[tokio::test]
+async fn a_response_about_other_products_is_retried() {
+    let other = r#"[{ "id": 7, "manage_stock": true, "stock_quantity": 5 }]"#;
+    let fake =
+        Fake::start(move |_: FakeRequest| async move { reply_with(200, other.to_owned()) }).await;
+    let outcome = client(&fake).set(&[row("93", None, 5, 4)], "a").await;
+    assert!(matches!(outcome, Err(PushError::Refused(why)) if why == OTHER_PRODUCTS));
+}

@@ -6,6 +6,8 @@ use alloc::string::ToString;
 use super::{CatalogueEntry, EntrySet, Hindrance, Presence};
 use crate::Id;
 use crate::links::names::Listed;
+use crate::links::names::entities::decoded;
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
 use crate::notices::NoticeEvent;
 
@@ -32,6 +34,14 @@ impl State {
         [before, entry]: [&CatalogueEntry; 2],
         sku: Id,
     ) -> Option<Id> {
+        let is_decoded = |old: &str| {
+            old.contains('&')
+                && Some(old) != entry.text()
+                && Some(decoded(old).as_str()) == entry.text()
+        };
+        if before.text().is_some_and(is_decoded) && self.uses(Feature::Spellings) {
+            return Some(sku);
+        }
         let (is_renamed, named) = (before.text() != entry.text(), self.data.sku_of_text(entry));
         // A product begins as a copy of another, and then gets its own SKU.
         if is_renamed && named != Some(&sku) && self.has_other(key, before.text(), &sku) {

@@ -3,6 +3,7 @@
 //! An id is *set* by a person, *linked* by the [catalogue](crate::links::catalogue), or *learned* from a payload that names both
 //! id and SKU. A set or linked id is *firm*. It wins over the SKU in a payload, and that SKU over a learned id.
 
+pub mod entities;
 mod spellings;
 mod table;
 
@@ -82,7 +83,8 @@ pub struct Names {
     ready: Vec<Listed>,
     /// The number of all waiting bookings.
     pub(crate) waiters: usize,
-    /// SKUs with spaces around them, which releases up to 0.2 have stored, by their trimmed name.
+    /// SKUs with spaces around them, which releases up to 0.2 have stored, by their trimmed name. Also those with
+    /// [`entities`], by their decoded name.
     #[serde(with = "formats::since_3")]
     spaced: BTreeMap<Id, SpacedSku>,
     /// The former names of SKUs.

@@ -138,3 +138,23 @@ fn an_order_of_version_1_is_fetched() {
         "manage_stock": true, "stock_quantity": 5, "in_stock": true});
     assert_dead(&said("product.updated", &product), "Integration v3");
 }
+
+// `S&amp;P` became a SKU of its own, beside the `S&P` of files and other shops.
+#[test]
+fn entities_are_decoded() {
+    for (stored, shown) in [
+        ("S&amp;P", "S&P"),
+        ("x &lt; y&#039;s &#x2013;", "x < y's –"),
+        ("R&D; &amp;lt; &#0;", "R&D; &lt; &#0;"),
+    ] {
+        let order = order_of(&json!([{ "id": 1, "product_id": 7, "quantity": 1, "sku": stored }]));
+        assert_eq!(lines(said("order.updated", &order))[0].sku.as_deref(), Some(shown));
+        let mut product = sample_json("woocommerce", "product.created.json");
+        (product["sku"], product["name"]) = (json!(stored), json!(stored));
+        let facts = format!("{:?}", facts(said("product.updated", &product)));
+        assert!(
+            !facts.contains(stored) && facts.contains(&format!("name: Some({shown:?})")),
+            "{facts}"
+        );
+    }
+}
