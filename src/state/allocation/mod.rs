@@ -265,7 +265,7 @@ impl Data {
             known.definition.is_told() && self.is_disputed(key.channel(), sku, location);
         if listing.uncounted || is_disputed {
             let shown =
-                if known.closed.is_some() { 0 } else { self.own_quantity(sku, sources, listing) };
+                if known.is_emptied() { 0 } else { self.own_quantity(sku, sources, listing) };
             let room = if listing.uncounted { RaiseLimit::Uncounted } else { RaiseLimit::Disputed };
             return Some(Allocation { desired: shown, wanted: shown, room, ..allocation });
         }

@@ -13,6 +13,8 @@ pub struct Capabilities {
     pub lists_when_paid: bool,
     /// It holds units for unpaid orders, which no reading shows.
     pub holds_unpaid: bool,
+    /// A quantity below 0 is read as 0.
+    pub reads_debt_as_zero: bool,
     /// It puts the units of a shipped order back on sale, until the next push.
     pub resells_shipped: bool,
     /// An order line of a deleted variant names the variant's product instead.
@@ -35,6 +37,7 @@ impl Capabilities {
             "woocommerce" => Self {
                 lists_at_once: true,
                 holds_unpaid: true,
+                reads_debt_as_zero: true,
                 names_parent_of_deleted: true,
                 ..none
             },

@@ -96,7 +96,7 @@ impl State {
         self.walk(work);
     }
 
-    /// Notes the own quantity of each uncounted listing of a SKU before a closure lowers it. Forgets that quantity once
+    /// Notes the own quantity of each uncounted listing of a SKU before a closure or a removal lowers it. Forgets that quantity once
     /// the listing shows it again.
     pub(crate) fn keep_uncounted_units(&mut self, sku: &str) {
         let Some(stock) = self.data.stock.get(sku) else { return };
@@ -108,7 +108,7 @@ impl State {
             let listing = listing.get();
             let Some(shown) = listing.least().filter(|_| listing.uncounted) else { continue };
             let sources = channel.sources_of(&listing);
-            let units = if channel.closed.is_some() {
+            let units = if channel.is_emptied() {
                 listing
                     .uncounted_units
                     .or_else(|| Some(shown - self.data.available_in(sku, sources)))

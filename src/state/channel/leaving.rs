@@ -2,7 +2,8 @@
 //!
 //! The other listings get its share, and its own quantity is lowered to 0. Units that may still be sold from it still
 //! limit what the others show. A listing is removed once nothing can be sold from it any more, and a channel with its
-//! last listing. With `abandon` it is removed at once, whatever it shows, and limits the others no longer.
+//! last listing. With `abandon` it is removed at once, whatever it shows, and limits the others no longer. A channel is
+//! also abandoned once none of its listings has left for a day, so that each removal ends.
 //!
 //! The [catalogue](crate::links::catalogue) keeps the links of a removed channel for a time.
 //!
@@ -12,13 +13,35 @@
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use crate::channel::Leaving;
+use crate::channel::{Channel, Leaving};
 use crate::command::ListingSpec;
-use crate::limits::CHANNELS_MAX;
-use crate::listing::{Listing, Place};
+use crate::limits::{CHANNELS_MAX, DAY_MS, WALKED_SKUS_MAX};
+use crate::listing::{Class, Listing, Place, place_of};
+use crate::machine::versions::Feature;
 use crate::machine::{State, Work};
+use crate::notices::NoticeEvent;
 use crate::sync::dues::Times;
-use crate::{Id, Reply, Stamp};
+use crate::{Id, Millis, Reply, Stamp};
+
+impl Leaving {
+    /// When the channel is abandoned, unless another listing leaves. A used-up limit of calls ends before that.
+    #[must_use]
+    pub fn deadline(self) -> Option<Millis> {
+        self.progressed.filter(|_| !self.is_abandoned).map(|at| at + DAY_MS)
+    }
+}
+
+impl Channel {
+    /// Returns true if even its uncounted listings must show 0.
+    pub(crate) fn is_emptied(&self) -> bool {
+        self.closed.is_some() || self.sells() && self.leaving.and_then(Leaving::deadline).is_some()
+    }
+
+    /// Returns true if it must keep its quantities until the walk has removed its listings.
+    pub(crate) fn is_left_alone(&self) -> bool {
+        self.leaving.is_some_and(|leaving| leaving.is_abandoned && leaving.progressed.is_some())
+    }
+}
 
 impl State {
     /// Begins to remove a channel.
@@ -38,12 +61,37 @@ impl State {
                  there, then repeat this with abandon=true"
             ));
         }
+        let progressed = self.uses(Feature::Removals).then_some(now);
         if let Some(channel) = self.data.channels.get_mut(name) {
-            channel.leaving = Some(Leaving { since, is_abandoned });
+            channel.leaving = Some(Leaving { since, is_abandoned, progressed });
+        }
+        // A failed listing may rest for a day.
+        let failed = self.failures().of(name).take(progressed.map_or(0, |_| WALKED_SKUS_MAX));
+        for place in failed.map(|(_, listing)| place_of(name, listing)).collect::<Vec<_>>() {
+            self.push_anew(work, &place, Class::Return);
         }
         self.walk(work);
         self.forget_if_gone(name);
         Reply::Done
+    }
+
+    /// The earliest deadline of a removal, and its channel.
+    pub(crate) fn next_removal_deadline(&self) -> Option<(Millis, &String)> {
+        let channels = self.data.channels.iter();
+        channels.filter_map(|(name, channel)| Some((channel.leaving?.deadline()?, name))).min()
+    }
+
+    /// Abandons the channel with that deadline.
+    pub(crate) fn end_stalled_removal(&mut self, work: &mut Work) {
+        let Some(channel) = self.next_removal_deadline().map(|(_, name)| name.clone()) else {
+            return;
+        };
+        let why = alloc::format!(
+            "it is removed, although {} of its listings could not be set to 0: end them in the shop",
+            self.counts(&channel).listed
+        );
+        self.remove_channel(work, &channel, true);
+        work.noted.push((String::new(), NoticeEvent::Connection { channel, why }));
     }
 
     /// Keeps a channel that was being removed, because it was defined again. Returns the reason if it cannot stay.
@@ -141,6 +189,10 @@ impl State {
             }
         }
         for place in gone {
+            let channel = self.data.channels.get_mut(place.0.channel());
+            if let Some(at) = channel.and_then(|of| of.leaving.as_mut()?.progressed.as_mut()) {
+                *at = self.data.now;
+            }
             self.keep_link(&place);
             self.drop_listing(&place);
             self.forget_if_gone(place.0.channel());

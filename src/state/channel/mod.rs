@@ -270,6 +270,9 @@ pub struct Leaving {
     pub since: Millis,
     /// True if it is removed at once, whatever its listings show.
     pub is_abandoned: bool,
+    /// When the removal was last requested, or a listing last left; `None` if release 0.3 began it.
+    #[serde(with = "formats::since_4")]
+    pub progressed: Option<Millis>,
 }
 
 impl Channel {

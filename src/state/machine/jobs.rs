@@ -12,7 +12,7 @@ struct Job {
 }
 
 /// All jobs, by priority. Old logs replay only with this order.
-const JOBS: [Job; 6] = [
+const JOBS: [Job; 7] = [
     Job {
         due_at: |state| state.now_if(state.data.escrow.is_coming_back()),
         step: State::return_quotas,
@@ -30,6 +30,10 @@ const JOBS: [Job; 6] = [
     Job {
         due_at: |state| state.now_if(state.goes_on_reading().is_some()),
         step: State::continue_reading,
+    },
+    Job {
+        due_at: |state| state.next_removal_deadline().map(|(at, _)| at),
+        step: State::end_stalled_removal,
     },
 ];
 

@@ -30,6 +30,8 @@ impl State {
         let Some(known) = self.data.channels.get(channel) else { return Reply::Fenced };
         if known.is_paused(stamp.now) {
             return Reply::Rejected("the channel is paused".into());
+        } else if known.is_left_alone() {
+            return Reply::Intended(Vec::new());
         }
         let (shadow, shows_on_hand) = (known.definition.shadow, known.definition.shows_on_hand());
         let mut intended = Vec::new();
@@ -187,6 +189,7 @@ impl State {
                     listing.note_uncounted(uncounted, terms, stamp.now);
                     balance(listing, None);
                 });
+                self.clear_hidden_debt(&place, &before, quantity);
                 push.filter(|of| of.quantity == quantity).map(|of| of.stale)
             }
             (Settled::Refused, Some(push)) => {
@@ -218,6 +221,23 @@ impl State {
             _ => None,
         };
         self.note_settled(work, &place, confirmed);
+    }
+
+    /// Has a listing set again that reads as 0, and that sold more than it showed, as when a push of 0 lands during a
+    /// checkout. It stays below 0 only if the ledger owes units too.
+    fn clear_hidden_debt(&mut self, place: &Place, before: &Listing, read: i64) {
+        let is_hidden = |channel: &Channel| {
+            channel.definition.capabilities().reads_debt_as_zero
+                && channel.definition.is_told()
+                && self.data.available_in(&place.1, channel.sources_of(before)) >= 0
+        };
+        if read == 0
+            && before.least().is_some_and(|least| least < 0)
+            && self.uses(Feature::LateEvents)
+            && self.data.channels.get(place.0.channel()).is_some_and(is_hidden)
+        {
+            self.change_listing(place, |listing| listing.must_set = true);
+        }
     }
 
     /// How a reading of this listing is judged.

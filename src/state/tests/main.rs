@@ -18,6 +18,7 @@ mod queue;
 mod rules;
 mod scripts;
 mod shipments;
+mod shops;
 mod spellings;
 mod summaries;
 mod warehouses;
