@@ -3,8 +3,10 @@
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use crate::OpenEnum;
 use crate::channels::ChannelDetails;
 use crate::export::ExportFormat;
+use crate::orders::ClosingOutcome;
 
 /// The channels of a node's config file that the cluster lacks.
 #[derive(Deserialize, Serialize, ToSchema)]
@@ -54,6 +56,20 @@ pub struct ClosureDetails {
     pub until: Option<String>,
 }
 
+/// How a channel is removed.
+#[derive(Deserialize, Serialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ChannelRemoval {
+    /// Remove the channel at once, whatever it still shows. Later sales there arrive as orders of an unknown channel,
+    /// if at all.
+    #[serde(default)]
+    pub abandon: bool,
+    /// Close its open orders now, as `shipped`, `cancelled`, `counted` or `booked`. An order with a copy on another channel is
+    /// left to that channel. If not given, they keep their units. It also works for a channel that is removed already.
+    #[param(value_type = Option<String>)]
+    pub open_orders: Option<OpenEnum<ClosingOutcome>>,
+}
+
 /// How far the removal of a channel is.
 #[derive(Deserialize, Serialize, ToSchema)]
 pub struct RemovalProgress {
@@ -61,6 +77,8 @@ pub struct RemovalProgress {
     pub removed: bool,
     /// Listings that it still has. Each is deleted once it is known to show nothing.
     pub listings_left: u64,
+    /// The open orders that could not be closed; null without `open_orders`.
+    pub orders_left: Option<u64>,
 }
 
 /// A channel after a request to go live.

@@ -36,7 +36,7 @@ pub(super) fn list(found: &mut Findings, data: &Data) {
         feed(found, name, known);
     }
     unfinished_changes(found, data);
-    unsold_locations(found, data);
+    levels(found, data);
 }
 
 fn difference(data: &Data, key: &ListingKey, sku: &str, drift: &Drift) -> Condition {
@@ -97,19 +97,23 @@ struct UnsoldStock<'a> {
     newest: (u64, &'a str),
 }
 
-/// Lists the locations that no shop sells from, except those that a person has entered besides the first.
-fn unsold_locations(found: &mut Findings, data: &Data) {
+/// Lists the levels that need a count. Also lists the locations that no shop sells from, except those that a person has
+/// entered besides the first.
+fn levels(found: &mut Findings, data: &Data) {
     let shops = data.channels.values().filter(|channel| !channel.definition.shows_on_hand());
     let sold = shops.flat_map(state::channel::Channel::locations);
     let mut known: BTreeSet<&str> = sold.map(String::as_str).collect();
-    if known.is_empty() {
-        return;
-    }
+    let has_shops = !known.is_empty();
     known.extend(data.locations.iter().skip(1).map(String::as_str));
     let mut unsold = BTreeMap::<state::Id, UnsoldStock<'_>>::new();
     for (sku, stock) in data.stock.iter() {
         for (location, level) in stock.levels.iter() {
-            if level.available() > 0 && !known.contains(location.as_str()) {
+            if data.needs_count(&level) {
+                let condition = Condition::recount(product(data, sku), named(&location));
+                found
+                    .add(condition.keyed(format!("{sku}/{location}")).sku(sku).location(&location));
+            }
+            if has_shops && level.available() > 0 && !known.contains(location.as_str()) {
                 let here = unsold.entry(location).or_default();
                 here.units += i128::from(level.available());
                 here.skus += 1;

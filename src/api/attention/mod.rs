@@ -112,6 +112,7 @@ pub(crate) async fn make(
             shops::list(&mut found, admin, &status, state, name);
         }
         orders::deliveries(&mut found, state);
+        orders::differing(&mut found, state);
         let short: Vec<_> = state.short().iter().cloned().collect();
         let awaits_upgrade = data.seeded && !state.uses(Feature::Attention);
         (found, short, orders::open_ranks(state), recipients, awaits_upgrade)

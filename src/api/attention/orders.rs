@@ -1,4 +1,4 @@
-//! Orders that stay open, and those whose delivery waits in an ERP.
+//! Orders that stay open, those that differ from their copies, and those whose delivery waits in an ERP.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -37,15 +37,16 @@ pub(super) fn order_name(data: &Data, channel: &str, id: &str) -> String {
     format!("{} of {}", named(number.as_deref().unwrap_or(id)), named(channel))
 }
 
-/// Returns true if no shop will end an order: its number was given to another one, or its channel is removed.
-fn is_lost(data: &Data, place: &OrderPlace, order: &Order) -> bool {
-    order.former_number.is_some() || data.is_orphan(place, order)
-}
+/// The times from which orders wait that no shop will end: their channel is removed, or another order has their number.
+const ORPHANED: Millis = 0;
+const LOST: Millis = 1;
 
-/// The time from which an order needs attention; 0 for a lost one.
+/// The time from which an order needs attention.
 fn waits_from(data: &Data, place: &OrderPlace, order: &Order) -> Millis {
-    if is_lost(data, place, order) {
-        0
+    if order.former_number.is_some() {
+        LOST
+    } else if data.is_orphan(place, order) {
+        ORPHANED
     } else {
         order.placed_at().saturating_add(OPEN_DAYS_MAX * DAY_MS)
     }
@@ -79,8 +80,11 @@ impl OpenOrders {
         let now = found.now;
         let mut waiting: Vec<_> = self.times.iter_mut().filter(|(_, from)| *from <= now).collect();
         waiting.sort_unstable_by_key(|(rank, from)| Reverse((*from, *rank)));
-        let lost = waiting.split_off(waiting.partition_point(|(_, from)| *from > 0));
-        for (code, waiting) in [(Code::OrderOpen, waiting), (Code::OrderLost, lost)] {
+        let [orphaned, lost] = [ORPHANED, LOST]
+            .map(|time| waiting.split_off(waiting.partition_point(|(_, from)| *from > time)));
+        for (code, waiting) in
+            [(Code::OrderOpen, waiting), (Code::OrderLost, lost), (Code::OrderOrphaned, orphaned)]
+        {
             let total = waiting.len();
             let orders = waiting
                 .into_iter()
@@ -105,12 +109,29 @@ impl OpenOrders {
 fn open_order(data: &Data, place: &OrderPlace, order: &Order) -> Condition {
     let (channel, id) = place;
     let (name, products) = (order_name(data, channel, id), products(data, order));
-    let condition = if is_lost(data, place, order) {
-        Condition::order_lost(name, order.open(), products)
-    } else {
-        Condition::order_open(name, OPEN_DAYS_MAX, order.open(), products)
+    let condition = match waits_from(data, place, order) {
+        ORPHANED => Condition::order_orphaned(name, order.open(), products),
+        LOST => Condition::order_lost(name, order.open(), products),
+        _ => Condition::order_open(name, OPEN_DAYS_MAX, order.open(), products),
     };
     condition.order(channel, id).since(order.placed_at())
+}
+
+/// Lists the open orders whose copies have other products.
+pub(super) fn differing(found: &mut Findings, state: &State) {
+    let total = state.order_index().ranks(OrderSet::Differing, None).count();
+    let (data, orders) = (state.data(), state.orders_in(OrderSet::Differing));
+    found.add_many(
+        Code::CopiesDiffer,
+        total,
+        orders,
+        |(place, _)| key(place),
+        |((channel, id), order)| {
+            let (order, name) = (order.get(), order_name(data, channel, id));
+            let others = examples(order.same_sale.iter().map(|(of, id)| order_name(data, of, id)));
+            Some(Condition::copies_differ(name, others, products(data, &order)).order(channel, id))
+        },
+    );
 }
 
 /// Lists the orders whose delivery in an ERP waits for a person.

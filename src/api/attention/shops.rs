@@ -8,7 +8,7 @@ use state::State;
 use state::channel::Channel;
 use state::channel::connections::Stage;
 use state::limits::{DAY_MS, MINUTE_MS};
-use state::links::catalogue::EntrySet;
+use state::links::catalogue::{EntrySet, Hindrance, LinkState};
 use state::order::OrderSet;
 
 use super::findings::Findings;
@@ -22,6 +22,10 @@ use model::conditions::Condition;
 
 /// Listings that sell at 0 and are counted for one condition.
 const BACKORDERS_COUNTED_MAX: usize = 1_000;
+/// Unlinked listings of a closed channel that are examined.
+const UNLINKED_EXAMINED_MAX: usize = 1_000;
+/// The time without progress after which a removal needs attention. Feeds and unpaid orders end by themselves before that.
+const REMOVAL_STALLED_MS: state::Millis = 75 * MINUTE_MS;
 
 /// One channel, and the list that its conditions go to.
 pub(super) struct ShopCheck<'a> {
@@ -52,6 +56,7 @@ pub(super) fn list(
     check.listings();
     check.backorders();
     check.settings();
+    check.removal();
     check.locations();
     check.erp();
     if let Some(restored) = data.awaits_orders() {
@@ -150,7 +155,38 @@ impl ShopCheck<'_> {
         if !definition.pushes {
             let condition = Condition::closed_without_pushes(name).since(closure.since);
             self.found.add(condition.keyed(format!("{name}/closed")));
+            return;
         }
+        let entries =
+            self.state.entries_in(EntrySet::Unlinked(name), None).take(UNLINKED_EXAMINED_MAX);
+        let products = examples(entries.filter_map(|((_, id), entry)| {
+            let (entry, is_linked) =
+                (entry.get(), self.state.data().names.firm(name, id).is_some());
+            let sells = !is_linked && entry.item.quantity.is_none_or(|units| units > 0);
+            (sells || entry.link == LinkState::Open(Hindrance::Untracked))
+                .then(|| items::listing(&entry))
+        }));
+        if !products.is_empty() {
+            let condition = Condition::closed_but_selling(name, products).since(closure.since);
+            self.found.add(condition.keyed(format!("{name}/closed")));
+        }
+    }
+
+    fn removal(&mut self) {
+        let Some(leaving) = self.channel.leaving else { return };
+        let (name, listings) = (self.name, self.state.counts(self.name).listed);
+        let is_stalled = self.channel.is_paused(self.found.now)
+            || leaving.progressed.unwrap_or(leaving.since) + REMOVAL_STALLED_MS < self.found.now;
+        let condition = if is_stalled && !leaving.is_abandoned {
+            Condition::removal_stalled(
+                name,
+                listings,
+                leaving.deadline().map(rfc3339).unwrap_or_default(),
+            )
+        } else {
+            Condition::channel_leaving(name, listings)
+        };
+        self.found.add(condition.keyed(format!("{name}/leaving")).since(leaving.since));
     }
 
     fn locations(&mut self) {

@@ -10,13 +10,14 @@ use state::allocation::{Mode, policy_of};
 use state::command::RequestedChange;
 use state::limits::WALKED_SKUS_MAX;
 use state::machine::versions::Feature;
+use state::order::CloseAs;
 use state::{Command, Data, Reply};
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 
 use crate::http::extract::{Json, Path, Query, RequestBody};
-use crate::{AdminApi, Problem, imports};
+use crate::{AdminApi, Problem, imports, orders};
 use model::changes::{DryRun, Preview};
-use model::manage::RemovalProgress;
+use model::manage::{ChannelRemoval, RemovalProgress};
 
 /// Most listings that are compared with their buffers for one answer.
 const LOOKED_AT_MAX: usize = 100_000;
@@ -272,45 +273,58 @@ pub(crate) async fn rebalance(
     Ok(Json(Rebalanced { pending }))
 }
 
-/// How a channel is removed.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(crate) struct ChannelRemoval {
-    /// Remove the channel at once, whatever it still shows. Later sales there arrive as orders of an unknown channel,
-    /// if at all.
-    #[serde(default)]
-    abandon: bool,
-}
-
 /// Removes a channel.
 ///
 /// Its share goes to the others, and its listings are lowered to 0. What it shows still counts until nothing can be
-/// sold from any of them. Then the channel is deleted. A `PUT` or `…/add` before that keeps the channel.
+/// sold from any of them. Then the channel is deleted. A `PUT` or `…/add` before that keeps the channel. If no listing
+/// leaves for a day, the channel is abandoned.
 #[utoipa::path(delete, path = "/v1/channels/{channel}", operation_id = "delete_channel",
     tag = "channels", params(("channel" = String, Path), ChannelRemoval),
-    responses((status = 200, body = RemovalProgress), (status = 404, body = Problem),
+    responses((status = 200, body = RemovalProgress), (status = 400, body = Problem), (status = 404, body = Problem),
         (status = 409, description = "Nothing is pushed to it, and it may still show something", body = Problem)))]
 pub(crate) async fn remove(
     State(admin): State<AdminApi>,
     Path(channel): Path<String>,
-    Query(ChannelRemoval { abandon }): Query<ChannelRemoval>,
+    Query(ChannelRemoval { abandon, open_orders }): Query<ChannelRemoval>,
+    headers: HeaderMap,
 ) -> Result<Json<RemovalProgress>, Problem> {
-    admin.check_channel(&channel)?;
-    let subscribed = super::connect::subscribed(&admin, admin.config.channel(&channel));
+    let outcome = open_orders
+        .map(|of| orders::named("open_orders", of.name(), &CloseAs::NAMES))
+        .transpose()?;
+    let is_former = admin.read().state().data().former.contains(&channel);
+    match admin.check_channel(&channel) {
+        Ok(()) => begin_removal(&admin, &channel, abandon).await?,
+        Err(_) if is_former && outcome.is_some() => {}
+        Err(unknown) => return Err(unknown),
+    }
+    let orders_left = match outcome {
+        Some(outcome) => Some(orders::close_all(&admin, headers, &channel, outcome).await?),
+        None => None,
+    };
+    let replica = admin.read();
+    let removed = !replica.state().data().channels.contains_key(&channel);
+    Ok(Json(RemovalProgress {
+        removed,
+        listings_left: replica.state().counts(&channel).listed,
+        orders_left,
+    }))
+}
+
+async fn begin_removal(admin: &AdminApi, channel: &str, abandon: bool) -> Result<(), Problem> {
+    let subscribed = super::connect::subscribed(admin, admin.config.channel(channel));
     let copies = subscribed.iter().cloned().map(config::ChannelConfig::with_copied_tokens);
     let copies = futures::future::join_all(copies).await;
-    let command = Command::RemoveChannel { channel: channel.clone(), abandon };
+    let command = Command::RemoveChannel { channel: channel.into(), abandon };
     let (index, reply) = admin.propose(&command).await?;
     match reply {
         Reply::Done => admin.caught_up(index).await?,
         Reply::Rejected(why) => return Err(Problem::conflict("still_shown", why)),
         other => return Err(Problem::internal(format!("unexpected reply {other:?}"))),
     }
-    let replica = admin.read();
-    let removed = !replica.state().data().channels.contains_key(&channel);
+    let removed = admin.check_channel(channel).is_err();
     // The tokens go with the channel. Until then its pushes share them.
     base::task::detached(super::connect::unsubscribe(if removed { copies } else { subscribed }));
-    Ok(Json(RemovalProgress { removed, listings_left: replica.state().counts(&channel).listed }))
+    Ok(())
 }
 
 /// The policy of a SKU, and its position.

@@ -39,6 +39,8 @@ pub(crate) const ROUTES: &[Route] = routes! {
 /// Orders that one page examines: of the index, where each costs a search in its bucket, and of all orders.
 const INDEXED_MAX: usize = 2_000;
 const SCANNED_MAX: usize = 50_000;
+/// Orders of a removed channel that are closed concurrently.
+const CLOSED_AT_ONCE: usize = 64;
 /// Products that the summary of an order names.
 const PRODUCTS_MAX: usize = 3;
 /// Open orders that are examined for one count, and for all counts of a request. The state is locked meanwhile.
@@ -86,7 +88,7 @@ fn own_status(order: &Order) -> OrderStatus {
 }
 
 /// The value of a word in a table, or the problem that lists the words.
-fn named<T: Copy>(field: &str, word: &str, table: &[(&str, T)]) -> Result<T, Problem> {
+pub(crate) fn named<T: Copy>(field: &str, word: &str, table: &[(&str, T)]) -> Result<T, Problem> {
     let found = table.iter().find(|(name, _)| *name == word).map(|(_, value)| *value);
     found.ok_or_else(|| {
         let names: Vec<&str> = table.iter().map(|(name, _)| *name).collect();
@@ -394,6 +396,41 @@ pub(super) async fn close(
         AnsweredRequest::Changed(Err(why)) => Err(Problem::unprocessable("rejected", why)),
         other => Err(Problem::internal(format!("unexpected answer {other:?}"))),
     }
+}
+
+/// Closes the open orders of a channel that no other channel can end. Returns the number of those that stay open.
+pub(crate) async fn close_all(
+    admin: &AdminApi,
+    mut headers: HeaderMap,
+    channel: &str,
+    outcome: CloseAs,
+) -> Result<u64, Problem> {
+    // One key cannot name many commands, and a repetition finds only the orders that are still open.
+    headers.remove("idempotency-key");
+    for orders in own_open_orders(admin, channel).await?.chunks(CLOSED_AT_ONCE) {
+        let mut closings = Vec::new();
+        for order in orders {
+            let asked = CloseOrder { channel: channel.into(), order: order.clone(), outcome };
+            closings.push(admin.ask(&headers, &[], ApiRequest::CloseOrder(asked)));
+        }
+        futures::future::try_join_all(closings).await?;
+    }
+    Ok(view::count(own_open_orders(admin, channel).await?.len()))
+}
+
+async fn own_open_orders(admin: &AdminApi, channel: &str) -> Result<Vec<String>, Problem> {
+    let ranks: Vec<u64> = admin.read().state().order_index().ranks(OrderSet::Open, None).collect();
+    let channel = state::Id::from(channel);
+    let found = admin.look(move |frozen, _| {
+        let data = &frozen.data;
+        let stays =
+            |(of, _): &OrderPlace| *of != channel && data.channels.contains_key(of.as_str());
+        let open = ranks.into_iter().filter_map(|rank| data.orders.entries().at_rank(rank));
+        let own = open
+            .filter(|((of, _), order)| *of == channel && !order.get().same_sale.iter().any(stays));
+        Ok(own.map(|((_, id), _)| id.to_string()).collect())
+    });
+    found.await
 }
 
 /// The open orders of a SKU at a location, oldest first; `None` if nothing is committed there. `budget` is the number of

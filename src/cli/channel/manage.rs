@@ -6,6 +6,7 @@ use clap::{ArgGroup, Args};
 use hyper::StatusCode;
 
 use crate::cli::ask::{ask, ask_all, client};
+use crate::cli::channel::connect::questions::choice;
 use crate::cli::import::change::{Consent, confirm};
 use crate::cli::import::has_changes;
 use crate::cli::output::{cell, line, progress, show, table};
@@ -14,14 +15,16 @@ use base::terminal::say_error;
 use client::{Answer, ApiCall, ClientError};
 use model::OpenEnum;
 use model::channels::ChannelDetails;
-use model::manage::{ChannelEdit, CloseRequest, MissingChannels, RemovalProgress};
-use model::orders::{ClosingOutcome, OrderClosing, OrderSummary};
+use model::manage::{ChannelEdit, ChannelRemoval, CloseRequest, MissingChannels, RemovalProgress};
+use model::orders::{ClosingOutcome, OrderSummary};
 use node::leader::chores::missing_channel_hint;
 
 /// The pause between two looks at a removal.
 const LOOK: Duration = Duration::from_millis(200);
 /// Looks without progress after which the command ends: two minutes, since a listing may wait one for its push.
 const IDLE_LOOKS_MAX: u32 = 600;
+/// Open orders that a removal names.
+const ORDERS_NAMED_MAX: usize = 10;
 
 #[derive(Args)]
 #[command(group(ArgGroup::new("settings").required(true).multiple(true)))]
@@ -79,10 +82,10 @@ pub(crate) struct CloseArgs {
 pub(crate) struct RemoveArgs {
     /// The channel.
     channel: String,
-    /// Remove it at once, and leave the quantities that it shows.
+    /// Remove it at once, and leave the quantities that it shows. Without this, a terminal asks, and a script sets them to 0.
     #[arg(long)]
     abandon: bool,
-    /// Close its open orders after the removal, as `order close --as` does. Without this, they keep their units.
+    /// Close its open orders, as `order close --as` does. Without this, they keep their units.
     #[arg(long, value_name = "OUTCOME", value_parser = one_of::<ClosingOutcome>())]
     open_orders: Option<OpenEnum<ClosingOutcome>>,
     #[command(flatten)]
@@ -206,63 +209,67 @@ fn removal_effect(channel: &ChannelDetails, abandon: bool) -> String {
     )
 }
 
-/// The open orders of a channel that no copy on another channel can end.
-async fn own_open_orders(
-    target: &NodeAddress,
-    channel: &str,
-) -> Result<Vec<Answer<OrderSummary>>, CommandError> {
+/// Describes the open orders of a channel; `None` if it has none.
+async fn open_orders(target: &NodeAddress, channel: &str) -> Result<Option<String>, CommandError> {
+    // A node of release 0.2 cannot list orders.
+    if !has_changes(&client(target)?).await? {
+        return Ok(None);
+    }
     let call = ApiCall::get(&["v1", "orders"]).query(&[("channel", channel)]);
     let mut orders = ask_all::<OrderSummary>(target, call).await?.items;
-    orders.retain(|order| order.same_sale.is_empty());
-    Ok(orders)
-}
-
-/// The effect of a removal on the open orders, as a further line.
-fn orders_effect(orders: &[Answer<OrderSummary>], closing: Option<&OrderClosing>) -> String {
-    if orders.is_empty() {
-        return String::new();
-    }
-    let kept = "They need attention until you close them (--open-orders, or `stockraft order close`) or connect the shop again";
-    let outcome = closing
-        .map_or_else(|| kept.into(), |of| format!("They are closed as {}", cell(&of.outcome)));
+    orders.sort_by(|one, other| one.placed.cmp(&other.placed));
     let units: i64 = orders.iter().map(|order| order.open).sum();
-    format!("\nOpen orders: {}. Their committed units: {units}. {outcome}.", orders.len())
+    let mut lines = vec![format!("Open orders: {}. Their committed units: {units}.", orders.len())];
+    lines.extend(orders.iter().take(ORDERS_NAMED_MAX).map(|of| {
+        let copy =
+            of.same_sale.first().map(|copy| format!(" (left to its copy on {})", copy.channel));
+        let (number, skus) = (of.number.as_ref().unwrap_or(&of.order), of.skus.join(", "));
+        line(&format!("- {number}: {} of {skus}{}", of.open, copy.unwrap_or_default()))
+    }));
+    Ok((!orders.is_empty()).then(|| lines.join("\n")))
 }
 
-/// Closes the open orders of a removed channel, also after one was refused.
-async fn close_orders(
-    target: &NodeAddress,
-    channel: &str,
-    closing: &OrderClosing,
+/// Asks for the parts of a removal that no flag has decided.
+fn complete(
+    removal: &mut ChannelRemoval,
+    channel: &ChannelDetails,
+    orders: Option<&str>,
 ) -> Result<(), CommandError> {
-    let (client, mut refusals) = (client(target)?, Vec::new());
-    for open in own_open_orders(target, channel).await? {
-        let call = ApiCall::post(&["v1", "orders", channel, &open.order, "close"]).body(closing);
-        match client.fetch::<OrderSummary>(&call).await {
-            Err(why @ ClientError::Refused { .. }) => {
-                refusals.push(format!("{}: {why}", cell(&open.order)));
-            }
-            closed => drop(closed?),
-        }
+    let can_lower =
+        channel.definition.pushes && !channel.definition.shadow && channel.erp.is_none();
+    let question = "Leave its quantities, or set them to 0?";
+    removal.abandon = removal.abandon
+        || !can_lower
+        || choice(question, &["leave", "zero"], Some("leave"))? == "leave";
+    orders.into_iter().for_each(say_error);
+    if orders.is_some() && removal.open_orders.is_none() {
+        let words = ["keep", "shipped", "cancelled"];
+        let answer = choice("Keep these orders open, or close them?", &words, Some("keep"))?;
+        removal.open_orders = (answer != "keep").then(|| answer.as_str().into());
     }
-    if refusals.is_empty() {
-        return Ok(());
-    }
-    Err(CommandError::Operation(format!(
-        "{channel} is removed, but these orders are still open:\n{}",
-        refusals.join("\n")
-    )))
+    Ok(())
+}
+
+/// The effect of a removal on the open orders, in words.
+fn orders_effect(removal: &ChannelRemoval) -> String {
+    let kept = "Its open orders need attention until you close them (`stockraft order close`) or connect the shop again.";
+    let closed = |outcome| format!("Its open orders are closed as {}.", cell(outcome));
+    removal.open_orders.as_ref().map_or_else(|| kept.into(), closed)
 }
 
 pub(crate) async fn remove(args: RemoveArgs) -> Result<(), CommandError> {
-    let RemoveArgs { channel, abandon, open_orders, consent, target } = args;
-    let closing = open_orders.map(|outcome| OrderClosing { outcome });
+    let RemoveArgs { channel, consent, target, .. } = args;
+    let mut removal = ChannelRemoval { abandon: args.abandon, open_orders: args.open_orders };
     let path = ["v1", "channels", &channel];
     let known = ask::<ChannelDetails>(&target, ApiCall::get(&path)).await?;
-    // A node of release 0.2 cannot list orders.
-    let lists = closing.is_some() || has_changes(&client(&target)?).await?;
-    let orders = if lists { own_open_orders(&target, &channel).await? } else { Vec::new() };
-    let effect = removal_effect(&known, abandon) + &orders_effect(&orders, closing.as_ref());
+    let orders = open_orders(&target, &channel).await?;
+    if consent.asks() {
+        complete(&mut removal, &known, orders.as_deref())?;
+    }
+    let mut effect = vec![removal_effect(&known, removal.abandon)];
+    effect.extend(orders.clone().filter(|_| !consent.asks()));
+    effect.extend(orders.as_ref().map(|_| orders_effect(&removal)));
+    let effect = effect.join("\n");
     if consent.dry_run {
         show(&target, &known, |_| vec![vec![effect]]);
         return Ok(());
@@ -271,13 +278,12 @@ pub(crate) async fn remove(args: RemoveArgs) -> Result<(), CommandError> {
     } else {
         say_error(&effect);
     }
-    let begun =
-        client(&target)?.fetch(&ApiCall::delete(&path).query(&[("abandon", abandon)])).await;
+    let begun = client(&target)?.fetch(&ApiCall::delete(&path).query(&removal)).await;
     let mut done: Answer<RemovalProgress> = begun.map_err(|error| match error {
         ClientError::Refused {
             status: StatusCode::UNPROCESSABLE_ENTITY | StatusCode::CONFLICT,
             ..
-        } if !abandon => CommandError::Operation(format!("{error} (see --abandon)")),
+        } if !removal.abandon => CommandError::Operation(format!("{error} (see --abandon)")),
         other => other.into(),
     })?;
     let (client, all, mut idle) = (client(&target)?, done.listings_left, 0);
@@ -301,10 +307,13 @@ pub(crate) async fn remove(args: RemoveArgs) -> Result<(), CommandError> {
         bar.set_position(all.saturating_sub(left));
     }
     bar.finish_and_clear();
-    if let Some(closing) = &closing {
-        close_orders(&target, &channel, closing).await?;
+    // A node of an earlier release closes none.
+    if removal.open_orders.is_some() && done.orders_left.map_or(orders.is_some(), |left| left > 0) {
+        return Err(CommandError::Operation(format!(
+            "{channel} is removed, but some of its orders are still open: see `stockraft order list --channel {channel}`"
+        )));
     }
-    done.amend(|done| *done = RemovalProgress { removed: true, listings_left: 0 });
+    done.amend(|done| (done.removed, done.listings_left) = (true, 0));
     show(&target, &done, |_| vec![vec![format!("{channel} is removed")]]);
     Ok(())
 }

@@ -8,7 +8,7 @@ use testkit::{Node, until_true};
 use crate::orders::search::run;
 use crate::support::seller::{Seller, shop, shows};
 
-async fn items(node: &Node, code: &str) -> Vec<Value> {
+pub(crate) async fn items(node: &Node, code: &str) -> Vec<Value> {
     let list = node.get("/v1/attention").await;
     let items =
         list["groups"].as_array().unwrap().iter().flat_map(|of| of["items"].as_array().unwrap());

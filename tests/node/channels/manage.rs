@@ -91,3 +91,32 @@ async fn assert_warning_without_pushes(node: &testkit::Node) {
     send(node, "PUT", pushes, &json!({ "pushes": true })).await;
     assert_eq!(attention(node, "shop_warning").await, None);
 }
+
+// A closed shop kept selling, and a removal stood still, without a word in the attention list or the status.
+#[tokio::test]
+async fn a_shop_that_cannot_be_emptied_is_named() {
+    let mut options = shop(ShopKind::WooCommerce, &["S&amp;P", "PEN"]);
+    options.items[1].units = 3;
+    let seller = Seller::start(vec![options], |_| ()).await;
+    let (node, store) = (seller.node(), &seller.shops[0]);
+    let name = store.options().name.clone();
+    let does = async |verb| run(node, &["channel", verb, &name]).await;
+    let named = async |code| super::backorders::items(node, code).await;
+    let export = "ID,Type,SKU,In stock?,Stock\n1,simple,S&amp;P,1,4\n";
+    crate::support::api::upload(node, "/v1/imports/stock", export).await;
+    seller.has("S&P", "on_hand", 4).await;
+    run(node, &["channel", "catalogue", &name, "--read"]).await.unwrap();
+    shows(store, &[("S&amp;P", 4)]).await;
+    assert!(named("closed_but_selling").await.is_empty());
+    does("close").await.unwrap();
+    assert!(named("closed_but_selling").await[0]["text"].to_string().contains("PEN"));
+    shows(store, &[("S&amp;P", 0)]).await;
+    does("open").await.unwrap();
+    shows(store, &[("S&amp;P", 4)]).await;
+
+    does("pause").await.unwrap();
+    does("remove").await.unwrap_err();
+    let status = does("status").await.unwrap();
+    assert!(status.contains("is being removed, and may still sell 1 listing"), "{status}");
+    assert_eq!(named("removal_stalled").await.len(), 1);
+}

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use testkit::orders::{self, Webhook};
 use testkit::{CHANNEL, Cluster, Node, READER, TOKEN, senders, stockraft, until_true};
 
-use crate::support::api::{attention, await_attention};
+use crate::support::api::{attention, await_attention, upload};
 use crate::support::mugs;
 
 /// Runs a command, and returns all that it prints: as the error if it fails.
@@ -65,7 +65,7 @@ async fn a_removed_channel_settles_its_open_orders() {
     let remove = ["channel", "remove", CHANNEL, "--abandon"];
     let said = run(node, &remove).await.unwrap();
     assert!(said.contains("Open orders: 1."), "{said}");
-    await_attention(node, "open_order").await;
+    assert_eq!(await_attention(node, "open_order").await["code"], "order_orphaned");
 
     run(node, &["channel", "add", CHANNEL]).await.unwrap();
     until_true("the order has its shop again", async || {
@@ -74,6 +74,50 @@ async fn a_removed_channel_settles_its_open_orders() {
     .await;
     run(node, &[&remove[..], &["--open-orders", "shipped"]].concat()).await.unwrap();
     has(node, 9, 0).await;
+
+    run(node, &["channel", "add", CHANNEL]).await.unwrap();
+    for id in [2, 3] {
+        place(node, id, 0, json!({})).await;
+    }
+    has(node, 9, 2).await;
+    for (query, status, committed) in [
+        ("abandon=true&open_orders=lost", 400, 2),
+        ("abandon=true", 200, 2),
+        ("abandon=true", 404, 2),
+        ("open_orders=cancelled", 200, 0),
+    ] {
+        let path = format!("/v1/channels/{CHANNEL}?{query}");
+        assert_eq!(node.send("DELETE", &path, None).await.unwrap().status, status, "{query}");
+        has(node, 9, committed).await;
+    }
+}
+
+// An order and its copy took two products for one sale, and nobody was told.
+#[tokio::test]
+async fn a_copy_with_another_product_needs_attention_until_a_count() {
+    let store =
+        "\n[[channel]]\nname = 'wms-github'\nkind = 'generic'\nverify = { scheme = 'github' }";
+    let cluster =
+        Cluster::start(1, |node| node.more = format!("{store}\nsecrets = ['{TOKEN}-store']\n"))
+            .await;
+    let node = &cluster.nodes[0];
+    upload(node, "/v1/imports/stock", "sku,on_hand\nMUG,9\nCUP,9\n").await;
+    place(node, 1, 0, json!({})).await;
+    let lines = json!([{ "id": "1", "sku": "CUP", "quantity": 1 }]);
+    let data =
+        json!({ "order": "7", "copy_of": { "channel": CHANNEL, "order": "1" }, "lines": lines });
+    let event = json!({ "type": "order.created", "id": "7", "timestamp": clock::rfc3339(clock::now_ms()), "data": data });
+    let sent = senders::named("wms-github").sign_with(
+        &format!("{TOKEN}-store"),
+        &[],
+        event.to_string().as_bytes(),
+    );
+    assert_eq!(sent.to(node).await.status, 200);
+    assert_eq!(await_attention(node, "mismatch").await["code"], "copies_differ");
+    run(node, &["order", "close", CHANNEL, "1", "--as", "shipped"]).await.unwrap();
+    assert_eq!(await_attention(node, "mismatch").await["code"], "recount");
+    upload(node, "/v1/imports/stock", "sku,on_hand\nMUG,9\nCUP,8\n").await;
+    assert_eq!(attention(node, "mismatch").await, None);
 }
 
 // An order that its shop never ends would keep its units off sale, and nobody could tell which order it is.

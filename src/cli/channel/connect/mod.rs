@@ -1,6 +1,6 @@
 //! `stockraft channel connect`. The cluster does the work: this asks, shows the progress, and can be repeated at any time.
 
-mod questions;
+pub(super) mod questions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};

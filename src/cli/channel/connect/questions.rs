@@ -51,7 +51,11 @@ fn answer(question: &str, is_hidden: bool) -> Result<String, CommandError> {
 }
 
 /// Asks until the answer is one of some words. An empty one is `usual`.
-fn choice(question: &str, words: &[&str], usual: Option<&str>) -> Result<String, CommandError> {
+pub(crate) fn choice(
+    question: &str,
+    words: &[&str],
+    usual: Option<&str>,
+) -> Result<String, CommandError> {
     let question = format!(
         "{question} ({}){}",
         words.join(", "),

@@ -3,6 +3,7 @@
 
 mod backorders;
 mod connect;
+mod disconnect;
 mod link;
 mod live;
 
@@ -30,6 +31,8 @@ pub(super) const ROUTES: &[Route] = routes![
     page "channels/live" => live::page,
     page "channels/backorders" => backorders::page,
     action "channels/backorders" => backorders::answer,
+    page "channels/disconnect" => disconnect::page,
+    action "channels/disconnect" => disconnect::disconnect,
     action "channels/switch" => switch,
     action "channels/locations" => sell_from,
     action "channels/connect" => connect::connect,
