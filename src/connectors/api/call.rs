@@ -187,6 +187,9 @@ impl ApiCall {
             .body(Full::new(self.body))
             .map_err(|error| NoAnswer::Invalid(error.to_string()))?;
         *request.headers_mut() = self.headers;
+        // The firewalls of some hosts refuse a call without this header.
+        let agent = HeaderValue::from_static(concat!("stockraft/", env!("CARGO_PKG_VERSION")));
+        request.headers_mut().entry(hyper::header::USER_AGENT).or_insert(agent);
         Ok(request)
     }
 }
@@ -207,6 +210,13 @@ mod tests {
     use channels::signature::{Scheme, SignedRequest, verify};
 
     use super::*;
+
+    // Some hosts would refuse each call.
+    #[test]
+    fn a_call_names_its_program() {
+        let request = ApiCall::get("/").request("http://localhost").ok().unwrap();
+        assert!(request.headers()["user-agent"].as_bytes().starts_with(b"stockraft/"));
+    }
 
     // A receiver that follows the specification would refuse every call. The verification used here was tested with the
     // specification's own vectors.
