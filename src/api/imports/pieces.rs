@@ -274,7 +274,11 @@ impl Pieces {
         id: String,
     ) -> Result<CountedLevel, String> {
         let PlannedLevel { sku, location, units, at } = row;
-        let counted = data.standing_count(sku, location).filter(|count| count.index != self.change);
+        let level = data.level(sku, location);
+        let counted = level
+            .as_ref()
+            .and_then(|_| data.standing_count(sku, location))
+            .filter(|count| count.index != self.change);
         if let Some(count) =
             counted.filter(|count| at.map_or(count.index > self.came, |at| count.at > at))
         {
@@ -293,7 +297,6 @@ impl Pieces {
         let is_later = |of: &&LaterMovement| at.map_or(of.index > self.came, |at| of.happened > at);
         let later = self.later.get(&place).into_iter().flatten().filter(is_later);
         let later = later.map(|of| of.units).fold(0, i64::saturating_add);
-        let level = data.level(sku, location);
         let (on_hand, unavailable) = level
             .as_ref()
             .map_or((0, 0), |level| (level.on_hand, level.on_hand - level.available()));

@@ -279,10 +279,11 @@ impl State {
     /// then are pushed like others, and so are those of kits whose components are all counted by now.
     pub(crate) fn note_counted(&mut self, work: &mut Work, sku: &str, location: &str) {
         for holder in core::iter::once(sku.into()).chain(self.data.kits.containing(sku)) {
-            if !self.data.is_counted(&holder, location) {
+            let places = self.listed_at(&holder, location);
+            if places.is_empty() || !self.data.is_counted(&holder, location) {
                 continue;
             }
-            for place in self.listed_at(&holder, location) {
+            for place in places {
                 let was_uncounted = |listing: &mut Listing| {
                     let was_uncounted = core::mem::take(&mut listing.uncounted);
                     if was_uncounted {
