@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { MARKET, order } from "./sender.js";
-import { Node, inspect, open, sees, stop } from "./world.js";
+import { Node, eventually, inspect, open, sees, stop } from "./world.js";
 
 after(stop);
 
@@ -11,8 +11,7 @@ test("a shop is disconnected, and its open order is closed", async () => {
   await node.api("POST", "/v1/movements", { movements: [{ id: "1", kind: "receipt", sku: "LAMP", quantity: 5 }] });
   await order(node, "1001", { LAMP: 3 });
   const page = await open(node);
-  await page.goto("orders");
-  await sees(page, "1001");
+  await eventually(async () => assert.equal((await node.api("GET", "/v1/stock/LAMP")).committed, 3));
   await page.goto("channels/channel?channel=market");
   await page.getByRole("link", { name: "Disconnect" }).click();
   await sees(page, "3 units of");
