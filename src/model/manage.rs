@@ -108,6 +108,9 @@ pub struct LivePreview {
     pub unread: u64,
     /// Listings that keep their quantity, because the ledger never counted their SKU.
     pub uncounted: u64,
+    /// The `split` policies, by their `sku`, that give the channel no share. `POST …/share` gives it one.
+    #[serde(default)]
+    pub without_share: Vec<String>,
     /// The time of the oldest reading that these figures use.
     pub oldest_reading: Option<String>,
     /// The largest differences, the largest first.

@@ -15,6 +15,7 @@ use state::{Command, Data};
 
 use super::preview::{LISTED_MAX, Rehearsal, is_many};
 use super::token;
+use crate::channels::connect::share::without_share;
 use crate::channels::pushes::{changeable, shown};
 use crate::http::extract::{Json, Path, Query};
 use crate::http::view::count;
@@ -66,6 +67,7 @@ impl Comparison {
                 });
             }
         }
+        all.preview.without_share.extend(without_share(data, name));
         all.sum_up(name);
         all
     }

@@ -12,7 +12,7 @@ use crate::cli::stock::export::{self, ExportedFormat};
 use crate::cli::{CommandError, NodeAddress, channel};
 use base::terminal::say_error;
 use client::{Answer, ApiCall, ClientError};
-use model::changes::DryRun;
+use model::changes::{DryRun, Imported};
 use model::manage::{ChannelExportQuery, LiveChannel, LivePreview};
 
 #[derive(Args)]
@@ -47,13 +47,29 @@ fn preview_rows(channel: &str, preview: Option<&LivePreview>) -> Rows {
     let age = preview.oldest_reading.iter().map(|time| {
         format!("the oldest reading is of {time}; `stockraft channel reconcile {channel}` reads all listings again")
     });
-    let sentences = [preview.summary.clone()].into_iter().chain(large).chain(age);
+    let unshared = preview.without_share.iter().map(|sku| {
+        format!("the split policy for {sku:?} gives {channel} no share, so it shows 0: `stockraft channel share {channel}` gives it one")
+    });
+    let sentences = [preview.summary.clone()].into_iter().chain(large).chain(unshared).chain(age);
     let mut rows: Rows = sentences.map(|sentence| vec![line(&sentence)]).collect();
     if !preview.largest.is_empty() {
         rows.push(Vec::new());
         rows.extend(table!(&preview.largest, [sku, name, listing, before, after]));
     }
     rows
+}
+
+/// Gives a channel a weight in the split policies that lack one.
+pub(crate) async fn share(target: &NodeAddress, channel: &str) -> Result<(), CommandError> {
+    let call = ApiCall::post(&["v1", "channels", channel, "share"]);
+    let done = ask_patiently::<Imported>(target, call, PATIENCE).await?;
+    show(target, &done, |done| {
+        vec![vec![done.change.map_or_else(
+            || format!("no split policy leaves out {channel}"),
+            |id| format!("{channel} has a share. To take it back: stockraft change undo {id}"),
+        )]]
+    });
+    Ok(())
 }
 
 /// Prints the preview, asks on a terminal, and ends the shadow mode of a channel.
@@ -88,7 +104,13 @@ pub(crate) async fn make_live(
                 if consent.dry_run {
                     show(target, &planned, |_| rows);
                     return Ok(None);
-                } else if planned.preview.is_some() {
+                } else if let Some(preview) = &planned.preview {
+                    if !preview.without_share.is_empty()
+                        && confirm(&rows, "Give it an average share?").is_ok()
+                    {
+                        share(target, channel).await?;
+                        return Box::pin(make_live(target, channel, consent)).await;
+                    }
                     confirm(&rows, "Go live?")?;
                     is_shown = true;
                 }

@@ -105,6 +105,14 @@ pub(super) enum ChannelCommand {
         #[command(flatten)]
         target: NodeAddress,
     },
+    /// Gives a channel the average weight in each split policy that has none for it.
+    #[command(after_help = "Example:\n  stockraft channel share shopify-eu")]
+    Share {
+        /// The channel.
+        channel: String,
+        #[command(flatten)]
+        target: NodeAddress,
+    },
     /// Writes the quantities that a channel showed before it went live, in a form that `stock import` reads.
     #[command(after_help = "Example:\n  stockraft channel export shopify-eu before.csv")]
     Export(live::ExportArgs),
@@ -252,6 +260,7 @@ pub(super) async fn run(command: ChannelCommand) -> Result<(), CommandError> {
         ChannelCommand::Open { channel, target } => {
             operate(&target, operation(&channel, "open")).await?;
         }
+        ChannelCommand::Share { channel, target } => live::share(&target, &channel).await?,
         ChannelCommand::Export(args) => Box::pin(live::export(args)).await?,
         ChannelCommand::Status { channel, target } => status(&target, &channel).await?,
         ChannelCommand::Pause { channel, why, target } => {

@@ -6,6 +6,7 @@
 //! | `consent` | credentials that a seller grants on the service's own page |
 //! | `progress` | the steps of a connection, in words |
 //! | `opening` | the opening count |
+//! | `share` | a share of split stock |
 //! | `key` | export and import of the cluster's key |
 
 pub(crate) mod consent;
@@ -13,6 +14,7 @@ mod key;
 pub(crate) mod opening;
 mod progress;
 mod settings;
+pub(crate) mod share;
 
 use std::time::Duration;
 
@@ -35,7 +37,7 @@ use settings::Wanted;
 
 pub(crate) const ROUTES: &[Route] = routes! {
     Read: kind, progress::get, opening::get;
-    Write: opening::post;
+    Write: opening::post, share::post;
     Admin: put, consent::begin, consent::get, consent::pasted, key::export, key::import;
 };
 

@@ -30,6 +30,9 @@ struct GoingLive {
     /// False for the preview.
     #[serde(default)]
     live: bool,
+    /// True if the shop gets a share of split stock first.
+    #[serde(default)]
+    share: bool,
 }
 
 #[derive(Template)]
@@ -39,7 +42,10 @@ struct LivePart {
 }
 
 pub(super) async fn live(visit: &Visit) -> Outcome {
-    let GoingLive { channel, live } = visit.input()?;
+    let GoingLive { channel, live, share } = visit.input()?;
+    if share {
+        visit.call(ApiCall::post(&["v1", "channels", &channel, "share"])).await?;
+    }
     let call =
         ApiCall::post(&["v1", "channels", &channel, "live"]).query(&DryRun { dry_run: !live });
     let LiveChannel { change, preview, channel: shop } = visit.fetch(call).await?;
